@@ -55,7 +55,7 @@ PAGES ?= $(filter-out $(DOCKER_PAGES),$(shell grep -l '^<!-- page: [^h]' docs/op
 .DEFAULT_GOAL := release
 .PHONY: release build demo cluster test hosts-demo hosts-test balancer-test docker-demo docker-test one-machine-test monitor-test ldap-test python-test \
 	scim-test sso-test api-test console-test console-pages-test factors-test daily-work-test golden-test upgrade-test surface sim-build sim sim-runs \
-	planted-bugs torture hosts-torture disk-test flips old-passwords long-tests timing hosts-timing \
+	planted-bugs torture hosts-torture disk-test flips old-passwords invitations-test long-tests timing hosts-timing \
 	fuzz proof image check lint fix bench figures \
 	whitepaper video video-short video-check docs deb tarball packages package-test install-test reproducible kubernetes-test clean help
 
@@ -205,6 +205,9 @@ fuzz: ## Fuzz every decoder, FUZZ_SECONDS for each target (needs g++ and zstd)
 
 old-passwords: build ## Change a password 1,000 times while leaders are killed, and try the old one everywhere
 	QUORID_TEST_OLD_PASSWORDS=1000 $(TEST) --test failures -- --nocapture an_old_password
+
+invitations-test: ## Invite 10,000 people while the leader is killed twice
+	$(TEST) --test commands -- --ignored --nocapture account_invitations::
 
 long-tests: ## Run the tests of `make test` with new seeds and more repetitions, and the slow ones
 	@echo "SEED=$(SEED)"

@@ -8,6 +8,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     println!("cargo:rerun-if-changed=proto");
     let files = protox::compile(
         [
+            "quorid/v1/account_invitations.proto",
             "quorid/v1/accounts.proto",
             "quorid/v1/changes.proto",
             "quorid/v1/cluster.proto",

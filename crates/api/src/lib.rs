@@ -39,6 +39,7 @@
 //! ```
 
 mod account;
+mod account_invitation;
 mod backoff;
 mod backup;
 mod changes;
@@ -79,6 +80,7 @@ pub use account::{
     AccountName, Credentials, DeleteAccount, NewAccount, Password, PasswordChange, Read,
     UpdateAccount,
 };
+pub use account_invitation::INVITATIONS_MAX;
 pub use backup::Backup;
 pub use changes::{ChangesBatch, HistoryOf, Since};
 pub use client::Client;
@@ -94,12 +96,13 @@ pub use group::{
 pub use invitation::InvalidToken;
 pub use password_link::NewPasswordLink;
 pub use proto::{
-    Account, AccountKinds, AddServerRequest, Attribute, AttributeChange, AttributeDefinition,
-    AttributeEdit, Change, ChangeSsoRequest, ClusterView, CountLoginsResponse, DeletedObject,
-    Group, ListAccountsResponse, ListFactorsResponse, ListGroupsResponse, ListLoginsResponse,
-    ListMembersResponse, LoginEntry, LoginHour, Member, MoveServerRequest, RememberedDevice,
-    ReplaceServerRequest, ReservedName, ResetFactorsResponse, Revocation, SecondFactor, Server,
-    ServerRole, ServerStatus, Setting, SettingChange, SsoConfiguration, Token,
+    Account, AccountInvitation, AccountKinds, AddServerRequest, Attribute, AttributeChange,
+    AttributeDefinition, AttributeEdit, Change, ChangeSsoRequest, ClusterView, CountLoginsResponse,
+    DeletedObject, Group, InvitationCounts, InvitationResult, ListAccountsResponse,
+    ListFactorsResponse, ListGroupsResponse, ListLoginsResponse, ListMembersResponse, LoginEntry,
+    LoginHour, Member, MoveServerRequest, RememberedDevice, ReplaceServerRequest, ReservedName,
+    ResetFactorsResponse, Revocation, SecondFactor, Server, ServerRole, ServerStatus, Setting,
+    SettingChange, SsoConfiguration, Token,
 };
 pub use reason::Reason;
 pub use rpc::SHORT_PAGE;

@@ -11,11 +11,11 @@ use crate::{
     connection::Http2Connection,
     failure::CallTryFailure,
     proto::{
-        self, accounts_client::AccountsClient as Accounts,
-        changes_client::ChangesClient as Changes, cluster_client::ClusterClient as Cluster,
-        deleted_client::DeletedClient as Deleted, exchange_request::Request as Asked,
-        exchange_response::Answer, factors_client::FactorsClient as Factors,
-        groups_client::GroupsClient as Groups,
+        self, account_invitations_client::AccountInvitationsClient as AccountInvitations,
+        accounts_client::AccountsClient as Accounts, changes_client::ChangesClient as Changes,
+        cluster_client::ClusterClient as Cluster, deleted_client::DeletedClient as Deleted,
+        exchange_request::Request as Asked, exchange_response::Answer,
+        factors_client::FactorsClient as Factors, groups_client::GroupsClient as Groups,
         invitations_client::InvitationsClient as Invitations,
         logins_client::LoginsClient as Logins, mail_client::MailClient as Mail,
         requests_client::RequestsClient as Requests, schema_client::SchemaClient as Schema,
@@ -349,6 +349,9 @@ rpcs! {
     Factors.reset_factors(ResetFactorsRequest) -> proto::ResetFactorsResponse;
     Logins.list_logins(ListLoginsRequest) -> proto::ListLoginsResponse;
     Logins.count_logins(CountLoginsRequest) -> proto::CountLoginsResponse;
+    AccountInvitations.send_invitations(SendInvitationsRequest) -> proto::InvitationResults;
+    AccountInvitations.cancel_invitations(CancelInvitationsRequest) -> proto::InvitationResults;
+    AccountInvitations.list_invitations(ListInvitationsRequest) -> proto::ListInvitationsResponse;
     Changes.list_changes(ListChangesRequest) -> proto::ListChangesResponse;
     Changes.get_change(GetChangeRequest) -> proto::Change;
     Changes.revert_change(RevertChangeRequest) -> proto::Change;
@@ -407,6 +410,8 @@ changes! {
     DeleteGroupRequest: DeleteGroup -> Deleted,
     ChangeMembersRequest: ChangeMembers -> Group,
     ResetFactorsRequest: ResetFactors -> FactorsReset,
+    SendInvitationsRequest: SendInvitations -> Invitations,
+    CancelInvitationsRequest: CancelInvitations -> Invitations,
     AddAttributeRequest,
     RevertChangeRequest,
     RestoreRequest,

@@ -1,21 +1,23 @@
 //! `quorid create`: creates an account.
 
 use clap::Args;
-use quorid_api::NewAccount;
+use quorid_api::{AccountName, NewAccount};
 
 use super::{
     assignment::{InitialAttributes, looks_like_assignment},
     context::Context,
     errors::{CommandFailure, CommandResult},
+    invitation::{self, SendOptions},
     operating_user,
     password::{self, PasswordInputCliOptions, PasswordPrompt},
-    record::AccountCliOutput,
+    record::{AccountCliOutput, values},
 };
 
 pub(crate) const EXAMPLES: &str = "\
 Examples:
   quorid create ana \"Ana Lima\"               prints the new account's UUID
   quorid create ana \"Ana Lima\" --set mail=ana@example.org --set department=Sales
+  quorid create ana \"Ana Lima\" --set mail=ana@example.org --invite
   quorid create ana \"Ana Lima\" --posix --set home=/home/ana --set shell=/bin/bash
   quorid create gitea --service --set description=\"Code hosting\"
   quorid create ana --password               asks for a password
@@ -36,6 +38,9 @@ pub(crate) struct CreateAccountArgs {
     password: PasswordInputCliOptions,
     #[command(flatten)]
     attributes: InitialAttributes,
+    /// Mail an invitation, with which the owner chooses a passkey or a password; needs --set mail=ADDRESS
+    #[arg(long, conflicts_with_all = ["service", "password-source"])]
+    invite: bool,
     /// Change nothing, and print what would be done
     #[arg(long)]
     dry_run: bool,
@@ -54,6 +59,7 @@ impl CreateAccountArgs {
             service: true,
             password,
             attributes,
+            invite: false,
             dry_run: false,
         }
     }
@@ -73,6 +79,14 @@ pub(crate) async fn run(args: CreateAccountArgs, context: &Context) -> CommandRe
         None if args.service => String::new(),
         None => operating_user::real_name(&args.login_name, context.is_authenticated())?,
     };
+    let (assign_posix_number, attributes) = (args.attributes.posix, args.attributes.values());
+    if args.invite {
+        if values(&attributes, "mail").is_empty() {
+            let failure = CommandFailure::usage("--invite needs a mail address");
+            return Err(failure.hint("--set mail=ADDRESS"));
+        }
+        invitation::check_possible(context).await?;
+    }
     let prompt = PasswordPrompt {
         text: &format!(
             "Password for {}: ",
@@ -92,8 +106,8 @@ pub(crate) async fn run(args: CreateAccountArgs, context: &Context) -> CommandRe
             login_name: args.login_name,
             real_name,
             service: args.service,
-            assign_posix_number: args.attributes.posix,
-            attributes: args.attributes.values(),
+            assign_posix_number,
+            attributes,
             password,
             ..NewAccount::default()
         })
@@ -101,8 +115,25 @@ pub(crate) async fn run(args: CreateAccountArgs, context: &Context) -> CommandRe
     account.warnings.iter().for_each(|it| context.out.warn(it));
     let record = AccountCliOutput::from(account);
     if context.out.is_json() || args.dry_run {
-        record.show(context)
+        record.show(context)?;
     } else {
-        context.out.line(record.id())
+        context.out.line(record.id())?;
     }
+    if !args.invite || args.dry_run {
+        return Ok(());
+    }
+    let options = SendOptions {
+        waits: true,
+        is_named: true,
+        ..SendOptions::default()
+    };
+    let invited = async {
+        let account = [AccountName::meant_by(record.id())];
+        let report = invitation::invite(&account, options, context).await?;
+        report.into_result()
+    };
+    let failed = |failure: CommandFailure| failure.after("the account was created");
+    invited.await.map_err(failed)?;
+    context.out.note("the invitation was sent");
+    Ok(())
 }

@@ -9,7 +9,7 @@ const PARTS: &[(&str, &str)] = &[
     ("Getting started", "init join demo"),
     (
         "Accounts",
-        "create lookup reverse-lookup get modify disable enable delete check-password password-link ssh-keys",
+        "create lookup reverse-lookup get modify disable enable delete check-password password-link invitation ssh-keys",
     ),
     (
         "Groups, programs and attributes",

@@ -30,6 +30,7 @@ use std::{
 
 use clap::Args;
 use futures_util::{Stream, StreamExt as _};
+use quorid_api::AccountName;
 use quorid_directory::{LoginName, Schema};
 pub(crate) use quorid_formats::{AccountFileFormat, FilePosition, lines::AccountImportFileReader};
 use quorid_formats::{
@@ -42,7 +43,9 @@ use super::{
     context::Context,
     destination::{CliOutputDestination, check_not_overwritten},
     errors::{Cause, CommandFailure, IntoCommandFailure as _},
-    interrupted, schema,
+    interrupted,
+    invitation::{self, SendOptions},
+    schema,
 };
 use dry_run::DryRunCreatedObjects;
 use groups::GroupImporter;
@@ -64,6 +67,7 @@ Examples:
   quorid import people.csv --map 'Hash=password_hash'
   quorid import people.csv --update          also changes existing accounts
   quorid import people.csv --update --dry-run
+  quorid import people.csv --invite          mails an invitation to each person
   quorid import slapcat.ldif --ignore jpegPhoto
   quorid export | quorid import - --servers other:7400 --ca other/ca.crt
 
@@ -91,6 +95,9 @@ members. Other entries are ignored. Attributes use their LDAP names.
 With --update, a line changes the account with its id, or else with its login name. Empty fields do not change the
 account, and a password is set only if the account has none.
 
+With --invite, the persons of the file are invited as by `quorid invitation send`, after their groups are set. A repeated
+import mails nobody twice. A dry run invites nobody.
+
 With --dry-run, the servers validate each line and change nothing. The command prints what an import would do, and
 exits with the same code.
 
@@ -109,6 +116,12 @@ pub(crate) struct ImportAccountsArgs {
     /// Change existing accounts to the values of the file
     #[arg(long)]
     update: bool,
+    /// Mail an invitation to each person of the file who cannot log in yet
+    #[arg(long)]
+    invite: bool,
+    /// With --invite, end as soon as the invitations are in the queue
+    #[arg(long, requires = "invite")]
+    no_wait: bool,
 }
 
 /// Options of the commands that import accounts, from a file or from an LDAP server.
@@ -166,6 +179,9 @@ pub(crate) async fn run(args: ImportAccountsArgs, context: &Context) -> Result<(
         check_not_overwritten(&args.file, rejected, "--rejected")?;
     }
     let source = source::open(&args.file, args.format, AccountFileFormat::Csv)?;
+    if args.invite {
+        invitation::check_possible(context).await?;
+    }
     let schema = schema::load_schema(context).await?;
     let columns = args.how.columns(schema, args.update)?;
     let lines = AccountImportFileReader::open_with_storage(
@@ -180,15 +196,20 @@ pub(crate) async fn run(args: ImportAccountsArgs, context: &Context) -> Result<(
         bytes: source.bytes,
         unit: LINES,
     };
-    import_lines(lines, origin, args.how, &columns, context).await
+    let invite = (args.invite && !args.how.dry_run).then_some(SendOptions {
+        waits: !args.no_wait,
+        ..SendOptions::default()
+    });
+    import_lines(lines, origin, args.how, &columns, invite, context).await
 }
 
-/// Imports all accounts of a source, then its groups, and prints the summary.
+/// Imports all accounts of a source, then its groups, and prints the summary. With `invite`, it invites the accounts.
 pub(crate) async fn import_lines(
     mut lines: AccountImportFileReader<'static, Box<dyn BufRead + Send>>,
     origin: SourceInfo,
     how: AccountImportOptions,
     columns: &ImportColumnRules<'static>,
+    invite: Option<SendOptions>,
     context: &Context,
 ) -> Result<(), CommandFailure> {
     let (schema, update) = (columns.schema, columns.update);
@@ -205,6 +226,7 @@ pub(crate) async fn import_lines(
         .dry_run
         .then(|| DryRunCreatedObjects::new(schema, update));
     let mut report = ImportProgressReporter::new(context.out, &origin, rejected, ledger)?;
+    report.imported = invite.map(|_| Vec::new());
     let client = context.client(how.dry_run);
     let others = lines.others.take();
 
@@ -258,7 +280,15 @@ pub(crate) async fn import_lines(
         () = interrupted() => Err(CommandFailure::interrupted()),
     };
     report.ignored = columns.ignored_others();
-    report.finish(&origin.name, ended.err())
+    let (Some(options), Some(accounts), Ok(())) = (invite, report.imported.take(), &ended) else {
+        return report.finish(&origin.name, ended.err());
+    };
+    report.stop_clock();
+    let invited = invitation::invite(&accounts, options, context).await;
+    let imported = report.finish_with(&origin.name, None, invited.as_ref().ok());
+    let failed = |failure: CommandFailure| failure.after("the accounts were imported");
+    let invited = invited.map_err(failed)?.into_result();
+    imported.and(invited)
 }
 
 /// Reports the results of imported lines in the order of the file. Returns the references and memberships of the lines,
@@ -282,6 +312,9 @@ async fn report_lines(
             ImportLineOutcome::Stopped(failure) => return Err(failure),
         };
         let login_name = object.name.clone();
+        if let Some(imported) = &mut report.imported {
+            imported.push(AccountName::Login(login_name.clone()));
+        }
         for warning in object
             .warnings
             .iter()

@@ -35,6 +35,7 @@ mod help;
 mod import;
 mod init;
 mod installation;
+mod invitation;
 mod invite;
 mod join;
 mod logins;
@@ -132,6 +133,9 @@ enum CliCommand {
     /// Prints a link to set a new password in a browser
     #[command(after_help = password_link::EXAMPLES)]
     PasswordLink(ClientArgs<password_link::PasswordLinkArgs>),
+    /// Invites persons by mail, and lists who has not answered
+    #[command(subcommand)]
+    Invitation(invitation::InvitationCommand),
     /// Disables an account and ends its sessions
     #[command(after_help = disable::DISABLE_EXAMPLES)]
     Disable(ClientArgs<disable::ActivationArgs>),
@@ -328,6 +332,7 @@ pub fn main() -> ExitCode {
         CliCommand::Group(command) => command.run(outer),
         CliCommand::Service(command) => command.run(outer),
         CliCommand::Token(command) => command.run(outer),
+        CliCommand::Invitation(command) => command.run(outer),
         CliCommand::Factor(command) => command.run(outer),
         CliCommand::App(command) => command.run(outer),
         CliCommand::Sso(command) => command.run(outer),

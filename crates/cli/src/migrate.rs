@@ -155,6 +155,7 @@ pub(crate) async fn ldap(args: LdapMigrationArgs, context: &Context) -> Result<(
         origin,
         args.how,
         &columns,
+        None,
         context,
     )
     .await

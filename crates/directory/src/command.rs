@@ -4,6 +4,7 @@ mod fingerprint;
 
 use std::fmt;
 
+use crate::account_invitation::InvitationStep;
 use crate::assertion::Assertion;
 use crate::definition::Definition;
 use crate::deleted::Tombstone;
@@ -139,6 +140,8 @@ pub enum Operation {
         /// The token to create: its id, digest, purpose and scope.
         token: NewTokenSpec,
     },
+    /// Requests, sends or cancels invitations of accounts.
+    Invitations(InvitationStep),
     /// Revokes one token, or all tokens of an account.
     RevokeTokens {
         /// The tokens to revoke: one token, or all of an account.

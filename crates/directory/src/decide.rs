@@ -1,5 +1,6 @@
 //! Executes commands: each request once. The outcome is stored and returned to every retry of the request.
 
+use crate::account_invitation::follow_account;
 use crate::command::{Command, Operation, RequestFingerprint};
 use crate::deleted::remove_expired;
 use crate::event::{CommandOutcome, CommandReply, Effect, ObjectChangeSummary, StateChangeEvent};
@@ -131,6 +132,7 @@ pub fn decide_with<V: StateView>(
             Ok(match executed.object {
                 None => Effect::Directory,
                 Some((done, changed)) => {
+                    events.extend(follow_account(view, (now, revision), done, &changed)?);
                     let change = ObjectChangeSummary::of(done, &changed);
                     object = Some(changed);
                     Effect::Object(change)
@@ -265,6 +267,7 @@ fn id_is_in_use<V: StateView>(view: &V, command: &Command) -> Result<bool, V::Er
         | Operation::Revert { .. }
         | Operation::DefineAttribute { .. }
         | Operation::Revoke(_)
+        | Operation::Invitations(_)
         | Operation::RevokeTokens { .. }
         | Operation::NoteTokenUse { .. }
         | Operation::NoteLogin { .. }

@@ -1,5 +1,6 @@
 //! Results of commands: the outcome for the client and the events to store.
 
+use crate::account_invitation::AccountInvitation;
 use crate::assertion::Assertion;
 use crate::change_record::GroupMemberChange;
 use crate::command::RequestFingerprint;
@@ -203,6 +204,13 @@ pub enum StateChangeEvent {
     VerifierRemoved {
         /// Id of the account to which the password hash belongs.
         id: ObjectId,
+    },
+    /// Stores a new or changed invitation.
+    InvitationStored(Box<AccountInvitation>),
+    /// Removes an invitation because it was cancelled or its account is deleted.
+    InvitationRemoved {
+        /// Id of the invited account.
+        account: ObjectId,
     },
     /// Stores a new token, or a token with a new time of last use.
     TokenStored(Box<AccountToken>),

@@ -226,6 +226,7 @@ impl<V: StateView> OperationExecution<'_, V> {
                 }
                 self.create_token(account, token)
             }
+            Operation::Invitations(step) => self.change_invitations(step),
             Operation::RevokeTokens { tokens: named } => {
                 let (account, tokens) = find_tokens(view, named)?;
                 if !revokes_itself(view.level()?, self.principal, named, &tokens) {

@@ -106,6 +106,8 @@ impl FeatureLevel {
     pub const SPELLINGS: Self = Self(13);
     /// Feature level from which objects with a POSIX number can have `.` in their names.
     pub(crate) const POSIX_DOTS: Self = Self(13);
+    /// Feature level from which accounts can be invited by mail.
+    pub(crate) const INVITATIONS: Self = Self(13);
     /// Feature level from which accounts that a stranger has created or taken are marked.
     pub(crate) const VOUCHING: Self = Self(13);
     /// Feature level from which links for a new password end when their account loses a mail address.
@@ -212,6 +214,7 @@ impl Operation {
                 until: _,
             } => FeatureLevel::LOCKS,
             Operation::DefineAttribute { definition: _ } => FeatureLevel::SITE_ATTRIBUTES,
+            Operation::Invitations(_) => FeatureLevel::INVITATIONS,
             Operation::Revoke(_) => FeatureLevel::REVOCATIONS,
             // Every server can decode the command that raises the feature level. A server that does not support the new
             // level stops.

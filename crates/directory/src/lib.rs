@@ -7,6 +7,7 @@
 //! Values are parsed once, where they enter the server ([`LoginName::parse`] and similar functions). The parsed types
 //! are valid by construction.
 
+mod account_invitation;
 mod api;
 mod assertion;
 mod change_record;
@@ -57,6 +58,11 @@ mod token;
 mod value;
 mod view;
 
+pub use account_invitation::{
+    AccountInvitation, DeliveryOutcome, InvitationDelivery, InvitationFailure, InvitationLink,
+    InvitationObstacle, InvitationStage, InvitationState, InvitationStep, cancellation_obstacle,
+    invitation_obstacle,
+};
 pub use api::{
     ApiAccess, ApiCall, ApiRefusal, called_apis, exchangeable_scopes, grant_value, granted_roles,
     is_api, is_oauth_client,

@@ -5,6 +5,7 @@ mod whole;
 use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
 
+use crate::account_invitation::AccountInvitation;
 use crate::assertion::Assertion;
 use crate::change_record::{ChangeRecord, GroupMemberChange};
 use crate::command::Command;
@@ -54,6 +55,7 @@ pub struct MemoryState {
     settings: BTreeMap<DirectorySetting, u64>,
     revoked: BTreeMap<HolderName, Time>,
     sso: Option<SsoConfiguration>,
+    invitations: BTreeMap<ObjectId, AccountInvitation>,
     login_epoch: Revision,
     logout_notices: BTreeMap<(TokenId, ObjectId), LogoutNotice>,
     assertions: BTreeMap<TokenId, Assertion>,
@@ -225,6 +227,13 @@ impl MemoryState {
                 let before = self.revoked.insert(holder, until);
                 assert!(before < Some(until), "more are revoked, never less");
             }
+            StateChangeEvent::InvitationStored(it) => {
+                self.invitations.insert(it.account, (**it).clone());
+            }
+            StateChangeEvent::InvitationRemoved { account } => {
+                let removed = self.invitations.remove(account);
+                assert!(removed.is_some(), "no invitation of {account} to remove");
+            }
             StateChangeEvent::SsoConfigured(sso) => self.sso = Some((**sso).clone()),
             StateChangeEvent::LoginEpochBegun(epoch) => self.login_epoch = *epoch,
             StateChangeEvent::AssertionStored(assertion) => {
@@ -311,6 +320,11 @@ impl MemoryState {
     /// Highest revision whose record was removed from the history; 0 if none was removed.
     pub fn changes_floor(&self) -> Revision {
         self.changes_floor
+    }
+
+    /// All invitations, by account.
+    pub fn invitations(&self) -> &BTreeMap<ObjectId, AccountInvitation> {
+        &self.invitations
     }
 
     /// For each holder of revoked certificates, the issue time up to which they are revoked.
@@ -609,6 +623,10 @@ impl StateView for MemoryState {
             .range(id..)
             .filter(|(other, _)| *other != id);
         Ok(later.map(|(_, it)| *it).take(limit).collect())
+    }
+
+    fn invitation(&self, account: &ObjectId) -> Result<Option<AccountInvitation>, Infallible> {
+        Ok(self.invitations.get(account).cloned())
     }
 
     fn has_unique_prefix(&self, prefix: &UniqueValueKey) -> Result<bool, Infallible> {

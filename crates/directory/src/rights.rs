@@ -12,6 +12,7 @@
 //! | attributes that managers change | yes | of ordinary objects | | | |
 //! | attributes that operators change | yes | | | | |
 //! | a password: set, or a link to set it | yes | of ordinary accounts | of ordinary accounts | yes | of ordinary accounts without one |
+//! | invite, cancel an invitation | yes | ordinary accounts | ordinary accounts | | |
 //! | a password: remove | yes | of ordinary accounts | | yes | |
 //! | delete | yes | ordinary objects | | yes | ordinary accounts without a password |
 //! | restore what was deleted | yes | what was ordinary | | | what was an ordinary account without a password |
@@ -138,6 +139,10 @@ pub enum Action<'a> {
     ChangeFactors(&'a DirectoryObject),
     /// Reading the history of the object with this id, or of all objects if it is `None`.
     ReadHistory(Option<ObjectId>),
+    /// Requesting or cancelling invitations. Each account also needs the right to create a password link for it.
+    Invite,
+    /// Reading the invitations of all accounts.
+    ReadInvitations,
     /// Changing the cluster, or reading its internal state.
     Operate,
 }
@@ -403,9 +408,29 @@ pub(crate) fn check_rights<O: ObjectView>(
         Action::ReadHistory(_) if asking.has(Role::UserManager) => Ok(()),
         Action::ReadHistory(Some(of)) if asking.is(&of) => Ok(()),
         Action::ReadHistory(_) => Err(role_needed(Role::UserManager)),
+        Action::Invite | Action::ReadInvitations
+            if asking.has(Role::HelpDesk) || asking.has(Role::UserManager) =>
+        {
+            Ok(())
+        }
+        Action::Invite | Action::ReadInvitations => Err(role_needed(Role::HelpDesk)),
         Action::Operate if asking.has(Role::Operator) => Ok(()),
         Action::Operate => Err(role_needed(Role::Operator)),
     }
+}
+
+/// Whether an account may log in, and has the roles to set the password of `target`.
+pub(crate) fn may_set_password<O: ObjectView>(
+    objects: &O,
+    now: Time,
+    account: &ObjectId,
+    target: &DirectoryObject,
+) -> Result<bool, O::Error> {
+    let is_active = objects
+        .object(account)?
+        .is_some_and(|it| it.may_log_in(now));
+    let client = ClientWithRoles::of_account(objects, *account)?;
+    Ok(is_active && client.level(objects, target)? >= ObjectAccessLevel::Password)
 }
 
 /// The client of a request, with the roles that it has in the current state.
@@ -456,6 +481,10 @@ impl ClientWithRoles {
         if !object.as_ref().is_some_and(is_as_checked) {
             return reject(ended);
         }
+        Ok(Self::of_account(objects, account)?)
+    }
+
+    fn of_account<O: ObjectView>(objects: &O, account: ObjectId) -> Result<Self, O::Error> {
         let roles = roles_of(objects, &account)?;
         Ok(match roles.contains(&Role::Operator) {
             true => Self::Operator,

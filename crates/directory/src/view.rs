@@ -1,5 +1,6 @@
 //! Traits for read access to the directory's state, which the rules need.
 
+use crate::account_invitation::AccountInvitation;
 use crate::assertion::Assertion;
 use crate::change_record::{ChangeRecord, GroupMemberChange};
 use crate::deleted::{Expiry, LoginNameReservation, Tombstone};
@@ -122,6 +123,9 @@ pub trait StateView: DirectoryHistoryReader {
 
     /// All tokens of an account, in the order of their token ids.
     fn tokens_of(&self, account: &ObjectId) -> Result<Vec<AccountToken>, Self::Error>;
+
+    /// The invitation of an account; `None` if it has none.
+    fn invitation(&self, account: &ObjectId) -> Result<Option<AccountInvitation>, Self::Error>;
 
     /// Whether the index of unique values has a key that begins with this one, or equals it.
     fn has_unique_prefix(&self, prefix: &UniqueValueKey) -> Result<bool, Self::Error>;

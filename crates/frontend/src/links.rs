@@ -1,5 +1,6 @@
 //! Links with which people set a password in a browser.
 
+pub use quorid_outbound::mail::invitations::NO_MAIL_SERVER;
 use quorid_service::SsoAvailability;
 
 use super::Frontend;

@@ -6,13 +6,15 @@ use std::{cell::RefCell, sync::Arc, time::Duration};
 
 use parking_lot::Mutex;
 use prometheus::{
-    Encoder as _, HistogramOpts, HistogramVec, IntCounter, IntCounterVec, IntGauge, Opts, Registry,
-    TextEncoder, core::Collector, proto::MetricType,
+    Encoder as _, HistogramOpts, HistogramVec, IntCounter, IntCounterVec, IntGauge, IntGaugeVec,
+    Opts, Registry, TextEncoder, core::Collector, proto::MetricType,
 };
 use quorid_directory::Revision;
 use quorid_net::tls::CertificateExpiryTimes;
 use quorid_runtime::{audit::AuditMetrics, seams::Clock};
-use quorid_service::{FailedLoginCounts, ObservedCluster, RaftRole, ServerStatus};
+use quorid_service::{
+    FailedLoginCounts, InvitationCounts, ObservedCluster, RaftRole, ServerStatus,
+};
 use tokio::{
     sync::watch,
     time::{MissedTickBehavior, interval},
@@ -144,6 +146,7 @@ pub struct Metrics {
     deleted: IntGauge,
     changes: IntGauge,
     changes_bytes: IntGauge,
+    invitations: IntGaugeVec,
     staged_changes: IntGauge,
     watchers: IntGauge,
     lately: LastHourServerStatistics,
@@ -331,6 +334,13 @@ impl Metrics {
                 "quorid_changes_bytes",
                 "Room that the kept changes take, as the setting history_bytes counts it",
             ),
+            invitations: register(
+                described,
+                IntGaugeVec::new(
+                    Opts::new("quorid_invitations", "Invitations of accounts, by state"),
+                    &["state"],
+                ),
+            ),
             staged_changes: gauge(
                 "quorid_staged_changes",
                 "Large changes of members that are not finished",
@@ -391,6 +401,20 @@ impl Metrics {
         self.token_requests
             .with_label_values(&[grant, result])
             .inc();
+    }
+
+    /// Sets the numbers of invitations.
+    pub fn count_invitations(&self, counts: InvitationCounts) {
+        for (state, count) in [
+            ("waiting", counts.waiting),
+            ("deferred", counts.deferred),
+            ("sent", counts.sent),
+            ("failed", counts.failed),
+            ("answered", counts.answered),
+        ] {
+            let gauge = self.invitations.with_label_values(&[state]);
+            gauge.set(i64::try_from(count).unwrap_or(i64::MAX));
+        }
     }
 
     /// Records the result of the last scheduled backup: an error text, or an empty text after

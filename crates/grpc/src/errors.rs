@@ -9,6 +9,7 @@ use quorid_directory::{
     InvalidAttributeDefinition, InvalidNameReason, InvalidRequestId, InvalidSearchFilter,
     InvalidSettingChangeReason, InvalidTokenId, UnknownAttributeError, ValueError,
 };
+use quorid_frontend::links::NO_MAIL_SERVER;
 use quorid_oidc::InvalidOidcIssuerUrl;
 use quorid_passwords::{PasswordHashingError, UnsupportedHash};
 use quorid_runtime::access::AccessDenied;
@@ -145,6 +146,14 @@ impl From<RequestError> for Status {
 
 /// Error of a unary call. It lets `?` convert the errors of other crates, which cannot be converted into `Status` itself.
 pub(crate) struct CallError(Status);
+
+impl CallError {
+    /// The error for invitations at a server without mail settings.
+    pub(crate) fn no_mail_server() -> Self {
+        let info = info(Code::FailedPrecondition, Reason::InvalidSetting);
+        Self(info.with("setting", "mail.server").status(NO_MAIL_SERVER))
+    }
+}
 
 impl From<CallError> for Status {
     fn from(error: CallError) -> Self {

@@ -2,6 +2,7 @@
 //!
 //! This crate is internal: its public items may change in any version.
 
+mod account_invitations;
 mod accounts;
 pub mod backup;
 mod call;
@@ -29,8 +30,9 @@ use std::sync::Arc;
 
 use axum::middleware;
 use quorid_api::proto::{
-    accounts_server::AccountsServer, changes_server::ChangesServer, cluster_server::ClusterServer,
-    deleted_server::DeletedServer, factors_server::FactorsServer, groups_server::GroupsServer,
+    account_invitations_server::AccountInvitationsServer, accounts_server::AccountsServer,
+    changes_server::ChangesServer, cluster_server::ClusterServer, deleted_server::DeletedServer,
+    factors_server::FactorsServer, groups_server::GroupsServer,
     invitations_server::InvitationsServer, logins_server::LoginsServer, mail_server::MailServer,
     requests_server::RequestsServer, schema_server::SchemaServer, sso_server::SsoServer,
     tokens_server::TokensServer,
@@ -71,6 +73,7 @@ pub fn router(frontend: &Arc<Frontend>) -> axum::Router {
     }
     add_services!(
         AccountsServer,
+        AccountInvitationsServer,
         GroupsServer,
         RequestsServer,
         SchemaServer,

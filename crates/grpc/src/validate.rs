@@ -45,6 +45,13 @@ impl GrpcCall<'_> {
             Change::UpdateGroup(it) => call.update_group(it).await?.map(group),
             Change::DeleteGroup(it) => call.delete_group(it).await?.map(Validated::Deleted),
             Change::ChangeMembers(it) => call.change_members(it).await?.map(group),
+            Change::SendInvitations(it) => {
+                call.send_invitations(it).await?.map(Validated::Invitations)
+            }
+            Change::CancelInvitations(it) => call
+                .cancel_invitations(it)
+                .await?
+                .map(Validated::Invitations),
             Change::ResetFactors(it) => call.reset_factors(it).await?.map(Validated::FactorsReset),
         };
         Ok(validated.map(|result| ValidateResponse {

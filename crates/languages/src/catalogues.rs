@@ -15,6 +15,7 @@ macro_rules! files {
             "device",
             "factors",
             "home",
+            "invitation",
             "link",
             "login",
             "logout",

@@ -1,5 +1,6 @@
 //! Sends mail through the configured mail server. Without one, no mail is sent.
 
+pub mod invitations;
 pub mod notices;
 
 use std::{
@@ -29,11 +30,16 @@ use quorid_languages::Language;
 use quorid_runtime::seams::{Clock, RandomByteSource};
 use quorid_service::{DirectoryService, SsoAvailability};
 use serde::Deserialize;
-use tokio::sync::{Semaphore, SemaphorePermit};
+use tokio::{
+    sync::{Semaphore, SemaphorePermit},
+    time::timeout,
+};
 use zeroize::Zeroizing;
 
-/// Time-out for each step of sending a mail.
+/// Time-out for the connection to the mail server.
 const PATIENCE: Duration = Duration::from_secs(20);
+/// Time-out for a whole mail. The mail library would wait forever for a reply.
+const MAIL_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Pauses between the attempts to send a mail while the mail server is busy or unreachable.
 pub const PAUSES: [Duration; 3] = [
@@ -89,6 +95,8 @@ pub struct MailSettings {
     /// Path of a PEM file with certificate authorities that are trusted for the mail server; none
     /// to trust those of the system.
     pub authorities: Option<PathBuf>,
+    /// Maximum number of invitations that are mailed in a minute.
+    pub invitations_per_minute: u32,
     /// Language of mails to accounts that have none with a catalogue.
     pub language: Language,
 }
@@ -148,6 +156,9 @@ pub enum MailError {
     /// The mail server refused the message or is unreachable.
     #[error("cannot deliver the message to the mail server: {}", whole(.0))]
     Server(#[from] lettre::transport::smtp::Error),
+    /// The mail server has stopped answering. It may have taken the message.
+    #[error("the mail server has not answered within {} s", MAIL_TIMEOUT.as_secs())]
+    Timeout,
 }
 
 impl MailError {
@@ -157,6 +168,7 @@ impl MailError {
     pub fn may_pass(&self) -> bool {
         match self {
             Self::Server(error) => !error.is_permanent(),
+            Self::Timeout => true,
             Self::File { .. } | Self::Pem(_) | Self::Address(_) | Self::Message(_) => false,
         }
     }
@@ -173,6 +185,7 @@ pub struct MailClient {
     server: AsyncSmtpTransport<Tokio1Executor>,
     from: Mailbox,
     language: Language,
+    invitations_per_minute: u32,
     places: Semaphore,
     clock: Arc<dyn Clock>,
     entropy: Arc<dyn RandomByteSource>,
@@ -209,6 +222,7 @@ impl MailClient {
             server: server.build(),
             from,
             language: settings.language,
+            invitations_per_minute: settings.invitations_per_minute,
             places: Semaphore::new(PLACES),
             clock,
             entropy,
@@ -254,7 +268,8 @@ impl MailClient {
             .raw_header(HeaderValue::new(automatic, "auto-generated".to_owned()))
             .header(ContentType::TEXT_PLAIN)
             .body(text)?;
-        self.server.send(message).await?;
+        let sent = timeout(MAIL_TIMEOUT, self.server.send(message)).await;
+        sent.ok().ok_or(MailError::Timeout)??;
         Ok(())
     }
 }

@@ -2,6 +2,7 @@
 //! from a data directory of format version 1.
 
 mod format_one;
+mod invitations;
 mod sessions;
 
 use std::{
@@ -193,6 +194,7 @@ fn restore_backup(
         // The loaded rows are compared with the row count and checksum from the earlier
         // verification of the backup, because the file may have been changed since.
         state.install(loader.finish(backup.totals)?)?;
+        invitations::fail_queued(state)?;
         if let Some(now) = end_sessions {
             sessions::end_all(state, now)?;
         }

@@ -166,6 +166,10 @@ async fn metrics(State(web): State<Arc<Web>>, request: Request) -> Response {
         Ok(status) => status,
         Err(error) => return fault(&error),
     };
+    match service.account_invitations().counts() {
+        Ok(counts) => web.metrics.count_invitations(counts),
+        Err(error) => return fault(&error),
+    }
     let text = web.metrics.text(
         &status,
         web.expiry.now(),

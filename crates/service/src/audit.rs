@@ -4,6 +4,7 @@
 //! The service writes the audit log, because the requests of all interfaces pass through the
 //! service. So no interface can omit the audit lines.
 
+mod invitations;
 mod logins;
 mod oauth;
 
@@ -262,6 +263,8 @@ pub(super) fn refused(action: Action<'_>, what: &str) -> AuditLine {
             };
             ("read_changes", line)
         }
+        Action::Invite => ("invite_accounts", AuditLine::default()),
+        Action::ReadInvitations => ("read_invitations", AuditLine::default()),
         Action::Operate => ("operate", AuditLine::default()),
     };
     (line.action, line.reason) = (action, what.to_owned());
@@ -367,6 +370,7 @@ fn operation_line(operation: &Operation, schema: &Schema, by: AuditLine) -> Audi
             let line = adding(vec![format!("token {}", token.id)], selector_line(account));
             (created_token(token.purpose), line)
         }
+        Operation::Invitations(step) => invitations::line(step),
         Operation::RevokeTokens { tokens } => {
             let line = match tokens {
                 TokenSelector::Id(id) => removing(format!("token {id}"), AuditLine::default()),

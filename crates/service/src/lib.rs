@@ -8,6 +8,7 @@
 //! This crate is internal: its public items may change in any version.
 
 mod account_authorization;
+mod account_invitations;
 mod audit;
 mod authorization;
 mod bare_password;
@@ -54,13 +55,11 @@ use parking_lot::Mutex;
 use quorid_directory::Time;
 use quorid_node::RaftNode;
 
-use self::{
-    audit::RefusalAuditRateLimiter, by_token::TokenLastUseTimes,
-    forgotten_passwords::PasswordResetRateLimiter, guard::PasswordGuessThrottle,
-    invitations::OpenClusterInvitations, logins::VerifiedLoginCache, reading::RecentListPositions,
-    recent_logins::LoginTable,
-};
 pub use self::{
+    account_invitations::{
+        AccountInvitations, InvitationCounts, InvitationList, InvitationMail, InvitationOutcome,
+        InvitationQuery, ShownInvitation,
+    },
     changes::{
         ChangePageLimits, ChangeSubscription, ChangeSubscriptionStart, DirectoryChangesPage,
         ObjectChangesPage, ObjectHistoryCursor, VisibleChange,
@@ -105,6 +104,12 @@ pub use self::{
         VerifiedCode,
     },
     tokens::{NewTokenWithSecret, TokenCreationRequest, TokenWithLoginName},
+};
+use self::{
+    audit::RefusalAuditRateLimiter, by_token::TokenLastUseTimes,
+    forgotten_passwords::PasswordResetRateLimiter, guard::PasswordGuessThrottle,
+    invitations::OpenClusterInvitations, logins::VerifiedLoginCache, reading::RecentListPositions,
+    recent_logins::LoginTable,
 };
 /// Parameters and results of operations on the Raft cluster.
 pub use quorid_node::{

@@ -1,8 +1,9 @@
 //! Finds the changes in the history about which the owner of an account is told.
 
 use quorid_directory::{
-    ChangeAuthor, ChangeRecord, LOCALE, MAIL, ObjectChangeKind, ObjectKind, ObjectView as _,
-    PasswordEffect, Revision, SecondFactorKind, Time, TokenPurpose, object_at_version,
+    ChangeAuthor, ChangeRecord, InvitationState, LOCALE, MAIL, ObjectChangeKind, ObjectKind,
+    ObjectView as _, PasswordEffect, Revision, SecondFactorKind, StateView as _, Time,
+    TokenPurpose, object_at_version,
 };
 use quorid_state::ReadView;
 use quorid_storage::Fault;
@@ -75,7 +76,10 @@ fn notices_of(
     revision: Revision,
     record: &ChangeRecord,
 ) -> Result<Vec<OwnerNotice>, Fault> {
-    let change = login_change(record);
+    let change = match login_change(record) {
+        Some(_) if answers_invitation(view, revision, record)? => None,
+        change => change,
+    };
     // The first address of an account replaces none, so there is nobody to warn.
     let mail = record
         .attributes
@@ -113,6 +117,16 @@ fn notices_of(
         })
     });
     Ok(notices.collect())
+}
+
+/// Whether a change gives an invited account its first password or passkey, which the invitation has asked for.
+fn answers_invitation(
+    view: &ReadView,
+    revision: Revision,
+    record: &ChangeRecord,
+) -> Result<bool, Fault> {
+    let state = view.invitation(&record.id)?.map(|it| it.state);
+    Ok(matches!(state, Some(InvitationState::Answered { revision: at, .. }) if at == revision))
 }
 
 /// The change of the password or of second factors in a record. A first passkey that replaces the random password of a new

@@ -101,6 +101,7 @@ stored_oneof! {
         Revert { revision } => Revert(proto::Revert { revision }),
         DefineAttribute { definition } => DefineAttribute(definition),
         Revoke(revocation) => Revoke(revocation),
+        Invitations(step) => Invitations(step),
         NoteTokenUse { token } => NoteTokenUse(token),
         NoteLogin { account } => NoteLogin(account),
         DeleteUnusedInvitation { account } => DeleteUnusedInvitation(account),

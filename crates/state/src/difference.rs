@@ -6,7 +6,8 @@ use quorid_directory::{
 use quorid_storage::{Fault, StateTableReader as _};
 
 use super::{
-    ReadView, change, expirations, index, last_login, member, redaction, staged, token, tombstone,
+    ReadView, account_invitation, change, expirations, index, last_login, member, redaction,
+    staged, token, tombstone,
 };
 
 impl ReadView {
@@ -22,6 +23,7 @@ impl ReadView {
             (&member::GROUPS_OF, model.memberships().len()),
             (&token::TABLE, model.tokens().len()),
             (&token::OF_ACCOUNT, model.tokens().len()),
+            (&account_invitation::TABLE, model.invitations().len()),
             (&tombstone::TABLE, model.tombstones().len()),
             (&tombstone::FORMER, model.all_former().len()),
             (&expirations::RESERVED, model.reserved().len()),
@@ -51,6 +53,11 @@ impl ReadView {
         }
         if self.revoked()? != *model.revoked() {
             return Ok(Some("the revoked certificates differ"));
+        }
+        for (account, invitation) in model.invitations() {
+            if self.invitation(account)?.as_ref() != Some(invitation) {
+                return Ok(Some("an invitation differs"));
+            }
         }
         for (id, token) in model.tokens() {
             if self.token(id)?.as_ref() != Some(token) {

@@ -7,6 +7,7 @@
 //!
 //! This crate is internal: its public items may change in any version.
 
+mod account_invitation;
 mod assertion;
 mod change;
 mod codec;
@@ -103,6 +104,11 @@ const TABLES: StateTableDefinitions = &[
     &staged::TABLE,
     &staged::MEMBERS,
     &assertion::TABLE,
+    &account_invitation::TABLE,
+    &account_invitation::WAITING,
+    &account_invitation::DEFERRED,
+    &account_invitation::SENT,
+    &account_invitation::FAILED,
 ];
 
 /// Defines a table in the usual way: keys and values are bytes, the digest covers all rows, and a snapshot is valid if

@@ -154,6 +154,13 @@ macro_rules! uncached_lookups {
             token::of_account(self.rows(), account)
         }
 
+        fn invitation(
+            &self,
+            account: &ObjectId,
+        ) -> Result<Option<quorid_directory::AccountInvitation>, Fault> {
+            $crate::account_invitation::find(self.rows(), account)
+        }
+
         fn has_unique_prefix(&self, prefix: &UniqueValueKey) -> Result<bool, Fault> {
             Ok(!$crate::unique::holders_with_prefix(self.rows(), prefix, 1)?.is_empty())
         }

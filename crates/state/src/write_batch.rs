@@ -15,7 +15,7 @@ use quorid_storage::{
 };
 
 use super::{
-    assertion, change,
+    account_invitation, assertion, change,
     command::PartlyDecodedLogCommand,
     expirations, last_login,
     lookups::uncached_lookups,
@@ -210,6 +210,10 @@ impl<'b, 't> StateWriteBatch<'b, 't> {
                 verifier::put(self.batch, id, verifier)
             }
             StateChangeEvent::VerifierRemoved { id } => verifier::remove(self.batch, id),
+            StateChangeEvent::InvitationStored(it) => account_invitation::put(self.batch, it),
+            StateChangeEvent::InvitationRemoved { account } => {
+                account_invitation::remove(self.batch, account)
+            }
             StateChangeEvent::TokenStored(it) => token::put(self.batch, it),
             StateChangeEvent::TokenRemoved { id } => token::remove(self.batch, id),
             StateChangeEvent::LastLoginStored { account, day } => {

@@ -14,6 +14,7 @@ mod factors;
 mod fields;
 mod file_forms;
 mod importing;
+mod invitations;
 mod links;
 mod lists;
 mod live;
@@ -460,6 +461,7 @@ async fn page(visit: &Visit, headers: &HeaderMap) -> Result<Reply, ServiceError>
         Route::New => objects::new(visit, is_group).await,
         Route::Create => objects::create(visit, is_group).await,
         Route::Import => importing::route(visit).await,
+        Route::Invitations => invitations::route(visit).await,
         Route::Deleted => deleted::list(visit).await,
         Route::Restore => deleted::restore(visit).await,
         Route::Changes => changes::latest(visit).await,
@@ -490,6 +492,7 @@ async fn of_object(
         ObjectRoute::ChangeGroups => memberships::change_groups(visit, named).await,
         ObjectRoute::SetPassword => objects::set_password(visit, named).await,
         ObjectRoute::CreatePasswordLink => links::create(visit, named).await,
+        ObjectRoute::Invite => invitations::change(visit, named).await,
         ObjectRoute::ResetFactors => factor_reset::reset(visit, named).await,
         ObjectRoute::Tokens => tokens::show(visit, named).await,
         ObjectRoute::ChangeTokens => tokens::change(visit, named).await,

@@ -39,6 +39,8 @@ pub(crate) enum Url<'a> {
     NewAccount,
     /// Action on the accounts that are selected in a list.
     Selection,
+    /// Invitations of accounts by mail.
+    Invitations,
     Groups,
     NewGroup,
     Import,
@@ -72,6 +74,8 @@ pub(crate) enum Url<'a> {
     SetPassword(ObjectId),
     /// Form that creates a link for a new password.
     PasswordLink(ObjectId),
+    /// Form that invites an account by mail, or cancels its invitation.
+    Invitation(ObjectId),
     ResetFactors(ObjectId),
     Tokens(ObjectId),
     Members(ObjectId),
@@ -166,6 +170,8 @@ impl Display for Url<'_> {
             Self::GroupsOf(object) => write!(f, "{object}/groups"),
             Self::SetPassword(id) => write!(f, "{CONSOLE}/accounts/{id}/password"),
             Self::PasswordLink(id) => write!(f, "{CONSOLE}/accounts/{id}/password-link"),
+            Self::Invitations => write!(f, "{CONSOLE}/invitations"),
+            Self::Invitation(id) => write!(f, "{CONSOLE}/accounts/{id}/invitation"),
             Self::ResetFactors(id) => write!(f, "{CONSOLE}/accounts/{id}/factors"),
             Self::Tokens(id) => write!(f, "{CONSOLE}/accounts/{id}/tokens"),
             Self::Members(id) => write!(f, "{CONSOLE}/groups/{id}/members"),
@@ -278,6 +284,8 @@ mod tests {
             Url::GroupsOf(app),
             Url::SetPassword(id),
             Url::PasswordLink(id),
+            Url::Invitations,
+            Url::Invitation(id),
             Url::ResetFactors(id),
             Url::Tokens(id),
             Url::Members(id),

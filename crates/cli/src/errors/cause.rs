@@ -64,6 +64,8 @@ causes! {
     KindDiffers = "KIND_DIFFERS",
     /// The servers rejected some lines of an import file.
     LinesRejected = "LINES_REJECTED",
+    /// Some persons were not sent an invitation, or their invitations were not cancelled.
+    NotInvited = "NOT_INVITED",
     /// An import file ends in the middle of a line.
     TruncatedFile = "TRUNCATED_FILE",
     /// Two servers have different copies of the directory at the same revision.

@@ -3,6 +3,7 @@
 use std::{fmt, io::Write as _, time::Instant};
 
 use indicatif::{ProgressBar, ProgressStyle};
+use quorid_api::AccountName;
 use quorid_formats::entries::IgnoredLdifItemCounts;
 use serde::Serialize;
 use serde_json::{Value, json};
@@ -18,6 +19,7 @@ use crate::{
     destination::CliOutputDestination,
     errors::{Cause, CommandFailure},
     export::csv_line,
+    invitation,
     terminal::{CliOutputWriter, escape, to_json},
 };
 
@@ -69,6 +71,10 @@ pub(super) struct ImportProgressReporter {
     out: CliOutputWriter,
     progress: ProgressBar,
     began: Instant,
+    /// Duration of the import in seconds, once it has ended.
+    seconds: Option<f64>,
+    /// Accounts of the lines that were not rejected. `None` unless they are to be invited.
+    pub(super) imported: Option<Vec<AccountName>>,
     accounts: ImportOutcomeCounts,
     /// Counts of the imported groups. None while accounts are imported, and for sources without groups.
     groups: Option<ImportOutcomeCounts>,
@@ -106,6 +112,8 @@ impl ImportProgressReporter {
             out,
             progress: progress(origin.bytes),
             began: Instant::now(),
+            seconds: None,
+            imported: None,
             accounts: ImportOutcomeCounts::default(),
             groups: None,
             passed_over: IgnoredLdifItemCounts::default(),
@@ -331,24 +339,45 @@ impl ImportProgressReporter {
         summary
     }
 
+    /// Removes the progress bar. Returns the duration of the import up to the first call, in seconds.
+    pub(super) fn stop_clock(&mut self) -> f64 {
+        self.progress.finish_and_clear();
+        let seconds = self.began.elapsed().as_secs_f64();
+        *self.seconds.get_or_insert(seconds)
+    }
+
     /// Prints the summary. Fails if something stopped the import or if lines were rejected.
     pub(super) fn finish(
-        mut self,
+        self,
         source: &str,
         stopped: Option<CommandFailure>,
     ) -> Result<(), CommandFailure> {
-        self.progress.finish_and_clear();
+        self.finish_with(source, stopped, None)
+    }
+
+    /// Like [`finish`](Self::finish), with the result of the invitations in the summary.
+    pub(super) fn finish_with(
+        mut self,
+        source: &str,
+        stopped: Option<CommandFailure>,
+        invited: Option<&invitation::Report>,
+    ) -> Result<(), CommandFailure> {
         let dry_run = self.ledger.is_some();
-        let seconds = self.began.elapsed().as_secs_f64();
+        let seconds = self.stop_clock();
         self.note_passed_over();
         let summary = if self.out.is_json() {
-            to_json(&self.summary(stopped.is_none(), seconds))?
+            let mut summary = self.summary(stopped.is_none(), seconds);
+            if let Some(invited) = invited {
+                summary["invitations"] = json!(invited);
+            }
+            to_json(&summary)?
         } else if dry_run {
             format!("dry run: {}; nothing was changed", self.counts())
         } else {
             let rate = self.accounts.created as f64 / seconds.max(0.001);
             let counts = self.counts();
-            format!("{counts} in {seconds:.1} s ({rate:.0} created/s)")
+            let invited = invited.map(|it| format!("\n{it}")).unwrap_or_default();
+            format!("{counts} in {seconds:.1} s ({rate:.0} created/s){invited}")
         };
         self.show(&summary)?;
         let listed = match self.file.take() {

@@ -69,6 +69,7 @@ impl MailOptions {
         place: &ServerInstallOptions,
     ) -> CommandResult<Option<SharedMailSettings>> {
         let section = MailConfigSection {
+            invitations_per_minute: None,
             server: self.mail_server.clone(),
             from: self.mail_from.clone(),
             tls: self.mail_tls,

@@ -3,6 +3,7 @@
 use sha2::{Digest, Sha256};
 
 use super::{Command, GroupMemberEdits, HashChange, ObjectSelector, Operation, TokenSelector};
+use crate::account_invitation::InvitationStep;
 use crate::definition::AttributeProperties;
 use crate::edit::{AttributeEdit, EditAction};
 use crate::model::Revision;
@@ -111,6 +112,7 @@ impl Command {
             Operation::CreateToken { account, token } => {
                 hash.tag(15).selector(account).token(token)
             }
+            Operation::Invitations(step) => hash.tag(40).invitations(step),
             Operation::RevokeTokens { tokens } => match tokens {
                 TokenSelector::Id(id) => hash.tag(16).tag(1).bytes(id.as_bytes()),
                 TokenSelector::AllOfAccount(account) => hash.tag(16).tag(2).selector(account),
@@ -288,6 +290,21 @@ impl RequestFieldHasher {
             hash.bytes(api.api.as_bytes()).flag(api.is_optional);
             hash.list(&api.scopes, |hash, scope| hash.text(scope))
         })
+    }
+
+    fn invitations(&mut self, step: &InvitationStep) -> &mut Self {
+        match step {
+            InvitationStep::Request { accounts, again } => {
+                self.tag(1).selectors(accounts).flag(*again)
+            }
+            InvitationStep::Cancel(accounts) => self.tag(2).selectors(accounts),
+            InvitationStep::Issue(links) => self
+                .tag(3)
+                .each(links, |hash, it| hash.bytes(it.id.as_bytes())),
+            InvitationStep::Report(deliveries) => self
+                .tag(4)
+                .each(deliveries, |hash, it| hash.bytes(it.link.as_bytes())),
+        }
     }
 
     fn properties(&mut self, properties: &AttributeProperties) -> &mut Self {

@@ -77,6 +77,9 @@ impl MemoryState {
                 .keys()
                 .all(|id| self.objects.contains_key(id))
         );
+        for account in self.invitations.keys() {
+            assert!(self.objects.contains_key(account), "{account} is invited");
+        }
         for token in self.tokens.values() {
             let account = self.objects.get(&token.account);
             assert!(account.is_some_and(|it| it.kind.is_account()), "{token:?}");

@@ -309,6 +309,8 @@ fn assert_told_truly(outcome: &CommandOutcome, events: &[StateChangeEvent]) {
         | StateChangeEvent::LevelRaised { .. }
         | StateChangeEvent::VerifierStored { .. }
         | StateChangeEvent::VerifierRemoved { .. }
+        | StateChangeEvent::InvitationStored(_)
+        | StateChangeEvent::InvitationRemoved { .. }
         | StateChangeEvent::TokenStored(_)
         | StateChangeEvent::TokenRemoved { .. }
         | StateChangeEvent::OutcomeRecorded { .. }

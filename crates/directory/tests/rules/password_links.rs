@@ -30,7 +30,7 @@ fn log() -> CommandExecutingTestDirectory {
 }
 
 /// Gives an account a role through a new group.
-fn give(log: &mut CommandExecutingTestDirectory, group: u8, role: Role, name: &str) {
+pub(crate) fn give(log: &mut CommandExecutingTestDirectory, group: u8, role: Role, name: &str) {
     let given = set("role", role.as_str());
     for operation in [
         create_group(group, role.as_str()),

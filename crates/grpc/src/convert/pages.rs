@@ -101,6 +101,8 @@ pub(crate) const TOKENS: PageTokenFormat<(ObjectId, TokenId)> = PageTokenFormat 
     },
 };
 
+pub(crate) const INVITATIONS: PageTokenFormat<ObjectId> = PageTokenFormat { list: 8, ..DELETED };
+
 impl<Cursor> PageTokenFormat<Cursor> {
     /// Creates the token for the page after the position `next`; an empty text if there is no such page.
     ///

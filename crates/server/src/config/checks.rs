@@ -321,6 +321,11 @@ pub(super) fn mail(
         user: flags.user,
         password_file: flags.password_file,
         authorities: flags.authorities,
+        invitations_per_minute: within(
+            "mail.invitations_per_minute",
+            flags.invitations_per_minute.unwrap_or(600),
+            1..=60_000,
+        )?,
         language,
     };
     if settings.tls == MailTlsMode::None && !settings.is_local() {

@@ -75,6 +75,7 @@ impl fmt::Display for ValidatedServerConfig {
             writeln!(f, "server = {}", quoted(mail.server()))?;
             writeln!(f, "from = {}", quoted(&mail.from))?;
             writeln!(f, "tls = \"{}\"", mail.tls.as_str())?;
+            lines!(f, mail => invitations_per_minute);
             if let Some(user) = &mail.user {
                 writeln!(f, "user = {}", quoted(user))?;
             }

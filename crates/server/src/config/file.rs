@@ -210,6 +210,7 @@ mod tests {
             user = "id"
             password_file = "mail.password"
             authorities = "mail.pem"
+            invitations_per_minute = 30
         "#;
         let settings = parse(Path::new("quorid.toml"), text).expect("valid");
         assert_eq!(

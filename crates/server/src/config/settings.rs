@@ -394,6 +394,9 @@ settings! {
         /// those that the system trusts]
         #[arg(long, in_table("mail"), value_name = "FILE")]
         pub authorities: Option<PathBuf>,
+        /// Maximum number of invitations that are mailed in a minute [default: 600]
+        #[arg(long, in_table("mail"), value_name = "NUMBER")]
+        pub invitations_per_minute: Option<u32>,
     }
 }
 

@@ -15,7 +15,7 @@ use quorid_net::{
 use quorid_node::{ClusterNodeConfig, ObservedCluster, RaftNode, StartingClusterNode, peer_port};
 use quorid_outbound::{
     logout_notices::LogoutNoticeSender,
-    mail::{self, MailClient},
+    mail::{self, MailClient, invitations::InvitationSender},
 };
 use quorid_passwords::HashPool;
 use quorid_runtime::{
@@ -241,6 +241,13 @@ impl RunningServer {
             threads: Arc::clone(&threads),
         });
         frontend.serve_status_requests();
+        let links = Arc::downgrade(&frontend);
+        let invitations = InvitationSender {
+            service: Arc::downgrade(&frontend.service),
+            mail: frontend.mail.clone(),
+            url: Box::new(move |code| Some(links.upgrade()?.mailed_link(code))),
+        };
+        drop(threads.connection_runtime().spawn(invitations.run()));
         let web = Arc::new(Web::new(
             Arc::clone(&frontend),
             config.console,

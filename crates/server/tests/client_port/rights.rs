@@ -59,6 +59,9 @@ const TABLE: &[(&str, &str)] = &[
     ("CreateToken as a client secret", "oO"),
     ("CreatePasswordLink", "oOmh"),
     ("CreatePasswordLink for somebody with a role", "oOr"),
+    ("SendInvitations", "oOmh"),
+    ("CancelInvitations", "oOmh"),
+    ("ListInvitations", "oOmh"),
     ("ListTokens", "oOm"),
     ("ListTokens of oneself", READERS),
     ("RevokeTokens", "oOmh"),
@@ -263,6 +266,10 @@ async fn every_call_is_allowed_as_in_the_table() {
                 !may.contains(column),
                 "{what} by {column}: {result:?}"
             );
+            // This server has no mail server.
+            if *what == "SendInvitations" && code == Some(Code::FailedPrecondition) {
+                continue;
+            }
             // A call that the caller is allowed to make succeeds, or fails only because its object
             // does not exist.
             let missing = matches!(code, Some(Code::NotFound | Code::AlreadyExists));

@@ -16,7 +16,7 @@ use futures_util::{FutureExt as _, StreamExt as _, stream};
 use http::{StatusCode, request::Parts};
 use parking_lot::{Mutex, MutexGuard};
 use quorid_api::proto::{Account, CreateAccountRequest};
-use quorid_directory::{ObjectId, Role, Schema};
+use quorid_directory::{LoginName, ObjectId, ObjectSelector, Role, Schema};
 use quorid_formats::{
     AccountFileFormat, PERSON, SERVICE,
     account::ParsedAccount,
@@ -41,7 +41,7 @@ use self::{
 use super::{
     Reply,
     file_forms::{FileForm, UploadedFile},
-    respond_to,
+    invitations, respond_to,
     visit::Visit,
 };
 use crate::{
@@ -88,6 +88,8 @@ struct WebConsoleImportProgress {
     /// Lines for which the import has something to do.
     left: Vec<PendingImportLine>,
     created: usize,
+    /// Created accounts, which the visitor can invite.
+    to_invite: Vec<ObjectSelector>,
     unchanged: usize,
     rejected: RejectedImportLines,
     /// Values that accounts are imported without, and other remarks on lines that are not rejected.
@@ -153,6 +155,7 @@ impl WebConsoleImportProgress {
             since: Instant::now(),
             left: Vec::new(),
             created: 0,
+            to_invite: Vec::new(),
             unchanged: 0,
             rejected: RejectedImportLines::default(),
             remarks: RejectedImportLines::default(),
@@ -226,7 +229,12 @@ impl WebConsoleImportJob {
             let mut state = self.state.lock();
             match outcome {
                 None => {}
-                Some(Ok(AccountImportOutcome::Created)) => state.created += 1,
+                Some(Ok(AccountImportOutcome::Created)) => {
+                    state.created += 1;
+                    state
+                        .to_invite
+                        .extend(LoginName::parse(&name_of(account)).map(ObjectSelector::LoginName));
+                }
                 Some(Ok(AccountImportOutcome::Unchanged)) => state.unchanged += 1,
                 Some(Err(error)) if is_of_line(&error) => {
                     state
@@ -561,6 +569,10 @@ pub(super) async fn route(visit: &Visit) -> Result<Reply, ServiceError> {
                 )
                 .await;
             }
+        }
+        ("invite", Some(import)) => {
+            let accounts = import.state.lock().to_invite.clone();
+            return invitations::execute(visit, invitations::Action::Invite, &accounts).await;
         }
         ("columns", Some(import)) => {
             let mut state = import.state.lock();

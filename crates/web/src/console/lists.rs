@@ -189,7 +189,7 @@ fn table(
         };
         heading.sort_to = Some(sorted.url(&[]));
     }
-    table.selection = selects.then(|| selection::form(query));
+    table.selection = selects.then(|| selection::form(visit, query));
     Ok(table)
 }
 

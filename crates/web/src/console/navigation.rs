@@ -2,7 +2,7 @@
 
 use quorid_directory::Role;
 
-use super::visit::Visit;
+use super::{invitations, visit::Visit};
 use crate::{
     html::{
         icons::Icon,
@@ -23,6 +23,12 @@ pub(super) fn groups(visit: &Visit) -> Vec<NavigationGroup> {
     let directory = [
         ("Accounts", Icon::List, Url::Accounts, true),
         ("Groups", Icon::Group, Url::Groups, true),
+        (
+            "Invitations",
+            Icon::Plane,
+            Url::Invitations,
+            invitations::may_read(visit),
+        ),
         ("Changes", Icon::Clock, Url::Changes, manages),
         ("Deleted", Icon::Bin, Url::Deleted, manages),
     ];

@@ -14,7 +14,7 @@ use quorid_service::{
 use super::{
     Reply, apps, factor_reset,
     fields::{self, FormFieldErrors, WebFormWithErrors},
-    links,
+    invitations, links,
     lists::columns::AccountState,
     memberships, new_password,
     visit::Visit,
@@ -123,6 +123,8 @@ pub(super) async fn page(
         Some(AccountState::WithoutPassword) => Some("This account has no password.".to_owned()),
         Some(state) => Some(format!("This account is {}.", state.label())),
     };
+    page.sections
+        .extend(invitations::section(visit, &object).await?);
     if object.kind == ObjectKind::Group {
         page.sections
             .extend(memberships::members(visit, &reading, &object, &allowed).await?);
@@ -404,6 +406,7 @@ async fn new_page(
             is_required: false,
             ..new_password::field(visit.service(), Language::ENGLISH, None)?
         });
+        fields.extend(invitations::field(visit));
         fields.push(HtmlFormField {
             legend: Some("Memberships"),
             help: Some("Optional. One name on each line.".to_owned()),
@@ -504,6 +507,9 @@ pub(super) async fn create(visit: &Visit, is_group: bool) -> Result<Reply, Servi
                             );
                             return Ok(Reply::Page(page.error(problem::status(&error), text)));
                         }
+                    }
+                    if let Some(page) = invitations::after_creation(visit, id).await? {
+                        return Ok(Reply::Page(page));
                     }
                     return Ok(Reply::To(path(kind, id).done("created")));
                 }

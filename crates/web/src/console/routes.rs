@@ -42,6 +42,8 @@ pub(super) enum Route {
     New,
     Create,
     Import,
+    /// Invitations of accounts by mail.
+    Invitations,
     Deleted,
     Restore,
     Changes,
@@ -61,6 +63,8 @@ pub(super) enum ObjectRoute {
     ChangeGroups,
     SetPassword,
     CreatePasswordLink,
+    /// Invites an account by mail, or cancels its invitation.
+    Invite,
     ResetFactors,
     Tokens,
     ChangeTokens,
@@ -203,6 +207,10 @@ pub(super) const ROUTES: HttpRouteTable<Route> = HttpRouteTable(&[
         "accounts/{id}/factors",
         &[("POST", Route::Object(ObjectRoute::ResetFactors))],
     ),
+    (
+        "accounts/{id}/invitation",
+        &[("POST", Route::Object(ObjectRoute::Invite))],
+    ),
     ("accounts/{id}/delete", DELETE),
     ("accounts/{id}/history", HISTORY),
     ("groups", &[("GET", Route::Search)]),
@@ -215,6 +223,10 @@ pub(super) const ROUTES: HttpRouteTable<Route> = HttpRouteTable(&[
     ("groups/{id}/delete", DELETE),
     ("groups/{id}/history", HISTORY),
     ("import", &[("GET", Route::Import), ("POST", Route::Import)]),
+    (
+        "invitations",
+        &[("GET", Route::Invitations), ("POST", Route::Invitations)],
+    ),
     ("suggestions", &[("GET", Route::Suggestions)]),
     (
         "appearance",

@@ -12,6 +12,7 @@ pub(crate) enum Icon {
     Servers,
     Drop,
     Envelope,
+    Plane,
 }
 
 impl Icon {
@@ -26,6 +27,7 @@ impl Icon {
             Self::Group => {
                 "M6 8a3 3 0 1 0 6 0a3 3 0 1 0-6 0M3 19.5c.5-6.5 11.5-6.5 12 0M15.5 5.2a3 3 0 0 1 0 5.6M17.5 15q3.2 1 3.5 4.5"
             }
+            Self::Plane => "M21 3L3 10.5l7.5 3l3 7.5zM10.5 13.5L21 3",
             Self::Bin => "M4 7h16M9.5 7V4h5v3M6 7l1 13h10l1-13M10 11v5M14 11v5",
             Self::Clock => "M3.5 12a8.5 8.5 0 1 0 17 0a8.5 8.5 0 1 0-17 0M12 7.5V12l3 2",
             Self::Servers => "M4 4h16v6.5H4zM4 13.5h16V20H4zM7.5 7.2h1M7.5 16.8h1",

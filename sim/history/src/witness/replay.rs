@@ -270,6 +270,8 @@ impl DirectoryModelFromCommittedLog {
                 }
             }
             StateChangeEvent::NumberCounterAdvanced { .. }
+            | StateChangeEvent::InvitationStored(_)
+            | StateChangeEvent::InvitationRemoved { .. }
             | StateChangeEvent::SsoConfigured(_)
             | StateChangeEvent::LoginEpochBegun(_)
             | StateChangeEvent::LogoutNoticeStored(_)

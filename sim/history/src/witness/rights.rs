@@ -96,6 +96,7 @@ impl DirectoryModelFromCommittedLog {
             | Asks::FreeName { .. }
             | Asks::Configure(_)
             | Asks::Revoke(_)
+            | Asks::Invitations(_)
             | Asks::RevokeTokens { .. }
             | Asks::NoteTokenUse { .. }
             | Asks::NoteLogin { .. }

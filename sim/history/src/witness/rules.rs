@@ -44,6 +44,8 @@ impl<'e> EventForInvariantCheck<'e> {
             StateChangeEvent::VerifierStored { .. }
             | StateChangeEvent::VerifierRemoved { .. }
             | StateChangeEvent::TokenRemoved { .. }
+            | StateChangeEvent::InvitationStored(_)
+            | StateChangeEvent::InvitationRemoved { .. }
             | StateChangeEvent::SsoConfigured(_)
             | StateChangeEvent::LoginEpochBegun(_)
             | StateChangeEvent::LogoutNoticeStored(_)

@@ -7,6 +7,7 @@ pub mod browser;
 pub mod http;
 pub mod notices;
 pub mod proxy;
+pub mod smtp;
 pub mod snapshot;
 
 /// Address of single sign-on. Its host is only sent in headers, never looked up.

@@ -21,6 +21,10 @@ use quorid_api::proto::{
     schema_client::SchemaClient, sso_client::SsoClient, tokens_client::TokensClient,
     validate_request::Request as Change,
 };
+use quorid_api::proto::{
+    CancelInvitationsRequest, ListInvitationsRequest, SendInvitationsRequest,
+    account_invitations_client::AccountInvitationsClient,
+};
 use tonic::{Request, Status, transport::Channel};
 
 use super::{edit, group, join, person};
@@ -137,6 +141,7 @@ impl AuthorizationTestGrpcClient {
             "Hold an invitation" | "Take an invitation" => self.invitations(what).await,
             _ if what.contains("Factors") => self.factors(what).await,
             _ if what.contains("Logins") => self.logins(what).await,
+            _ if what.ends_with("Invitations") => self.account_invitations(what).await,
             _ if what.contains("Token") || what.contains("PasswordLink") => self.tokens(what).await,
             _ if what.contains("Account") => self.change_accounts(what).await,
             _ if what.contains("Server")
@@ -189,6 +194,24 @@ impl AuthorizationTestGrpcClient {
             read: None,
         };
         client.list_logins(self.by(request)).await.map(drop)
+    }
+
+    async fn account_invitations(&self, what: &str) -> Result<(), Status> {
+        let mut client = AccountInvitationsClient::new(self.channel.clone());
+        match what {
+            "SendInvitations" => client
+                .send_invitations(self.by(SendInvitationsRequest::default()))
+                .await
+                .map(drop),
+            "CancelInvitations" => client
+                .cancel_invitations(self.by(CancelInvitationsRequest::default()))
+                .await
+                .map(drop),
+            _ => client
+                .list_invitations(self.by(ListInvitationsRequest::default()))
+                .await
+                .map(drop),
+        }
     }
 
     async fn tokens(&self, what: &str) -> Result<(), Status> {

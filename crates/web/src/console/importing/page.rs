@@ -1,13 +1,13 @@
 //! Web console page of an import.
 
 use http::StatusCode;
-use quorid_directory::{Role, Schema};
+use quorid_directory::Role;
 
 use super::{
     WebConsoleImportJob, WebConsoleImportPhase, mapping, name_of, rejections::RejectedImportLines,
 };
 use crate::{
-    console::visit::Visit,
+    console::{invitations, visit::Visit},
     html::page::{
         FormInputType, HtmlFormField, HtmlTable, HtmlTableCell, Page, PageForm, PageSection,
         non_empty,
@@ -26,7 +26,7 @@ pub(super) fn page(visit: &Visit) -> Page {
         return page.error(StatusCode::FORBIDDEN, text);
     }
     match visit.web.imports.of(&visit.visitor.account.id) {
-        Some(import) => of_import(page, &visit.service().schema(), &import),
+        Some(import) => of_import(page, visit, &import),
         None => page.section(form()),
     }
 }
@@ -69,7 +69,7 @@ fn form() -> PageSection {
     })
 }
 
-fn of_import(mut page: Page, schema: &Schema, import: &WebConsoleImportJob) -> Page {
+fn of_import(mut page: Page, visit: &Visit, import: &WebConsoleImportJob) -> Page {
     let state = import.state.lock();
     let done = state.created + state.unchanged + state.rejected.count();
     let ask = |what: &'static str, submit, is_danger| PageForm {
@@ -93,7 +93,7 @@ fn of_import(mut page: Page, schema: &Schema, import: &WebConsoleImportJob) -> P
             let columns = state.csv.as_ref().map_or(&[][..], |(_, columns)| columns);
             section
                 .lead("Choose the field that each column fills. Nothing was changed yet.")
-                .form(mapping::form(schema, columns))
+                .form(mapping::form(&visit.service().schema(), columns))
         }
         WebConsoleImportPhase::Planned => section
             .lead("Nothing was changed yet.")
@@ -124,6 +124,12 @@ fn of_import(mut page: Page, schema: &Schema, import: &WebConsoleImportJob) -> P
         | WebConsoleImportPhase::Done
         | WebConsoleImportPhase::Stopped(_) => page.section(section),
     };
+    if state.phase == WebConsoleImportPhase::Done && state.created > 0 {
+        page = page.section(invitations::after_import(
+            visit,
+            ask("invite", "Send invitations", false),
+        ));
+    }
     for (title, lines) in [
         ("Rejected lines", &state.rejected),
         ("Remarks", &state.remarks),

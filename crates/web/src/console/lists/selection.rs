@@ -1,4 +1,4 @@
-//! Actions on several accounts of a list: disable, enable, add to a group, delete, export.
+//! Actions on several accounts of a list: invite, disable, enable, add to a group, delete, export.
 
 use futures_util::{StreamExt as _, stream};
 use http::StatusCode;
@@ -12,7 +12,7 @@ use tokio::time::Instant;
 
 use super::{PAGE, query::ListQuery, scan};
 use crate::{
-    console::{Reply, fields, memberships::find_group, visit::Visit},
+    console::{Reply, fields, invitations, memberships::find_group, visit::Visit},
     html::{
         forms::FormValues,
         page::{
@@ -28,6 +28,9 @@ use crate::{
 const ACCOUNTS_MAX: usize = 1_000;
 /// Number of accounts that are changed concurrently.
 const IN_FLIGHT: usize = 16;
+
+/// Value of the action *Send invitation*, which has no limit on the number of accounts.
+const INVITE: &str = "invite";
 
 /// An action on the selected accounts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -61,10 +64,11 @@ impl SelectionAction {
 }
 
 /// Creates the form below a list. The boxes in the list's rows belong to it.
-pub(super) fn form(query: &ListQuery) -> PageForm {
+pub(super) fn form(visit: &Visit, query: &ListQuery) -> PageForm {
     let actions = SelectionAction::ALL
         .map(SelectionAction::words)
         .map(|(value, label, _)| (value, label));
+    let invite = visit.web.mail.as_ref().map(|_| (INVITE, "Send invitation"));
     PageForm {
         id: Some("selection"),
         to: Url::Selection.into(),
@@ -78,7 +82,7 @@ pub(super) fn form(query: &ListQuery) -> PageForm {
                 ..HtmlFormField::new("scope", "Apply to", "")
             },
             HtmlFormField {
-                input: FormInputType::choice(actions),
+                input: FormInputType::choice(actions.into_iter().chain(invite)),
                 ..HtmlFormField::new("do", "Action", "")
             },
             HtmlFormField {
@@ -107,6 +111,9 @@ pub(in crate::console) async fn act(visit: &Visit) -> Result<Reply, ServiceError
             StatusCode::FORBIDDEN,
             "only user managers can do this",
         );
+    }
+    if form.get("do") == INVITE {
+        return invite(visit, &query).await;
     }
     let Some(action) = SelectionAction::ALL
         .into_iter()
@@ -163,6 +170,30 @@ pub(in crate::console) async fn act(visit: &Visit) -> Result<Reply, ServiceError
         accounts.len(),
         &failures,
     )))
+}
+
+/// Invites the selected accounts at once, or all that match after a confirmation.
+async fn invite(visit: &Visit, query: &ListQuery) -> Result<Reply, ServiceError> {
+    let (reading, action) = (visit.reading().await?, invitations::Action::Invite);
+    if visit.form.get("scope") != "all" {
+        let accounts = invitations::by_id(selected(&reading, &visit.form)?.iter().map(|it| it.id));
+        drop(reading);
+        return invitations::execute(visit, action, &accounts).await;
+    }
+    let accounts = match query.filter(&reading)? {
+        Some(filter) => {
+            invitations::matching(&reading, filter, |it| query.has_state(&reading, it)).await?
+        }
+        None => Vec::new(),
+    };
+    drop(reading);
+    let hidden = ["list", "do", "scope"].map(|name| (name, visit.form.get(name).to_owned()));
+    let form = PageForm {
+        to: Url::Selection.into(),
+        hidden: hidden.into(),
+        ..PageForm::default()
+    };
+    invitations::confirm(visit, action, &accounts, form).await
 }
 
 /// The accounts whose ids the form has. Those that were deleted meanwhile are missing.

@@ -1,0 +1,165 @@
+//! A mail server on loopback.
+
+use std::{
+    sync::{Arc, Mutex},
+    time::Duration,
+};
+
+use quorid_lab::testbed::{Testbed, TestbedBuilder};
+use rustls_pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject as _};
+use tokio::{
+    io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader},
+    net::{TcpListener, TcpStream},
+    sync::watch,
+    time::timeout,
+};
+use tokio_rustls::{
+    TlsAcceptor,
+    rustls::{self, ServerConfig},
+};
+
+/// A mail server that keeps what it gets. It refuses recipients that begin with `gone`.
+#[derive(Clone)]
+pub struct MailServer {
+    mails: watch::Sender<Vec<Mail>>,
+    greeting: Arc<Mutex<&'static str>>,
+    /// Number of mails from which the server keeps a mail, but withholds its reply.
+    silent_from: watch::Sender<usize>,
+}
+
+/// A mail that the server has got.
+#[derive(Debug, Clone)]
+pub struct Mail {
+    /// Address of the recipient.
+    pub to: String,
+    /// Header and body, without the soft line breaks of quoted-printable.
+    pub text: String,
+}
+
+impl Mail {
+    /// Path of the first link.
+    pub fn link(&self) -> &str {
+        let mut links = self
+            .text
+            .lines()
+            .filter_map(|it| it.strip_prefix("https://"));
+        let link = links.next().expect("a link");
+        &link[link.find('/').expect("a path")..]
+    }
+}
+
+impl MailServer {
+    /// Starts a mail server, which ends with the test's runtime, and a cluster that sends its mail there.
+    pub async fn with_cluster(cluster: TestbedBuilder) -> (Self, Testbed) {
+        let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
+        let address = listener.local_addr().expect("an address");
+        let cluster = cluster
+            .setting("mail.server", address.to_string())
+            .setting("mail.from", "id@example.org")
+            .setting("mail.tls", "implicit")
+            .setting("mail.authorities", "certs/ca.crt");
+        let cluster = cluster.start().await.expect("a cluster");
+        let server = Self {
+            mails: watch::Sender::default(),
+            greeting: Arc::new(Mutex::new("220 mail")),
+            silent_from: watch::Sender::new(usize::MAX),
+        };
+        let (accepting, tls) = (server.clone(), acceptor(&cluster));
+        tokio::spawn(async move {
+            while let Ok((stream, _)) = listener.accept().await {
+                tokio::spawn(accepting.clone().talk(tls.clone(), stream));
+            }
+        });
+        (server, cluster)
+    }
+
+    /// Sets the first reply on new connections, such as `421 closed`.
+    pub fn greet(&self, reply: &'static str) {
+        *self.greeting.lock().expect("whole") = reply;
+    }
+
+    /// Withholds the reply to the mail with this number, from 1, and to later ones, until it is called with a higher one.
+    pub fn fall_silent_at(&self, number: usize) {
+        self.silent_from.send_replace(number);
+    }
+
+    /// Waits for at least `count` mails, and returns all. Panics after a minute without a new one.
+    pub async fn wait_for(&self, count: usize) -> Vec<Mail> {
+        let mut mails = self.mails.subscribe();
+        while mails.borrow_and_update().len() < count {
+            let changed = timeout(Duration::from_secs(60), mails.changed()).await;
+            changed.expect("a mail in time").expect("a server");
+        }
+        mails.borrow().clone()
+    }
+
+    async fn talk(self, tls: TlsAcceptor, stream: TcpStream) -> Option<()> {
+        stream.set_nodelay(true).ok()?;
+        let mut stream = BufReader::new(tls.accept(stream).await.ok()?);
+        let (mut reply, mut to) = (*self.greeting.lock().expect("whole"), String::new());
+        loop {
+            let line = format!("{reply}\r\n");
+            stream.write_all(line.as_bytes()).await.ok()?;
+            stream.flush().await.ok()?;
+            let mut text = String::new();
+            stream
+                .read_line(&mut text)
+                .await
+                .ok()
+                .filter(|it| *it > 0)?;
+            reply = if reply.starts_with("354") {
+                while !text.ends_with("\r\n.\r\n") {
+                    stream
+                        .read_line(&mut text)
+                        .await
+                        .ok()
+                        .filter(|it| *it > 0)?;
+                }
+                self.keep(to.clone(), text.replace("=\r\n", "")).await;
+                "250 taken"
+            } else if let Some(rest) = text.strip_prefix("RCPT TO:<") {
+                to = rest.split('>').next()?.to_owned();
+                if to.starts_with("gone") {
+                    "550 5.1.1 no such mailbox"
+                } else {
+                    "250 well"
+                }
+            } else {
+                match text.trim_end() {
+                    "DATA" => "354 go on",
+                    "QUIT" => "221 bye",
+                    _ => "250 well",
+                }
+            };
+        }
+    }
+
+    async fn keep(&self, to: String, text: String) {
+        let mut number = 0;
+        self.mails.send_modify(|mails| {
+            mails.push(Mail { to, text });
+            number = mails.len();
+        });
+        let mut silent_from = self.silent_from.subscribe();
+        drop(silent_from.wait_for(|it| number < *it).await);
+    }
+}
+
+/// Accepts TLS with the certificate of the cluster's first server, which is valid for loopback.
+fn acceptor(cluster: &Testbed) -> TlsAcceptor {
+    let file = |extension| {
+        cluster
+            .authority()
+            .with_file_name(cluster.name(0))
+            .with_extension(extension)
+    };
+    let certificate = CertificateDer::from_pem_file(file("crt")).expect("a certificate");
+    let key = PrivateKeyDer::from_pem_file(file("key")).expect("a key");
+    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let config = ServerConfig::builder_with_provider(provider)
+        .with_safe_default_protocol_versions()
+        .expect("versions of TLS")
+        .with_no_client_auth()
+        .with_single_cert(vec![certificate], key);
+    TlsAcceptor::from(Arc::new(config.expect("a configuration")))
+}

@@ -1,0 +1,133 @@
+//! gRPC service `quorid.v1.AccountInvitations`: invites persons by mail.
+
+use quorid_api::proto::{
+    self, CancelInvitationsRequest, InvitationResult, InvitationResults, ListInvitationsRequest,
+    ListInvitationsResponse, SendInvitationsRequest,
+    account_invitations_server::AccountInvitations,
+};
+use quorid_directory::{AccountInvitation, InvitationStage, ObjectSelector};
+use quorid_service::{InvitationList, InvitationOutcome, InvitationQuery, ShownInvitation};
+
+use super::{
+    RequestError,
+    call::{GrpcCall, GrpcResult, grpc_service},
+    convert::{self, pages, timestamp},
+    errors::CallError,
+};
+
+const _: () = assert!(quorid_api::INVITATIONS_MAX == AccountInvitation::BATCH_MAX);
+
+grpc_service!(AccountInvitations {
+    send_invitations(SendInvitationsRequest) -> InvitationResults;
+    cancel_invitations(CancelInvitationsRequest) -> InvitationResults;
+    list_invitations(ListInvitationsRequest) -> ListInvitationsResponse;
+});
+
+impl GrpcCall<'_> {
+    pub(super) async fn send_invitations(
+        self,
+        request: SendInvitationsRequest,
+    ) -> GrpcResult<InvitationResults> {
+        let accounts = accounts(&request.accounts)?;
+        let id = convert::request_id(&request.request_id)?;
+        let invitations = self.service.account_invitations();
+        if self.frontend.mail.is_none() {
+            // Only those who may invite learn about the server's settings.
+            invitations.inviter(self.caller).await?;
+            return Err(CallError::no_mail_server());
+        }
+        let sent = invitations.request(self.caller, &accounts, request.again, id);
+        Ok(sent.await?.map(results))
+    }
+
+    pub(super) async fn cancel_invitations(
+        self,
+        request: CancelInvitationsRequest,
+    ) -> GrpcResult<InvitationResults> {
+        let accounts = accounts(&request.accounts)?;
+        let id = convert::request_id(&request.request_id)?;
+        let invitations = self.service.account_invitations();
+        let cancelled = invitations.cancel(self.caller, &accounts, id);
+        Ok(cancelled.await?.map(results))
+    }
+
+    async fn list_invitations(
+        self,
+        request: ListInvitationsRequest,
+    ) -> GrpcResult<ListInvitationsResponse> {
+        let (accounts, stages) = (accounts(&request.accounts)?, stages(&request.state)?);
+        let query = if accounts.is_empty() {
+            InvitationQuery::Page {
+                stages: &stages,
+                after: pages::INVITATIONS.start(&request.page_token)?,
+                limit: convert::page_size(request.page_size)?,
+            }
+        } else if request.state.is_empty() {
+            InvitationQuery::Accounts(&accounts)
+        } else {
+            let why = "the request has both `accounts` and `state`; use one of them";
+            return Err(RequestError::Message(why.to_owned()).into());
+        };
+        let consistency = convert::consistency(request.read)?;
+        let invitations = self.service.account_invitations();
+        let listed = invitations.list(self.caller, query, consistency);
+        Ok(listed.await?.map(list))
+    }
+}
+
+fn accounts(names: &[String]) -> Result<Vec<ObjectSelector>, RequestError> {
+    let (count, max) = (names.len(), AccountInvitation::BATCH_MAX);
+    if count > max {
+        let why = format!("the request names {count} accounts; name {max} at most");
+        return Err(RequestError::Message(why));
+    }
+    names.iter().map(|it| convert::account_name(it)).collect()
+}
+
+fn stages(state: &str) -> Result<Vec<InvitationStage>, RequestError> {
+    if state.is_empty() {
+        return Ok(InvitationStage::UNANSWERED.to_vec());
+    }
+    let why = "`state` is none of waiting, deferred, sent and failed";
+    let stage = InvitationStage::parse_unanswered(state).map(|it| vec![it]);
+    stage.ok_or_else(|| RequestError::Message(why.to_owned()))
+}
+
+fn results(outcomes: Vec<InvitationOutcome>) -> InvitationResults {
+    let result = |it: InvitationOutcome| InvitationResult {
+        account_id: it.account.map(|id| id.to_string()).unwrap_or_default(),
+        login_name: it.login_name,
+        skipped: it.obstacle.map_or("", |it| it.as_str()).to_owned(),
+        message: it.obstacle.map(|it| it.to_string()).unwrap_or_default(),
+    };
+    InvitationResults {
+        results: outcomes.into_iter().map(result).collect(),
+    }
+}
+
+fn list(InvitationList { page, counts }: InvitationList) -> ListInvitationsResponse {
+    ListInvitationsResponse {
+        invitations: page.items.into_iter().map(invitation).collect(),
+        next_page_token: pages::INVITATIONS.token(page.next),
+        counts: Some(proto::InvitationCounts {
+            waiting: counts.waiting,
+            deferred: counts.deferred,
+            sent: counts.sent,
+            failed: counts.failed,
+            answered: counts.answered,
+        }),
+    }
+}
+
+fn invitation(shown: ShownInvitation) -> proto::AccountInvitation {
+    proto::AccountInvitation {
+        account_id: shown.invitation.account.to_string(),
+        state: shown.state_name().to_owned(),
+        reason: shown.reason(),
+        create_time: Some(timestamp(shown.invitation.requested.time)),
+        update_time: Some(timestamp(shown.time())),
+        expire_time: shown.expires().map(timestamp),
+        login_name: shown.login_name,
+        mail_address: shown.invitation.address,
+    }
+}

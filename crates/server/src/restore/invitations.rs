@@ -1,0 +1,32 @@
+//! Empties the queue of invitations in a restored state. The old cluster may have sent them after the backup, and a restore
+//! for a test must not mail anybody.
+
+use quorid_directory::{InvitationFailure, InvitationStage, InvitationState, StateChangeEvent};
+use quorid_state::DirectoryStore;
+use quorid_storage::Fault;
+
+/// Number of invitations that share a transaction.
+const PAGE: usize = 1024;
+
+/// Fails all queued invitations, so that an operator can list them and send them again.
+pub(super) fn fail_queued(state: &DirectoryStore) -> Result<(), Fault> {
+    let applied = state.read()?.position()?.applied.unwrap_or_default();
+    let (time, reason) = (state.read()?.last_time()?, InvitationFailure::Restored);
+    let failed = InvitationState::Failed { time, reason };
+    loop {
+        let queued = state
+            .read()?
+            .invitations(&InvitationStage::QUEUED, None, PAGE)?;
+        if queued.is_empty() {
+            return Ok(());
+        }
+        state.write(|batch| {
+            for mut invitation in queued {
+                invitation.state = failed.clone();
+                batch.record(&StateChangeEvent::InvitationStored(Box::new(invitation)))?;
+            }
+            batch.applied(applied);
+            Ok(())
+        })?;
+    }
+}

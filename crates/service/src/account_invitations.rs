@@ -1,0 +1,309 @@
+//! Invitations of accounts by mail: requests, cancellations and lists. `invitations.rs` is about servers that join.
+
+mod queue;
+
+use quorid_directory::{
+    AccountInvitation, Action, DirectoryObject, InvitationObstacle, InvitationStage,
+    InvitationState, InvitationStep, LOGIN_NAME, ObjectId, ObjectSelector, ObjectView as _,
+    Operation, Principal, RequestId, StateView as _, Time, cancellation_obstacle,
+    invitation_obstacle,
+};
+use quorid_state::ReadView;
+use quorid_storage::Fault;
+
+pub use self::queue::InvitationMail;
+use crate::{AtRevision, Caller, DirectoryService, ListPage, ReadConsistency, ServiceError};
+
+/// The service's operations for the invitations of accounts.
+#[derive(Clone, Copy)]
+pub struct AccountInvitations<'a> {
+    service: &'a DirectoryService,
+}
+
+/// Result of a request or a cancellation for one account.
+#[derive(Debug)]
+pub struct InvitationOutcome {
+    /// Id of the account; `None` if it does not exist.
+    pub account: Option<ObjectId>,
+    /// Login name of the account, or what the client has named if it does not exist.
+    pub login_name: String,
+    /// Reason why the account was left out.
+    pub obstacle: Option<InvitationObstacle>,
+}
+
+/// The invitations that a list has.
+#[derive(Debug, Clone, Copy)]
+pub enum InvitationQuery<'a> {
+    /// One page of those in some stages, in the order of the accounts' ids.
+    Page {
+        /// Stages to list. Answered invitations are left out.
+        stages: &'a [InvitationStage],
+        /// Last account of the previous page.
+        after: Option<ObjectId>,
+        /// Maximum number of invitations.
+        limit: usize,
+    },
+    /// Those of some accounts, in any stage.
+    Accounts(&'a [ObjectSelector]),
+}
+
+/// Some invitations, and the numbers of all.
+#[derive(Debug)]
+pub struct InvitationList {
+    /// The invitations that were asked for.
+    pub page: ListPage<ShownInvitation, ObjectId>,
+    /// Numbers of all invitations.
+    pub counts: InvitationCounts,
+}
+
+/// Number of invitations in each [`InvitationStage`].
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[allow(missing_docs, reason = "the stages have the same names")]
+pub struct InvitationCounts {
+    pub waiting: u64,
+    pub deferred: u64,
+    pub sent: u64,
+    pub failed: u64,
+    pub answered: u64,
+}
+
+/// An invitation as clients see it.
+#[derive(Debug)]
+pub struct ShownInvitation {
+    /// The invitation as it is stored.
+    pub invitation: AccountInvitation,
+    /// Login name of the invited account.
+    pub login_name: String,
+    /// Whether the mail was sent, and all its links have expired or were revoked.
+    pub is_expired: bool,
+}
+
+impl DirectoryService {
+    /// Returns the operations for the invitations of accounts.
+    #[must_use]
+    pub fn account_invitations(&self) -> AccountInvitations<'_> {
+        AccountInvitations { service: self }
+    }
+}
+
+impl AccountInvitations<'_> {
+    /// Queues invitations for up to [`AccountInvitation::BATCH_MAX`] accounts. Returns an outcome for each, in their order.
+    pub async fn request(
+        self,
+        caller: &Caller,
+        accounts: &[ObjectSelector],
+        again: bool,
+        request: Option<RequestId>,
+    ) -> Result<AtRevision<Vec<InvitationOutcome>>, ServiceError> {
+        let service = self.service;
+        let principal = self.inviter(caller).await?;
+        let operation = Operation::Invitations(InvitationStep::Request {
+            accounts: accounts.to_vec(),
+            again,
+        });
+        let proposed = service.propose_any(caller, principal.clone(), request, operation);
+        let accepted = proposed.await?;
+        let (view, now) = (service.node.read()?, service.time());
+        // The revision in an invitation tells a retry, too, what its first attempt has queued.
+        let outcomes = outcomes(&view, accounts, |account| {
+            let obstacle = || invitation_obstacle(&view, now, &principal, account, again);
+            if caller.dry_run {
+                return obstacle();
+            }
+            let invitation = view.invitation(&account.id)?;
+            if invitation.is_some_and(|it| it.revision == accepted.revision) {
+                return Ok(None);
+            }
+            Ok(obstacle()?.or(Some(InvitationObstacle::NotInvited)))
+        })?;
+        Ok(accepted.answer(outcomes))
+    }
+
+    /// Cancels the invitations of up to [`AccountInvitation::BATCH_MAX`] accounts, which ends their links.
+    pub async fn cancel(
+        self,
+        caller: &Caller,
+        accounts: &[ObjectSelector],
+        request: Option<RequestId>,
+    ) -> Result<AtRevision<Vec<InvitationOutcome>>, ServiceError> {
+        let service = self.service;
+        let principal = self.inviter(caller).await?;
+        let outcomes = {
+            let (view, now) = (service.node.read()?, service.time());
+            outcomes(&view, accounts, |account| {
+                cancellation_obstacle(&view, now, &principal, account)
+            })?
+        };
+        let operation = Operation::Invitations(InvitationStep::Cancel(accounts.to_vec()));
+        let proposed = service.propose_any(caller, principal, request, operation);
+        Ok(proposed.await?.answer(outcomes))
+    }
+
+    /// Whether the client could invite the account now, also if it was sent a mail before.
+    pub async fn may_invite(
+        self,
+        caller: &Caller,
+        account: &DirectoryObject,
+    ) -> Result<bool, ServiceError> {
+        let service = self.service;
+        let principal = service.authenticate(caller).await?;
+        let view = service.node.read()?;
+        Ok(invitation_obstacle(&view, service.time(), &principal, account, true)?.is_none())
+    }
+
+    /// Lists invitations, for the help desk, user managers and operators.
+    pub async fn list(
+        self,
+        caller: &Caller,
+        query: InvitationQuery<'_>,
+        consistency: ReadConsistency,
+    ) -> Result<AtRevision<InvitationList>, ServiceError> {
+        let service = self.service;
+        service.wait_until_fresh(caller, consistency).await?;
+        let read = service.authorize(caller, Action::ReadInvitations, "reading invitations");
+        read.await?;
+        let (view, now) = (service.node.read()?, service.time());
+        let (mut found, mut next) = (Vec::new(), None);
+        match query {
+            InvitationQuery::Page {
+                stages,
+                after,
+                limit,
+            } => {
+                found = view.invitations(stages, after.as_ref(), limit + 1)?;
+                if found.len() > limit {
+                    found.pop();
+                    next = found.last().map(|it| it.account);
+                }
+            }
+            InvitationQuery::Accounts(accounts) => {
+                for named in accounts {
+                    if let Ok(account) = view.find(named)? {
+                        found.extend(view.invitation(&account.id)?);
+                    }
+                }
+            }
+        }
+        let shown = found
+            .into_iter()
+            .map(|it| ShownInvitation::of(&view, now, it));
+        let items = shown.collect::<Result<_, _>>()?;
+        let list = InvitationList {
+            page: ListPage { items, next },
+            counts: InvitationCounts::of(&view)?,
+        };
+        AtRevision::read_from(&view, list)
+    }
+
+    /// Returns the numbers of invitations in this server's state.
+    pub fn counts(self) -> Result<InvitationCounts, ServiceError> {
+        Ok(InvitationCounts::of(&self.service.node.read()?)?)
+    }
+
+    /// Checks that the client may invite people, in the newest state of the directory.
+    pub async fn inviter(self, caller: &Caller) -> Result<Principal, ServiceError> {
+        self.service.read_barrier(caller).await?;
+        let what = "inviting people";
+        self.service.authorize(caller, Action::Invite, what).await
+    }
+}
+
+fn outcomes(
+    view: &ReadView,
+    accounts: &[ObjectSelector],
+    obstacle: impl Fn(&DirectoryObject) -> Result<Option<InvitationObstacle>, Fault>,
+) -> Result<Vec<InvitationOutcome>, Fault> {
+    let outcome = |named: &ObjectSelector| {
+        let Ok(account) = view.find(named)? else {
+            return Ok(InvitationOutcome {
+                account: None,
+                login_name: selector_text(named),
+                obstacle: Some(InvitationObstacle::NotFound),
+            });
+        };
+        Ok(InvitationOutcome {
+            account: Some(account.id),
+            login_name: account.login_name().to_owned(),
+            obstacle: obstacle(&account)?,
+        })
+    };
+    accounts.iter().map(outcome).collect()
+}
+
+/// The name or the id in a selector.
+fn selector_text(named: &ObjectSelector) -> String {
+    match named {
+        ObjectSelector::AccountId(id) | ObjectSelector::GroupId(id) => id.to_string(),
+        ObjectSelector::LoginName(name) => name.to_string(),
+        ObjectSelector::GroupName(name) => name.to_string(),
+    }
+}
+
+impl InvitationCounts {
+    fn of(view: &ReadView) -> Result<Self, Fault> {
+        Ok(Self {
+            waiting: view.count_invitations(InvitationStage::Waiting)?,
+            deferred: view.count_invitations(InvitationStage::Deferred)?,
+            sent: view.count_invitations(InvitationStage::Sent)?,
+            failed: view.count_invitations(InvitationStage::Failed)?,
+            answered: view.count_invitations(InvitationStage::Answered)?,
+        })
+    }
+}
+
+impl ShownInvitation {
+    fn of(view: &ReadView, now: Time, invitation: AccountInvitation) -> Result<Self, Fault> {
+        let mut is_expired = invitation.state.stage() == InvitationStage::Sent;
+        for id in &invitation.links {
+            is_expired = is_expired && view.token(id)?.is_none_or(|it| it.is_expired(now));
+        }
+        let login_name = view.text_of(&invitation.account, LOGIN_NAME)?;
+        Ok(Self {
+            login_name: login_name.unwrap_or_default(),
+            invitation,
+            is_expired,
+        })
+    }
+
+    /// Name of the stage, or `expired`.
+    #[must_use]
+    pub fn state_name(&self) -> &'static str {
+        if self.is_expired {
+            return "expired";
+        }
+        self.invitation.state.stage().as_str()
+    }
+
+    /// Time at which the invitation entered its stage.
+    #[must_use]
+    pub fn time(&self) -> Time {
+        match self.invitation.state {
+            InvitationState::Waiting => self.invitation.requested.time,
+            InvitationState::Deferred { time, .. }
+            | InvitationState::Sent { time, .. }
+            | InvitationState::Failed { time, .. }
+            | InvitationState::Answered { time, .. } => time,
+        }
+    }
+
+    /// Time at which the link of a sent mail expires.
+    #[must_use]
+    pub fn expires(&self) -> Option<Time> {
+        let InvitationState::Sent { expires, .. } = self.invitation.state else {
+            return None;
+        };
+        Some(expires)
+    }
+
+    /// Reason why the invitation is deferred or has failed; empty in other stages.
+    #[must_use]
+    pub fn reason(&self) -> String {
+        match &self.invitation.state {
+            InvitationState::Deferred { reason, .. } => reason.clone(),
+            InvitationState::Failed { reason, .. } => reason.to_string(),
+            InvitationState::Waiting
+            | InvitationState::Sent { .. }
+            | InvitationState::Answered { .. } => String::new(),
+        }
+    }
+}

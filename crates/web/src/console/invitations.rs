@@ -1,0 +1,318 @@
+//! Invitations of accounts by mail: the actions of the page *Invitations*, and the parts that other pages have for them.
+
+mod page;
+
+use std::collections::BTreeMap;
+
+use http::StatusCode;
+use quorid_directory::{
+    AccountInvitation, DirectoryObject, InvitationObstacle, InvitationStage, InvitationState,
+    ObjectId, ObjectKind, ObjectSelector, Role, SearchFilter,
+};
+use quorid_frontend::links::NO_MAIL_SERVER;
+use quorid_service::{Caller, InvitationQuery, ReadConsistency, Reader, ServiceError};
+
+use super::{Reply, objects, visit::Visit};
+use crate::{
+    html::{
+        page::{FormInputType, HtmlFormField, Page, PageForm, PageSection},
+        problem,
+    },
+    url::Url,
+};
+
+/// Name of the box on the page *New account*.
+const FIELD: &str = "invite";
+
+/// A change of the invitations of some accounts.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Action {
+    /// Invites those who were not sent a mail yet.
+    Invite,
+    /// Also invites those who were.
+    InviteAgain,
+    Cancel,
+}
+
+impl Action {
+    /// The word for the result, which is also the parameter of the page that reports it.
+    fn done(self) -> &'static str {
+        match self {
+            Self::Invite | Self::InviteAgain => "invited",
+            Self::Cancel => "cancelled",
+        }
+    }
+}
+
+/// Numbers of the accounts to which an action has applied, and of the others.
+#[derive(Default)]
+struct Tally {
+    done: usize,
+    skipped: BTreeMap<InvitationObstacle, usize>,
+}
+
+/// Describes the open invitation of an account, for visitors who may read it.
+pub(super) async fn status(
+    visit: &Visit,
+    account: &DirectoryObject,
+) -> Result<Option<String>, ServiceError> {
+    if !may_read(visit) {
+        return Ok(None);
+    }
+    let named = [ObjectSelector::AccountId(account.id)];
+    let (invitations, query) = (
+        visit.service().account_invitations(),
+        InvitationQuery::Accounts(&named),
+    );
+    let listed = invitations.list(&visit.caller, query, ReadConsistency::Stale);
+    let Some(shown) = listed.await?.value.page.items.pop() else {
+        return Ok(None);
+    };
+    let (address, time) = (&shown.invitation.address, visit.time(shown.time()));
+    Ok(Some(match shown.invitation.state {
+        InvitationState::Answered { .. } => return Ok(None),
+        InvitationState::Waiting => format!("Waiting to be sent to {address}"),
+        InvitationState::Deferred { .. } => format!("Not sent yet: {}", shown.reason()),
+        InvitationState::Failed { .. } => format!("Failed: {}", shown.reason()),
+        InvitationState::Sent { .. } if shown.is_expired => {
+            format!("Sent to {address} on {time}; the link is no longer valid")
+        }
+        InvitationState::Sent { expires, .. } => {
+            let expires = visit.time(expires);
+            format!("Sent to {address} on {time}; valid until {expires}")
+        }
+    }))
+}
+
+/// Whether a form to [`Url::Invitation`] would invite the account, for the first time or again.
+pub(super) async fn may_invite(
+    visit: &Visit,
+    account: &DirectoryObject,
+) -> Result<bool, ServiceError> {
+    let invitations = visit.service().account_invitations();
+    Ok(visit.web.mail.is_some() && invitations.may_invite(&visit.caller, account).await?)
+}
+
+/// Creates the section for an account's page, if the account has an open invitation or can get one.
+pub(super) async fn section(
+    visit: &Visit,
+    account: &DirectoryObject,
+) -> Result<Option<PageSection>, ServiceError> {
+    let status = status(visit, account).await?;
+    let form = may_invite(visit, account).await?.then(|| PageForm {
+        to: Url::Invitation(account.id).into(),
+        submit: "Send invitation",
+        ..PageForm::default()
+    });
+    Ok((status.is_some() || form.is_some()).then(|| PageSection {
+        lead: status,
+        form,
+        ..PageSection::new("Invitation")
+    }))
+}
+
+pub(super) fn may_read(visit: &Visit) -> bool {
+    visit.has(Role::HelpDesk) || visit.has(Role::UserManager)
+}
+
+/// Creates the box for the page *New account*, if the server can send mail.
+pub(super) fn field(visit: &Visit) -> Option<HtmlFormField> {
+    let is_checked = !visit.is_form() || visit.form.find(FIELD).is_some();
+    let help = "A person with a mail address and without a password gets a link to choose a passkey or a password.";
+    visit.web.mail.as_ref().map(|_| HtmlFormField {
+        help: Some(help.to_owned()),
+        input: FormInputType::Checkbox { is_checked },
+        ..HtmlFormField::new(FIELD, "Send an invitation", "yes")
+    })
+}
+
+/// Invites a new account if its [`field`] is ticked. Returns the account's page with the error if that fails.
+pub(super) async fn after_creation(
+    visit: &Visit,
+    id: ObjectId,
+) -> Result<Option<Page>, ServiceError> {
+    if visit.form.find(FIELD).is_none() || visit.web.mail.is_none() {
+        return Ok(None);
+    }
+    let (status, why) = match apply(visit, &visit.caller, Action::Invite, &by_id([id])).await {
+        Err(error) => (problem::status(&error), problem::text(&error)),
+        Ok(tally) if tally.skipped.contains_key(&InvitationObstacle::NoAddress) => {
+            (StatusCode::OK, "It has no mail address.".to_owned())
+        }
+        Ok(_) => return Ok(None),
+    };
+    let page = objects::page(visit, &ObjectSelector::AccountId(id), None).await?;
+    let text = format!("The account was created, but not invited. {why}");
+    Ok(Some(page.error(status, text)))
+}
+
+/// Creates the section for the result of an import. `form` invites the new accounts.
+pub(super) fn after_import(visit: &Visit, form: PageForm) -> PageSection {
+    let section = PageSection::new("Invitations");
+    if visit.web.mail.is_none() {
+        return section.lead(no_mail_text());
+    }
+    let lead = "Each new person with a mail address and without a password gets a link that is valid for a week.";
+    section.lead(lead).form(form)
+}
+
+/// Invites one account, or cancels its invitation. The browser returns to the page of the form.
+pub(super) async fn change(visit: &Visit, named: &ObjectSelector) -> Result<Reply, ServiceError> {
+    let action = match visit.form.get("do") {
+        "cancel" => Action::Cancel,
+        _ => Action::InviteAgain,
+    };
+    if let Some(refusal) = refusal(visit, action) {
+        return Ok(refusal);
+    }
+    let tally = apply(visit, &visit.caller, action, std::slice::from_ref(named)).await?;
+    if let Some(state) = visit.form.find("state") {
+        return Ok(page::result(action, &tally, state));
+    }
+    let Some(obstacle) = tally.skipped.keys().next() else {
+        return Ok(Reply::To(objects::path_of(named).into()));
+    };
+    let status = match obstacle {
+        InvitationObstacle::NotPermitted => StatusCode::FORBIDDEN,
+        InvitationObstacle::NotFound
+        | InvitationObstacle::NotPerson
+        | InvitationObstacle::CanLogIn
+        | InvitationObstacle::Inactive
+        | InvitationObstacle::NoAddress
+        | InvitationObstacle::AlreadyInvited
+        | InvitationObstacle::NotInvited => StatusCode::UNPROCESSABLE_ENTITY,
+    };
+    let page = objects::page(visit, named, None).await?;
+    let text = format!("Nothing was changed: {obstacle}.");
+    Ok(Reply::Page(page.error(status, text)))
+}
+
+/// Shows the page *Invitations*. The parameter `do` asks about an action on all of them, and the form executes it.
+pub(super) async fn route(visit: &Visit) -> Result<Reply, ServiceError> {
+    let Some(choice) = visit.form.find("do").or(visit.query.find("do")) else {
+        return page::show(visit).await;
+    };
+    let invitations = visit.service().account_invitations();
+    invitations.inviter(&visit.caller).await?;
+    let (action, accounts) = match choice {
+        "everybody" => (Action::Invite, without_login(visit).await?),
+        "again" => (Action::InviteAgain, unanswered(visit).await?),
+        "cancel" => (Action::Cancel, unanswered(visit).await?),
+        _ => return Ok(Reply::To(Url::Invitations.into())),
+    };
+    let form = PageForm {
+        to: Url::Invitations.into(),
+        hidden: vec![("do", choice.to_owned())],
+        ..PageForm::default()
+    };
+    confirm(visit, action, &accounts, form).await
+}
+
+/// Shows what an action would do, with `form` to repeat the request. Executes the action once it is confirmed.
+pub(super) async fn confirm(
+    visit: &Visit,
+    action: Action,
+    accounts: &[ObjectSelector],
+    mut form: PageForm,
+) -> Result<Reply, ServiceError> {
+    if visit.form.find("confirmed").is_some() || refusal(visit, action).is_some() {
+        return execute(visit, action, accounts).await;
+    }
+    let mut caller = visit.caller.clone();
+    caller.dry_run = true;
+    let tally = apply(visit, &caller, action, accounts).await?;
+    form.hidden.push(("confirmed", "yes".to_owned()));
+    Ok(Reply::Page(page::confirmation(action, &tally, form)))
+}
+
+/// Executes an action, and leads to the page *Invitations*, which has the result and the progress.
+pub(super) async fn execute(
+    visit: &Visit,
+    action: Action,
+    accounts: &[ObjectSelector],
+) -> Result<Reply, ServiceError> {
+    if let Some(refusal) = refusal(visit, action) {
+        return Ok(refusal);
+    }
+    let tally = apply(visit, &visit.caller, action, accounts).await?;
+    Ok(page::result(action, &tally, ""))
+}
+
+fn refusal(visit: &Visit, action: Action) -> Option<Reply> {
+    (action != Action::Cancel && visit.web.mail.is_none() && may_read(visit)).then(|| {
+        let text = no_mail_text();
+        let page = Page::new("Invitations").error(StatusCode::UNPROCESSABLE_ENTITY, text);
+        Reply::Page(page)
+    })
+}
+
+fn no_mail_text() -> String {
+    problem::sentence(&NO_MAIL_SERVER.replace('`', ""))
+}
+
+async fn apply(
+    visit: &Visit,
+    caller: &Caller,
+    action: Action,
+    accounts: &[ObjectSelector],
+) -> Result<Tally, ServiceError> {
+    let (invitations, mut tally) = (visit.service().account_invitations(), Tally::default());
+    for chunk in accounts.chunks(AccountInvitation::BATCH_MAX) {
+        let outcomes = if action == Action::Cancel {
+            invitations.cancel(caller, chunk, None).await?
+        } else {
+            let again = action == Action::InviteAgain;
+            invitations.request(caller, chunk, again, None).await?
+        };
+        for outcome in outcomes.value {
+            match outcome.obstacle {
+                None => tally.done += 1,
+                Some(obstacle) => *tally.skipped.entry(obstacle).or_default() += 1,
+            }
+        }
+        tokio::task::yield_now().await;
+    }
+    Ok(tally)
+}
+
+pub(super) fn by_id(ids: impl IntoIterator<Item = ObjectId>) -> Vec<ObjectSelector> {
+    ids.into_iter().map(ObjectSelector::AccountId).collect()
+}
+
+/// Finds all accounts that match a filter and are wanted. Only their ids are kept, so there may be any number.
+pub(super) async fn matching(
+    reading: &Reader,
+    filter: SearchFilter,
+    is_wanted: impl Fn(&DirectoryObject) -> bool,
+) -> Result<Vec<ObjectSelector>, ServiceError> {
+    let (mut search, mut ids) = (reading.search(filter, None).await?, Vec::new());
+    while !search.has_ended() {
+        let found = reading.next(&mut search, usize::MAX).await?;
+        ids.extend(found.iter().filter(|it| is_wanted(it)).map(|it| it.id));
+    }
+    Ok(by_id(ids))
+}
+
+async fn without_login(visit: &Visit) -> Result<Vec<ObjectSelector>, ServiceError> {
+    let (reading, persons) = (visit.reading().await?, &[ObjectKind::Person]);
+    let has_no_password = |it: &DirectoryObject| it.password_version.is_none();
+    matching(&reading, SearchFilter::Kinds(persons), has_no_password).await
+}
+
+async fn unanswered(visit: &Visit) -> Result<Vec<ObjectSelector>, ServiceError> {
+    let (invitations, mut ids) = (visit.service().account_invitations(), Vec::new());
+    loop {
+        let query = InvitationQuery::Page {
+            stages: &InvitationStage::UNANSWERED,
+            after: ids.last().copied(),
+            limit: AccountInvitation::BATCH_MAX,
+        };
+        let listed = invitations.list(&visit.caller, query, ReadConsistency::Stale);
+        let page = listed.await?.value.page;
+        ids.extend(page.items.iter().map(|it| it.invitation.account));
+        if page.next.is_none() {
+            return Ok(by_id(ids));
+        }
+        tokio::task::yield_now().await;
+    }
+}
