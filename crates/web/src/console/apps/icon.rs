@@ -76,7 +76,8 @@ pub(in crate::console) fn show(visit: &Visit) -> Result<Page, ServiceError> {
     };
     Ok(page
         .link("Back to the app", path(&id))
-        .section(section.form(form)))
+        .section(section)
+        .section(PageSection::default().form(form)))
 }
 
 pub(in crate::console) async fn change(web: &Arc<Web>, head: &Parts, body: Body) -> Response {
