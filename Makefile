@@ -54,7 +54,7 @@ PAGES ?= $(filter-out $(DOCKER_PAGES),$(shell grep -l '^<!-- page: [^h]' docs/op
 
 .DEFAULT_GOAL := release
 .PHONY: release build demo cluster test hosts-demo hosts-test balancer-test docker-demo docker-test one-machine-test monitor-test ldap-test python-test \
-	scim-test sso-test api-test console-test console-pages-test factors-test daily-work-test first-day-test golden-test upgrade-test surface sim-build sim sim-runs \
+	scim-test sso-test api-test console-test console-pages-test factors-test daily-work-test first-day-test languages-test golden-test upgrade-test surface sim-build sim sim-runs \
 	planted-bugs torture hosts-torture disk-test flips old-passwords invitations-test long-tests timing hosts-timing \
 	fuzz proof image check lint fix bench figures \
 	whitepaper video video-short video-check docs deb tarball packages package-test install-test reproducible kubernetes-test clean help
@@ -150,7 +150,7 @@ sso-test: build ## Test whom proxies let in, and have Gitea and others log someb
 api-test: build ## Protect an API with PyJWT, Apache and the mcp SDK, and get tokens while leaders are killed (needs Python 3.11)
 	QUORID=$(TARGET_DIR)/debug/quorid python3 tools/integrations/api/try.py $(API_TEST)
 
-console-test: console-pages-test factors-test daily-work-test ## Use the web console in Chromium, while the leader is killed (needs chromium and zbar-tools)
+console-test: console-pages-test factors-test daily-work-test languages-test ## Use the web console in Chromium, while the leader is killed (needs chromium and zbar-tools)
 
 console-pages-test: build
 	QUORID=$(TARGET_DIR)/debug/quorid python3 crates/web/tests/browser/try.py
@@ -163,6 +163,9 @@ daily-work-test: build
 
 first-day-test: build ## Follow docs/operations/one-server.md to a login, and count commands and clicks (needs root, chromium and more)
 	QUORID=$(TARGET_DIR)/debug/quorid python3 crates/web/tests/browser/first_day.py
+
+languages-test: build
+	QUORID=$(TARGET_DIR)/debug/quorid python3 crates/web/tests/browser/languages.py
 
 surface: build ## Record what is new in the public interface: compatibility/surface (needs Python 3.11)
 	UPDATE_SURFACE=1 $(TEST) --lib --test commands surface
