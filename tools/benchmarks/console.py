@@ -118,6 +118,10 @@ class Console:
             ("one account", path),
             ("the group with all accounts", group),
             ("changes", "/changes"),
+            ("changes by somebody who made none", "/changes?by=xyzzy"),
+            ("changes before a time", "/changes?before=2020-01-01T00:00"),
+            ("overview", ""),
+            ("whom a login rule for all accounts affects", "/rules?scope=group&name=all"),
             ("cluster", "/cluster"),
         ]
 

@@ -5,6 +5,8 @@
 //! other clients can read none, even if unauthenticated clients may read the directory. The rule is
 //! stricter than for reading objects, because a change also contains old values.
 
+mod search;
+
 use std::{
     collections::BTreeSet,
     sync::{
@@ -26,6 +28,7 @@ use quorid_runtime::{
 use quorid_state::ReadView;
 use quorid_storage::Fault;
 
+pub use self::search::{ChangeSearch, FoundChanges};
 use super::{
     AtRevision, Caller, DirectoryService, ReadConsistency, ServiceError,
     bare_password::usable_roles, by_token,
@@ -179,34 +182,6 @@ impl DirectoryService {
         };
         let page = self.page(&view, &principal, caller, since, limit);
         AtRevision::read_from(&view, page.await?)
-    }
-
-    /// Returns the latest changes of the directory that this server has applied, the newest first.
-    pub async fn latest_changes(
-        &self,
-        caller: &Caller,
-        limits: ChangePageLimits,
-    ) -> Result<AtRevision<Vec<VisibleChange>>, ServiceError> {
-        self.wait_until_fresh(caller, ReadConsistency::Stale)
-            .await?;
-        let action = Action::ReadHistory(None);
-        let principal = self.authorize(caller, action, WHAT).await?;
-        let view = self.node.read()?;
-        let visibility = ChangeHistoryVisibility {
-            member_names: limits.member_names,
-            ..self.change_visibility(caller, &view, &principal)?
-        };
-        let (mut changes, mut until) = (Vec::new(), view.revision()?);
-        while changes.len() < limits.changes
-            && let Some(revision) = view.last_change_until(until)?
-        {
-            until = Revision(revision.0 - 1);
-            if let Some(record) = view.recorded(revision)? {
-                yield_if_large(&record, caller.source()).await;
-                changes.push(client_view(&view, visibility, revision, record)?);
-            }
-        }
-        AtRevision::read_from(&view, changes)
     }
 
     /// Returns the change that was made at this revision.

@@ -61,8 +61,8 @@ pub use self::{
         InvitationQuery, ShownInvitation,
     },
     changes::{
-        ChangePageLimits, ChangeSubscription, ChangeSubscriptionStart, DirectoryChangesPage,
-        ObjectChangesPage, ObjectHistoryCursor, VisibleChange,
+        ChangePageLimits, ChangeSearch, ChangeSubscription, ChangeSubscriptionStart,
+        DirectoryChangesPage, FoundChanges, ObjectChangesPage, ObjectHistoryCursor, VisibleChange,
     },
     cluster::{
         Cluster, ClusterWatch, RevocationTimesByHolder, ServerReplacementRequest,

@@ -3,6 +3,7 @@
 //! A session of the web console is a token in a cookie, and the service checks it like any other token. The pages
 //! themselves decide no rights. All of them work without scripts; `script.js` only adds convenience.
 
+mod account;
 mod appearance;
 mod apps;
 mod changes;
@@ -24,9 +25,13 @@ mod memberships;
 mod navigation;
 mod new_password;
 mod objects;
+mod overview;
 mod own;
 mod own_apps;
 mod password_reset;
+mod profile;
+mod requirements;
+mod roles;
 mod routes;
 mod suggestions;
 mod tokens;
@@ -436,10 +441,25 @@ async fn page(visit: &Visit, headers: &HeaderMap) -> Result<Reply, ServiceError>
     }
     let is_group = visit.path.starts_with("groups");
     let kind = if is_group { "groups" } else { "accounts" };
-    match *route {
-        Route::OwnAccount => {
-            objects::show(visit, &ObjectSelector::AccountId(visit.visitor.account.id)).await
+    let route = if *route == Route::Home {
+        navigation::home(visit)
+    } else {
+        *route
+    };
+    match route {
+        Route::Home | Route::Overview => overview::page(visit).await.map(Reply::Page),
+        Route::Profile => profile::page(visit).await.map(Reply::Page),
+        Route::EditProfile => profile::form_page(visit, None).await.map(Reply::Page),
+        Route::ChangeProfile => objects::change(visit, &profile::selector(visit)).await,
+        Route::Roles | Route::ChangeRoles | Route::Requirements | Route::ChangeRequirements
+            if !visit.has(Role::Operator) =>
+        {
+            Ok(Reply::Page(for_operators_only(Page::new("Not allowed"))))
         }
+        Route::Roles => roles::page(visit).await.map(Reply::Page),
+        Route::ChangeRoles => roles::change(visit).await,
+        Route::Requirements => requirements::page(visit).await.map(Reply::Page),
+        Route::ChangeRequirements => requirements::change(visit).await,
         Route::LogIn => Ok(Reply::To(login::within(visit.query.get("next")).to_owned())),
         Route::LogOut => own::log_out(visit).await,
         Route::OwnPassword => own::password_page(visit).map(Reply::Page),
@@ -487,6 +507,12 @@ async fn of_object(
 ) -> Result<Reply, ServiceError> {
     match route {
         ObjectRoute::Show => objects::show(visit, named).await,
+        ObjectRoute::Edit => objects::form_page(visit, named, None)
+            .await
+            .map(Reply::Page),
+        ObjectRoute::Password => account::password_page(visit, named).await.map(Reply::Page),
+        ObjectRoute::AskReset => account::reset_page(visit, named).await.map(Reply::Page),
+        ObjectRoute::EndSessions => account::end_sessions(visit, named).await,
         ObjectRoute::Change => objects::change(visit, named).await,
         ObjectRoute::ChangeMembers => memberships::change_members(visit, named).await,
         ObjectRoute::ChangeGroups => memberships::change_groups(visit, named).await,

@@ -12,8 +12,14 @@ pub(crate) const CONSOLE: &str = "/console";
 /// Path of a page, a form or a file.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Url<'a> {
-    /// Start page of the console: the visitor's own account.
+    /// Start page of the console, which depends on the visitor's role.
     Console,
+    /// The page *My account*.
+    Profile,
+    EditProfile,
+    Roles,
+    /// The page *Login rules*.
+    Requirements,
     Style,
     Script,
     ConsoleLogin,
@@ -68,6 +74,10 @@ pub(crate) enum Url<'a> {
     Device,
     Object(Object),
     History(Object),
+    /// Form with the attributes of an account or a group.
+    Edit(Object),
+    /// Form that ends all sessions of an account.
+    SessionsOf(ObjectId),
     Delete(Object),
     /// Form for the groups that contain an account, or that open an app.
     GroupsOf(Object),
@@ -121,6 +131,10 @@ impl Display for Url<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Console => f.write_str(CONSOLE),
+            Self::Profile => write!(f, "{CONSOLE}/account"),
+            Self::EditProfile => write!(f, "{CONSOLE}/account/edit"),
+            Self::Roles => write!(f, "{CONSOLE}/roles"),
+            Self::Requirements => write!(f, "{CONSOLE}/rules"),
             Self::Style => write!(f, "{CONSOLE}/style.css"),
             Self::Script => write!(f, "{CONSOLE}/script.js"),
             Self::ConsoleLogin => write!(f, "{CONSOLE}/login"),
@@ -166,6 +180,8 @@ impl Display for Url<'_> {
             Self::Device => f.write_str(DEVICE_PAGE_PATH),
             Self::Object(object) => write!(f, "{object}"),
             Self::History(object) => write!(f, "{object}/history"),
+            Self::Edit(object) => write!(f, "{object}/edit"),
+            Self::SessionsOf(id) => write!(f, "{CONSOLE}/accounts/{id}/sessions"),
             Self::Delete(object) => write!(f, "{object}/delete"),
             Self::GroupsOf(object) => write!(f, "{object}/groups"),
             Self::SetPassword(id) => write!(f, "{CONSOLE}/accounts/{id}/password"),
@@ -229,6 +245,10 @@ mod tests {
         let (account, group, app) = (Object::Account(id), Object::Group(id), Object::App(id));
         for url in [
             Url::Console,
+            Url::Profile,
+            Url::EditProfile,
+            Url::Roles,
+            Url::Requirements,
             Url::Style,
             Url::Script,
             Url::ConsoleLogin,
@@ -277,6 +297,9 @@ mod tests {
             Url::Object(app),
             Url::History(account),
             Url::History(group),
+            Url::Edit(account),
+            Url::Edit(group),
+            Url::SessionsOf(id),
             Url::Delete(account),
             Url::Delete(group),
             Url::Delete(app),

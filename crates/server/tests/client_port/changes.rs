@@ -15,7 +15,7 @@ use quorid_api::proto::{
 };
 use quorid_directory::Revision;
 use quorid_runtime::access::AccessMode;
-use quorid_service::ChangePageLimits;
+use quorid_service::{ChangePageLimits, ChangeSearch};
 use tonic::{Code, Streaming, transport::Channel};
 
 use crate::{
@@ -507,8 +507,10 @@ async fn a_change_is_revertible_although_others_are_made_meanwhile() {
         changes: 1,
         member_names: 0,
     };
-    let latest = service.latest_changes(&caller, limits).await;
-    let latest = latest.expect("read").value;
+    let latest = service
+        .latest_changes(&caller, limits, ChangeSearch::ALL)
+        .await;
+    let latest = latest.expect("read").value.changes;
 
     let mut revertible = pin!(service.revertible(&caller, &latest));
     assert!(

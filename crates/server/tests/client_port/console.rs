@@ -86,10 +86,8 @@ async fn a_form_changes_only_the_fields_that_were_touched() {
     let server = TestServer::start(AccessMode::Closed).await;
     create_ana(&server).await;
     let cookie = log_in(&server, "sesame").await.expect("logged in");
-    let page = server.get_with("/console", &[&cookie]).await;
-    let (_, address) = page.split_once("action=\"/console/accounts/").expect("it");
-    let address = address.split('"').next().expect("an id");
-    let address = format!("/console/accounts/{address}");
+    let page = server.get_with("/console/account/edit", &[&cookie]).await;
+    let address = "/console/account";
     set(&server, "phone", "112").await;
 
     let filled = |page: &str, phone: &str| {
@@ -101,15 +99,15 @@ async fn a_form_changes_only_the_fields_that_were_touched() {
         )
     };
     let headers = [cookie.as_str(), OWN];
-    let refused = server.post(&address, &headers, &filled(&page, "")).await;
+    let refused = server.post(address, &headers, &filled(&page, "")).await;
     assert_eq!(status(&refused), "409", "{refused}");
     assert!(refused.contains("112</textarea>"), "{refused}");
     let saved = filled(&refused, "112");
-    let saved = server.post(&address, &headers, &saved).await;
+    let saved = server.post(address, &headers, &saved).await;
     assert_eq!(status(&saved), "303", "{saved}");
-    let page = server.get_with("/console", &[&cookie]).await;
+    let page = server.get_with("/console/account/edit", &[&cookie]).await;
     assert!(
-        page.contains("112</textarea>") && page.contains("value=\"pt-PT\""),
+        page.contains("112</textarea>") && page.contains("<option selected>pt-PT<"),
         "{page}"
     );
 }
@@ -278,6 +276,48 @@ async fn an_import_has_a_preview_and_creates_nothing_twice() {
             server.post("/console/import", &[&cookie, OWN], &form).await;
             page_with(&server, "/console/import", &cookie, "Done.").await;
         }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_import_creates_new_groups_only_if_asked_to() {
+    let server = TestServer::start(AccessMode::Closed).await;
+    create_ana(&server).await;
+    let mut groups = GroupsClient::new(server.connect_as_operator().await);
+    let managers = groups.create_group(group("managers", Some("user_manager")));
+    managers.await.expect("made");
+    groups
+        .change_members(join("managers", "ana"))
+        .await
+        .expect("joined");
+    let cookie = log_in(&server, "sesame").await.expect("logged in");
+    let page = server.get_with("/console/import", &[&cookie]).await;
+    let seal = hidden(&page, "seal");
+    let headers = [
+        cookie.as_str(),
+        OWN,
+        "Content-Type: multipart/form-data; boundary=x",
+    ];
+    let part = "--x\r\nContent-Disposition: form-data; name=";
+    let file = "login_name,real_name,groups\nben,Ben,Sales\neva,Eva,sales\nivo,Ivo,Finance\n";
+    let form = format!(
+        "{part}\"seal\"\r\n\r\n{seal}\r\n{part}\"file\"; filename=\"a.csv\"\r\n\r\n{file}\r\n--x--\r\n"
+    );
+
+    for (choice, remarks, members) in [("", 2, 0), ("&create-groups=yes", 0, 2)] {
+        server.post("/console/import", &headers, &form).await;
+        let preview = server.get_with("/console/import", &[&cookie]).await;
+        assert!(preview.contains("Finance (1), Sales (2)"), "{preview}");
+        let confirmation = format!("seal={seal}&do=bring{choice}");
+        server
+            .post("/console/import", &[&cookie, OWN], &confirmation)
+            .await;
+        let done = page_with(&server, "/console/import", &cookie, "Done.").await;
+        assert_eq!(done.matches("was left out").count(), remarks, "{done}");
+        let list = server
+            .get_with("/console/accounts?group=Sales", &[&cookie])
+            .await;
+        assert_eq!(list.matches("type=\"checkbox\"").count(), members, "{list}");
     }
 }
 

@@ -10,6 +10,7 @@ mod browser;
 mod claims;
 mod code_flow;
 mod consent;
+mod console;
 mod devices;
 mod discovery;
 mod factors;

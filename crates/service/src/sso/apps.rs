@@ -125,7 +125,8 @@ impl Reader {
         .await
     }
 
-    async fn groups_by_name(
+    /// Returns the groups that match, sorted by name.
+    pub async fn groups_by_name(
         &self,
         filter: SearchFilter,
     ) -> Result<Vec<DirectoryObject>, ServiceError> {
@@ -135,7 +136,8 @@ impl Reader {
         Ok(groups)
     }
 
-    async fn all(
+    /// Returns up to `limit` objects that match, however long the search takes.
+    pub async fn all(
         &self,
         filter: SearchFilter,
         limit: usize,

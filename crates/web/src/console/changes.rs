@@ -1,18 +1,25 @@
 //! Web console pages with recorded changes: the history of an object and the latest changes of the directory. Visitors
 //! can undo changes there.
 
+mod filter;
+
 use quorid_directory::{
     AttributeSyntax, AttributeValue, ChangeAuthor, ChangeRecord, DirectoryWideChange,
     HistoryRecord, ObjectChangeKind, ObjectSelector, PasswordEffect, Revision, Schema,
     SchemaAttribute, SecondFactorKind, SettingValueUnit, TokenPurpose, VisibleAttributes,
 };
 use quorid_service::{
-    ChangePageLimits, ObjectHistoryCursor, ReadConsistency, Reader, ServiceError, VisibleChange,
+    ChangePageLimits, ChangeSearch, ObjectHistoryCursor, ReadConsistency, Reader, ServiceError,
+    VisibleChange,
 };
 
+use self::filter::Filter;
 use super::{Reply, fields, objects::path, visit::Visit};
 use crate::{
-    html::page::{ButtonForm, HtmlTable, HtmlTableCell, Page, PageSection, shortened},
+    html::page::{
+        ButtonForm, HtmlTable, HtmlTableCell, Page, PageLink, PageSection, UnfinishedSearchNotice,
+        shortened,
+    },
     url::{Object, Url},
 };
 
@@ -63,15 +70,36 @@ pub(super) async fn history(visit: &Visit, named: &ObjectSelector) -> Result<Rep
     Ok(Reply::Page(page.section(section)))
 }
 
-/// Web console page with the latest changes of the whole directory.
+/// Web console page with the latest changes of the whole directory that match the visitor's filters.
 pub(super) async fn latest(visit: &Visit) -> Result<Reply, ServiceError> {
-    let latest = visit.service().latest_changes(&visit.caller, PAGE).await?;
-    let page = Page::new("Changes")
-        .section(PageSection::new("The latest").table(table(visit, latest.value).await?));
+    let filter = Filter::parse(visit, &visit.reading().await?)?;
+    let search = ChangeSearch {
+        until: visit.query.get("until").parse().ok().map(Revision),
+        before: filter.before,
+        matches: &|record| filter.matches(record),
+        is_complete: visit.query.get("complete") == "yes",
+    };
+    let latest = visit
+        .service()
+        .latest_changes(&visit.caller, PAGE, search)
+        .await?;
+    let found = latest.value;
+    let is_unfinished = found.next.is_some() && found.changes.len() < PAGE.changes;
+    let mut table = table(visit, found.changes).await?;
+    table.empty = "No change was found.";
+    let older = found.next.map(|next| filter::url(visit, Some(next), false));
+    table.more = older.map(|url| PageLink::new("Older changes", url));
+    table.unfinished = is_unfinished.then(|| UnfinishedSearchNotice {
+        text: "The search is not finished: only the newer changes were examined.",
+        link: PageLink::new("Search all changes", filter::url(visit, search.until, true)),
+    });
+    let section = PageSection::default()
+        .form(filter::form(visit))
+        .table(table);
     Ok(Reply::Page(Page {
-        is_live: true,
+        is_live: visit.query.is_empty(),
         revision: Some(latest.revision),
-        ..page
+        ..Page::new("Changes").section(section)
     }))
 }
 
@@ -101,7 +129,7 @@ async fn table(visit: &Visit, changes: Vec<VisibleChange>) -> Result<HtmlTable, 
         };
         let mut when = vec![visit.time(stamp.time)];
         if change.address {
-            when.push(stamp.client.to_string());
+            when.push(stamp.client.without_port());
         }
         let (name, lines) = match &change.record {
             HistoryRecord::Object(record) => {

@@ -193,7 +193,7 @@ fn mebibytes(bytes: u64) -> String {
 
 /// Advice for operators about versions, feature levels, clocks and disks of the servers. `None` if nothing needs
 /// attention.
-fn differences(all: &ClusterStatusReport) -> Option<String> {
+pub(super) fn differences(all: &ClusterStatusReport) -> Option<String> {
     let said = || {
         all.members
             .iter()

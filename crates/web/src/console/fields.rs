@@ -5,20 +5,25 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use quorid_directory::{
     AttributeEdit, AttributeNumber, AttributeSyntax, AttributeValue, DEPARTMENT, DirectoryObject,
-    EditAction, LoginRequirement, OPENS_APP, OauthSyntax, ObjectId, ObjectKind, Schema,
+    EditAction, LoginRequirement, OPENS_APP, OauthSyntax, ObjectId, ObjectKind, Role, Schema,
     SchemaAttribute,
 };
+use quorid_languages::Language;
 use quorid_service::{Reader, ServiceError};
 
+use super::{requirements, roles};
 use crate::html::{
     forms::{FormValues, fingerprint},
     local_time::VisitorTimeZone,
-    page::{FormInputType, HtmlFormField, SuggestionKind, non_empty},
+    page::{FormInputType, HtmlFormField, SuggestionKind, non_empty, shortened},
     problem::sentence,
 };
 
 /// Name of the hidden form field with the time zone of the form's pickers.
 pub(super) const ZONE_FIELD: &str = "zone";
+
+/// Length after which a page that is no form cuts a key off.
+const KEY_CHARS_MAX: usize = 60;
 
 /// The sections of the form of an account or group, each with its attributes. The last one takes all others.
 const SECTIONS: [(&str, &[&str]); 8] = [
@@ -84,6 +89,7 @@ pub(super) struct WebFormWithErrors<'a> {
     /// Whether another client changed the object in the meantime. If so, the page shows the current values next to the
     /// entered ones.
     pub(super) is_conflict: bool,
+    pub(super) language: Language,
 }
 
 /// Label of an attribute on pages of the web console.
@@ -111,6 +117,31 @@ pub(super) fn format_values(
     let values = object.values(row.number).iter();
     let lines = values.map(|value| shown_value(reading, row, value));
     Ok(lines.collect::<Result<Vec<_>, _>>()?.join("\n"))
+}
+
+/// Like [`format_values`] for reading: times are in the visitor's time zone, and long values such as keys are cut off.
+pub(super) fn readable_values(
+    reading: &Reader,
+    zone: &VisitorTimeZone,
+    row: &SchemaAttribute,
+    object: &DirectoryObject,
+) -> Result<String, ServiceError> {
+    let values = format_values(reading, row, object)?;
+    let lines = values.lines().map(|line| {
+        if row.syntax == AttributeSyntax::Time {
+            zone.format_value(line)
+        } else if [
+            AttributeSyntax::SshKey,
+            AttributeSyntax::Oauth(OauthSyntax::PublicKey),
+        ]
+        .contains(&row.syntax)
+        {
+            shortened(line, KEY_CHARS_MAX)
+        } else {
+            line.to_owned()
+        }
+    });
+    Ok(lines.collect::<Vec<_>>().join("\n"))
 }
 
 /// Like [`format_values`], for one value.
@@ -154,8 +185,10 @@ pub(super) fn fields(
         if let Some((given, sent)) = sent {
             if given.is_conflict && sent != now {
                 field.error = Some(match now.as_str() {
-                    "" => "It has no value now.".to_owned(),
-                    now => format!("Current value: {now}"),
+                    "" => given.language.text("profile-no-value").to_owned(),
+                    now => given
+                        .language
+                        .format("profile-current-value", &[("value", now)]),
                 });
             }
             if let Some(wrong) = given.wrong.get(&row.number) {
@@ -176,6 +209,14 @@ fn in_form(
     object: &DirectoryObject,
 ) -> Result<String, ServiceError> {
     let text = format_values(reading, row, object)?;
+    if row.syntax == AttributeSyntax::Role {
+        // A browser sends the ticked boxes in this order.
+        let ticked = Role::ALL
+            .map(Role::as_str)
+            .into_iter()
+            .filter(|role| text.lines().any(|it| it == *role));
+        return Ok(ticked.collect::<Vec<_>>().join("\n"));
+    }
     Ok(
         match row.syntax == AttributeSyntax::Time && row.values_max == 1 {
             true => zone.to_picker(&text),
@@ -184,11 +225,25 @@ fn in_form(
     )
 }
 
-/// Sorts the fields of an account or group into [`SECTIONS`], and gives each section its heading.
+/// Sorts the fields of an account or group into [`SECTIONS`], and gives each section its heading. Built-in flags
+/// become boxes.
 pub(super) fn in_sections(schema: &Schema, fields: Vec<HtmlFormField>) -> Vec<HtmlFormField> {
+    let row_of = |field: &HtmlFormField| schema.rows().iter().find(|row| name(row) == field.name);
+    let with_box = |field: HtmlFormField| match row_of(&field) {
+        // For a flag of the site, `false` may mean something else than no value.
+        Some(row) if row.syntax == AttributeSyntax::Flag && row.usual_name().is_some() => {
+            HtmlFormField {
+                input: FormInputType::Checkbox {
+                    is_checked: field.value == "true",
+                },
+                value: "true".to_owned(),
+                ..field
+            }
+        }
+        Some(_) | None => field,
+    };
     let place = |field: &HtmlFormField| {
-        let row = schema.rows().iter().find(|row| name(row) == field.name);
-        let builtin = row.and_then(SchemaAttribute::usual_name);
+        let builtin = row_of(field).and_then(SchemaAttribute::usual_name);
         let mut sections = SECTIONS.iter().enumerate();
         let found = sections.find_map(|(section, (_, names))| {
             Some((section, names.iter().position(|it| builtin == Some(*it))?))
@@ -197,7 +252,7 @@ pub(super) fn in_sections(schema: &Schema, fields: Vec<HtmlFormField>) -> Vec<Ht
     };
     let mut fields: Vec<_> = fields
         .into_iter()
-        .map(|field| (place(&field), field))
+        .map(|field| (place(&field), with_box(field)))
         .collect();
     fields.sort_by_key(|(place, _)| *place);
     let mut last = None;
@@ -218,30 +273,9 @@ fn requirement_help(row: &SchemaAttribute, object: &DirectoryObject) -> Option<S
     let requirement = LoginRequirement::ALL
         .into_iter()
         .find(|it| it.attribute() == row.number)?;
-    let is_group = object.kind == ObjectKind::Group;
-    let consequence = match (requirement, is_group) {
-        (LoginRequirement::SecondFactor, true) => {
-            "Members without a second factor must add one at their next login in a browser. LDAP, SCIM and the API \
-             refuse the passwords of all members, who need tokens there."
-        }
-        (LoginRequirement::SecondFactor, false) => {
-            "People without a second factor must add one before they can open this app."
-        }
-        (LoginRequirement::FreshLogin, true) => {
-            "Members must log in again to open an app, unless they have just done so. Remembered devices do not count."
-        }
-        (LoginRequirement::FreshLogin, false) => {
-            "People must log in again to open this app, unless they have just done so. Remembered devices do not count."
-        }
-    };
-    let fresh = match requirement {
-        LoginRequirement::SecondFactor => "",
-        LoginRequirement::FreshLogin => " --fresh-login",
-    };
-    // The command names the object by its id, because a name could need quotes in a shell.
-    let (option, id) = (if is_group { "--group" } else { "--app" }, object.id);
+    let consequence = requirements::consequence(requirement, object.kind != ObjectKind::Group);
     Some(format!(
-        "{consequence} First see whom this affects: quorid factor require {option} {id}{fresh} --dry-run"
+        "{consequence} The page Login rules shows whom this affects."
     ))
 }
 
@@ -258,7 +292,7 @@ pub(super) fn field(row: &SchemaAttribute) -> HtmlFormField {
         AttributeSyntax::Reference if several => "Login names, one on each line.",
         AttributeSyntax::Reference => "A login name.",
         AttributeSyntax::Time => "For example 2026-12-31T18:00:00Z.",
-        AttributeSyntax::Role => "reader, help_desk, user_manager or operator; one on each line.",
+        AttributeSyntax::Role => "Each role includes those before it.",
         AttributeSyntax::TokenLifetime => "From 1m to 24h, for example 8h.",
         AttributeSyntax::Zone => "For example Europe/Lisbon.",
         AttributeSyntax::Language => "For example pt-PT.",
@@ -280,6 +314,11 @@ pub(super) fn field(row: &SchemaAttribute) -> HtmlFormField {
             ("mail", "the mail address"),
             ("login_name", "the login name"),
         ]),
+        AttributeSyntax::Role => FormInputType::Checkboxes(
+            Role::ALL
+                .map(|role| (role.as_str(), roles::label(role)))
+                .into(),
+        ),
         AttributeSyntax::Text { .. } => FormInputType::Lines,
         _ if several => FormInputType::Lines,
         _ => FormInputType::Line,
@@ -357,9 +396,20 @@ pub(super) fn name(row: &SchemaAttribute) -> String {
 /// page was loaded.
 fn changed_value(form: &FormValues, row: &SchemaAttribute) -> Option<String> {
     let name = name(row);
-    let text = form.find(&name)?.replace("\r\n", "\n");
     let was = form.find(&format!("was-{name}"));
-    (was != Some(value_fingerprint(&text).as_str())).then(|| text.trim().to_owned())
+    let was_text = |text: &str| was == Some(value_fingerprint(text).as_str());
+    // A browser sends nothing for a box that is not ticked.
+    let has_boxes =
+        was.is_some() && [AttributeSyntax::Flag, AttributeSyntax::Role].contains(&row.syntax);
+    if form.find(&name).is_none() && (!has_boxes || was_text("false")) {
+        return None;
+    }
+    let text = form
+        .all(&name)
+        .collect::<Vec<_>>()
+        .join("\n")
+        .replace("\r\n", "\n");
+    (!was_text(&text)).then(|| text.trim().to_owned())
 }
 
 /// Fingerprint of a form field's original value, by which the server recognizes an unchanged field.

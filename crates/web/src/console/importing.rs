@@ -1,6 +1,7 @@
 //! Import of accounts from a file that was uploaded to the web console. The server keeps the parsed file, shows a
 //! preview, and creates the accounts after a confirmation. Repeating an import, at any server, creates no duplicates.
 
+mod groups;
 mod links;
 mod mapping;
 mod page;
@@ -33,7 +34,8 @@ use quorid_service::{
 use tokio::time::{Instant, sleep};
 
 use self::{
-    links::ImportedAccountLink,
+    groups::NewGroups,
+    links::{ImportedAccountLink, LinkState},
     mapping::ImportColumn,
     page::page,
     rejections::{RejectedImportLine, RejectedImportLines},
@@ -56,9 +58,11 @@ const FORM: FileForm = FileForm {
     path: "import",
     role: Role::UserManager,
     bytes_max: FILE_BYTES_MAX,
-    too_large: "Nothing was changed: the upload is incomplete or larger than 1 MiB. `quorid import` accepts any size.",
+    too_large: "Nothing was changed: the upload is incomplete or larger than 1 MiB. The command quorid import accepts any size.",
     page: |visit| Ok(page(visit)),
 };
+/// Field of the confirmation by which the visitor has the new groups created.
+const CREATE_GROUPS: &str = "create-groups";
 /// Maximum number of uploaded imports that a server keeps. Each account has one at most.
 const KEPT_MAX: usize = 4;
 /// Maximum number of lines in the form fields for the column options of an import. Each line is compared with each
@@ -94,6 +98,9 @@ struct WebConsoleImportProgress {
     rejected: RejectedImportLines,
     /// Values that accounts are imported without, and other remarks on lines that are not rejected.
     remarks: RejectedImportLines,
+    /// Groups that the lines name and that do not exist yet.
+    new_groups: NewGroups,
+    created_groups: usize,
     /// Unknown columns that were ignored.
     ignored: Vec<String>,
     /// Content and columns of a CSV file, as long as the visitor may choose other meanings for the columns.
@@ -159,6 +166,8 @@ impl WebConsoleImportProgress {
             unchanged: 0,
             rejected: RejectedImportLines::default(),
             remarks: RejectedImportLines::default(),
+            new_groups: NewGroups::default(),
+            created_groups: 0,
             ignored: Vec::new(),
             csv: None,
         }
@@ -193,15 +202,51 @@ impl WebConsoleImportJob {
     }
 
     /// Creates the accounts of an import while the visitor's session is valid, and then their links.
-    async fn run(&self, web: &Web, caller: &Caller) {
-        let phase = match self.create_all(web, caller).await {
+    async fn run(&self, web: &Web, caller: &Caller, with_groups: bool) {
+        let phase = match self.create_all(web, caller, with_groups).await {
             Ok(()) => WebConsoleImportPhase::Done,
             Err(error) => WebConsoleImportPhase::Stopped(problem::text(&error)),
         };
         self.state.lock().enter(phase);
     }
 
-    async fn create_all(&self, web: &Web, caller: &Caller) -> Result<(), ServiceError> {
+    /// Creates the new groups if the visitor wants that. Returns those that still do not exist.
+    async fn create_groups(
+        &self,
+        web: &Web,
+        caller: &Caller,
+        is_wanted: bool,
+    ) -> Result<NewGroups, ServiceError> {
+        let all = std::mem::take(&mut self.state.lock().new_groups);
+        let mut missing = all.clone();
+        for group in all.iter() {
+            let why = if is_wanted {
+                match group.create(&web.service, caller).await {
+                    Ok(()) => {
+                        missing.remove(&group.name);
+                        self.state.lock().created_groups += 1;
+                        continue;
+                    }
+                    Err(error) if is_of_line(&error) => error.to_string(),
+                    Err(error) => return Err(error),
+                }
+            } else {
+                "there is no such group".to_owned()
+            };
+            self.state
+                .lock()
+                .remark(group.first_line, "", &group.left_out(&why));
+        }
+        Ok(missing)
+    }
+
+    async fn create_all(
+        &self,
+        web: &Web,
+        caller: &Caller,
+        with_groups: bool,
+    ) -> Result<(), ServiceError> {
+        let missing = self.create_groups(web, caller, with_groups).await?;
         let left = std::mem::take(&mut self.state.lock().left);
         let imports = stream::iter(left).map(|pending| async move {
             if pending.exists {
@@ -249,6 +294,7 @@ impl WebConsoleImportJob {
                 pending
                     .links
                     .into_iter()
+                    .filter(|link| link.group().is_none_or(|it| !missing.contains(it)))
                     .map(|link| (line, name.clone(), link)),
             );
         }
@@ -303,8 +349,9 @@ pub(super) async fn upload(web: &Arc<Web>, head: &Parts, body: Body) -> Response
     };
     let [Some(maps), Some(ignored)] = ["map", "ignore"].map(|name| options(visit.form.get(name)))
     else {
-        let why =
-            format!("Name {OPTIONS_MAX} columns at most. `quorid import` accepts any number.");
+        let why = format!(
+            "Name {OPTIONS_MAX} columns at most. The command quorid import accepts any number."
+        );
         return FORM.refuse(&visit, StatusCode::UNPROCESSABLE_ENTITY, &why);
     };
     let upload = UploadedImportFile {
@@ -404,7 +451,7 @@ impl UploadedImportFile {
         }
         columns.warnings().for_each(|it| state.remark(1, "", &it));
         for group in lines.others.take().into_iter().flat_map(|it| it.groups) {
-            let text = "this group was left out: `quorid import` imports the groups of LDIF files";
+            let text = "this group was left out: the command quorid import imports the groups of LDIF files";
             state.remark(group.position.line, &group.line.group_name, text);
         }
         for line in lines {
@@ -509,12 +556,18 @@ async fn plan(
     for mut pending in accepted {
         for link in std::mem::take(&mut pending.links) {
             match link.check(&reading, &names)? {
-                Ok(true) => pending.links.push(link),
-                Ok(false) => {}
-                Err(why) => state.remark(
+                LinkState::Exists => {}
+                LinkState::Missing => pending.links.push(link),
+                LinkState::WithoutGroup => {
+                    if let Some(name) = link.group() {
+                        state.new_groups.add_member(name, pending.line);
+                    }
+                    pending.links.push(link);
+                }
+                LinkState::WithoutAccount => state.remark(
                     pending.line,
                     &name_of(&pending.account),
-                    &link.left_out(why),
+                    &link.left_out("there is no such account"),
                 ),
             }
         }
@@ -546,8 +599,9 @@ pub(super) async fn route(visit: &Visit) -> Result<Reply, ServiceError> {
             if is_new {
                 let web = Arc::clone(&visit.web);
                 let caller = visit.caller.clone().after_request();
+                let with_groups = visit.form.find(CREATE_GROUPS).is_some();
                 tokio::spawn(async move {
-                    let run = import.run(&web, &caller);
+                    let run = import.run(&web, &caller, with_groups);
                     import.until_end_of(run).await;
                 });
             }

@@ -56,7 +56,7 @@ pub(super) async fn status(
     visit: &Visit,
     account: &DirectoryObject,
 ) -> Result<Option<String>, ServiceError> {
-    if !may_read(visit) {
+    if !visit.has(Role::HelpDesk) {
         return Ok(None);
     }
     let named = [ObjectSelector::AccountId(account.id)];
@@ -91,28 +91,6 @@ pub(super) async fn may_invite(
 ) -> Result<bool, ServiceError> {
     let invitations = visit.service().account_invitations();
     Ok(visit.web.mail.is_some() && invitations.may_invite(&visit.caller, account).await?)
-}
-
-/// Creates the section for an account's page, if the account has an open invitation or can get one.
-pub(super) async fn section(
-    visit: &Visit,
-    account: &DirectoryObject,
-) -> Result<Option<PageSection>, ServiceError> {
-    let status = status(visit, account).await?;
-    let form = may_invite(visit, account).await?.then(|| PageForm {
-        to: Url::Invitation(account.id).into(),
-        submit: "Send invitation",
-        ..PageForm::default()
-    });
-    Ok((status.is_some() || form.is_some()).then(|| PageSection {
-        lead: status,
-        form,
-        ..PageSection::new("Invitation")
-    }))
-}
-
-pub(super) fn may_read(visit: &Visit) -> bool {
-    visit.has(Role::HelpDesk) || visit.has(Role::UserManager)
 }
 
 /// Creates the box for the page *New account*, if the server can send mail.
@@ -239,7 +217,7 @@ pub(super) async fn execute(
 }
 
 fn refusal(visit: &Visit, action: Action) -> Option<Reply> {
-    (action != Action::Cancel && visit.web.mail.is_none() && may_read(visit)).then(|| {
+    (action != Action::Cancel && visit.web.mail.is_none() && visit.has(Role::HelpDesk)).then(|| {
         let text = no_mail_text();
         let page = Page::new("Invitations").error(StatusCode::UNPROCESSABLE_ENTITY, text);
         Reply::Page(page)

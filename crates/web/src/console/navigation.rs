@@ -1,8 +1,9 @@
-//! The navigation of the console: the visitor's own pages, and below them those of the visitor's roles.
+//! The navigation of the console: the pages of the visitor's roles, and below them the visitor's own.
 
 use quorid_directory::Role;
+use quorid_languages::Language;
 
-use super::{invitations, visit::Visit};
+use super::{routes::Route, visit::Visit};
 use crate::{
     html::{
         icons::Icon,
@@ -15,39 +16,68 @@ pub(super) fn groups(visit: &Visit) -> Vec<NavigationGroup> {
     if visit.visitor.must_add_factor {
         return Vec::new();
     }
-    let (manages, operates) = (visit.has(Role::UserManager), visit.has(Role::Operator));
+    let (helps, manages) = (visit.has(Role::HelpDesk), visit.has(Role::UserManager));
+    let (operates, language) = (visit.has(Role::Operator), visit.language);
     let own = [
-        ("My account", Icon::Person, Url::Console, true),
-        ("Apps", Icon::Apps, Url::OwnApps, visit.has_apps()),
+        (
+            language.text("frame-apps"),
+            Icon::Apps,
+            Url::OwnApps,
+            visit.has_apps(),
+        ),
+        (
+            language.text("frame-account"),
+            Icon::Person,
+            Url::Profile,
+            true,
+        ),
+        (
+            language.text("frame-accounts"),
+            Icon::List,
+            Url::Accounts,
+            !helps,
+        ),
+        (
+            language.text("frame-groups"),
+            Icon::Group,
+            Url::Groups,
+            !helps,
+        ),
     ];
     let directory = [
-        ("Accounts", Icon::List, Url::Accounts, true),
-        ("Groups", Icon::Group, Url::Groups, true),
-        (
-            "Invitations",
-            Icon::Plane,
-            Url::Invitations,
-            invitations::may_read(visit),
-        ),
+        ("Overview", Icon::Gauge, Url::Console, helps),
+        ("Accounts", Icon::List, Url::Accounts, helps),
+        ("Groups", Icon::Group, Url::Groups, helps),
+        ("Invitations", Icon::Plane, Url::Invitations, helps),
+        ("Apps and APIs", Icon::Plug, Url::AllApps, operates),
         ("Changes", Icon::Clock, Url::Changes, manages),
         ("Deleted", Icon::Bin, Url::Deleted, manages),
     ];
     let site = [
-        ("Cluster", Icon::Servers, Url::Cluster, operates),
-        ("Appearance", Icon::Drop, Url::Appearance, operates),
+        ("Roles", Icon::Star, Url::Roles, operates),
+        ("Login rules", Icon::Shield, Url::Requirements, operates),
         ("Mail", Icon::Envelope, Url::Mail, operates),
+        ("Appearance", Icon::Drop, Url::Appearance, operates),
+        ("Cluster", Icon::Servers, Url::Cluster, operates),
     ];
-    let here = format!("{CONSOLE}/{}", visit.path);
-    let groups = [&own[..], &directory, &site].map(|entries| {
+    let here = entry(visit);
+    let english = Language::ENGLISH;
+    let groups = [
+        (&directory[..], english),
+        (&site, english),
+        (&own, language),
+    ]
+    .map(|(entries, language)| {
         let shown = entries.iter().filter(|(.., is_shown)| *is_shown);
         let links = shown.map(|(name, icon, url, _)| {
             let link = PageLink {
-                is_here: url.to_string() == here.trim_end_matches('/'),
+                is_here: url.to_string() == here,
                 ..PageLink::new(name, *url)
             };
             (*icon, link)
         });
         NavigationGroup {
+            language,
             links: links.collect(),
         }
     });
@@ -55,4 +85,30 @@ pub(super) fn groups(visit: &Visit) -> Vec<NavigationGroup> {
         .into_iter()
         .filter(|it| !it.links.is_empty())
         .collect()
+}
+
+/// Returns the page on which the visitor lands after a login: the overview, the apps, or else *My account*.
+pub(super) fn home(visit: &Visit) -> Route {
+    if visit.has(Role::HelpDesk) {
+        Route::Overview
+    } else if visit.has_apps() {
+        Route::OwnApps
+    } else {
+        Route::Profile
+    }
+}
+
+/// Returns the path of the entry to which the visitor's page belongs.
+fn entry(visit: &Visit) -> String {
+    let (first, rest) = visit.path.split_once('/').unwrap_or((&visit.path, ""));
+    let url = match first {
+        "" if home(visit) == Route::OwnApps => Url::OwnApps,
+        "" if home(visit) == Route::Overview => Url::Console,
+        "" | "password" | "factors" | "sessions" => Url::Profile,
+        "apps" if !rest.is_empty() => Url::AllApps,
+        "import" => Url::Accounts,
+        "elections" | "invite" | "servers" => Url::Cluster,
+        first => return format!("{CONSOLE}/{first}"),
+    };
+    url.into()
 }

@@ -1,9 +1,9 @@
-//! Web console page of an account or group, and the forms to create, change and delete these objects.
+//! Web console page of a group, and the forms to create, change and delete accounts and groups.
 
 use http::StatusCode;
 use quorid_directory::{
-    AttributeSyntax, DirectoryObject, LOGIN_NAME, ObjectId, ObjectKind, ObjectSelector, Rejection,
-    Revision, Role, has_second_factor, is_oauth_client,
+    DISABLED, DirectoryObject, GROUP_NAME, LOGIN_NAME, ObjectId, ObjectKind, ObjectSelector,
+    Rejection, Revision, Role, SECOND_FACTORS,
 };
 use quorid_languages::Language;
 use quorid_service::{
@@ -12,11 +12,9 @@ use quorid_service::{
 };
 
 use super::{
-    Reply, apps, factor_reset,
+    Reply, account, apps,
     fields::{self, FormFieldErrors, WebFormWithErrors},
-    invitations, links,
-    lists::columns::AccountState,
-    memberships, new_password,
+    invitations, memberships, new_password, profile,
     visit::Visit,
 };
 use crate::{
@@ -26,6 +24,30 @@ use crate::{
     },
     url::{Object, Url},
 };
+
+/// The account or group that a page is about, as the visitor sees it.
+pub(super) struct Subject {
+    pub(super) reading: Reader,
+    pub(super) object: DirectoryObject,
+    pub(super) allowed: AllowedObjectActions,
+}
+
+impl Subject {
+    pub(super) async fn read(visit: &Visit, named: &ObjectSelector) -> Result<Self, ServiceError> {
+        let reading = visit.reading().await?;
+        let found = reading.find(named)?;
+        let object = found.ok_or_else(|| missing(&reading, named))?;
+        let allowed = visit
+            .service()
+            .allowed_actions(&visit.caller, &object)
+            .await?;
+        Ok(Self {
+            reading,
+            object,
+            allowed,
+        })
+    }
+}
 
 /// URL path of the web console page for an account or group.
 pub(super) fn path(kind: ObjectKind, id: ObjectId) -> Url<'static> {
@@ -48,7 +70,15 @@ pub(super) fn path_here(visit: &Visit, named: &ObjectSelector) -> Url<'static> {
     {
         return apps::path(id);
     }
-    path_of(named)
+    if is_profile(visit) {
+        Url::Profile
+    } else {
+        path_of(named)
+    }
+}
+
+fn is_profile(visit: &Visit) -> bool {
+    visit.path == "account"
 }
 
 fn is_app_page(visit: &Visit) -> bool {
@@ -69,6 +99,7 @@ fn success_message(what: &str) -> &'static str {
         "saved" => "Saved.",
         "created" => "Created.",
         "password" => "The password was changed. Sessions that began with the old one have ended.",
+        "sessions" => "All sessions have ended, and no app has access any more.",
         "restored" => "Restored.",
         "reverted" => "The change was undone.",
         _ => "",
@@ -88,47 +119,53 @@ pub(super) async fn page(
     if is_app_page(visit) {
         return apps::page(visit, named, given).await;
     }
-    let reading = visit.reading().await?;
-    let found = reading.find(named)?;
-    let object = found.ok_or_else(|| missing(&reading, named))?;
-    let allowed = visit
-        .service()
-        .allowed_actions(&visit.caller, &object)
-        .await?;
-    let is_self = object.id == visit.visitor.account.id;
-    let mut page = Page::new(object.name());
-    if is_self {
-        page = page
-            .link("Change password", Url::OwnPassword)
-            .link("Second factors", Url::Factors)
-            .link("Sessions", Url::Sessions);
-        if visit.has_apps() {
-            page = page.link("Connected apps", Url::OwnApps);
-        }
+    if is_profile(visit) {
+        return profile::form_page(visit, given).await;
+    }
+    if given.is_some() {
+        return form_page(visit, named, given).await;
+    }
+    let subject = Subject::read(visit, named).await?;
+    if subject.object.kind.is_account() {
+        account::page(visit, &subject).await
+    } else {
+        group_page(visit, &subject).await
+    }
+}
+
+async fn group_page(visit: &Visit, subject: &Subject) -> Result<Page, ServiceError> {
+    let Subject {
+        reading,
+        object: group,
+        allowed,
+    } = subject;
+    let at = Object::Group(group.id);
+    let mut page = Page::new(group.name());
+    if !allowed.attributes.is_empty() {
+        page = page.button("Edit", Url::Edit(at));
     }
     if allowed.history {
-        page = page.link("History", Url::History(Object::of(object.kind, object.id)));
-        if object.kind.is_account() {
-            page = page.link("Tokens", Url::Tokens(object.id));
-        }
+        page = page.link("History", Url::History(at));
     }
-    if is_oauth_client(&object) && visit.has(Role::Operator) {
-        let kind = apps::Kind::all_of(&object)[0];
-        page = page.link(kind.title(), apps::path(&object.id));
-    }
-    page.lead = match AccountState::of(&reading, &object) {
-        None | Some(AccountState::Active) => None,
-        // Services log in by tokens.
-        Some(AccountState::WithoutPassword) if object.kind == ObjectKind::Service => None,
-        Some(AccountState::WithoutPassword) => Some("This account has no password.".to_owned()),
-        Some(state) => Some(format!("This account is {}.", state.label())),
-    };
-    page.sections
-        .extend(invitations::section(visit, &object).await?);
-    if object.kind == ObjectKind::Group {
-        page.sections
-            .extend(memberships::members(visit, &reading, &object, &allowed).await?);
-    }
+    page.sections = memberships::members(visit, reading, group, allowed).await?;
+    Ok(page
+        .section(facts(visit, reading, group)?)
+        .section(memberships::groups(visit, reading, group)?))
+}
+
+/// Creates the page behind *Edit*, with the attributes that the visitor may change.
+pub(super) async fn form_page(
+    visit: &Visit,
+    named: &ObjectSelector,
+    given: Option<WebFormWithErrors<'_>>,
+) -> Result<Page, ServiceError> {
+    let Subject {
+        reading,
+        object,
+        allowed,
+    } = Subject::read(visit, named).await?;
+    let back = path(object.kind, object.id);
+    let mut page = Page::new(format!("Edit {}", object.name())).link("Cancel", back);
     let fields = fields::fields(
         &reading,
         &visit.zone,
@@ -136,44 +173,19 @@ pub(super) async fn page(
         &allowed.attributes,
         given.as_ref(),
     )?;
-    let has_form = !fields.is_empty();
-    if has_form {
-        page = page.section(PageSection::new("Details").form(PageForm {
-            to: path(object.kind, object.id).into(),
-            hidden: vec![
-                ("version", object.version.etag()),
-                (fields::ZONE_FIELD, visit.zone.name().to_owned()),
-            ],
-            fields: fields::in_sections(reading.schema(), fields),
-            submit: "Save",
-            ..PageForm::default()
-        }));
+    if fields.is_empty() {
+        return Ok(page.lead("You may change nothing here."));
     }
-    let groups = memberships::groups(visit, &reading, &object)?;
-    let facts = facts(visit, &reading, &object, &allowed)?;
-    // The attributes precede the groups. Without a form, they are among the facts.
-    page.sections.extend(if has_form {
-        [groups, facts]
-    } else {
-        [facts, groups]
-    });
-    if object.kind.is_account() && allowed.password {
-        page = page.section(PageSection::new("New password").form(PageForm {
-            to: Url::SetPassword(object.id).into(),
-            username: Some(object.login_name().to_owned()),
-            fields: vec![new_password::field(
-                visit.service(),
-                Language::ENGLISH,
-                Some(&object.id),
-            )?],
-            submit: "Set password",
-            ..PageForm::default()
-        }));
-        page = page.section(links::section(visit, &object));
-    }
-    if allowed.factors && has_second_factor(&object) {
-        page = page.section(factor_reset::section(&object));
-    }
+    page = page.section(PageSection::default().form(PageForm {
+        to: back.into(),
+        hidden: vec![
+            ("version", object.version.etag()),
+            (fields::ZONE_FIELD, visit.zone.name().to_owned()),
+        ],
+        fields: fields::in_sections(reading.schema(), fields),
+        submit: "Save",
+        ..PageForm::default()
+    }));
     if allowed.delete {
         page = page.section(delete_section(Object::of(object.kind, object.id), &object));
     }
@@ -192,25 +204,21 @@ pub(super) fn delete_section(at: Object, object: &DirectoryObject) -> PageSectio
     })
 }
 
-/// Creates the page section with the attributes that the visitor can read but not change.
-fn facts(
+/// Creates the page section with the attributes that the visitor can read.
+pub(super) fn facts(
     visit: &Visit,
     reading: &Reader,
     object: &DirectoryObject,
-    allowed: &AllowedObjectActions,
 ) -> Result<PageSection, ServiceError> {
-    let mut section = PageSection::new("About");
+    let mut section = PageSection::new("Details");
+    // The title, the badge and the ways to log in show these.
+    let is_shown_elsewhere =
+        |number| [LOGIN_NAME, GROUP_NAME, DISABLED, SECOND_FACTORS].contains(&number);
     for row in reading.schema().rows() {
-        let mut value = fields::format_values(reading, row, object)?;
-        if row.syntax == AttributeSyntax::Time {
-            value = visit.zone.format_value(&value);
-        }
-        if !value.is_empty() && !allowed.attributes.contains(&row.number) {
+        let value = fields::readable_values(reading, &visit.zone, row, object)?;
+        if !value.is_empty() && !is_shown_elsewhere(row.number) {
             section = section.fact(&fields::label(row), value);
         }
-    }
-    if let Some(state) = AccountState::of(reading, object) {
-        section = section.state("State", state.badge(object));
     }
     if let Some(login) = reading.last_login(&object.id)? {
         section = section.fact("Last login", day(login));
@@ -232,7 +240,13 @@ pub(super) async fn change(visit: &Visit, named: &ObjectSelector) -> Result<Repl
     let reading = visit.reading().await?;
     let found = reading.find(named)?;
     let object = found.ok_or_else(|| missing(&reading, named))?;
+    let language = if is_profile(visit) {
+        visit.language
+    } else {
+        Language::ENGLISH
+    };
     let again = |wrong, is_conflict| WebFormWithErrors {
+        language,
         form: &visit.form,
         wrong,
         is_conflict,
@@ -242,7 +256,7 @@ pub(super) async fn change(visit: &Visit, named: &ObjectSelector) -> Result<Repl
         _ if expected != Some(object.version) => None,
         Err(wrong) => {
             let page = page(visit, named, Some(again(wrong, false))).await?;
-            let text = "Nothing was saved: see the fields that are marked.";
+            let text = language.text("profile-not-saved");
             return Ok(Reply::Page(
                 page.error(StatusCode::UNPROCESSABLE_ENTITY, text),
             ));
@@ -274,12 +288,7 @@ pub(super) async fn change(visit: &Visit, named: &ObjectSelector) -> Result<Repl
     .await?;
     Ok(Reply::Page(match refused {
         Some(error) => page.error(problem::status(&error), problem::text(&error)),
-        None => page.error(
-            StatusCode::CONFLICT,
-            "Nothing was saved, because somebody else has saved changes since you opened this page. Below are your \
-             values, with the current ones beside them. Save again to use your values. Fields that you have not edited \
-             stay as they are.",
-        ),
+        None => page.error(StatusCode::CONFLICT, language.text("profile-conflict")),
     }))
 }
 
@@ -325,7 +334,7 @@ pub(super) async fn set_password(
             }
         }
     };
-    let page = page(visit, named, None).await?;
+    let page = account::password_page(visit, named).await?;
     Ok(Reply::Page(page.error(refused.0, refused.1)))
 }
 

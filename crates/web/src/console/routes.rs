@@ -19,7 +19,16 @@ pub(super) enum Route {
     Forgotten,
     /// Form for a new password, which a password link opens.
     PasswordLink,
-    OwnAccount,
+    /// Start page, which is one of the next two or the visitor's apps.
+    Home,
+    Overview,
+    Profile,
+    EditProfile,
+    ChangeProfile,
+    Roles,
+    ChangeRoles,
+    Requirements,
+    ChangeRequirements,
     OwnPassword,
     ChangeOwnPassword,
     Sessions,
@@ -57,7 +66,13 @@ pub(super) enum Route {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum ObjectRoute {
     Show,
+    Edit,
     Change,
+    /// Page with the forms for a password link and for a new password.
+    Password,
+    /// Question before the second factors are reset.
+    AskReset,
+    EndSessions,
     ChangeMembers,
     /// Adds an account to a group, or removes it from one.
     ChangeGroups,
@@ -80,7 +95,23 @@ pub(super) enum ObjectRoute {
 
 /// Routes of the web console. Browsers read pages by `GET`, and send forms by `POST`.
 pub(super) const ROUTES: HttpRouteTable<Route> = HttpRouteTable(&[
-    ("", &[("GET", Route::OwnAccount)]),
+    ("", &[("GET", Route::Home)]),
+    (
+        "account",
+        &[("GET", Route::Profile), ("POST", Route::ChangeProfile)],
+    ),
+    ("account/edit", &[("GET", Route::EditProfile)]),
+    (
+        "roles",
+        &[("GET", Route::Roles), ("POST", Route::ChangeRoles)],
+    ),
+    (
+        "rules",
+        &[
+            ("GET", Route::Requirements),
+            ("POST", Route::ChangeRequirements),
+        ],
+    ),
     ("style.css", &[("GET", Route::Style)]),
     ("script.js", &[("GET", Route::Script)]),
     ("login", &[("GET", Route::LogIn), ("POST", Route::LogIn)]),
@@ -190,7 +221,10 @@ pub(super) const ROUTES: HttpRouteTable<Route> = HttpRouteTable(&[
     ("accounts/{id}", OBJECT),
     (
         "accounts/{id}/password",
-        &[("POST", Route::Object(ObjectRoute::SetPassword))],
+        &[
+            ("GET", Route::Object(ObjectRoute::Password)),
+            ("POST", Route::Object(ObjectRoute::SetPassword)),
+        ],
     ),
     (
         "accounts/{id}/password-link",
@@ -205,7 +239,10 @@ pub(super) const ROUTES: HttpRouteTable<Route> = HttpRouteTable(&[
     ),
     (
         "accounts/{id}/factors",
-        &[("POST", Route::Object(ObjectRoute::ResetFactors))],
+        &[
+            ("GET", Route::Object(ObjectRoute::AskReset)),
+            ("POST", Route::Object(ObjectRoute::ResetFactors)),
+        ],
     ),
     (
         "accounts/{id}/invitation",
@@ -213,6 +250,11 @@ pub(super) const ROUTES: HttpRouteTable<Route> = HttpRouteTable(&[
     ),
     ("accounts/{id}/delete", DELETE),
     ("accounts/{id}/history", HISTORY),
+    ("accounts/{id}/edit", EDIT),
+    (
+        "accounts/{id}/sessions",
+        &[("POST", Route::Object(ObjectRoute::EndSessions))],
+    ),
     ("groups", &[("GET", Route::Search)]),
     ("groups/new", NEW),
     ("groups/{id}", OBJECT),
@@ -222,6 +264,7 @@ pub(super) const ROUTES: HttpRouteTable<Route> = HttpRouteTable(&[
     ),
     ("groups/{id}/delete", DELETE),
     ("groups/{id}/history", HISTORY),
+    ("groups/{id}/edit", EDIT),
     ("import", &[("GET", Route::Import), ("POST", Route::Import)]),
     (
         "invitations",
@@ -298,6 +341,7 @@ const OBJECT: HttpHandlersByMethod<Route> = &[
 const ADD_TOTP: Route = Route::Factors(SecondFactorRoute::AddTotp);
 const ADD_PASSKEY: Route = Route::Factors(SecondFactorRoute::AddPasskey);
 const DELETE: HttpHandlersByMethod<Route> = &[("POST", Route::Object(ObjectRoute::Delete))];
+const EDIT: HttpHandlersByMethod<Route> = &[("GET", Route::Object(ObjectRoute::Edit))];
 const HISTORY: HttpHandlersByMethod<Route> = &[("GET", Route::Object(ObjectRoute::History))];
 
 /// Finds the route of a URL path, given without `/console/`. Also returns the id, name or code that

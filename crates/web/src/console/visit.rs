@@ -114,9 +114,9 @@ impl Visit {
         reading.await
     }
 
+    /// Whether the visitor has this role, or one that includes it.
     pub(super) fn has(&self, role: Role) -> bool {
-        let roles = &self.visitor.roles;
-        roles.contains(&role) || roles.contains(&Role::Operator)
+        self.visitor.roles.iter().any(|it| *it >= role)
     }
 
     /// Returns the client of this web console request with another login of the same visitor, such as a password that
@@ -143,6 +143,7 @@ impl Visit {
         NavigationBar {
             name: self.visitor.account.login_name().to_owned(),
             groups: navigation::groups(self),
+            language: self.language,
             seal: self.seal.clone(),
         }
     }

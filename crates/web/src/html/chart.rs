@@ -1,16 +1,16 @@
-//! Bar charts of the last hour for the web console, with one bar for each minute. The server draws them as SVG, so they
-//! need no script.
+//! Bar charts of the last hour or day for the web console. The server draws them as SVG, so they need no script.
 
 use std::fmt::Write as _;
 
 use quorid_frontend::metrics::{MINUTES, OneMinuteServerStatistics};
+use quorid_service::LoginCounts;
 
 /// Width of a chart's bar including the gap after it, and width of the gap, in SVG units.
 const STEP: usize = 5;
 const GAP: usize = 1;
 const HEIGHT: f64 = 60.0;
 
-/// Bar chart of a server metric in the last hour.
+/// Bar chart of a metric over time.
 #[derive(Debug)]
 pub(crate) struct LastHourMetricChart {
     pub(crate) name: &'static str,
@@ -18,6 +18,10 @@ pub(crate) struct LastHourMetricChart {
     pub(crate) said: String,
     /// SVG path data that draws the bars of the chart.
     pub(crate) bars: String,
+    /// Label of the left end of the time axis.
+    pub(crate) since: &'static str,
+    /// Whether the bars count failures.
+    pub(crate) is_bad: bool,
 }
 
 impl LastHourMetricChart {
@@ -32,23 +36,59 @@ impl LastHourMetricChart {
             1 => format!("; maximum {}, a minute ago", rounded(most)),
             ago => format!("; maximum {}, {ago} minutes ago", rounded(most)),
         };
-        let mut bars = String::new();
-        let first = (MINUTES + 1).saturating_sub(values.len());
-        for (minute, value) in (first..).zip(values) {
-            if *value > 0.0 {
-                // In the chart, every value above zero gets a visible bar.
-                let height = (HEIGHT * value / most).max(1.0);
-                let (left, width) = (minute * STEP, STEP - GAP);
-                let drawn = write!(bars, "M{left} {HEIGHT}v-{height:.1}h{width}V{HEIGHT}z");
-                drawn.expect("writing to memory");
-            }
-        }
         Self {
             name,
             said: format!("{} {unit}{when}", rounded(now)),
-            bars,
+            bars: bars(values, MINUTES + 1),
+            since: "an hour ago",
+            is_bad: false,
         }
     }
+}
+
+/// Draws the last values of a chart that has room for `places` bars.
+fn bars(values: &[f64], places: usize) -> String {
+    let most = values.iter().copied().fold(0.0, f64::max);
+    let (mut bars, step) = (String::new(), (MINUTES + 1) * STEP / places);
+    for (place, value) in (places.saturating_sub(values.len())..).zip(values) {
+        if *value > 0.0 {
+            // In the chart, every value above zero gets a visible bar.
+            let height = (HEIGHT * value / most).max(1.0);
+            let (left, width) = (place * step, step - GAP);
+            let drawn = write!(bars, "M{left} {HEIGHT}v-{height:.1}h{width}V{HEIGHT}z");
+            drawn.expect("writing to memory");
+        }
+    }
+    bars
+}
+
+/// Creates the charts of logins and failed logins, with one bar for each hour.
+pub(crate) fn of_logins(hours: &[LoginCounts]) -> Vec<LastHourMetricChart> {
+    let chart = |name, is_bad, count: fn(&LoginCounts) -> u64| {
+        let counts: Vec<_> = hours.iter().map(count).collect();
+        let values = counts
+            .iter()
+            .map(|it| f64::from(u32::try_from(*it).unwrap_or(u32::MAX)));
+        let (total, most) = (
+            counts.iter().sum::<u64>(),
+            counts.iter().max().unwrap_or(&0),
+        );
+        LastHourMetricChart {
+            name,
+            said: if total == 0 {
+                "none".to_owned()
+            } else {
+                format!("{total}, up to {most} in an hour")
+            },
+            bars: bars(&values.collect::<Vec<_>>(), hours.len().max(1)),
+            since: "24 hours ago",
+            is_bad,
+        }
+    };
+    vec![
+        chart("Logins", false, |it| it.succeeded),
+        chart("Failed logins", true, |it| it.failed),
+    ]
 }
 
 /// Width and height of all charts, for the SVG attribute `viewBox`.

@@ -67,6 +67,12 @@ impl VisitorTimeZone {
         }
     }
 
+    /// Converts the value of a picker to a time. `None` if it is empty or invalid.
+    pub(crate) fn time_of_picker(&self, text: &str) -> Option<Time> {
+        let timestamp: Timestamp = self.of_picker(text).parse().ok()?;
+        Some(Time(timestamp.as_millisecond().try_into().unwrap_or(0)))
+    }
+
     /// Converts the value of a picker to that of an attribute. A text with an offset of its own stays as it is.
     pub(crate) fn of_picker(&self, text: &str) -> String {
         let local = text

@@ -17,7 +17,7 @@ use quorid_service::{Fault, ServiceError, SsoAvailability};
 pub(crate) use self::{
     form::{ButtonForm, FormInputType, HtmlFormField, PageForm, PasskeyFormAction, SuggestionKind},
     table::{HtmlTable, HtmlTableCell, UnfinishedSearchNotice},
-    widgets::{Badge, Tone},
+    widgets::{Badge, Figure, Step, Tone},
 };
 use super::{
     chart::{self, LastHourMetricChart},
@@ -40,6 +40,9 @@ pub(crate) struct Page {
     pub(crate) sections: Vec<PageSection>,
     /// Links below the title. On a page with a navigation, they look like buttons.
     pub(crate) links: Vec<PageLink>,
+    /// Actions that follow the links, and take effect at once.
+    pub(crate) buttons: Vec<ButtonForm>,
+    pub(crate) figures: Vec<Figure>,
     /// Whether browsers that have the page open update it when its content changes.
     pub(crate) is_live: bool,
     /// Revision of the directory that a live page shows, if the page depends on nothing else.
@@ -81,6 +84,7 @@ pub(crate) struct PageSection {
     pub(crate) items: Vec<String>,
     pub(crate) facts: Vec<LabeledWebPageValue>,
     pub(crate) tiles: Vec<AppLinkTile>,
+    pub(crate) steps: Vec<Step>,
     pub(crate) qr_code: Option<QrCodeImage>,
     pub(crate) charts: Vec<LastHourMetricChart>,
     pub(crate) form: Option<PageForm>,
@@ -183,6 +187,12 @@ impl PageSection {
 
     pub(crate) fn lead(mut self, lead: impl Into<String>) -> Self {
         self.lead = non_empty(lead);
+        self
+    }
+
+    /// Lets the section share its row with another one on wide screens.
+    pub(crate) fn half(mut self) -> Self {
+        self.class = Some("half");
         self
     }
 
@@ -349,6 +359,7 @@ pub(crate) fn shortened(text: &str, chars_max: usize) -> String {
 pub(crate) struct NavigationBar {
     pub(crate) name: String,
     pub(crate) groups: Vec<NavigationGroup>,
+    pub(crate) language: Language,
     /// CSRF token of the session. Every form of the web console contains it.
     pub(crate) seal: String,
 }
@@ -356,6 +367,7 @@ pub(crate) struct NavigationBar {
 /// Links of the navigation that belong together.
 #[derive(Debug)]
 pub(crate) struct NavigationGroup {
+    pub(crate) language: Language,
     pub(crate) links: Vec<(Icon, PageLink)>,
 }
 
@@ -401,6 +413,7 @@ mod tests {
     fn every_url_in_the_templates_gets_the_prefix() {
         let templates = concat!(
             include_str!("../../templates/console.html"),
+            include_str!("../../templates/button.html"),
             include_str!("../../templates/form.html")
         );
         for attribute in [" href=\"", " action=\"", " src=\"", "; url="] {

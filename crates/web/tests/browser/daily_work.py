@@ -391,6 +391,8 @@ def check_account_form(browser, directory, team):
     """an account's page has sections, suggestions, its groups, and a button that copies its id"""
     name = f"{team}.mia"
     browser.open_object("accounts", name)
+    browser.check_page("account")
+    browser.follow("Edit")
     sections = browser.page.locator("legend").all_text_contents()
     same(sections, ["Name", "Contact", "Organisation", "Access", "Unix", "Other"], "the sections")
     browser.enter("Time zone", "Europe/Lisbon")
@@ -398,7 +400,7 @@ def check_account_form(browser, directory, team):
     browser.enter("Manager", "onerror")
     browser.suggests("Manager", f"{team}.ben", HOSTILE)
     browser.enter("Manager", f"{team}.ben")
-    browser.check_page("account")
+    browser.check_page("account-form")
     browser.page.keyboard.press("Enter")
     browser.shows("Saved.")
     browser.page.wait_for_load_state()
@@ -429,11 +431,14 @@ def check_times(browser, directory, team):
     ]:
         directory.run("modify", "ana", *own_zone.split())
         browser.open_object("accounts", name)
+        browser.follow("Edit")
         browser.shows(f"Time zone: {shown_zone}")
         browser.pick("Expires", "2040-07-01T18:30", keys="07012040\t0630P")
         browser.press("Save")
         same(directory.values(name, "expires"), [stored], f"the time entered in {shown_zone}")
+        browser.follow("Edit")
         same(browser.field("Expires").input_value(), "2040-07-01T18:30", "the time in the picker")
+    browser.follow("Cancel")
     browser.follow("History")
     browser.shows("Expires: 2040-07-01 18:30:00 JST")
     directory.run("modify", "ana", "--clear", "zone")
@@ -520,6 +525,42 @@ def check_undo(browser, directory, team):
         browser.activate(browser.page.get_by_role("button", name="Undo").first)
     browser.shows("The change was undone.")
     same(directory.values(name, "title"), ["Clerk"], "the title")
+
+
+def check_help_desk(browser, directory, team):
+    """an account is found from the overview, shows its failed login, and is disabled and enabled at the top"""
+    name = f"{team}.eva"
+    guesser = console.Browser(browser.chromium, browser.server).log_in(name, "wrong")
+    guesser.context.close()
+    browser.open()
+    browser.check_page("overview")
+    browser.enter("Name or mail address", name)
+    browser.press("Find")
+    browser.follow(name)
+    browser.shows("wrong password")
+    top = browser.page.get_by_role("button", name="Disable", exact=True).bounding_box()["y"]
+    expect(top < 600, f"the buttons are {top} px down")
+    for button, disabled in [("Disable", ["true"]), ("Enable", [])]:
+        browser.press(button)
+        same(directory.values(name, "disabled"), disabled, f"the account after {button}")
+
+
+def check_roles(browser, directory, team):
+    """a group's roles are boxes, and the changes are filtered"""
+    group = f"{team}-auditors"
+    directory.run("group", "create", group)
+    browser.open_object("groups", group)
+    browser.follow("Edit")
+    browser.tick("Reader")
+    browser.check_page("group-form")
+    browser.press("Save")
+    same(directory.read("group", "show", group)[0]["attributes"]["role"], ["reader"], "the roles")
+    browser.open("/changes")
+    browser.enter("Account or group", group)
+    browser.choose("Change", "details")
+    browser.press("Search")
+    same(browser.column("Change"), ["Role: reader"], "the changes")
+    browser.check_page("changes")
 
 
 def check_terms(browser, _directory, _team):
@@ -614,6 +655,8 @@ CHECKS = [
     check_pages,
     check_import,
     check_undo,
+    check_help_desk,
+    check_roles,
     check_terms,
     check_appearance,
     check_ended_session,

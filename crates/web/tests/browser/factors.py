@@ -409,6 +409,7 @@ def check_reset(site):
     site.cluster.run("group", "add", "desk", "helper")
     helper.open("/accounts?q=ivo")
     helper.follow("ivo")
+    helper.follow("Reset second factors")
     site.check_page(helper, "reset")
     helper.press("Reset second factors")
     helper.shows("The second factors were reset")

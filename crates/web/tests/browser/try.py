@@ -225,8 +225,9 @@ def check_own_account(chromium, cluster, scripts):
     here, there = cluster.followers
     ben = Browser(chromium, here, java_script_enabled=scripts).log_in("ben", path="/sessions")
     expect(ben.page.url.endswith("/console/sessions"), f"a login leads to what was asked for: {ben.page.url}")
-    ben.open()
-    expect(ben.page.get_by_label("Real name").input_value() == HOSTILE, "a name is changed on its way")
+    ben.follow("My account")
+    ben.follow("Edit")
+    expect(ben.page.get_by_label("Full name").input_value() == HOSTILE, "a name is changed on its way")
     ben.page.get_by_label("Phone").fill("abc")
     ben.press("Save")
     ben.shows("Nothing was saved")
@@ -237,7 +238,8 @@ def check_own_account(chromium, cluster, scripts):
     # Two windows edit the same account. The second window was opened before the first one saved its
     # changes.
     other = ben.context.new_page()
-    other.goto(f"{there}/console")
+    other.goto(f"{there}/console/account/edit")
+    ben.follow("Edit")
     ben.page.get_by_label("Phone").fill("112")
     ben.press("Save")
     other.get_by_label("Phone").fill("113")
@@ -271,9 +273,9 @@ def check_user_managers(chromium, cluster, scripts):
     ana.press("Create")
     ana.shows("Created.")
     account = ana.page.url.split("?")[0]
-    ana.page.get_by_label("Disabled").select_option("yes")
-    ana.press("Save")
-    ana.shows("This account is disabled.")
+    ana.press("Disable")
+    badge = ana.page.locator(".title .badge", has_text="disabled")
+    badge.wait_for()
 
     ana.open("/accounts")
     for text in [HOSTILE, BACKWARDS]:
@@ -284,7 +286,7 @@ def check_user_managers(chromium, cluster, scripts):
     else:
         ana.press("Search")
     ana.page.get_by_role("link", name=name).click()
-    ana.shows("This account is disabled.")
+    badge.wait_for()
 
     ana.open("/groups/new")
     ana.page.get_by_label("Group name").fill(f"team {name}")
@@ -296,6 +298,7 @@ def check_user_managers(chromium, cluster, scripts):
     ana.shows(f"team {name}")
 
     ana.page.goto(account)
+    ana.follow("Edit")
     ana.press("Delete")
     ana.open("/deleted")
     ana.press(f"Restore {name}")
@@ -312,6 +315,7 @@ def check_password_links(chromium, cluster, scripts, pictures):
     helper = Browser(chromium, here, java_script_enabled=scripts).log_in("helper")
     helper.open("/accounts?q=ruth")
     helper.page.get_by_role("link", name="ruth", exact=True).click()
+    helper.follow("New password")
     helper.press("Create link")
     link = helper.page.get_by_text("/console/new-password/").inner_text()
     ruth = Browser(chromium, there, java_script_enabled=scripts, viewport={"width": 360, "height": 900})
@@ -343,7 +347,7 @@ def check_password_links(chromium, cluster, scripts, pictures):
     for label, text in [("Login name", name), ("Real name", "Olga"), ("New password", new), ("The same password again", new)]:
         olga.page.get_by_label(label).fill(text)
     olga.press("Set password and log in")
-    olga.page.get_by_role("link", name="Cluster").click()
+    olga.follow("Cluster")
     olga.page.get_by_role("heading", name="Cluster").wait_for()
     report(f"passwords are set by links, and operators begin by them, {'with' if scripts else 'without'} scripts")
 
@@ -684,6 +688,7 @@ def check_layout(chromium, cluster, pictures):
     from axe_playwright_python.sync_playwright import Axe  # noqa: PLC0415 (as above)
 
     paths = ["", "/password", "/sessions", "/accounts", "/accounts/new", "/import", "/groups", "/groups/new", "/deleted", "/changes"]
+    paths += ["/account", "/account/edit", "/roles", "/rules", "/rules?scope=roles"]
     server = f"/servers/{cluster.names[0]}"
     paths += ["/cluster", "/elections", "/invite", server, f"{server}/remove", "/nothing"]
     seen = 0
@@ -703,10 +708,13 @@ def check_layout(chromium, cluster, pictures):
                 ana.page.keyboard.press("Enter")
             ana.open("/groups")
             group = ana.page.get_by_role("link", name="admins").get_attribute("href").removeprefix("/console")
-            for path in [*paths, group, f"{group}/history"]:
+            ana.open("/accounts?q=ben")
+            ben = ana.page.get_by_role("link", name="ben", exact=True).get_attribute("href").removeprefix("/console")
+            for path in [*paths, group, f"{group}/edit", f"{group}/history", ben, f"{ben}/edit", f"{ben}/password"]:
                 answer = ana.open(path)
                 expect(len(answer.body()) < 100_000, f"{path} has {len(answer.body())} bytes")
-                name = path.strip("/").replace(group.strip("/"), "group").replace("/", "-") or "account"
+                name = path.strip("/").replace(group.strip("/"), "group").replace(ben.strip("/"), "person")
+                name = name.replace("/", "-").replace("?scope=", "-") or "overview"
                 check_page(ana, Axe(), f"{name}-{scheme}-{width}", pictures)
                 seen += 1
             ana.context.close()
@@ -754,7 +762,7 @@ def check_security(chromium, cluster):
     victim.page.get_by_label("Login name").fill("helper")
     victim.page.get_by_label("Password").fill(PASSWORD)
     victim.press("Log in")
-    victim.shows("Sessions")
+    victim.shows("Find an account")
     expect(victim.page.url == f"{server}/console", f"a login leads away: {victim.page.url}")
     fresh = next(it for it in victim.context.cookies() if it["name"] == "__Host-quorid")
     expect(fresh["value"] != fixed["value"], "a login takes up the session that was there")
@@ -778,13 +786,14 @@ def check_failover(chromium, cluster):
     watching = Browser(chromium, there).log_in(path="/elections")
     lost = cluster.names[-1]
     watching.shows(f"{lost} leads")
-    ana.page.get_by_label("Title").fill("Chair")
+    ana.open("/account/edit")
+    ana.page.get_by_label("Phone").fill("115")
     os.kill(cluster.leader, signal.SIGKILL)
     ana.press("Save")
     ana.shows("Saved.")
     for server in [here, there]:
-        ana.open(server=server)
-        expect(ana.page.get_by_label("Title").input_value() == "Chair", f"{server} lost a change")
+        ana.open("/account/edit", server=server)
+        expect(ana.page.get_by_label("Phone").input_value() == "115", f"{server} lost a change")
     ana.press("Log out")
     ana.open(server=here)
     ana.shows("Log in")

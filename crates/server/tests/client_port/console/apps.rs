@@ -66,6 +66,15 @@ pub(super) fn copied<'a>(page: &'a str, name: &str) -> &'a str {
     rest.split('<').next().expect("a value")
 }
 
+/// Returns the path of the app's page from the page with its new client secret.
+fn app_path(created: &str) -> String {
+    let (before, _) = created
+        .split_once(">I have copied it<")
+        .expect("a link to the app");
+    let (_, link) = before.rsplit_once("href=\"").expect("an address");
+    link.split('"').next().expect("a path").to_owned()
+}
+
 /// Whether the app gitea can prove its identity with this client secret.
 async fn is_accepted(server: &TestServer, secret: &str) -> bool {
     let login = format!("Authorization: {}", basic(&format!("gitea:{secret}")));
@@ -90,10 +99,7 @@ async fn a_client_secret_is_replaced_without_an_interruption() {
     let old = copied(&created, "Client secret");
     assert!(is_accepted(&server, old).await);
 
-    let (_, path) = created
-        .split_once("href=\"/console/apps/")
-        .expect("a link to the app");
-    let path = format!("/console/apps/{}", path.split('"').next().expect("an id"));
+    let path = app_path(&created);
     let page = server.get_with(&path, &[&cookie]).await;
     assert!(page.contains("writers") && !page.contains(old), "{page}");
     let secrets = format!("{path}/secrets");
@@ -115,8 +121,7 @@ async fn the_page_of_an_app_changes_the_lifetime_and_algorithm_of_its_tokens() {
     let headers = [cookie.as_str(), OWN];
     let form = format!("{GITEA}&seal={seal}");
     let created = server.post("/console/apps/new", &headers, &form).await;
-    let (_, link) = created.split_once("href=\"/console/apps/").expect("a link");
-    let path = format!("/console/apps/{}", link.split('"').next().expect("an id"));
+    let path = app_path(&created);
     let page = server.get_with(&path, &[&cookie]).await;
     assert!(page.contains(">ES256</option>"), "{page}");
     let version = hidden(&page, "version").replace("&#34;", "\"");
@@ -198,7 +203,7 @@ async fn the_page_about_sessions_shows_their_limits() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_fields_for_login_requirements_name_their_consequence_and_the_dry_run() {
+async fn the_fields_for_login_requirements_name_their_consequence() {
     let (server, cookie, seal) = start().await;
     let app = "a-login_name=wiki&a-redirect_uri=https://wiki.example.org/in&password=sesame";
     for (path, form) in [("apps", app), ("groups", "a-group_name=staff")] {
@@ -215,7 +220,7 @@ async fn the_fields_for_login_requirements_name_their_consequence_and_the_dry_ru
             "app",
             "must add one before they can open this app",
         ),
-        ("groups", "group", "refuse the passwords of all members"),
+        ("groups", "group", "refuse the passwords of all"),
     ] {
         let list = server
             .get_with(&format!("/console/{list}"), &[&cookie])
@@ -223,15 +228,11 @@ async fn the_fields_for_login_requirements_name_their_consequence_and_the_dry_ru
         let link = format!("<div><a href=\"/console/{kind}s/");
         let (_, rest) = list.split_once(&link).unwrap_or_else(|| panic!("{list}"));
         let id = rest.split('"').next().expect("an id");
+        let form = if kind == "group" { "/edit" } else { "" };
         let page = server
-            .get_with(&format!("/console/{kind}s/{id}"), &[&cookie])
+            .get_with(&format!("/console/{kind}s/{id}{form}"), &[&cookie])
             .await;
-        let command = format!("quorid factor require --{kind} {id}");
-        for text in [
-            consequence,
-            &format!("{command} --dry-run"),
-            &format!("{command} --fresh-login --dry-run"),
-        ] {
+        for text in [consequence, "Login rules shows whom this affects"] {
             assert!(page.contains(text), "{text}: {page}");
         }
     }

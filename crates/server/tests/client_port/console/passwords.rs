@@ -225,7 +225,7 @@ async fn password_managers_find_and_understand_the_forms_for_new_passwords() {
 
     for (path, username) in [
         ("/console/password".to_owned(), "ana"),
-        (format!("/console/accounts/{}", olga.id), "olga"),
+        (format!("/console/accounts/{}/password", olga.id), "olga"),
         ("/console/accounts/new".to_owned(), ""),
         (links::link(&server, false).await, "ana"),
     ] {

@@ -22,6 +22,16 @@ pub(super) struct ImportedAccountLink {
     pub(super) change: ChangeRequest,
 }
 
+/// A link of the file, compared with the directory.
+pub(super) enum LinkState {
+    Exists,
+    Missing,
+    /// The group of the membership does not exist.
+    WithoutGroup,
+    /// The referenced account is neither in the directory nor in the file.
+    WithoutAccount,
+}
+
 impl ImportedAccountLink {
     /// Removes the references and groups from a line, and returns them. Invalid ones are recorded in the line as left
     /// out.
@@ -73,26 +83,41 @@ impl ImportedAccountLink {
         links
     }
 
-    /// Returns whether the link is still missing, or why it cannot be created. `imported` are the login names of the
-    /// import's accounts.
+    /// Name of the group, if the link is a membership.
+    pub(super) fn group(&self) -> Option<&GroupName> {
+        let ObjectSelector::GroupName(name) = &self.change.target else {
+            return None;
+        };
+        Some(name)
+    }
+
+    /// Compares the link with the directory. `imported` are the login names of the import's accounts.
     pub(super) fn check(
         &self,
         reading: &Reader,
         imported: &HashSet<String>,
-    ) -> Result<Result<bool, &'static str>, ServiceError> {
+    ) -> Result<LinkState, ServiceError> {
         let account = reading.find(&self.account)?;
-        let Some((attribute, value)) = &self.reference else {
+        let exists = if let Some((attribute, value)) = &self.reference {
+            match reading.resolve_reference(value)? {
+                Some(id) => account.is_some_and(|it| it.values(*attribute).contains(&id)),
+                None if imported.contains(&value.to_string()) => false,
+                None => return Ok(LinkState::WithoutAccount),
+            }
+        } else {
             let Some(group) = reading.find(&self.change.target)? else {
-                return Ok(Err("there is no such group; create it first"));
+                return Ok(LinkState::WithoutGroup);
             };
             let groups = account.map(|it| reading.memberships(&it.id)).transpose()?;
-            let mut groups = groups.iter().flatten();
-            return Ok(Ok(!groups.any(|it| it.id == group.id && it.is_direct)));
+            groups
+                .iter()
+                .flatten()
+                .any(|it| it.id == group.id && it.is_direct)
         };
-        Ok(match reading.resolve_reference(value)? {
-            Some(id) => Ok(account.is_none_or(|it| !it.values(*attribute).contains(&id))),
-            None if imported.contains(&value.to_string()) => Ok(true),
-            None => Err("there is no such account"),
+        Ok(if exists {
+            LinkState::Exists
+        } else {
+            LinkState::Missing
         })
     }
 

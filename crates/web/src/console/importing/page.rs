@@ -4,7 +4,8 @@ use http::StatusCode;
 use quorid_directory::Role;
 
 use super::{
-    WebConsoleImportJob, WebConsoleImportPhase, mapping, name_of, rejections::RejectedImportLines,
+    CREATE_GROUPS, WebConsoleImportJob, WebConsoleImportPhase, groups::NewGroups, mapping, name_of,
+    rejections::RejectedImportLines,
 };
 use crate::{
     console::{invitations, visit::Visit},
@@ -33,8 +34,8 @@ pub(super) fn page(visit: &Visit) -> Page {
 
 fn form() -> PageSection {
     let lead = "CSV with column names in the first line, JSON, or LDIF, up to 1 MiB. You see a preview before anything \
-                is changed. Existing accounts stay as they are. For larger files, changes of existing accounts, and \
-                new groups, use `quorid import`.";
+                is changed. Existing accounts stay as they are. A column called groups may name groups, also new \
+                ones. The command quorid import takes larger files, and can change existing accounts.";
     let lines = |name, label, help: &str| HtmlFormField {
         input: FormInputType::Lines,
         help: non_empty(help),
@@ -106,6 +107,7 @@ fn of_import(mut page: Page, visit: &Visit, import: &WebConsoleImportJob) -> Pag
         WebConsoleImportPhase::Done => section
             .lead("Done.")
             .fact("Created", state.created)
+            .fact("New groups", state.created_groups)
             .fact("Were there already", state.unchanged)
             .fact("Rejected", rejected),
         WebConsoleImportPhase::Stopped(why) => section
@@ -116,7 +118,9 @@ fn of_import(mut page: Page, visit: &Visit, import: &WebConsoleImportJob) -> Pag
     };
     let mut page = match &state.phase {
         WebConsoleImportPhase::Planned if !state.left.is_empty() => {
-            page.section(section.form(ask("bring", "Create them", false)))
+            let mut form = ask("bring", "Create them", false);
+            form.fields.extend(groups_field(&state.new_groups));
+            page.section(section.form(form))
         }
         WebConsoleImportPhase::Mapping(_)
         | WebConsoleImportPhase::Planned
@@ -178,6 +182,28 @@ fn of_import(mut page: Page, visit: &Visit, import: &WebConsoleImportJob) -> Pag
         ),
         ..page
     }
+}
+
+/// Creates the box by which the visitor has the new groups created. `None` if there are none.
+fn groups_field(groups: &NewGroups) -> Option<HtmlFormField> {
+    let count = groups.iter().len();
+    let named = groups.iter().take(SHOWN_MAX);
+    let mut names: Vec<_> = named
+        .map(|it| format!("{} ({})", it.name, it.members))
+        .collect();
+    names.extend((count > SHOWN_MAX).then(|| format!("and {} more", count - SHOWN_MAX)));
+    (count > 0).then(|| HtmlFormField {
+        input: FormInputType::Checkbox { is_checked: true },
+        help: Some(format!(
+            "With their numbers of members: {}",
+            names.join(", ")
+        )),
+        ..HtmlFormField::new(
+            CREATE_GROUPS,
+            "Also create the groups that do not exist yet",
+            "yes",
+        )
+    })
 }
 
 fn list(title: &str, lines: &RejectedImportLines) -> PageSection {

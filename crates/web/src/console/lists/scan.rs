@@ -53,6 +53,15 @@ pub(in crate::console) async fn by_text(
     }
 }
 
+/// Finds the first accounts that match a filter, in the order of their login names.
+pub(in crate::console) async fn by_filter(
+    reading: &Reader,
+    filter: SearchFilter,
+    limit: usize,
+) -> Result<FoundPage, ServiceError> {
+    find(reading, &ListQuery::default(), filter, None, limit).await
+}
+
 /// Finds up to `limit` objects of a list that follow the position `after`. `filter` is that of the query.
 pub(super) async fn find(
     reading: &Reader,

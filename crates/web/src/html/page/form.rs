@@ -20,6 +20,8 @@ pub(crate) struct PageForm {
     pub(crate) to: String,
     /// Whether the browser sends the form by GET, so that the entered values are part of the URL.
     pub(crate) is_search: bool,
+    /// Whether the form is sent by GET like a search, but its result is another page.
+    pub(crate) is_query: bool,
     pub(crate) hidden: Vec<(&'static str, String)>,
     /// Login name of the account whose password the form sets, under which password managers store the password. `None`
     /// if the form sets none, or has a field for the login name.
@@ -125,6 +127,8 @@ pub(crate) enum FormInputType {
     Checkbox {
         is_checked: bool,
     },
+    /// Several boxes, as pairs of value and label. The field's value has those that are ticked, one on each line.
+    Checkboxes(Vec<(&'static str, &'static str)>),
     /// Selection from a list of choices, which are pairs of value and label.
     Choice(Vec<(String, String)>),
     /// Picker for a date and a time of day, without a time zone.
@@ -176,7 +180,7 @@ impl HtmlFormField {
             FormInputType::DateTime => Some("datetime-local"),
             FormInputType::Color => Some("color"),
             FormInputType::Checkbox { .. } => Some("checkbox"),
-            FormInputType::Lines | FormInputType::Choice(_) => None,
+            FormInputType::Lines | FormInputType::Choice(_) | FormInputType::Checkboxes(_) => None,
         }
     }
 
@@ -202,6 +206,7 @@ impl HtmlFormField {
             | FormInputType::Password
             | FormInputType::NewPassword
             | FormInputType::Checkbox { .. }
+            | FormInputType::Checkboxes(_)
             | FormInputType::DateTime
             | FormInputType::Color
             | FormInputType::File => &[],
@@ -209,7 +214,7 @@ impl HtmlFormField {
     }
 
     pub(super) fn is_chosen(&self, value: &str) -> bool {
-        self.value == value
+        self.value == value || self.value.lines().any(|it| it == value)
     }
 
     /// Ids of the HTML elements that describe the form field, for the attribute `aria-describedby`.

@@ -1,5 +1,7 @@
 //! Parts of a page that show a state at a glance: badges, figures and checklists.
 
+use super::PageLink;
+
 /// Short state of something, such as `disabled`, on a coloured ground.
 #[derive(Debug, Clone)]
 pub(crate) struct Badge {
@@ -33,4 +35,22 @@ impl Tone {
             Self::Bad => "bad",
         }
     }
+}
+
+/// Number on a card, which links to the details.
+#[derive(Debug)]
+pub(crate) struct Figure {
+    pub(crate) name: &'static str,
+    pub(crate) value: String,
+    pub(crate) badge: Option<Badge>,
+    pub(crate) to: String,
+}
+
+/// Entry of a checklist. Text and action are shown until it is done.
+#[derive(Debug)]
+pub(crate) struct Step {
+    pub(crate) title: &'static str,
+    pub(crate) text: String,
+    pub(crate) action: PageLink,
+    pub(crate) is_done: bool,
 }

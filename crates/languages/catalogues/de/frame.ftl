@@ -1,0 +1,10 @@
+### Model-written translation. No native speaker has reviewed it.
+
+frame-skip = Zum Inhalt springen
+frame-pages = Seiten
+frame-log-out = Abmelden
+frame-apps = Meine Apps
+frame-account = Mein Konto
+frame-accounts = Konten
+frame-groups = Gruppen
+frame-no-scripts = Passkeys brauchen JavaScript, das in diesem Browser ausgeschaltet ist.

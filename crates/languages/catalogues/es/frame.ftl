@@ -1,0 +1,10 @@
+### Model-written translation. No native speaker has reviewed it.
+
+frame-skip = Saltar al contenido
+frame-pages = Páginas
+frame-log-out = Cerrar sesión
+frame-apps = Mis aplicaciones
+frame-account = Mi cuenta
+frame-accounts = Cuentas
+frame-groups = Grupos
+frame-no-scripts = Las llaves de acceso necesitan JavaScript, que está desactivado en este navegador.

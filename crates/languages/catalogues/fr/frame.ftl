@@ -1,0 +1,10 @@
+### Model-written translation. No native speaker has reviewed it.
+
+frame-skip = Aller au contenu
+frame-pages = Pages
+frame-log-out = Se déconnecter
+frame-apps = Mes applications
+frame-account = Mon compte
+frame-accounts = Comptes
+frame-groups = Groupes
+frame-no-scripts = Les clés d’accès ont besoin de JavaScript, qui est désactivé dans ce navigateur.

@@ -1,0 +1,10 @@
+### Model-written translation. No native speaker has reviewed it.
+
+frame-skip = Ir para o conteúdo
+frame-pages = Páginas
+frame-log-out = Sair
+frame-apps = Meus aplicativos
+frame-account = Minha conta
+frame-accounts = Contas
+frame-groups = Grupos
+frame-no-scripts = As chaves de acesso precisam de JavaScript, que está desativado neste navegador.

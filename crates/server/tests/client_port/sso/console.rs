@@ -1,0 +1,344 @@
+//! Tests of the console's pages for the help desk and operators, in a directory with single sign-on.
+
+use super::{
+    browser::{SsoTestBrowser, between},
+    testbed::SsoTestbed,
+};
+
+/// Logs in a new person who has this role, and returns her start page.
+async fn staff(testbed: &SsoTestbed, name: &str, role: &str) -> (SsoTestBrowser, String) {
+    testbed.create_person(name).await;
+    testbed.create_group(role, Some(role), name).await;
+    let mut browser = testbed.browser();
+    let (_, home) = browser.log_in("/console", name).await.page();
+    (browser, home)
+}
+
+async fn open(browser: &mut SsoTestBrowser, path: &str) -> String {
+    let (status, page) = browser.open(path).await.page();
+    assert_eq!(status, 200, "{path}: {page}");
+    page
+}
+
+/// Returns the path of an account's or a group's page. `kind` is `accounts` or `groups`.
+async fn path_of(browser: &mut SsoTestBrowser, kind: &str, name: &str) -> String {
+    let list = open(browser, &format!("/console/{kind}?q={name}")).await;
+    let (before, _) = list.split_once(&format!("\"><bdi>{name}<")).expect("a row");
+    before.rsplit('"').next().expect("a link").to_owned()
+}
+
+fn title(page: &str) -> String {
+    between(page, "<h1><bdi>", "<").expect("a title")
+}
+
+fn section(page: &str, title: &str) -> String {
+    let found = between(page, &format!("<h2><bdi>{title}<"), "</section>");
+    found.unwrap_or_else(|| panic!("no section {title} in {page}"))
+}
+
+#[tokio::test]
+async fn each_role_has_its_start_page() {
+    let testbed = SsoTestbed::start().await;
+    testbed
+        .set("gitea", "app_address", "https://git.example.org")
+        .await;
+    let home = open(&mut testbed.browser_of_ana().await, "/console").await;
+    assert!(
+        home.contains("class=\"tiles\"") && home.contains("Gitea"),
+        "{home}"
+    );
+
+    for (name, role, has_charts, has_checklist) in [
+        ("hedy", "help_desk", false, false),
+        ("mona", "user_manager", true, false),
+        ("opal", "operator", true, true),
+    ] {
+        let (_, home) = staff(&testbed, name, role).await;
+        assert_eq!(title(&home), "Overview");
+        assert_eq!(home.contains("Failed logins"), has_charts, "{role}");
+        assert_eq!(home.contains("Still to set up"), has_checklist, "{role}");
+    }
+}
+
+#[tokio::test]
+async fn the_overview_counts_failures_and_names_what_is_missing() {
+    let testbed = SsoTestbed::start().await;
+    let mut guesser = testbed.browser();
+    let login = open(&mut guesser, "/console").await;
+    guesser
+        .press(&login, "Log in", &[("name", "ana"), ("password", "wrong")])
+        .await;
+
+    let (_, home) = staff(&testbed, "opal", "operator").await;
+
+    assert!(home.contains("Failed logins: <strong>1,"), "{home}");
+    assert!(
+        home.contains("1 of 1") && home.contains("healthy"),
+        "{home}"
+    );
+    let checklist = section(&home, "Still to set up");
+    for missing in [
+        "Mail",
+        "Backups",
+        "Three servers",
+        "Second factors of operators",
+    ] {
+        assert!(
+            checklist.contains(&format!("<strong>{missing}<")),
+            "{missing}: {checklist}"
+        );
+    }
+    for done in ["People", "First app"] {
+        assert!(
+            checklist.contains(&format!("\"done\"><div>{done}<")),
+            "{done}: {checklist}"
+        );
+    }
+    assert!(
+        checklist.contains("A password alone opens: opal<"),
+        "{checklist}"
+    );
+}
+
+#[tokio::test]
+async fn the_help_desk_sees_why_a_login_failed_and_ends_all_sessions() {
+    let testbed = SsoTestbed::start().await;
+    let mut ana = testbed.browser_of_ana().await;
+    let tokens = testbed.tokens(&testbed.gitea, &mut ana, &[]).await;
+    let mut guesser = testbed.browser();
+    let login = open(&mut guesser, "/console").await;
+    guesser
+        .press(&login, "Log in", &[("name", "ana"), ("password", "wrong")])
+        .await;
+    let (mut hedy, _) = staff(&testbed, "hedy", "help_desk").await;
+    let path = path_of(&mut hedy, "accounts", "ana").await;
+
+    let page = open(&mut hedy, &path).await;
+    let logins = section(&page, "Recent logins");
+    assert!(
+        logins.contains("wrong password") && logins.contains("logged in"),
+        "{logins}"
+    );
+    assert!(
+        !page.contains("127.0.0.1"),
+        "only operators see addresses: {page}"
+    );
+    assert!(section(&page, "Connected apps").contains("Gitea"));
+    assert!(section(&page, "Sessions").contains("<tbody>"));
+    assert_eq!(
+        testbed.http().user_info(&tokens["access_token"]).await.0,
+        200
+    );
+
+    let (_, page) = hedy.press(&page, "End all sessions", &[]).await.page();
+    assert!(!section(&page, "Sessions").contains("<tbody>"), "{page}");
+    assert_eq!(title(&open(&mut ana, "/console").await), "Log in");
+    assert_eq!(
+        testbed.http().user_info(&tokens["access_token"]).await.0,
+        401
+    );
+}
+
+#[tokio::test]
+async fn another_person_sees_no_logins_and_no_buttons() {
+    let testbed = SsoTestbed::start().await;
+    testbed.browser_of_ana().await;
+    testbed.create_person("ben").await;
+    let mut ben = testbed.browser();
+    ben.log_in("/console", "ben").await;
+    let path = path_of(&mut ben, "accounts", "ana").await;
+
+    let page = open(&mut ben, &path).await;
+
+    assert_eq!(title(&page), "ana");
+    for hidden in [
+        "Recent logins",
+        "Ways to log in",
+        "Connected apps",
+        "ana@example.org",
+        "class=\"links\"",
+    ] {
+        assert!(!page.contains(hidden), "{hidden} in {page}");
+    }
+}
+
+#[tokio::test]
+async fn buttons_disable_and_enable_an_account() {
+    let testbed = SsoTestbed::start().await;
+    let (mut mona, _) = staff(&testbed, "mona", "user_manager").await;
+    let path = path_of(&mut mona, "accounts", "ana").await;
+    let mut page = open(&mut mona, &path).await;
+    for (button, badge, is_let_in) in [
+        ("Disable", "bad\">disabled", false),
+        ("Enable", "good\">active", true),
+    ] {
+        (_, page) = mona.press(&page, button, &[]).await.page();
+        assert!(page.contains(badge), "{page}");
+        let (_, home) = testbed.browser().log_in("/console", "ana").await.page();
+        assert_eq!(home.contains("/console/logout"), is_let_in, "{home}");
+    }
+    assert!(section(&open(&mut mona, &path).await, "Recent logins").contains("disabled"));
+}
+
+#[tokio::test]
+async fn boxes_change_only_what_was_touched() {
+    let testbed = SsoTestbed::start().await;
+    testbed.set("ana", "disabled", "false").await;
+    testbed.create_group("desk", Some("help_desk"), "ana").await;
+    let (mut opal, _) = staff(&testbed, "opal", "operator").await;
+    let account = path_of(&mut opal, "accounts", "ana").await;
+    let group = path_of(&mut opal, "groups", "desk").await;
+    let cases: [(_, &[_], _); 6] = [
+        (&account, &[], None),
+        (
+            &account,
+            &[("a-disabled", "true")],
+            Some("Disabled: true, before: false"),
+        ),
+        (&account, &[], Some("Disabled: no value, before: true")),
+        (&group, &[("a-role", "help_desk")], None),
+        (
+            &group,
+            &[("a-role", "reader"), ("a-role", "help_desk")],
+            Some("Role: reader, help_desk, before: help_desk"),
+        ),
+        (&group, &[], Some("Role: no value")),
+    ];
+    for (path, ticked, change) in cases {
+        let form = open(&mut opal, &format!("{path}/edit")).await;
+        let (_, page) = opal.press(&form, "Save", ticked).await.page();
+        assert_eq!(
+            page.contains("Saved."),
+            change.is_some(),
+            "{ticked:?}: {page}"
+        );
+        let history = open(&mut opal, &format!("{path}/history")).await;
+        assert!(
+            change.is_none_or(|it| history.contains(it)),
+            "{change:?}: {history}"
+        );
+    }
+}
+
+#[tokio::test]
+async fn a_role_is_given_to_a_new_group_and_taken_away() {
+    let testbed = SsoTestbed::start().await;
+    let (mut opal, _) = staff(&testbed, "opal", "operator").await;
+    let mut ana = testbed.browser_of_ana().await;
+    let roles = open(&mut opal, "/console/roles").await;
+    assert!(
+        !roles.contains("Take the role away"),
+        "the last operators keep it"
+    );
+
+    let fields = [("role", "operator"), ("group", "Empty")];
+    opal.press(&roles, "Give the role", &fields).await;
+    let two = open(&mut opal, "/console/roles").await;
+    let own = path_of(&mut opal, "groups", "operator").await;
+    let own = [("remove", own.trim_start_matches("/console/groups/"))];
+    assert_eq!(
+        opal.press(&two, "Take the role away", &own).await.page().0,
+        422
+    );
+    assert_eq!(
+        opal.press(&two, "Take the role away", &[]).await.page().0,
+        200
+    );
+
+    let fields = [("role", "user_manager"), ("group", "Personnel")];
+    let (_, group) = opal.press(&roles, "Give the role", &fields).await.page();
+    opal.press(&group, "Add", &[("add", "ana")]).await;
+    assert_eq!(ana.open("/console/changes").await.page().0, 200);
+
+    let roles = open(&mut opal, "/console/roles").await;
+    assert!(section(&roles, "User manager").contains("Personnel"));
+    opal.press(&roles, "Take the role away", &[]).await;
+    assert_eq!(ana.open("/console/changes").await.page().0, 403);
+}
+
+#[tokio::test]
+async fn a_login_rule_names_whom_it_affects_before_it_holds() {
+    let testbed = SsoTestbed::start().await;
+    testbed.create_person("ben").await;
+    testbed.create_group("staff", None, "ben").await;
+    let (mut opal, _) = staff(&testbed, "opal", "operator").await;
+    let must_add_factor = async || {
+        let login = testbed
+            .browser()
+            .log_in(&testbed.gitea.authorization(&[]), "ben")
+            .await;
+        matches!(login, super::browser::TestBrowserRedirectEnd::Page { html, .. } if html.contains("/console/factors/totp"))
+    };
+    for (query, affected) in [
+        ("scope=group&name=staff", &["ben"][..]),
+        ("scope=app&name=gitea", &["ana", "ben", "opal"]),
+    ] {
+        let preview = open(&mut opal, &format!("/console/rules?{query}")).await;
+        let persons = section(&preview, "Affected persons");
+        let is_named = |name: &&str| persons.contains(&format!("<bdi>{name}<"));
+        assert_eq!(
+            Vec::from_iter(["ana", "ben", "opal"].into_iter().filter(is_named)),
+            affected
+        );
+        assert!(!must_add_factor().await, "{query}");
+
+        let (_, rules) = opal.press(&preview, "Require it", &[]).await.page();
+        assert!(must_add_factor().await, "{query}");
+        opal.press(&rules, "Remove", &[]).await;
+    }
+    assert!(!must_add_factor().await);
+    let (status, _) = opal.open("/console/rules?scope=app&name=ana").await.page();
+    assert_eq!(status, 404);
+
+    let preview = open(&mut opal, "/console/rules?scope=roles").await;
+    let (_, page) = opal.press(&preview, "Require it", &[]).await.page();
+    assert!(
+        page.contains("/console/factors/totp"),
+        "it holds for the operator too: {page}"
+    );
+}
+
+#[tokio::test]
+async fn filters_find_a_change_behind_many_newer_ones() {
+    let testbed = SsoTestbed::start().await;
+    let (mut mona, _) = staff(&testbed, "mona", "user_manager").await;
+    let path = path_of(&mut mona, "accounts", "ana").await;
+    let form = open(&mut mona, &format!("{path}/edit")).await;
+    mona.press(&form, "Save", &[("a-title", "Treasurer")]).await;
+    testbed.pass_s(600);
+    let between_both = testbed.servers[0].server.service().time();
+    testbed.pass_s(1);
+    for number in 0..45 {
+        crate::changes::create_without_password(&testbed.operator, &format!("new{number}")).await;
+    }
+    let before = format!("before={between_both}");
+    for (query, finds_title, finds_new) in [
+        ("", false, true),
+        ("by=mona", true, false),
+        ("by=nobody", false, false),
+        ("object=AN", true, false),
+        ("kind=group", false, false),
+        ("change=attributes", true, false),
+        ("change=created&kind=person", false, true),
+        (&before, true, false),
+    ] {
+        let page = open(&mut mona, &format!("/console/changes?{query}")).await;
+        let found = (page.contains("Treasurer"), page.contains("new44"));
+        assert_eq!(found, (finds_title, finds_new), "{query}");
+    }
+    let first = open(&mut mona, "/console/changes?kind=person").await;
+    let older = between(&first, "href=\"/console/changes?", "\"").expect("a next page");
+    let second = open(&mut mona, &format!("/console/changes?{older}")).await;
+    assert!(
+        first.contains(">new5<") && !second.contains(">new5<"),
+        "{second}"
+    );
+    assert!(
+        second.contains(">new4<") && second.contains("Treasurer"),
+        "{second}"
+    );
+    assert!(
+        !second.contains(">user_manager<"),
+        "the filter stays: {second}"
+    );
+}

@@ -1,0 +1,144 @@
+//! The filters of the page *Changes*, as the parameters of its URL give them.
+
+use quorid_directory::{
+    ChangeAuthor, ChangeRecord, HistoryRecord, LoginName, ObjectChangeKind, ObjectKind,
+    ObjectSelector, PasswordEffect, Revision, Time,
+};
+use quorid_service::{Reader, ServiceError};
+
+use crate::{
+    console::visit::Visit,
+    html::page::{FormInputType, HtmlFormField, PageForm, SuggestionKind},
+    url::Url,
+};
+
+const PARAMETERS: [&str; 5] = ["object", "by", "kind", "change", "before"];
+
+/// Value of a parameter, its label, and the condition that it stands for.
+type Choice<T> = (&'static str, &'static str, fn(&T) -> bool);
+
+const KINDS: [Choice<HistoryRecord>; 4] = [
+    ("person", "persons", |it| is_of(it, ObjectKind::Person)),
+    ("group", "groups", |it| is_of(it, ObjectKind::Group)),
+    ("service", "apps and services", |it| {
+        is_of(it, ObjectKind::Service)
+    }),
+    ("directory", "the directory", |it| it.object().is_none()),
+];
+
+const CHANGES: [Choice<ChangeRecord>; 6] = [
+    ("created", "created", |it| {
+        it.done == ObjectChangeKind::Created
+    }),
+    ("attributes", "details", |it| {
+        it.done == ObjectChangeKind::Changed && !it.attributes.is_empty()
+    }),
+    ("members", "members", |it| !it.members.is_empty()),
+    ("credentials", "passwords, factors, tokens", |it| {
+        it.password != PasswordEffect::Kept || !it.tokens.is_empty()
+    }),
+    ("deleted", "deleted", |it| {
+        matches!(
+            it.done,
+            ObjectChangeKind::Deleted | ObjectChangeKind::Purged
+        )
+    }),
+    ("restored", "restored", |it| {
+        it.done == ObjectChangeKind::Restored
+    }),
+];
+
+fn is_of(record: &HistoryRecord, kind: ObjectKind) -> bool {
+    record.object().is_some_and(|it| it.kind == kind)
+}
+
+pub(super) struct Filter {
+    /// Part of the object's name, in lower case.
+    object: String,
+    /// Login name of the author, or the name in an operator's certificate.
+    by: String,
+    /// The account with the login name `by`.
+    account: Option<ChangeAuthor>,
+    kind: Option<fn(&HistoryRecord) -> bool>,
+    change: Option<fn(&ChangeRecord) -> bool>,
+    pub(super) before: Option<Time>,
+}
+
+impl Filter {
+    pub(super) fn parse(visit: &Visit, reading: &Reader) -> Result<Self, ServiceError> {
+        let text = |name| visit.query.get(name).trim();
+        let named = LoginName::parse(text("by")).map(ObjectSelector::LoginName);
+        let account = named.ok().map(|it| reading.find(&it)).transpose()?;
+        Ok(Self {
+            object: text("object").to_lowercase(),
+            by: text("by").to_owned(),
+            account: account.flatten().map(|it| ChangeAuthor::Account(it.id)),
+            kind: chosen(&KINDS, text("kind")),
+            change: chosen(&CHANGES, text("change")),
+            before: visit.zone.time_of_picker(text("before")),
+        })
+    }
+
+    pub(super) fn matches(&self, record: &HistoryRecord) -> bool {
+        let (author, object) = (&record.stamp().actor, record.object());
+        let is_certificate =
+            matches!(author, ChangeAuthor::Operator(name) if name.as_str() == self.by);
+        let has_name = |it: &ChangeRecord| it.name.to_lowercase().contains(&self.object);
+        (self.by.is_empty() || is_certificate || Some(author) == self.account.as_ref())
+            && self.kind.is_none_or(|is_kind| is_kind(record))
+            && self
+                .change
+                .is_none_or(|is_change| object.is_some_and(is_change))
+            && (self.object.is_empty() || object.is_some_and(has_name))
+    }
+}
+
+fn chosen<T>(choices: &[Choice<T>], value: &str) -> Option<fn(&T) -> bool> {
+    let found = choices.iter().find(|(known, ..)| *known == value);
+    found.map(|(.., condition)| *condition)
+}
+
+pub(super) fn form(visit: &Visit) -> PageForm {
+    let field = |name, label| HtmlFormField::new(name, label, visit.query.get(name));
+    PageForm {
+        to: Url::Changes.into(),
+        is_search: true,
+        fields: vec![
+            field("object", "Account or group"),
+            HtmlFormField {
+                suggestions: Some(SuggestionKind::Accounts),
+                ..field("by", "Changed by")
+            },
+            HtmlFormField {
+                input: selection(&KINDS),
+                ..field("kind", "Kind")
+            },
+            HtmlFormField {
+                input: selection(&CHANGES),
+                ..field("change", "Change")
+            },
+            HtmlFormField {
+                input: FormInputType::DateTime,
+                ..field("before", "Before")
+            },
+        ],
+        submit: "Search",
+        ..PageForm::default()
+    }
+}
+
+fn selection<T>(choices: &[Choice<T>]) -> FormInputType {
+    let labels = choices.iter().map(|(value, label, _)| (*value, *label));
+    FormInputType::choice([("", "any")].into_iter().chain(labels))
+}
+
+/// Returns the URL of the page with the visitor's filters that begins at a revision, or with the newest change.
+pub(super) fn url(visit: &Visit, until: Option<Revision>, is_complete: bool) -> String {
+    let given = PARAMETERS.map(|name| (name, visit.query.get(name)));
+    let query = form_urlencoded::Serializer::new(String::new())
+        .extend_pairs(given.iter().filter(|(_, value)| !value.is_empty()))
+        .extend_pairs(until.map(|it| ("until", it.to_string())))
+        .extend_pairs(is_complete.then_some(("complete", "yes")))
+        .finish();
+    Url::Changes.with_query(query)
+}
