@@ -119,14 +119,15 @@ fn notices_of(
     Ok(notices.collect())
 }
 
-/// Whether a change gives an invited account its first password or passkey, which the invitation has asked for.
+/// Whether an invited person has chosen her first password or passkey herself, which the invitation has asked for.
 fn answers_invitation(
     view: &ReadView,
     revision: Revision,
     record: &ChangeRecord,
 ) -> Result<bool, Fault> {
     let state = view.invitation(&record.id)?.map(|it| it.state);
-    Ok(matches!(state, Some(InvitationState::Answered { revision: at, .. }) if at == revision))
+    Ok(record.stamp.actor == ChangeAuthor::Account(record.id)
+        && matches!(state, Some(InvitationState::Answered { revision: at, .. }) if at == revision))
 }
 
 /// The change of the password or of second factors in a record. A first passkey that replaces the random password of a new

@@ -219,8 +219,8 @@ impl DirectoryService {
             .await
     }
 
-    /// Ends all sessions of an account and the access of all its apps, which get logout notices. Tokens of programs stay.
-    /// For the account itself, and for those who may set its password.
+    /// Ends all sessions of an account and the access of all its apps, which get logout notices, and forgets its
+    /// remembered devices. Tokens of programs stay. For the account itself, and for those who may set its password.
     pub async fn end_sessions_of(
         &self,
         caller: &Caller,
@@ -237,7 +237,8 @@ impl DirectoryService {
                 .await?;
         }
         self.end_each(caller, account, |it| {
-            it.purpose == TokenPurpose::Session || it.grant.is_some() && !it.is_ended_grant()
+            [TokenPurpose::Session, TokenPurpose::RememberedDevice].contains(&it.purpose)
+                || it.grant.is_some() && !it.is_ended_grant()
         })
         .await
     }

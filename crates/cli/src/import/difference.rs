@@ -6,7 +6,7 @@ use quorid_api::{
     Account, AccountName, Attribute, AttributeEdit, Password, PasswordChange, UpdateAccount,
     proto::ReferencedAccount,
 };
-use quorid_directory::{AttributeSyntax, Schema};
+use quorid_directory::{AttributeSyntax, SECOND_FACTORS, Schema};
 use quorid_formats::account::{POSIX_NUMBER_NAME, ParsedAccount};
 
 use crate::record::SERVICE;
@@ -23,15 +23,22 @@ pub(super) struct AccountDiff {
 impl AccountDiff {
     /// Compares an account with the line of the import file that updates it. Fields without a value in the line stay as
     /// they are. So does an existing password, because it cannot be compared and its owner may have chosen it since.
-    /// With `replaces_password`, the line replaces it.
+    /// A person who has chosen a passkey instead gets none. With `replaces_password`, the line sets it.
     pub(super) fn of(schema: &Schema, account: &Account, line: &ParsedAccount) -> Self {
         let edits = line.attributes.iter();
         let edits = edits.filter(|asked| !has(schema, account, asked));
         let edits = edits.map(|it| AttributeEdit::replace(&it.name, it.values.clone()));
         let assigns = line.assign_posix_number && !has_posix_number(account);
         let assigned = assigns.then(|| AttributeEdit::assign(POSIX_NUMBER_NAME));
+        let factors = schema.by_number(SECOND_FACTORS).map(|row| &*row.name);
+        let has_passkey = account
+            .attributes
+            .iter()
+            .any(|it| Some(it.name.as_str()) == factors);
         let password = match (&line.password, &line.password_hash) {
-            _ if account.has_password && !line.replaces_password => PasswordChange::Keep,
+            _ if (account.has_password || has_passkey) && !line.replaces_password => {
+                PasswordChange::Keep
+            }
             (Some(password), _) => PasswordChange::Set(Password::from(password.as_str())),
             (None, Some(hash)) => PasswordChange::SetHash(Password::from(hash.as_str())),
             (None, None) => PasswordChange::Keep,

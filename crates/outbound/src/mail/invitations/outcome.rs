@@ -24,6 +24,15 @@ pub(super) fn of(sent: Result<(), MailError>, code: &str) -> DeliveryOutcome {
         {
             DeliveryOutcome::Refused(reason)
         }
+        // The connection broke without a reply, perhaps after the mail server had taken the mail.
+        MailError::Server(error)
+            if error.status().is_none()
+                && (error.is_response()
+                    || error.is_timeout()
+                    || text.contains("network error")) =>
+        {
+            DeliveryOutcome::Unknown(reason)
+        }
         MailError::Timeout => DeliveryOutcome::Unknown(reason),
         MailError::Server(_) | MailError::File { .. } | MailError::Pem(_) => {
             DeliveryOutcome::Deferred(reason)
