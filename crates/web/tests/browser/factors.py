@@ -479,7 +479,7 @@ def try_passkey_in_demo(chromium, link, app):
     VirtualAuthenticator(page, LAPTOP)
     for role, name in [
         ("button", "Set password and log in"),
-        ("link", "Second factors"),
+        ("link", "Add yours"),
         ("link", "Add a passkey"),
         ("button", "Add the passkey"),
         ("link", "I have saved them"),

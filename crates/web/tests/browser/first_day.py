@@ -144,7 +144,7 @@ class Reader:
         return self.browsers[whose]
 
     def summary(self):
-        lines = [f"from the program to an invited person in an app: {self.commands} commands, {self.files} edited files"]
+        lines = [f"up to a login to the app: {self.commands} commands, {self.files} edited files"]
         lines += [f"{whose}: {it.clicks} clicks, {it.fields} fields" for whose, it in self.browsers.items()]
         return "\n".join(lines)
 
@@ -196,7 +196,8 @@ def set_up(reader, chromium):
     operator.shows("localhost:25")
     report("the printed link makes an operator, behind the printed lines")
 
-    start_wiki(reader, pasted(reader.follow("4. Add the first app"), "In the configuration of the site", "the client secret is"))
+    added = reader.follow("4. Add the first app")
+    start_wiki(reader, pasted(added, "In the configuration of the site", "the client secret is"))
     reader.files += 1
     reader.write("s1", "people.csv", spreadsheet(reader))
     reader.follow("5. Import people")
