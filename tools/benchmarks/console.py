@@ -121,6 +121,7 @@ class Console:
             ("changes by somebody who made none", "/changes?by=xyzzy"),
             ("changes before a time", "/changes?before=2020-01-01T00:00"),
             ("overview", ""),
+            ("invitations", "/invitations"),
             ("whom a login rule for all accounts affects", "/rules?scope=group&name=all"),
             ("cluster", "/cluster"),
         ]

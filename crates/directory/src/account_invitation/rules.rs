@@ -9,7 +9,7 @@ use super::{
 use crate::command::{ObjectSelector, Principal};
 use crate::event::{ObjectChangeKind, StateChangeEvent};
 use crate::execute::{OperationExecution, RuleResult};
-use crate::factor::{LoginMethod, has_second_factor};
+use crate::factor::{LoginMethod, has_credential};
 use crate::model::{ChangeAuthor, ChangeMetadata, Revision, Time};
 use crate::object::{DirectoryObject, ObjectKind};
 use crate::revocation::HolderName;
@@ -237,10 +237,6 @@ impl<V: StateView> OperationExecution<'_, V> {
         events.push(stored(invitation, state));
         Ok(events)
     }
-}
-
-fn has_credential(account: &DirectoryObject) -> bool {
-    account.password_version.is_some() || has_second_factor(account)
 }
 
 fn is_queued(invitation: &AccountInvitation) -> bool {

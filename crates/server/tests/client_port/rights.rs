@@ -363,6 +363,7 @@ async fn validation_needs_the_rights_of_the_change_and_changes_nothing() {
 #[test]
 fn the_table_has_every_call_of_the_api() {
     let protos = [
+        include_str!("../../../api/proto/quorid/v1/account_invitations.proto"),
         include_str!("../../../api/proto/quorid/v1/accounts.proto"),
         include_str!("../../../api/proto/quorid/v1/groups.proto"),
         include_str!("../../../api/proto/quorid/v1/schema.proto"),

@@ -34,7 +34,7 @@ use super::{
 use crate::{
     html::page::{
         ButtonForm, HtmlFormField, HtmlTable, HtmlTableCell, Page, PageAction, PageForm,
-        PageSection,
+        PageSection, Tone,
     },
     url::{Object, Url},
 };
@@ -109,21 +109,25 @@ pub(super) async fn list(visit: &Visit) -> Result<Reply, ServiceError> {
             HtmlTableCell::lines(kinds.iter().map(|it| it.title().to_owned()).collect()),
             HtmlTableCell::text(&app.registration.client_id),
             HtmlTableCell::lines(groups),
-            HtmlTableCell::text(if listed.is_active {
-                "active"
+            HtmlTableCell::badge(if listed.is_active {
+                Tone::Good.badge("active")
             } else {
-                "disabled"
+                Tone::Bad.badge("disabled")
             }),
         ]);
     }
     let lead = match rows.len() {
-        APPS_MAX => format!("The first {APPS_MAX}. `quorid app list` lists all of them."),
+        APPS_MAX => format!("The first {APPS_MAX}. The command quorid app list lists all of them."),
         _ => String::new(),
     };
     let head = &["Name", "Kind", "Client ID", "Open to", "State"];
-    let table = HtmlTable::new(head, "There are no apps yet.", rows.into_iter());
+    let table = HtmlTable::new(
+        head,
+        "There are no apps yet. New app has the settings for many known programs.",
+        rows.into_iter(),
+    );
     let page = page
-        .link("New app", Url::NewApp)
+        .button("New app", Url::NewApp)
         .link("New API", Url::NewApi)
         .link("New machine", Url::NewMachine)
         .section(PageSection::default().lead(lead).table(table));

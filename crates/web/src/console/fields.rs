@@ -15,15 +15,12 @@ use super::{requirements, roles};
 use crate::html::{
     forms::{FormValues, fingerprint},
     local_time::VisitorTimeZone,
-    page::{FormInputType, HtmlFormField, SuggestionKind, non_empty, shortened},
+    page::{FormInputType, HtmlFormField, SuggestionKind, non_empty},
     problem::sentence,
 };
 
 /// Name of the hidden form field with the time zone of the form's pickers.
 pub(super) const ZONE_FIELD: &str = "zone";
-
-/// Length after which a page that is no form cuts a key off.
-const KEY_CHARS_MAX: usize = 60;
 
 /// The sections of the form of an account or group, each with its attributes. The last one takes all others.
 const SECTIONS: [(&str, &[&str]); 8] = [
@@ -119,7 +116,7 @@ pub(super) fn format_values(
     Ok(lines.collect::<Result<Vec<_>, _>>()?.join("\n"))
 }
 
-/// Like [`format_values`] for reading: times are in the visitor's time zone, and long values such as keys are cut off.
+/// Like [`format_values`], with times in the visitor's time zone.
 pub(super) fn readable_values(
     reading: &Reader,
     zone: &VisitorTimeZone,
@@ -127,21 +124,11 @@ pub(super) fn readable_values(
     object: &DirectoryObject,
 ) -> Result<String, ServiceError> {
     let values = format_values(reading, row, object)?;
-    let lines = values.lines().map(|line| {
-        if row.syntax == AttributeSyntax::Time {
-            zone.format_value(line)
-        } else if [
-            AttributeSyntax::SshKey,
-            AttributeSyntax::Oauth(OauthSyntax::PublicKey),
-        ]
-        .contains(&row.syntax)
-        {
-            shortened(line, KEY_CHARS_MAX)
-        } else {
-            line.to_owned()
-        }
-    });
-    Ok(lines.collect::<Vec<_>>().join("\n"))
+    if row.syntax != AttributeSyntax::Time {
+        return Ok(values);
+    }
+    let lines: Vec<_> = values.lines().map(|line| zone.format_value(line)).collect();
+    Ok(lines.join("\n"))
 }
 
 /// Like [`format_values`], for one value.

@@ -21,7 +21,7 @@ use crate::{
         },
         scopes,
     },
-    url::{Object, Url},
+    url::Url,
 };
 
 /// Maximum number of apps on pages of the web console.
@@ -99,7 +99,7 @@ fn tiles(visit: &Visit, apps: Vec<SsoApp>) -> PageSection {
             .lead(language.text("home-no-apps"))
             .action(PageAction {
                 name: language.text("home-check-account"),
-                to: Url::Object(Object::Account(visit.visitor.account.id)).into(),
+                to: Url::Profile.into(),
                 is_quiet: true,
             });
     }

@@ -74,11 +74,16 @@ pub(super) async fn page(visit: &Visit) -> Result<Page, ServiceError> {
     if !groups.is_empty() {
         details = details.fact(language.text("profile-groups"), groups.join(", "));
     }
+    let password = if visit.has_password() {
+        "profile-password"
+    } else {
+        "password-first"
+    };
     let page = Page::new(language.text("profile-title"))
         .language(language)
         .with_success(success_message(visit))
         .button(language.text("profile-edit"), Url::EditProfile)
-        .link(language.text("profile-password"), Url::OwnPassword)
+        .link(language.text(password), Url::OwnPassword)
         .link(language.text("profile-factors"), Url::Factors)
         .link(language.text("profile-sessions"), Url::Sessions)
         .link(

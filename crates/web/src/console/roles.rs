@@ -78,7 +78,7 @@ fn value(role: Role) -> AttributeValue {
 pub(super) async fn page(visit: &Visit) -> Result<Page, ServiceError> {
     let reading = visit.reading().await?;
     let mut page = Page::new("Roles")
-        .lead("A person has the roles of all groups that she is in. To give somebody a role, add her to one of its groups.");
+        .lead("People have the roles of all groups that they are in. To give somebody a role, add them to one of its groups.");
     if visit.query.get("done") == "saved" {
         page = page.with_success("Saved.");
     }

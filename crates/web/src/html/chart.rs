@@ -49,12 +49,12 @@ impl LastHourMetricChart {
 /// Draws the last values of a chart that has room for `places` bars.
 fn bars(values: &[f64], places: usize) -> String {
     let most = values.iter().copied().fold(0.0, f64::max);
-    let (mut bars, step) = (String::new(), (MINUTES + 1) * STEP / places);
+    let (mut bars, whole) = (String::new(), (MINUTES + 1) * STEP);
     for (place, value) in (places.saturating_sub(values.len())..).zip(values) {
         if *value > 0.0 {
             // In the chart, every value above zero gets a visible bar.
             let height = (HEIGHT * value / most).max(1.0);
-            let (left, width) = (place * step, step - GAP);
+            let (left, width) = (place * whole / places, whole / places - GAP);
             let drawn = write!(bars, "M{left} {HEIGHT}v-{height:.1}h{width}V{HEIGHT}z");
             drawn.expect("writing to memory");
         }

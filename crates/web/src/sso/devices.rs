@@ -146,7 +146,7 @@ pub(super) async fn page(request: &SsoHttpRequest) -> Result<BrowserReply, Servi
         .fact(language.text("login-code"), &code)
         .fact(
             language.text("device-address"),
-            &device.token.created.client,
+            device.token.created.client.without_port(),
         )
         .fact(
             language.text("device-asked"),

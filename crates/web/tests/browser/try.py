@@ -443,7 +443,7 @@ def check_operators(chromium, cluster, scripts):
         if ana.page.get_by_role("link", name=f"Continue at {old}").count():
             ana.page.get_by_role("link", name=f"Continue at {old}").click()
         for password, answer in [("wrong", "password is wrong"), (PASSWORD, "Another server leads now")]:
-            ana.page.get_by_label("Your password").fill(password)
+            ana.page.get_by_label("Your own password").fill(password)
             ana.press("Let it lead")
             ana.shows(answer)
         ana.shows(f"{new} leads")
@@ -688,7 +688,7 @@ def check_layout(chromium, cluster, pictures):
     from axe_playwright_python.sync_playwright import Axe  # noqa: PLC0415 (as above)
 
     paths = ["", "/password", "/sessions", "/accounts", "/accounts/new", "/import", "/groups", "/groups/new", "/deleted", "/changes"]
-    paths += ["/account", "/account/edit", "/roles", "/rules", "/rules?scope=roles"]
+    paths += ["/invitations", "/mail", "/account", "/account/edit", "/roles", "/rules", "/rules?scope=roles"]
     server = f"/servers/{cluster.names[0]}"
     paths += ["/cluster", "/elections", "/invite", server, f"{server}/remove", "/nothing"]
     seen = 0
@@ -813,7 +813,7 @@ def check_server_removal(chromium, cluster):
     elsewhere = ana.page.get_by_role("link", name="Continue at")
     if elsewhere.count():
         elsewhere.click()
-    ana.page.get_by_label("Your password").fill(PASSWORD)
+    ana.page.get_by_label("Your own password").fill(PASSWORD)
     ana.press("Remove it")
     ana.shows("The server was removed from the cluster.")
     expect(not ana.page.get_by_role("link", name=lost, exact=True).count(), f"{lost} is still there")

@@ -275,10 +275,7 @@ async fn the_preview_has_the_claims_that_the_page_of_an_app_sets() {
     assert!(page.contains("value=\"login_name\" selected>"), "{page}");
     assert_rows(&page, &["<i>|operators|<i> from operators"]);
     let writers = console.get(link(&page, "writers")).await;
-    assert!(
-        writers.contains("Grants</dt><dd><bdi>portal:editor<"),
-        "{writers}"
-    );
+    assert!(writers.contains("portal:editor</bdi></dd>"), "{writers}");
 
     let preview = console.preview(&portal, &[("person", "ana")]).await;
     let claims = [

@@ -220,7 +220,7 @@ async fn an_old_session_logs_in_again_before_it_removes_a_factor() {
 #[tokio::test]
 async fn a_link_for_a_new_password_does_not_replace_the_second_factor() {
     let (testbed, app, mut own) = ana_with_totp(SsoTestbed::start().await).await;
-    let (mut helper, account) = help_desk_at_ana(&testbed, &mut own).await;
+    let (mut helper, account) = help_desk_at_ana(&testbed, &mut own, "password").await;
     let (_, page) = helper.press(&account, "Create link", &[]).await.page();
     let code = between(&page, "/console/new-password/", "<").expect("a link");
 
@@ -244,7 +244,7 @@ async fn a_link_for_a_new_password_does_not_replace_the_second_factor() {
 #[tokio::test]
 async fn the_help_desk_resets_factors_with_an_audit_line() {
     let (testbed, _, mut own) = ana_with_totp(SsoTestbed::start().await).await;
-    let (mut helper, account) = help_desk_at_ana(&testbed, &mut own).await;
+    let (mut helper, account) = help_desk_at_ana(&testbed, &mut own, "factors").await;
 
     let reset = helper.press(&account, "Reset second factors", &[]).await;
     assert_page(reset, 200, "because no mail server is configured");
@@ -264,15 +264,16 @@ async fn the_help_desk_resets_factors_with_an_audit_line() {
 async fn help_desk_at_ana(
     testbed: &SsoTestbed,
     ana: &mut SsoTestBrowser,
+    action: &str,
 ) -> (SsoTestBrowser, String) {
     testbed.create_person("helper").await;
     testbed
         .create_group("helpers", Some("help_desk"), "helper")
         .await;
-    let (_, own_page) = ana.open("/console").await.page();
+    let (_, own_page) = ana.open("/console/account").await.page();
     let id = between(&own_page, "href=\"/console/accounts/", "/history").expect("an id");
     let mut helper = testbed.browser();
-    let path = format!("/console/accounts/{id}");
+    let path = format!("/console/accounts/{id}/{action}");
     let (_, page) = helper.log_in(&path, "helper").await.page();
     (helper, page)
 }
