@@ -113,6 +113,19 @@ async fn a_new_person_gets_in_by_the_mail_and_is_not_warned_of_the_first_passwor
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn an_invited_person_is_warned_of_a_password_that_somebody_else_sets() {
+    let (site, mail) = start(1).await;
+    succeed(&site, "create ana Ana --set mail=ana@example.org --invite");
+    mail.wait_for(1).await;
+
+    let file = site.write_file("password", PASSWORD);
+    site.succeed(&["modify", "ana", "--new-password-file", &file]);
+
+    let notice = mail.wait_for(2).await.remove(1);
+    assert!(notice.text.contains("Subject: Your password"), "{notice:?}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn an_import_invites_each_person_once_and_reports_a_refused_address() {
     let (site, mail) = start(1).await;
     let file = format!(

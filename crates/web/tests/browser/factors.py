@@ -205,7 +205,8 @@ def check_passkey(site):
     # The authenticator accepts the suggestion in the name field, so the login page logs in without any input.
     uses = laptop.uses()
     ana.page.get_by_role("button", name="Log out").click()
-    ana.has_title("ana")
+    ana.page.wait_for_url("**/console")
+    ana.is_logged_in("ana")
     expect(laptop.uses() == uses + 1, "the name field did not use the passkey")
 
     # The button must work while the request of the name field is waiting.

@@ -1,12 +1,12 @@
 #!/usr/bin/env python3
 """Follows docs/operations/one-server.md word for word, and counts its commands and clicks.
 
-    first_day.py                       one server behind Caddy, 300 invitations, a passkey, an app, and then three servers
+    first_day.py                       one server behind Caddy, 300 invitations, a passkey, an app, then three servers
     first_day.py --pictures FOLDER     also saves a screenshot of each page on the way
     first_day.py --can                 only checks whether the test can run: exit code 77 if not
 
-It needs root: the machines are hosts of deploy/hosts/lab.sh, and all their processes end with the lab. The app is Apache with
-mod_auth_openidc, and the mail relay is aiosmtpd. Caddy signs its own certificate, and no systemd runs.
+It needs root: the machines are hosts of deploy/hosts/lab.sh, and all their processes end with the lab. The app is
+Apache with mod_auth_openidc, and the mail relay is aiosmtpd. Caddy signs its own certificate, and no systemd runs.
 """
 
 import csv

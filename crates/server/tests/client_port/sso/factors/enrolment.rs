@@ -192,6 +192,14 @@ async fn a_remembered_device_skips_the_code_for_thirty_days_or_until_it_is_forgo
     );
     browser.cookie = None;
     second_page(&mut browser, LOGIN).await;
+
+    let mut browser = remembered().await;
+    assert_logged_in(browser.log_in(LOGIN, "ana").await);
+    let (mut helper, account) = help_desk_at_ana(&testbed, &mut browser, "").await;
+    let ended = helper.press(&account, "End all sessions", &[]).await;
+    assert_page(ended, 200, "All sessions have ended");
+    browser.cookie = None;
+    second_page(&mut browser, LOGIN).await;
 }
 
 #[tokio::test]
@@ -260,7 +268,7 @@ async fn the_help_desk_resets_factors_with_an_audit_line() {
     assert_logged_in(testbed.browser().log_in(LOGIN, "ana").await);
 }
 
-/// Logs in a member of the help desk. Returns their browser, and their page about ana's account.
+/// Logs in a member of the help desk. Returns their browser, and their page for an action on ana's account.
 async fn help_desk_at_ana(
     testbed: &SsoTestbed,
     ana: &mut SsoTestBrowser,
