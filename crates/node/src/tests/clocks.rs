@@ -32,7 +32,9 @@ async fn a_leader_whose_clock_is_wrong_hands_over_and_no_change_is_refused() {
             clock_is(&cluster, wrong, true).await;
             wait("another leader", || {
                 let status = leader.status().expect("a status");
-                (status.role == RaftRole::Follower && status.leader.is_some()).then_some(())
+                // Role and leader have different sources, so a follower may still name itself.
+                let is_other = status.leader.is_some_and(|id| id != wrong as u64 + 1);
+                (status.role == RaftRole::Follower && is_other).then_some(())
             })
             .await;
             let ahead = leader.status().expect("a status").clock_ahead_ms;

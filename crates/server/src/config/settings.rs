@@ -162,7 +162,7 @@ settings! {
         /// In a closed directory, let accounts change their own login names [default: false]
         #[arg(long, with_env(), optional_bool())]
         pub self_rename: Option<bool>,
-        /// Address at which browsers and apps reach all servers, such as https://id.example.org.
+        /// Address at which browsers and apps reach all servers, such as `https://id.example.org`.
         /// Links start with it, and it is the default for single sign-on [default: none]
         #[arg(long, with_env(), value_name = "URL")]
         pub url: Option<String>,

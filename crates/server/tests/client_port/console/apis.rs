@@ -111,6 +111,7 @@ fn id(path: &str) -> &str {
 fn rows(page: &str) -> Vec<String> {
     let texts = |row: &str| {
         let (row, _) = row.split_once("</tr>").expect("an end");
+        let row = row.replace("<span class=\"badge good\">", "<bdi>");
         let texts = row.split("<bdi>").skip(1);
         let texts: Vec<_> = texts.filter_map(|it| it.split('<').next()).collect();
         let text = texts.join("|").replace("&#34;", "\"");
