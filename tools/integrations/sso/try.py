@@ -166,6 +166,7 @@ def log_in_to_console(cluster: Cluster) -> Browser:
     browser = Browser(cluster.authority)
     browser.open(f"{cluster.issuer}/login")
     browser.submit(name="ana", password=PASSWORD)
+    browser.open(f"{cluster.issuer}/console/account")
     if ANA["name"] not in browser.page.text:
         raise RuntimeError(f"the login to the console fails: {browser.page}")
     return browser

@@ -138,7 +138,7 @@ async fn log_in_through(
     let cookie = header(&answer, "set-cookie").split(';').next();
     let cookie = format!("Cookie: {}", cookie.expect("a cookie"));
     let page = proxy.until_ok("/console/sessions", &[&cookie]).await;
-    assert!(page.contains("127.0.0.8:0"), "{page}");
+    assert!(page.contains(">127.0.0.8<"), "{page}");
 
     let [leader, _others @ ..] = servers;
     leader.server.stop().await.expect("stopped");
