@@ -1,43 +1,34 @@
 //! Import of accounts from a file that was uploaded to the web console. The server keeps the parsed file, shows a
 //! preview, and creates the accounts after a confirmation. Repeating an import, at any server, creates no duplicates.
 
+mod file;
 mod groups;
 mod links;
 mod mapping;
 mod page;
+mod plan;
 mod rejections;
+mod run;
 
-use std::{collections::BTreeMap, panic::AssertUnwindSafe, path::Path, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use axum::{
     body::{Body, Bytes},
     response::Response,
 };
-use futures_util::{FutureExt as _, StreamExt as _, stream};
 use http::{StatusCode, request::Parts};
 use parking_lot::{Mutex, MutexGuard};
-use quorid_api::proto::{Account, CreateAccountRequest};
-use quorid_directory::{LoginName, ObjectId, ObjectSelector, Role, Schema};
-use quorid_formats::{
-    AccountFileFormat, PERSON, SERVICE,
-    account::ParsedAccount,
-    columns::{self, ImportColumnRules},
-    format_of,
-    lines::{AccountImportFileReader, csv_columns},
-    text::TextDecodingReader,
-};
-use quorid_grpc::new_account;
-use quorid_passwords::PasswordHashingError;
-use quorid_service::{
-    AccountImportDryRunOutcome, AccountImportOutcome, Caller, CreateRequest, Fault, ServiceError,
-};
-use tokio::time::{Instant, sleep};
+use quorid_directory::{ObjectId, ObjectSelector, Role};
+use quorid_service::{CreateRequest, ServiceError};
+use tokio::time::Instant;
 
 use self::{
+    file::UploadedImportFile,
     groups::NewGroups,
-    links::{ImportedAccountLink, LinkState},
+    links::ImportedAccountLink,
     mapping::ImportColumn,
     page::page,
+    plan::plan,
     rejections::{RejectedImportLine, RejectedImportLines},
 };
 use super::{
@@ -70,10 +61,6 @@ const KEPT_MAX: usize = 4;
 const OPTIONS_MAX: usize = 100;
 /// Time after which an uploaded import is deleted if it is not running.
 const KEPT_FOR: Duration = Duration::from_secs(30 * 60);
-/// Number of accounts that an import creates concurrently.
-const IN_FLIGHT: usize = 8;
-/// Pause of an import before the next attempt if the queue for password hashing is full.
-const BUSY: Duration = Duration::from_millis(200);
 
 /// Imports that were uploaded to this server's web console, by the account that uploaded the file.
 #[derive(Default)]
@@ -190,132 +177,6 @@ impl WebConsoleImportProgress {
     }
 }
 
-impl WebConsoleImportJob {
-    /// Waits for `run`, which creates the accounts of an import. If it panics, the import is marked as stopped, so that
-    /// its page does not show it as running forever.
-    async fn until_end_of(&self, run: impl Future<Output = ()>) {
-        if AssertUnwindSafe(run).catch_unwind().await.is_err() {
-            let fault = Fault::new("importing accounts", "a task of this server panicked");
-            let why = problem::text(&fault.into());
-            self.state.lock().enter(WebConsoleImportPhase::Stopped(why));
-        }
-    }
-
-    /// Creates the accounts of an import while the visitor's session is valid, and then their links.
-    async fn run(&self, web: &Web, caller: &Caller, with_groups: bool) {
-        let phase = match self.create_all(web, caller, with_groups).await {
-            Ok(()) => WebConsoleImportPhase::Done,
-            Err(error) => WebConsoleImportPhase::Stopped(problem::text(&error)),
-        };
-        self.state.lock().enter(phase);
-    }
-
-    /// Creates the new groups if the visitor wants that. Returns those that still do not exist.
-    async fn create_groups(
-        &self,
-        web: &Web,
-        caller: &Caller,
-        is_wanted: bool,
-    ) -> Result<NewGroups, ServiceError> {
-        let all = std::mem::take(&mut self.state.lock().new_groups);
-        let mut missing = all.clone();
-        for group in all.iter() {
-            let why = if is_wanted {
-                match group.create(&web.service, caller).await {
-                    Ok(()) => {
-                        missing.remove(&group.name);
-                        self.state.lock().created_groups += 1;
-                        continue;
-                    }
-                    Err(error) if is_of_line(&error) => error.to_string(),
-                    Err(error) => return Err(error),
-                }
-            } else {
-                "there is no such group".to_owned()
-            };
-            self.state
-                .lock()
-                .remark(group.first_line, "", &group.left_out(&why));
-        }
-        Ok(missing)
-    }
-
-    async fn create_all(
-        &self,
-        web: &Web,
-        caller: &Caller,
-        with_groups: bool,
-    ) -> Result<(), ServiceError> {
-        let missing = self.create_groups(web, caller, with_groups).await?;
-        let left = std::mem::take(&mut self.state.lock().left);
-        let imports = stream::iter(left).map(|pending| async move {
-            if pending.exists {
-                return (pending, None);
-            }
-            loop {
-                match web
-                    .service
-                    .import_account(caller, pending.account.clone())
-                    .await
-                {
-                    // Logins use the same queue for password hashing. If the queue is full, the import waits and then
-                    // tries the account again.
-                    Err(ServiceError::Password(PasswordHashingError::Busy { .. })) => {
-                        sleep(BUSY).await
-                    }
-                    outcome => return (pending, Some(outcome)),
-                }
-            }
-        });
-        let mut imports = Box::pin(imports.buffered(IN_FLIGHT));
-        let mut links = Vec::new();
-        while let Some((pending, outcome)) = imports.next().await {
-            let PendingImportLine { line, account, .. } = &pending;
-            let mut state = self.state.lock();
-            match outcome {
-                None => {}
-                Some(Ok(AccountImportOutcome::Created)) => {
-                    state.created += 1;
-                    state
-                        .to_invite
-                        .extend(LoginName::parse(&name_of(account)).map(ObjectSelector::LoginName));
-                }
-                Some(Ok(AccountImportOutcome::Unchanged)) => state.unchanged += 1,
-                Some(Err(error)) if is_of_line(&error) => {
-                    state
-                        .rejected
-                        .push(RejectedImportLine::of(*line, account, &error));
-                    continue;
-                }
-                Some(Err(error)) => return Err(error),
-            }
-            let (line, name) = (*line, name_of(account));
-            links.extend(
-                pending
-                    .links
-                    .into_iter()
-                    .filter(|link| link.group().is_none_or(|it| !missing.contains(it)))
-                    .map(|link| (line, name.clone(), link)),
-            );
-        }
-        let changes = stream::iter(links).map(|(line, name, link)| async move {
-            let changed = web.service.modify(caller, link.change.clone()).await;
-            (line, name, link, changed)
-        });
-        let mut changes = Box::pin(changes.buffered(IN_FLIGHT));
-        while let Some((line, name, link, changed)) = changes.next().await {
-            match changed {
-                Ok(_) => {}
-                Err(error) if is_of_line(&error) => {
-                    self.state.lock().remark(line, &name, &link.left_out(error))
-                }
-                Err(error) => return Err(error),
-            }
-        }
-        Ok(())
-    }
-}
-
 impl RejectedImportLine {
     fn of(line: u64, account: &CreateRequest, error: &ServiceError) -> Self {
         Self {
@@ -324,14 +185,6 @@ impl RejectedImportLine {
             why: problem::sentence(&error.to_string()),
         }
     }
-}
-
-/// Whether the error concerns only one account of an import. Any other error would occur for the next accounts too.
-fn is_of_line(error: &ServiceError) -> bool {
-    matches!(
-        error,
-        ServiceError::Rejected { .. } | ServiceError::Password(PasswordHashingError::Weak(_))
-    )
 }
 
 fn name_of(account: &CreateRequest) -> String {
@@ -412,173 +265,6 @@ fn options(text: &str) -> Option<Vec<String>> {
     (lines.len() <= OPTIONS_MAX).then_some(lines)
 }
 
-/// File that a visitor uploaded to import accounts, with the options for its columns.
-struct UploadedImportFile {
-    name: String,
-    content: Bytes,
-    maps: Vec<String>,
-    ignored: Vec<String>,
-    ignores_others: bool,
-}
-
-impl UploadedImportFile {
-    /// Parses the uploaded import file. This can take seconds, so it must not run on the thread of a connection.
-    /// `of_csv` gets the columns of a CSV file, unless the file has an error that no choice of columns can mend.
-    fn read(
-        self,
-        schema: &Schema,
-        of_csv: &mut Vec<ImportColumn>,
-    ) -> Result<WebConsoleImportProgress, String> {
-        let mut text = TextDecodingReader::open(&self.content[..])?;
-        let format = match AccountFileFormat::of(Path::new(&self.name)) {
-            Some(format) => format,
-            None => format_of(&mut text)
-                .map_err(|error| error.to_string())?
-                .unwrap_or(AccountFileFormat::Csv),
-        };
-        let maps = self.maps.iter().map(|it| columns::mapping(it));
-        let columns =
-            ImportColumnRules::new(schema, maps.collect::<Result<_, _>>()?, self.ignored, false)?;
-        let columns = columns.ignoring_others(self.ignores_others);
-        if format == AccountFileFormat::Csv {
-            let found = csv_columns(TextDecodingReader::open(&self.content[..])?, &columns)?;
-            *of_csv = mapping::columns(found, &columns);
-        }
-        let mut state = WebConsoleImportProgress::new();
-        let mut lines = AccountImportFileReader::open(text, format, columns.clone())?;
-        if let Some((line, text)) = lines.others.as_ref().and_then(|it| it.warning) {
-            state.remark(line, "", text);
-        }
-        columns.warnings().for_each(|it| state.remark(1, "", &it));
-        for group in lines.others.take().into_iter().flat_map(|it| it.groups) {
-            let text = "this group was left out: the command quorid import imports the groups of LDIF files";
-            state.remark(group.position.line, &group.line.group_name, text);
-        }
-        for line in lines {
-            let line = line
-                .inspect_err(|_| of_csv.clear())
-                .map_err(|why| why.to_string())?;
-            let number = line.number;
-            let refused = |name, why: &str| RejectedImportLine {
-                line: number,
-                name,
-                why: problem::sentence(why),
-            };
-            let mut new = match line.content {
-                Ok(new) => new,
-                Err(bad) => {
-                    state.rejected.push(refused(bad.login_name, &bad.message));
-                    continue;
-                }
-            };
-            let login_name = new.login_name.clone();
-            let links = ImportedAccountLink::take_all(schema, &mut new);
-            let mut remarks = std::mem::take(&mut new.left_out);
-            remarks.extend(new.warning().map(str::to_owned));
-            match new_account(schema, request(new)) {
-                Ok(account) => {
-                    remarks
-                        .iter()
-                        .for_each(|it| state.remark(number, &login_name, it));
-                    state.left.push(PendingImportLine {
-                        line: number,
-                        account,
-                        exists: false,
-                        links,
-                    });
-                }
-                Err(why) => state.rejected.push(refused(login_name, &why.to_string())),
-            }
-        }
-        state.ignored = columns.ignored_others();
-        Ok(state)
-    }
-}
-
-/// Creates the API request that creates an account from a line of an import file.
-fn request(line: ParsedAccount) -> CreateAccountRequest {
-    CreateAccountRequest {
-        account: Some(Account {
-            real_name: line.new_real_name().unwrap_or_default(),
-            kind: match line.is_new_service() {
-                true => SERVICE,
-                false => PERSON,
-            }
-            .to_owned(),
-            login_name: line.login_name,
-            attributes: line.attributes,
-            ..Account::default()
-        }),
-        assign_posix_number: line.assign_posix_number,
-        password: line.password.unwrap_or_default(),
-        password_hash: line.password_hash.unwrap_or_default(),
-        ..CreateAccountRequest::default()
-    }
-}
-
-/// Checks all accounts of an import in a dry run. Afterwards, `left` has only the accounts that the import would
-/// create, and existing ones with links.
-async fn plan(
-    visit: &Visit,
-    mut state: WebConsoleImportProgress,
-) -> Result<WebConsoleImportProgress, ServiceError> {
-    let accounts = state.left.iter().map(|it| it.account.clone());
-    let planned = visit
-        .service()
-        .plan_accounts(&visit.caller, accounts.collect())
-        .await?;
-    let lines: Vec<u64> = state.left.iter().map(|it| it.line).collect();
-    let mut accepted = Vec::new();
-    for (mut pending, planned) in std::mem::take(&mut state.left).into_iter().zip(planned) {
-        let PendingImportLine { line, account, .. } = &pending;
-        match planned {
-            AccountImportDryRunOutcome::Accepted(outcome) => {
-                pending.exists = outcome == AccountImportOutcome::Unchanged;
-                state.unchanged += usize::from(pending.exists);
-                accepted.push(pending);
-            }
-            AccountImportDryRunOutcome::Refused(error) => {
-                state
-                    .rejected
-                    .push(RejectedImportLine::of(*line, account, &error));
-            }
-            AccountImportDryRunOutcome::Duplicate(other, value) => {
-                state.rejected.push(RejectedImportLine {
-                    line: *line,
-                    name: name_of(account),
-                    why: format!("{value} is also in line {}.", lines[other]),
-                })
-            }
-        }
-    }
-    let names = accepted.iter().map(|it| name_of(&it.account)).collect();
-    let (reading, mut since) = (visit.reading().await?, Instant::now());
-    for mut pending in accepted {
-        for link in std::mem::take(&mut pending.links) {
-            match link.check(&reading, &names)? {
-                LinkState::Exists => {}
-                LinkState::Missing => pending.links.push(link),
-                LinkState::WithoutGroup => {
-                    if let Some(name) = link.group() {
-                        state.new_groups.add_member(name, pending.line);
-                    }
-                    pending.links.push(link);
-                }
-                LinkState::WithoutAccount => state.remark(
-                    pending.line,
-                    &name_of(&pending.account),
-                    &link.left_out("there is no such account"),
-                ),
-            }
-        }
-        if !pending.exists || !pending.links.is_empty() {
-            state.left.push(pending);
-        }
-        reading.yield_after_long_work(&mut since).await;
-    }
-    Ok(state)
-}
-
 pub(super) async fn route(visit: &Visit) -> Result<Reply, ServiceError> {
     let imports = &visit.web.imports;
     let visitor = &visit.visitor.account.id;
@@ -644,7 +330,6 @@ pub(super) async fn route(visit: &Visit) -> Result<Reply, ServiceError> {
 
 #[cfg(test)]
 mod tests {
-    use quorid_directory::WeakPasswordReason;
     use tokio::time::advance;
 
     use super::*;
@@ -671,34 +356,5 @@ mod tests {
         assert!(imports.of(&visitor).is_some());
         advance(KEPT_FOR).await;
         assert!(imports.of(&visitor).is_none());
-    }
-
-    #[tokio::test]
-    async fn import_stops_after_a_panic() {
-        let import = WebConsoleImportJob {
-            file: String::new(),
-            state: Mutex::new(WebConsoleImportProgress::new()),
-        };
-        import.state.lock().enter(WebConsoleImportPhase::Running);
-        let run = async { panic!("planted") };
-        import.until_end_of(run).await;
-        let phase = import.state.lock().phase.clone();
-        assert!(
-            matches!(&phase, WebConsoleImportPhase::Stopped(why) if why.contains("fault")),
-            "{phase:?}"
-        );
-    }
-
-    #[test]
-    fn overload_and_server_errors_do_not_reject_a_line() {
-        let fault = Fault::new("hashing", "no memory");
-        for (error, is_line) in [
-            (PasswordHashingError::Weak(WeakPasswordReason::Common), true),
-            (PasswordHashingError::Busy { queue: 1 }, false),
-            (PasswordHashingError::Fault(fault), false),
-        ] {
-            let error = ServiceError::Password(error);
-            assert_eq!(is_of_line(&error), is_line, "{error}");
-        }
     }
 }
