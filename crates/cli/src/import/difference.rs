@@ -205,4 +205,22 @@ mod tests {
             assert_eq!(fields.contains(&"password".to_owned()), changes);
         }
     }
+
+    #[test]
+    fn a_person_with_only_a_passkey_gets_no_password() {
+        let account = Account {
+            has_password: false,
+            attributes: vec![Attribute {
+                name: "second_factors".to_owned(),
+                values: vec!["passkey".to_owned()],
+            }],
+            ..account("ana", "Ana")
+        };
+        let line = ParsedAccount {
+            password: Some("from the old file".to_owned()),
+            ..ParsedAccount::default()
+        };
+        let fields = AccountDiff::of(Schema::builtin(), &account, &line).fields();
+        assert_eq!(fields, [""; 0]);
+    }
 }

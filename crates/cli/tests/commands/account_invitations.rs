@@ -126,6 +126,17 @@ async fn an_invited_person_is_warned_of_a_password_that_somebody_else_sets() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_link_holds_if_the_connection_breaks_after_its_mail() {
+    let (site, mail) = start(1).await;
+    import(&site, ["cut"]);
+
+    succeed(&site, "invitation send cut");
+
+    let (at, mails) = (Server(&site.cluster, 0), mail.wait_for(2).await);
+    assert!(works(at, &mails[0]).await && works(at, &mails[1]).await);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn an_import_invites_each_person_once_and_reports_a_refused_address() {
     let (site, mail) = start(1).await;
     let file = format!(

@@ -322,6 +322,39 @@ async fn an_import_creates_new_groups_only_if_asked_to() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn an_import_ends_with_a_button_that_invites_the_new_persons() {
+    let (server, mut mails) = mail::with_notices().await;
+    create_ana(&server).await;
+    let mut groups = GroupsClient::new(server.connect_as_operator().await);
+    let managers = groups.create_group(group("managers", Some("user_manager")));
+    managers.await.expect("made");
+    let joined = groups.change_members(join("managers", "ana"));
+    joined.await.expect("joined");
+    let cookie = log_in(&server, "sesame").await.expect("logged in");
+    let page = server.get_with("/console/import", &[&cookie]).await;
+    let (seal, part) = (
+        hidden(&page, "seal"),
+        "--x\r\nContent-Disposition: form-data; name=",
+    );
+    let file = "login_name,real_name,mail\nben,Ben,ben@example.org\n";
+    let form = format!(
+        "{part}\"seal\"\r\n\r\n{seal}\r\n{part}\"file\"; filename=\"a.csv\"\r\n\r\n{file}\r\n--x--\r\n"
+    );
+    let kind = "Content-Type: multipart/form-data; boundary=x";
+    let headers = [cookie.as_str(), OWN, kind];
+    server.post("/console/import", &headers, &form).await;
+
+    for (action, text) in [("bring", "Send invitations"), ("invite", "Done.")] {
+        let form = format!("seal={seal}&do={action}");
+        server.post("/console/import", &headers[..2], &form).await;
+        page_with(&server, "/console/import", &cookie, text).await;
+    }
+
+    let invitation = mail::next(&mut mails).await;
+    assert!(invitation.contains("ben@example.org"), "{invitation}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn the_console_can_be_switched_off() {
     let off = |settings: &mut quorid_server::config::ServerSettings| settings.console = Some(false);
     let server = TestServer::start_changed(AccessMode::Closed, off).await;

@@ -18,7 +18,8 @@ use tokio_rustls::{
     rustls::{self, ServerConfig},
 };
 
-/// A mail server that keeps what it gets. It refuses recipients that begin with `gone`.
+/// A mail server that keeps what it gets. It refuses recipients that begin with `gone`. After the first mail to one that
+/// begins with `cut`, it closes the connection without a reply.
 #[derive(Clone)]
 pub struct MailServer {
     mails: watch::Sender<Vec<Mail>>,
@@ -115,7 +116,11 @@ impl MailServer {
                         .ok()
                         .filter(|it| *it > 0)?;
                 }
+                let is_first = self.mails.borrow().iter().all(|it| it.to != to);
                 self.keep(to.clone(), text.replace("=\r\n", "")).await;
+                if is_first && to.starts_with("cut") {
+                    return None;
+                }
                 "250 taken"
             } else if let Some(rest) = text.strip_prefix("RCPT TO:<") {
                 to = rest.split('>').next()?.to_owned();

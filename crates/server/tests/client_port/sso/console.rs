@@ -299,6 +299,22 @@ async fn a_login_rule_names_whom_it_affects_before_it_holds() {
 }
 
 #[tokio::test]
+async fn a_rule_for_everybody_holds_for_a_person_without_groups() {
+    let testbed = SsoTestbed::start().await;
+    let (mut opal, _) = staff(&testbed, "opal", "operator").await;
+    let fresh = "/console/rules?scope=everybody&needs=fresh-login";
+    assert_eq!(opal.open(fresh).await.page().0, 404);
+    let preview = open(&mut opal, "/console/rules?scope=everybody").await;
+    assert!(section(&preview, "Affected persons").contains("<bdi>ana<"));
+
+    opal.press(&preview, "Require it", &[]).await;
+
+    let authorization = testbed.gitea.authorization(&[]);
+    let (_, page) = testbed.browser().log_in(&authorization, "ana").await.page();
+    assert!(page.contains("/console/factors/totp"), "{page}");
+}
+
+#[tokio::test]
 async fn filters_find_a_change_behind_many_newer_ones() {
     let testbed = SsoTestbed::start().await;
     let (mut mona, _) = staff(&testbed, "mona", "user_manager").await;

@@ -99,6 +99,9 @@ async fn the_language_of_an_app_holds_through_its_login_and_nowhere_else() {
     assert_eq!(language(&page), "de");
     let text = next_text(&mut mails).await;
     assert!(text.starts_with("Guten Tag ana,"), "{text}");
+    assert_eq!(language_at(&mut forgetful, mail::link(&text)).await, "de");
+    let mut elsewhere = testbed.browser();
+    assert_eq!(language_at(&mut elsewhere, mail::link(&text)).await, "en");
 
     let moment = browser.clone().send_form(&login, "Anmelden", &ANA).await;
     assert!(moment.body().contains("Einen Moment"), "{moment:?}");
