@@ -13,6 +13,7 @@ import csv
 import importlib
 import io
 import json
+import re
 import sys
 import time
 from dataclasses import dataclass
@@ -215,7 +216,8 @@ class ModeBrowser(console.Browser):
         from axe_playwright_python.sync_playwright import Axe
 
         if self.mirror:
-            self.mirror.page.set_content(self.page.content())
+            # The mirror runs scripts for axe, but shows the page as it is without its own.
+            self.mirror.page.set_content(re.sub(r"<script\b.*?</script>", "", self.page.content(), flags=re.DOTALL))
         console.check_page(self.mirror or self, Axe(), f"{name}-{self.mode.name}", self.pictures)
 
 
