@@ -115,7 +115,19 @@ impl ReadView {
                 candidates_of(self.members_at_any_depth(group, *left)?, left)
             }
             SearchFilter::Kinds(kinds) if *kinds == ObjectKind::GROUPS && *left > 0 => {
-                candidates_of(self.all_groups(*left)?, left)
+                candidates_of(self.holders_of_unique(GROUP_NAME, *left)?, left)
+            }
+            SearchFilter::Present { attribute }
+                if is_visible(*attribute)
+                    && self
+                        .schema()
+                        .by_number(*attribute)
+                        .is_some_and(|it| it.unique) =>
+            {
+                let ids = self.holders_of_unique(*attribute, HOLDERS_MAX.min(*left))?;
+                ids.map_or(SearchCandidateSource::All, |ids| {
+                    SearchCandidateSource::Ids(charge_budget(ids, left))
+                })
             }
             SearchFilter::Undefined => SearchCandidateSource::Ids(Vec::new()),
             SearchFilter::Not(_)
@@ -136,17 +148,21 @@ impl ReadView {
         })
     }
 
-    /// The ids of all groups, in order. `None` if there are more than `limit`.
-    fn all_groups(&self, limit: usize) -> Result<Option<Vec<ObjectId>>, Fault> {
+    /// The ids of all objects with a unique attribute, in order. `None` if there are more than `limit`.
+    fn holders_of_unique(
+        &self,
+        attribute: AttributeNumber,
+        limit: usize,
+    ) -> Result<Option<Vec<ObjectId>>, Fault> {
         let mut ids = Vec::new();
-        unique::scan(self.rows(), GROUP_NAME, None, |id| {
+        unique::scan(self.rows(), attribute, None, |id| {
             ids.push(id);
             Ok(ids.len() <= limit)
         })?;
         if ids.len() > limit {
             return Ok(None);
         }
-        // The index of unique values also has earlier names and the names of deleted groups, so an id may be missing in
+        // The index of unique values also has earlier values and those of deleted objects, so an id may be missing in
         // the table of objects or occur twice.
         ids.sort_unstable();
         ids.dedup();

@@ -484,6 +484,7 @@ fn a_search_for_a_prefix_reads_few_objects_and_finds_the_same_as_a_search_of_all
         ("family_name=novi*", 6, 2),
         ("family_name=x*", 0, 0),
         ("login_name=Name1*", 2, 2),
+        ("api_address=*", 0, 0),
         ("login_name=name1* or family_name=z*", 2, 2),
     ] {
         let filter = SearchFilter::parse(view.schema(), text).expect("a condition");
