@@ -42,6 +42,9 @@ HOSTS_SETTINGS ?=
 # Options for `make api-test`, such as `kills --kills 20`.
 API_TEST ?=
 
+# Options for `make deliveries-test`, such as `kills --kills 20 --changes 10000`.
+DELIVERIES_TEST ?=
+
 # Released version at which `make upgrade-test` starts, such as 0.1.0. The default is the last one.
 UPGRADE_FROM ?=
 
@@ -54,7 +57,7 @@ PAGES ?= $(filter-out $(DOCKER_PAGES),$(shell grep -l '^<!-- page: [^h]' docs/op
 
 .DEFAULT_GOAL := release
 .PHONY: release build demo cluster test hosts-demo hosts-test balancer-test docker-demo docker-test one-machine-test monitor-test ldap-test python-test \
-	scim-test sso-test api-test console-test console-pages-test factors-test daily-work-test first-day-test languages-test golden-test upgrade-test surface sim-build sim sim-runs \
+	scim-test sso-test api-test deliveries-test console-test console-pages-test factors-test daily-work-test first-day-test languages-test golden-test upgrade-test surface sim-build sim sim-runs \
 	planted-bugs torture hosts-torture disk-test flips old-passwords invitations-test long-tests timing hosts-timing \
 	fuzz proof image check lint fix bench figures \
 	whitepaper video video-short video-check docs deb tarball packages package-test install-test reproducible kubernetes-test clean help
@@ -149,6 +152,9 @@ sso-test: build ## Test whom proxies let in, and have Gitea and others log someb
 
 api-test: build ## Protect an API with PyJWT, Apache and the mcp SDK, and get tokens while leaders are killed (needs Python 3.11)
 	QUORID=$(TARGET_DIR)/debug/quorid python3 tools/integrations/api/try.py $(API_TEST)
+
+deliveries-test: build ## Deliver to scim2-server, a second Quorid and standardwebhooks, while leaders are killed (needs Python 3.11)
+	QUORID=$(TARGET_DIR)/debug/quorid python3 tools/integrations/deliveries/try.py $(DELIVERIES_TEST)
 
 console-test: console-pages-test factors-test daily-work-test languages-test ## Use the web console in Chromium, while the leader is killed (needs chromium and zbar-tools)
 

@@ -13,6 +13,7 @@ fn main() -> Result<(), Box<dyn Error>> {
             "quorid/v1/changes.proto",
             "quorid/v1/cluster.proto",
             "quorid/v1/deleted.proto",
+            "quorid/v1/deliveries.proto",
             "quorid/v1/factors.proto",
             "quorid/v1/groups.proto",
             "quorid/v1/invitations.proto",
@@ -33,6 +34,8 @@ fn main() -> Result<(), Box<dyn Error>> {
         // implementation, which would print them.
         .skip_debug([
             ".quorid.v1.BackupSecret",
+            ".quorid.v1.ControlReceiverRequest",
+            ".quorid.v1.ControlReceiverRequest.control",
             ".quorid.v1.Invitation",
             ".quorid.v1.CreateTokenRequest",
             ".quorid.v1.CreateTokenResponse",

@@ -151,6 +151,30 @@ groups:
           summary: "{{ $labels.instance }} cannot write its audit log"
           description: Its log says why, with the event audit_failed. Is the disk full?
           runbook_url: https://github.com/quorid/quorid/blob/main/docs/operations/monitoring.md#quoridauditlogstuck
+      - alert: QuoridDeliveryBehind
+        expr: min by (job, app, protocol) (quorid_delivery_lag_seconds) > 300
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.app }} has lacked a change for {{ $value | humanizeDuration }}"
+          description: People who have left may still be in the app. See the cause by quorid delivery show.
+          runbook_url: https://github.com/quorid/quorid/blob/main/docs/operations/monitoring.md#quoriddeliverybehind
+      - alert: QuoridDeliveryRefused
+        expr: max by (job, app) (quorid_delivery_failed_objects) > 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.app }} refuses {{ $value }} users, groups or memberships"
+          description: See its reasons by quorid delivery show.
+          runbook_url: https://github.com/quorid/quorid/blob/main/docs/operations/monitoring.md#quoriddeliveryrefused
+      - alert: QuoridDeactivationsHeld
+        expr: max by (job, app) (quorid_delivery_held_deactivations) > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $value }} deactivations at {{ $labels.app }} wait for an operator"
+          description: Read them by quorid delivery plan. Then undo the change, or approve them.
+          runbook_url: https://github.com/quorid/quorid/blob/main/docs/operations/monitoring.md#quoriddeactivationsheld
       - alert: QuoridFeatureLevelLow
         expr: min by (job) (quorid_feature_level_supported) > max by (job) (quorid_feature_level)
         for: 1d

@@ -36,6 +36,15 @@ impl SimHttpMessage {
         status.and_then(|it| it.parse().ok()).unwrap_or(0)
     }
 
+    /// Returns the method of a request, and its path with the query.
+    pub(crate) fn method_and_path(&self) -> (&str, &str) {
+        let mut words = self.head.split(' ');
+        (
+            words.next().unwrap_or_default(),
+            words.next().unwrap_or_default(),
+        )
+    }
+
     /// Returns the value of a header. `name` is in lower case.
     pub(crate) fn header(&self, name: &str) -> Option<&str> {
         let mut headers = self.head.lines().filter_map(|line| line.split_once(": "));
@@ -76,8 +85,8 @@ pub(crate) async fn ask(
     SimHttpMessage::parse(&answer).filter(SimHttpMessage::is_complete)
 }
 
-/// Receives one request on a connection, and answers with a status such as `200 OK`.
-pub(crate) async fn answer(mut stream: TcpStream, status: &str) -> io::Result<SimHttpMessage> {
+/// Receives one request on a connection.
+pub(crate) async fn receive(stream: &mut TcpStream) -> io::Result<SimHttpMessage> {
     let mut received = Vec::new();
     loop {
         if stream.read_buf(&mut received).await? == 0 {
@@ -85,10 +94,15 @@ pub(crate) async fn answer(mut stream: TcpStream, status: &str) -> io::Result<Si
         }
         if let Some(request) = SimHttpMessage::parse(&received).filter(SimHttpMessage::is_complete)
         {
-            let answer =
-                format!("HTTP/1.1 {status}\r\nContent-Length: 0\r\nConnection: close\r\n\r\n");
-            stream.write_all(answer.as_bytes()).await?;
             return Ok(request);
         }
     }
+}
+
+/// Answers with a status such as `200 OK`, and closes the connection.
+pub(crate) async fn respond(mut stream: TcpStream, status: &str, body: &str) -> io::Result<()> {
+    let length = body.len();
+    let answer =
+        format!("HTTP/1.1 {status}\r\nContent-Length: {length}\r\nConnection: close\r\n\r\n{body}");
+    stream.write_all(answer.as_bytes()).await
 }

@@ -15,6 +15,7 @@ use tokio::{
 
 use crate::{
     clients::connect,
+    deliveries,
     disk::SimDisk,
     member_changes::change_members,
     middlebox::{SimConnectionRefusalReason, SimNetworkMiddlebox},
@@ -62,6 +63,7 @@ pub(crate) struct SimFinalChecker {
     pub(crate) plan: Vec<ScheduledSimFault>,
     pub(crate) observer: SimulationRunRecorder,
     pub(crate) middlebox: SimNetworkMiddlebox,
+    pub(crate) receiver: deliveries::App,
     pub(crate) disks: Vec<SimDisk>,
     /// Semaphore that gets one permit for each test client that has finished.
     pub(crate) done: Arc<Semaphore>,
@@ -107,7 +109,7 @@ impl SimFinalChecker {
             ..NewAccount::default()
         };
         let probe = client.with_new_session();
-        timeout_at(deadline, probe.create_account(account))
+        let last = timeout_at(deadline, probe.create_account(account))
             .await
             .context("no change was acknowledged in time after the faults ended")?
             .context("no change was acknowledged in time after the faults ended")?;
@@ -134,6 +136,18 @@ impl SimFinalChecker {
         }
         note!("judge: {} accounts", verdict.accounts.len());
         self.disturb_leader().await;
+        if self.settings.has_deliveries() {
+            let (client, app, observer) =
+                (client.clone(), self.receiver.clone(), self.observer.clone());
+            let revision = u64::from_str_radix(&last.etag, 16).context("an etag is a revision")?;
+            deliveries::Operator {
+                client,
+                app,
+                observer,
+            }
+            .check(&self.plan, revision)
+            .await?;
+        }
         timeout_at(Instant::now() + RECOVERY_MAX, self.check_low_disks(&client))
             .await
             .context(

@@ -122,6 +122,7 @@ impl SimMachine {
             true => FeatureLevel::BASE,
             false => FeatureLevel::SUPPORTED,
         };
+        self.config.delivery_repeat = crate::deliveries::REPEAT_AFTER;
         note!("{} starts, level {}", self.name, self.config.supports);
         self.is_running.store(true, Ordering::Relaxed);
         let outside = Seams {

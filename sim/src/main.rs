@@ -10,6 +10,7 @@
 mod certificates;
 mod client_credentials;
 mod clients;
+mod deliveries;
 mod disk;
 mod followers;
 mod http;

@@ -58,6 +58,9 @@ pub(crate) enum SimInjectedBug {
     RemovedServerContinues,
     SuspensionForgotten,
     SuspendedMembershipCounts,
+    LateRequestStays,
+    RequestUnannounced,
+    WebhookLost,
     WriteOvertakesCheckpoint,
     PageCacheTrusted,
     SyncMarkIgnored,
@@ -142,6 +145,9 @@ impl SimInjectedBug {
             Self::RemovedServerContinues => Some(PlantedBug::RemovedServerContinues),
             Self::SuspensionForgotten => Some(PlantedBug::SuspensionForgotten),
             Self::SuspendedMembershipCounts => Some(PlantedBug::SuspendedMembershipCounts),
+            Self::LateRequestStays => Some(PlantedBug::LateRequestStays),
+            Self::RequestUnannounced => Some(PlantedBug::RequestUnannounced),
+            Self::WebhookLost => Some(PlantedBug::WebhookLost),
         }
     }
 
@@ -191,6 +197,9 @@ impl SimInjectedBug {
             | Self::RemovedServerContinues
             | Self::SuspensionForgotten
             | Self::SuspendedMembershipCounts
+            | Self::LateRequestStays
+            | Self::RequestUnannounced
+            | Self::WebhookLost
             | Self::OldCopyAdmitted => None,
         }
     }

@@ -8,7 +8,7 @@ use std::{
 };
 
 use anyhow::anyhow;
-use futures_util::future::join3;
+use futures_util::future::join4;
 use quorid_history::{chance::SeededRandomGenerator, report::TestRunReport, witness};
 use tokio::{
     sync::Semaphore,
@@ -20,6 +20,7 @@ use crate::{
     certificates::SimCertificateFolder,
     client_credentials::MachineWorkload,
     clients::{SimClientTargetServers, probe, worker},
+    deliveries,
     disk::SimDiskDataLossCounts,
     followers::follower,
     judge::{self, SimFinalCheckReport, SimFinalChecker},
@@ -43,7 +44,7 @@ pub(crate) const LARGE_GROUPS_DELETED: &str = "large groups deleted";
 /// Time at which the test clients start, in simulated ms.
 const CLIENTS_MS: u64 = 1500;
 /// Upper limit in ms for the time from the last fault to the end of the simulation run.
-const AFTER_MS: u64 = 120_000;
+const AFTER_MS: u64 = 180_000;
 
 /// Runs the simulation of a seed with all faults of its plan, or with those whose numbers are in `only`.
 pub(crate) fn run(
@@ -98,6 +99,8 @@ struct SimulationRun {
     observer: SimulationRunRecorder,
     middlebox: SimNetworkMiddlebox,
     machines: Vec<SimMachine>,
+    /// The app that gets deliveries.
+    receiver: deliveries::App,
     /// Semaphore that gets one permit for each test client that has finished.
     done: Arc<Semaphore>,
     /// Semaphore that gets one permit for each subscriber to the change stream that has finished.
@@ -120,6 +123,7 @@ impl SimulationRun {
             plan,
             observer,
             middlebox,
+            receiver: deliveries::App::default(),
             done: Arc::new(Semaphore::new(0)),
             followed: Arc::new(Semaphore::new(0)),
             steps: 0,
@@ -198,14 +202,24 @@ impl SimulationRun {
         }
     }
 
-    /// Adds an app that uses single sign-on, the people who log in to it, those who log in with one-time codes, and a
-    /// machine that gets tokens.
+    /// Adds an app that uses single sign-on, the people who log in to it, those who log in with one-time codes, a
+    /// machine that gets tokens, and an app that gets deliveries.
     fn add_app(&self, sim: &mut Sim<'_>) {
         let (seed, observer) = (self.settings.seed, self.observer.clone());
         sim.host(APP_HOST, move || receive_notices(seed, observer.clone()));
+        if self.settings.has_deliveries() {
+            let (app, settings, observer) = (
+                self.receiver.clone(),
+                self.settings.clone(),
+                self.observer.clone(),
+            );
+            sim.host(deliveries::HOST, move || {
+                app.clone().serve(settings.clone(), observer.clone())
+            });
+        }
         let (settings, observer) = (self.settings.clone(), self.observer.clone());
         let done = Arc::clone(&self.done);
-        let plan = self.plan.clone();
+        let (plan, app) = (self.plan.clone(), self.receiver.clone());
         sim.client(PEOPLE_HOST, async move {
             let until = Instant::now() + Duration::from_millis(settings.faults_end_ms());
             tokio::time::sleep(Duration::from_millis(CLIENTS_MS)).await;
@@ -217,8 +231,18 @@ impl SimulationRun {
             // Logins with codes wait for faults, so they are cancelled when the faults end.
             let with_codes = timeout_at(until, with_codes.run());
             let machine = MachineWorkload::new(&settings, &observer, &users.operator())?;
+            let operator = deliveries::Operator {
+                client: users.operator(),
+                app,
+                observer,
+            };
+            let deliveries = async {
+                if settings.has_deliveries() {
+                    let _cancelled = timeout_at(until, operator.run(&settings)).await;
+                }
+            };
             let (people, machine) = (users.run(there_is_time), machine.run(there_is_time));
-            let ((), (), _cancelled) = join3(people, machine, with_codes).await;
+            let ((), (), (), _cancelled) = join4(people, machine, deliveries, with_codes).await;
             done.add_permits(1);
             Ok(())
         });
@@ -231,6 +255,7 @@ impl SimulationRun {
             plan: self.plan.clone(),
             observer: self.observer.clone(),
             middlebox: self.middlebox.clone(),
+            receiver: self.receiver.clone(),
             disks: self
                 .machines
                 .iter()

@@ -86,6 +86,11 @@ impl SimulationSettings {
         self.faults_from_ms.max(FORMED_MS)
     }
 
+    /// Whether an app gets deliveries. That is so for every third seed: those without older or spare servers.
+    pub(crate) fn has_deliveries(&self) -> bool {
+        self.seed.is_multiple_of(3)
+    }
+
     /// Returns the names of the servers that join the cluster later.
     pub(crate) fn spares(&self) -> &'static [&'static str] {
         &self.machines[self.servers.len()..]

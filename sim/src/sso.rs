@@ -369,7 +369,7 @@ pub(crate) async fn receive_notices(seed: u64, observer: SimulationRunRecorder) 
     let mut chance = SeededRandomGenerator::of(seed, APP_HOST);
     let listener = TcpListener::bind(("0.0.0.0", APP_PORT)).await?;
     loop {
-        let (stream, _) = listener.accept().await?;
+        let (mut stream, _) = listener.accept().await?;
         let accepts = chance.percent(70);
         let observer = observer.clone();
         tokio::spawn(async move {
@@ -379,9 +379,12 @@ pub(crate) async fn receive_notices(seed: u64, observer: SimulationRunRecorder) 
             };
             // An error means that the Quorid server has closed the connection. That server sends
             // the logout notice again later.
-            let Ok(request) = http::answer(stream, status).await else {
+            let Ok(request) = http::receive(&mut stream).await else {
                 return;
             };
+            if http::respond(stream, status, "").await.is_err() {
+                return;
+            }
             let Some(session) = session_of(&request.body) else {
                 let why = format!("the app received no logout token, but {}", request.body);
                 return observer.saw_violation(why);

@@ -20,8 +20,8 @@ use clap::ValueEnum as _;
 use quorid_history::report::{TestRunReport, shortened};
 
 use crate::{
-    client_credentials, member_changes, mutant::SimInjectedBug, one_time_codes, plan::KINDS,
-    run::LARGE_GROUPS_DELETED, sso,
+    client_credentials, deliveries, member_changes, mutant::SimInjectedBug, one_time_codes,
+    plan::KINDS, run::LARGE_GROUPS_DELETED, sso,
 };
 
 /// Maximum processor time of a simulation run, in seconds. A run normally takes a few seconds, so a longer one has
@@ -263,7 +263,9 @@ pub(crate) fn sweep(
             }
         }
         let of_logins = sso::FIGURES.into_iter().chain(one_time_codes::FIGURES);
-        let of_logins = of_logins.chain(client_credentials::FIGURES);
+        let of_logins = of_logins
+            .chain(client_credentials::FIGURES)
+            .chain(deliveries::FIGURES);
         for figure in of_logins.chain([member_changes::FIGURE, LARGE_GROUPS_DELETED]) {
             if sum.figure(figure) == 0 {
                 sum.violations.push(format!("none of these: {figure}"));

@@ -120,6 +120,23 @@ pub struct ChangeMembers {
     pub request_id: Option<Uuid>,
 }
 
+/// Request for [`Client::add_timed_members`].
+#[derive(Clone, Debug)]
+pub struct AddTimedMembers {
+    /// The group to change.
+    pub group: GroupName,
+    /// Expected etag of the group, as in [`ChangeMembers`].
+    pub etag: Option<String>,
+    /// Accounts and groups. Those that are members already get the new end.
+    pub add: Vec<MemberName>,
+    /// Length of the memberships. `None` makes them permanent.
+    pub seconds: Option<u32>,
+    /// One line for the history. It may be empty.
+    pub reason: String,
+    /// Request id, as in [`ChangeMembers`].
+    pub request_id: Option<Uuid>,
+}
+
 /// Parameters for the deletion of a group.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DeleteGroup {
@@ -304,6 +321,20 @@ impl Client {
             etag: change.etag.unwrap_or_default(),
             add: names(&change.add),
             remove: names(&change.remove),
+            request_id: request_id(change.request_id),
+        };
+        self.write(request).await
+    }
+
+    /// Adds members to a group until a time, or makes their memberships permanent. Supports [dry runs](Self::dry_run).
+    pub async fn add_timed_members(&self, change: AddTimedMembers) -> Result<Group, Error> {
+        let request = crate::proto::AddTimedMembersRequest {
+            name: change.group.to_string(),
+            etag: change.etag.unwrap_or_default(),
+            add: names(&change.add),
+            seconds: change.seconds.unwrap_or_default(),
+            permanent: change.seconds.is_none(),
+            reason: change.reason,
             request_id: request_id(change.request_id),
         };
         self.write(request).await

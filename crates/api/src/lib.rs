@@ -49,6 +49,7 @@ mod config;
 mod connect;
 mod connection;
 mod deleted;
+mod delivery;
 mod deprecated;
 mod endpoint;
 mod error;
@@ -91,7 +92,8 @@ pub use deprecated::{TlsFiles, TlsSettings};
 pub use endpoint::Endpoint;
 pub use error::{Error, FailedTry, InvalidServer, Obstacle, Rejected, Unavailable};
 pub use group::{
-    ChangeMembers, DeleteGroup, GroupName, MemberChanges, MemberName, NewGroup, UpdateGroup,
+    AddTimedMembers, ChangeMembers, DeleteGroup, GroupName, MemberChanges, MemberName, NewGroup,
+    UpdateGroup,
 };
 pub use invitation::InvalidToken;
 pub use password_link::NewPasswordLink;
@@ -100,9 +102,9 @@ pub use proto::{
     AttributeDefinition, AttributeEdit, Change, ChangeSsoRequest, ClusterView, CountLoginsResponse,
     DeletedObject, Group, InvitationCounts, InvitationResult, ListAccountsResponse,
     ListFactorsResponse, ListGroupsResponse, ListLoginsResponse, ListMembersResponse, LoginEntry,
-    LoginHour, Member, MoveServerRequest, RememberedDevice, ReplaceServerRequest, ReservedName,
-    ResetFactorsResponse, Revocation, SecondFactor, Server, ServerRole, ServerStatus, Setting,
-    SettingChange, SsoConfiguration, Token,
+    LoginHour, Member, MoveServerRequest, PlannedDelivery, Receipt, Receiver, RememberedDevice,
+    ReplaceServerRequest, ReservedName, ResetFactorsResponse, Revocation, SecondFactor, Server,
+    ServerRole, ServerStatus, Setting, SettingChange, SsoConfiguration, Token,
 };
 pub use reason::Reason;
 pub use rpc::SHORT_PAGE;

@@ -14,8 +14,9 @@ use crate::{
         self, account_invitations_client::AccountInvitationsClient as AccountInvitations,
         accounts_client::AccountsClient as Accounts, changes_client::ChangesClient as Changes,
         cluster_client::ClusterClient as Cluster, deleted_client::DeletedClient as Deleted,
-        exchange_request::Request as Asked, exchange_response::Answer,
-        factors_client::FactorsClient as Factors, groups_client::GroupsClient as Groups,
+        deliveries_client::DeliveriesClient as Deliveries, exchange_request::Request as Asked,
+        exchange_response::Answer, factors_client::FactorsClient as Factors,
+        groups_client::GroupsClient as Groups,
         invitations_client::InvitationsClient as Invitations,
         logins_client::LoginsClient as Logins, mail_client::MailClient as Mail,
         requests_client::RequestsClient as Requests, schema_client::SchemaClient as Schema,
@@ -336,6 +337,12 @@ rpcs! {
     Requests.validate(ValidateRequest) -> proto::ValidateResponse;
     Groups.list_groups(ListGroupsRequest) -> proto::ListGroupsResponse;
     Groups.list_members(ListMembersRequest) -> proto::ListMembersResponse;
+    Groups.add_timed_members(AddTimedMembersRequest) -> proto::Group;
+    Deliveries.list_receivers(ListReceiversRequest) -> proto::ListReceiversResponse;
+    Deliveries.control_receiver(ControlReceiverRequest) -> proto::Receiver;
+    Deliveries.test_receiver(TestReceiverRequest) -> proto::TestReceiverResponse;
+    Deliveries.preview_deliveries(PreviewDeliveriesRequest) -> proto::PreviewDeliveriesResponse;
+    Deliveries.get_receipt(GetReceiptRequest) -> proto::Receipt;
     Schema.list_attributes(ListAttributesRequest) -> proto::ListAttributesResponse;
     Schema.add_attribute(AddAttributeRequest) -> proto::AttributeDefinition;
     Sso.get_sso(GetSsoRequest) -> proto::SsoConfiguration;
@@ -409,6 +416,8 @@ changes! {
     UpdateGroupRequest: UpdateGroup -> Group,
     DeleteGroupRequest: DeleteGroup -> Deleted,
     ChangeMembersRequest: ChangeMembers -> Group,
+    AddTimedMembersRequest: AddTimedMembers -> Group,
+    ControlReceiverRequest,
     ResetFactorsRequest: ResetFactors -> FactorsReset,
     SendInvitationsRequest: SendInvitations -> Invitations,
     CancelInvitationsRequest: CancelInvitations -> Invitations,

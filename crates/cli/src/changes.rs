@@ -184,6 +184,18 @@ struct DirectoryChangeJson<'a> {
     tokens: Vec<AccessTokenChangeJson<'a>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     reverts: Option<u64>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    ends: Vec<EndChangeJson<'a>>,
+    #[serde(skip_serializing_if = "str::is_empty")]
+    reason: &'a str,
+}
+
+#[derive(Debug, Serialize)]
+struct EndChangeJson<'a> {
+    id: &'a str,
+    display_name: &'a str,
+    before: String,
+    after: String,
 }
 
 #[derive(Debug, Serialize)]
@@ -258,6 +270,17 @@ impl<'a> DirectoryChangeJson<'a> {
                 })
                 .collect(),
             reverts: (change.reverts != 0).then_some(change.reverts),
+            ends: change
+                .ends
+                .iter()
+                .map(|it| EndChangeJson {
+                    id: &it.id,
+                    display_name: &it.display_name,
+                    before: time(it.before),
+                    after: time(it.after),
+                })
+                .collect(),
+            reason: &change.reason,
         }
     }
 }
@@ -359,6 +382,17 @@ fn details(change: &Change) -> Vec<String> {
         let sign = if member.added { '+' } else { '-' };
         let name = escape(if_empty(&member.display_name, &member.id));
         details.push(format!("member {sign} {} {name}", kind(&member.name)));
+    }
+    for end in &change.ends {
+        let name = escape(if_empty(&end.display_name, &end.id));
+        if end.after.is_some() {
+            details.push(format!("{name} until {}", time(end.after)));
+        } else if change.members.iter().all(|it| it.id != end.id) {
+            details.push(format!("{name} permanently"));
+        }
+    }
+    if !change.reason.is_empty() {
+        details.push(format!("reason: {}", escape(&change.reason)));
     }
     for (what, groups) in [
         ("left group", &change.groups_left),

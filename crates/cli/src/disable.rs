@@ -12,6 +12,7 @@ use serde_json::json;
 use super::{
     builtin::Names,
     context::Context,
+    delivery::Receipt,
     errors::CommandResult,
     record::{time_of_ms, values},
     terminal::escape,
@@ -21,6 +22,7 @@ use crate::record::now_ms;
 pub(crate) const DISABLE_EXAMPLES: &str = "\
 Examples:
   quorid disable ana                         from the printed revision on, every server refuses ana
+  quorid disable ana --wait                  returns when every app has confirmed, or names those that have not
   quorid disable ana --output json | jq -r '.apps[] | select(.told | not).client_id'
 
 The output lists the apps that the account was logged in to. The account keeps its attributes and groups.
@@ -34,6 +36,15 @@ Examples:
 pub(crate) struct ActivationArgs {
     /// Login name or UUID of the account
     login_name: String,
+}
+
+#[derive(Args, Debug)]
+pub(crate) struct DisableArgs {
+    #[command(flatten)]
+    account: ActivationArgs,
+    /// Wait until every app that gets deliveries has confirmed, for 30 s or --timeout
+    #[arg(long)]
+    wait: bool,
 }
 
 /// An app to which the account was logged in.
@@ -68,21 +79,32 @@ fn longest_token_lifetime_ms(apps: &[AppLogoutStatusOutput]) -> u64 {
 
 /// Disables an account. Prints from when its logins are refused, and which apps may still treat it
 /// as logged in.
-pub(crate) async fn disable(args: ActivationArgs, context: &Context) -> CommandResult {
-    let name = AccountName::meant_by(&args.login_name);
+pub(crate) async fn disable(args: DisableArgs, context: &Context) -> CommandResult {
+    let name = AccountName::meant_by(&args.account.login_name);
     let apps = connected_apps(&name, context).await?;
     let account = set_disabled(name, "true", context).await?;
     let revision = context.client.session_revision();
     let until = time_of_ms(now_ms().saturating_add(longest_token_lifetime_ms(&apps)));
+    let login_name = escape(&account.login_name);
+    let receipt = async || {
+        let receipt = Receipt::read(&AccountName::meant_by(&account.id), true, context).await;
+        receipt.map_err(|failure| failure.after(&format!("{login_name} is disabled")))
+    };
     if context.out.is_json() {
-        return context.out.json(&json!({
+        let mut json = json!({
             "disabled": account.login_name,
             "apps": apps,
             "tokens_expire_time": if apps.is_empty() { "" } else { &until },
             "revision": revision,
-        }));
+        });
+        if !args.wait {
+            return context.out.json(&json);
+        }
+        let receipt = receipt().await?;
+        json["receipt"] = json!(receipt);
+        context.out.json(&json)?;
+        return receipt.check();
     }
-    let login_name = escape(&account.login_name);
     context.out.line(format!(
         "{login_name} is disabled: every server refuses it from revision {revision} on"
     ))?;
@@ -93,12 +115,18 @@ pub(crate) async fn disable(args: ActivationArgs, context: &Context) -> CommandR
             false => format!("  {client_id}: is not told, and may keep its own session"),
         })?;
     }
-    match apps.is_empty() {
-        true => Ok(()),
-        false => context.out.line(format!(
+    if !apps.is_empty() {
+        context.out.line(format!(
             "until {until}, these apps may accept a token that they got before"
-        )),
+        ))?;
     }
+    if !args.wait {
+        return Ok(());
+    }
+    context.out.flush()?;
+    let receipt = receipt().await?;
+    context.out.line(receipt.to_text())?;
+    receipt.check()
 }
 
 /// Lets an account log in again.

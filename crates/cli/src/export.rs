@@ -110,7 +110,7 @@ pub(crate) async fn run(args: ExportAccountsArgs, context: &Context) -> Result<(
         AccountFileFormat::Jsonl => schema::read_schema(context, read).await?,
     };
     if format == AccountFileFormat::Ldif {
-        let entries = LdifExporter::new(&context.client, read, schema, &base)?;
+        let entries = LdifExporter::new(context, read, schema, &base)?;
         let mut to = CliOutputDestination::open(args.out.as_deref(), true).await?;
         let [accounts, groups] = entries.write(&mut to).await?;
         if let Some(path) = to.finish()? {

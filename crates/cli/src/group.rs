@@ -7,8 +7,9 @@ use std::{collections::BTreeMap, convert::Infallible, process::ExitCode};
 use clap::{Args, Subcommand};
 use futures_util::TryStreamExt as _;
 use quorid_api::{
-    AccountName, AttributeEdit, ChangeMembers, DeleteGroup, Error, Group, GroupName, Member,
-    MemberChanges, MemberName, NewGroup, Reason, UpdateGroup, proto::ReferencedAccount,
+    AccountName, AddTimedMembers, AttributeEdit, ChangeMembers, DeleteGroup, Error, Group,
+    GroupName, Member, MemberChanges, MemberName, NewGroup, Reason, UpdateGroup,
+    proto::ReferencedAccount,
 };
 use serde::Serialize;
 
@@ -60,6 +61,7 @@ Examples:
 const MEMBERS_EXAMPLES: &str = "\
 Examples:
   quorid group add staff ana ben
+  quorid group add admins ana --for 2h --reason 'ticket 4711'
   quorid group add staff --group developers  all of that group's members, now and later
   quorid group remove staff ana --group developers";
 
@@ -82,7 +84,7 @@ pub(crate) enum GroupCliCommand {
     Show(ClientArgs<ShowGroupArgs>),
     /// Adds members to a group atomically
     #[command(after_help = MEMBERS_EXAMPLES)]
-    Add(ClientArgs<MembershipArgs>),
+    Add(ClientArgs<AddMembersArgs>),
     /// Removes members from a group atomically
     #[command(after_help = MEMBERS_EXAMPLES)]
     Remove(ClientArgs<MembershipArgs>),
@@ -164,6 +166,31 @@ pub(crate) struct MembershipArgs {
     only: GroupChangeOptions,
 }
 
+#[derive(Args, Debug)]
+#[command(group(clap::ArgGroup::new("term").args(["seconds", "permanent"])))]
+pub(crate) struct AddMembersArgs {
+    #[command(flatten)]
+    members: MembershipArgs,
+    /// End the memberships after this time, such as 2h or 30d; also those that exist
+    #[arg(long = "for", value_name = "DURATION", value_parser = seconds)]
+    seconds: Option<u32>,
+    /// Remove the ends of these memberships. Without --for and --permanent, a member keeps its end
+    #[arg(long)]
+    permanent: bool,
+    /// One line for the history and the audit log
+    #[arg(long, value_name = "TEXT", requires = "term")]
+    reason: Option<String>,
+}
+
+fn seconds(text: &str) -> Result<u32, String> {
+    let seconds = humantime::parse_duration(text)
+        .ok()
+        .and_then(|it| u32::try_from(it.as_secs()).ok());
+    seconds
+        .filter(|it| *it > 0)
+        .ok_or_else(|| format!("`{text}` is not a duration: write it as in 90m, 2h or 30d"))
+}
+
 /// Options of the commands that change an existing group.
 #[derive(Args, Debug)]
 struct GroupChangeOptions {
@@ -183,10 +210,7 @@ impl GroupCliCommand {
             Self::Modify(c) => client(outer, c, modify),
             Self::Delete(c) => client(outer, c, delete),
             Self::Show(c) => client(outer, c, show),
-            Self::Add(c) => client(outer, c, async |args, context| {
-                let members = args.members();
-                change(args, members, Vec::new(), context).await
-            }),
+            Self::Add(c) => client(outer, c, add),
             Self::Remove(c) => client(outer, c, async |args, context| {
                 let members = args.members();
                 change(args, Vec::new(), members, context).await
@@ -278,6 +302,28 @@ async fn update(
     let changed = client.update_group_with_members(change, members).await?;
     warnings.print(context.out);
     shown(changed, context)
+}
+
+async fn add(args: AddMembersArgs, context: &Context) -> CommandResult {
+    let add = args.members.members();
+    if args.seconds.is_none() && !args.permanent {
+        return change(args.members, add, Vec::new(), context).await;
+    }
+    let change = AddTimedMembers {
+        group: GroupName::meant_by(&args.members.group_name),
+        etag: args.members.only.etag,
+        add,
+        seconds: args.seconds,
+        reason: args.reason.unwrap_or_default(),
+        request_id: None,
+    };
+    shown(
+        context
+            .client(args.members.only.dry_run)
+            .add_timed_members(change)
+            .await?,
+        context,
+    )
 }
 
 async fn change(
@@ -380,6 +426,8 @@ struct GroupMemberJson<'a> {
     #[serde(skip_serializing_if = "str::is_empty")]
     group_name: &'a str,
     id: &'a str,
+    #[serde(skip_serializing_if = "String::is_empty")]
+    end_time: String,
 }
 
 impl<'a> GroupMemberJson<'a> {
@@ -388,6 +436,7 @@ impl<'a> GroupMemberJson<'a> {
             login_name: &member.login_name,
             group_name: &member.group_name,
             id: &member.id,
+            end_time: record::time(member.end_time),
         }
     }
 }
@@ -429,10 +478,16 @@ impl GroupCliOutput {
         );
         rows.push("etag", &self.etag);
         for member in members.into_iter().flatten() {
+            let until = member.end_time.map_or_else(String::new, |_| {
+                format!("until {}", record::time(member.end_time))
+            });
             if member.group_name.is_empty() {
-                rows.push("member", &member.login_name);
+                rows.push("member", &record::with_remark(&member.login_name, &until));
             } else {
-                rows.push("member group", &member.group_name);
+                rows.push(
+                    "member group",
+                    &record::with_remark(&member.group_name, &until),
+                );
             }
         }
         rows.to_text()

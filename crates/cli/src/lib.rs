@@ -21,6 +21,7 @@ mod context;
 mod create;
 mod delete;
 mod deleted;
+mod delivery;
 mod destination;
 mod disable;
 mod errors;
@@ -136,9 +137,12 @@ enum CliCommand {
     /// Invites persons by mail, and lists who has not answered
     #[command(subcommand)]
     Invitation(invitation::InvitationCommand),
+    /// Sends changes to apps by SCIM and webhooks
+    #[command(subcommand)]
+    Delivery(delivery::DeliveryCommand),
     /// Disables an account and ends its sessions
     #[command(after_help = disable::DISABLE_EXAMPLES)]
-    Disable(ClientArgs<disable::ActivationArgs>),
+    Disable(ClientArgs<disable::DisableArgs>),
     /// Lets a disabled account log in again
     #[command(after_help = disable::ENABLE_EXAMPLES)]
     Enable(ClientArgs<disable::ActivationArgs>),
@@ -333,6 +337,7 @@ pub fn main() -> ExitCode {
         CliCommand::Service(command) => command.run(outer),
         CliCommand::Token(command) => command.run(outer),
         CliCommand::Invitation(command) => command.run(outer),
+        CliCommand::Delivery(command) => command.run(outer),
         CliCommand::Factor(command) => command.run(outer),
         CliCommand::App(command) => command.run(outer),
         CliCommand::Sso(command) => command.run(outer),

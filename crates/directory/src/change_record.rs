@@ -1,6 +1,6 @@
 //! Records of object changes: author, time, and the values before and after. They never contain a password or its hash.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::deleted::Tombstone;
 use crate::event::ObjectChangeKind;
@@ -8,6 +8,7 @@ use crate::id::ObjectId;
 use crate::model::{ChangeAuthor, ChangeMetadata, ClientAddress, Revision};
 use crate::object::{DirectoryObject, ObjectKind};
 use crate::schema::AttributeNumber;
+use crate::timed_members::EndChange;
 use crate::token::TokenEffect;
 use crate::value::AttributeValue;
 
@@ -36,6 +37,10 @@ pub struct ChangeRecord {
     pub was_vouched: Option<bool>,
     /// Members that were added to the group or removed from it.
     pub members: Vec<GroupMemberChange>,
+    /// Members of the group whose membership got an end, another end, or had one.
+    pub ends: Vec<EndChange>,
+    /// The author's reason for a membership, or the deadline that caused the change. Usually it is empty.
+    pub reason: String,
     /// Groups that lost this object as a member because it was deleted, or regained it because it was restored.
     pub groups: Vec<GroupWithChangedMembers>,
     /// Tokens of the account that were created or revoked. Tokens that ended because the account was deleted are not
@@ -118,6 +123,8 @@ impl ChangeRecord {
             password: PasswordEffect::Kept,
             was_vouched: None,
             members: Vec::new(),
+            ends: Vec::new(),
+            reason: String::new(),
             groups: Vec::new(),
             tokens: Vec::new(),
             origin: None,
@@ -203,7 +210,18 @@ impl ChangeRecord {
             self.done,
             ObjectChangeKind::Deleted | ObjectChangeKind::Purged
         );
-        members.chain(ends.then_some(self.id))
+        members
+            .chain(self.with_other_end())
+            .chain(ends.then_some(self.id))
+    }
+
+    /// Members that were neither added nor removed, but got another end.
+    pub fn with_other_end(&self) -> BTreeSet<ObjectId> {
+        let mut members: BTreeSet<_> = self.ends.iter().map(|it| it.member).collect();
+        for change in &self.members {
+            members.remove(&change.member);
+        }
+        members
     }
 
     /// Approximate size of the history record on disk, in bytes. All servers must compute the same number, because the
@@ -220,7 +238,8 @@ impl ChangeRecord {
         let members = 24 * (self.members.len() * 2 + self.groups.len());
         let origin = self.origin.as_ref().map_or(0, |_| 96);
         let tokens = self.tokens.iter().map(|it| 16 + it.label.as_str().len());
-        let of_others = members + tokens.sum::<usize>() + origin;
+        let timed = 40 * self.ends.len() + self.reason.len();
+        let of_others = members + tokens.sum::<usize>() + origin + timed;
         let bytes = 96 + self.name.len() + attributes.sum::<usize>() + of_others;
         bytes as u64
     }
@@ -239,6 +258,7 @@ impl ChangeRecord {
             attributes: BTreeMap::new(),
             tokens: Vec::new(),
             origin: None,
+            reason: String::new(),
             ..self.clone()
         }
     }

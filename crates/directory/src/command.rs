@@ -8,6 +8,7 @@ use crate::account_invitation::InvitationStep;
 use crate::assertion::Assertion;
 use crate::definition::Definition;
 use crate::deleted::Tombstone;
+use crate::delivery::{ControlRequest, Report};
 use crate::edit::AttributeEdit;
 use crate::factor::{FirstPasskey, NewSecondFactor, SecondFactorLogin};
 use crate::id::{ObjectId, RequestId};
@@ -23,6 +24,7 @@ use crate::spelling::aliases;
 use crate::sso::SsoConfiguration;
 use crate::staged::{StagedChangeCommit, StagedChangeId, StagedChangeStep};
 use crate::syntax::AttributeSyntax;
+use crate::timed_members::{Joining, TimedMembers};
 use crate::token::{NewTokenSpec, TokenId, TokenSecretDigest};
 use crate::view::StateView;
 
@@ -73,6 +75,16 @@ pub enum Operation {
         /// Change of the group's members. `None` leaves them as they are.
         members: Option<GroupMemberEdits>,
     },
+    /// Adds members to a group until a time, or makes their memberships permanent.
+    AddTimedMembers(TimedMembers),
+    /// Adds the client to a group for a while, or ends that early.
+    Join(Joining),
+    /// Does the task of the first deadline, if it is due. Only servers propose this operation; clients cannot.
+    PassDeadline,
+    /// Pauses, resumes or otherwise changes the deliveries to an app.
+    ControlReceiver(ControlRequest),
+    /// Stores the progress of the deliveries to an app. Only servers propose this operation; clients cannot.
+    ReportDeliveries(Box<Report>),
     /// Stores accounts that a group will get and lose when their staged change is committed.
     StageMembers {
         /// The staged change that gets the members. Its first step begins it.
@@ -282,6 +294,14 @@ pub enum ObjectSelector {
 }
 
 impl ObjectSelector {
+    /// Selects an object by its id.
+    pub fn of(kind: ObjectKind, id: ObjectId) -> Self {
+        match kind {
+            ObjectKind::Person | ObjectKind::Service => Self::AccountId(id),
+            ObjectKind::Group => Self::GroupId(id),
+        }
+    }
+
     /// Whether this selector can name objects of the given kind. An account id, for example, never names a group.
     pub fn can_name(&self, kind: ObjectKind) -> bool {
         match self {

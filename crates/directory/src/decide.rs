@@ -2,7 +2,9 @@
 
 use crate::account_invitation::follow_account;
 use crate::command::{Command, Operation, RequestFingerprint};
+use crate::deadline::follow_validity;
 use crate::deleted::remove_expired;
+use crate::delivery::follow_addresses;
 use crate::event::{CommandOutcome, CommandReply, Effect, ObjectChangeSummary, StateChangeEvent};
 use crate::execute::{ExecutionError, OperationExecution};
 use crate::id::RequestEpoch;
@@ -133,6 +135,12 @@ pub fn decide_with<V: StateView>(
                 None => Effect::Directory,
                 Some((done, changed)) => {
                     events.extend(follow_account(view, (now, revision), done, &changed)?);
+                    if let Some(record) = recorded.as_ref().and_then(|it| it.object())
+                        && view.level()? >= FeatureLevel::DEADLINES
+                    {
+                        events.extend(follow_validity(record, &changed));
+                        events.extend(follow_addresses(view, revision, record)?);
+                    }
                     let change = ObjectChangeSummary::of(done, &changed);
                     object = Some(changed);
                     Effect::Object(change)
@@ -268,6 +276,11 @@ fn id_is_in_use<V: StateView>(view: &V, command: &Command) -> Result<bool, V::Er
         | Operation::DefineAttribute { .. }
         | Operation::Revoke(_)
         | Operation::Invitations(_)
+        | Operation::AddTimedMembers(_)
+        | Operation::Join(_)
+        | Operation::PassDeadline
+        | Operation::ControlReceiver(_)
+        | Operation::ReportDeliveries(_)
         | Operation::RevokeTokens { .. }
         | Operation::NoteTokenUse { .. }
         | Operation::NoteLogin { .. }

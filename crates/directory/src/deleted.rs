@@ -343,6 +343,8 @@ pub(crate) fn remove_expired<V: StateView>(
                 // A suspended membership that the command adds is removed later, with the others of its group.
                 events.retain(|event| !stores_former_membership(event, &id));
                 events.push(StateChangeEvent::TombstoneRemoved { id });
+                // The command itself has removed those whose time is over.
+                events.retain(|event| !removes_former_membership(event, &id));
                 for membership in view.former_memberships(&id)? {
                     let gone = id;
                     events.push(StateChangeEvent::FormerMembershipRemoved { gone, membership });
@@ -376,6 +378,10 @@ fn adds_membership(event: &StateChangeEvent, item: &ExpiringItem) -> bool {
 
 fn stores_former_membership(event: &StateChangeEvent, id: &ObjectId) -> bool {
     matches!(event, StateChangeEvent::FormerMembershipStored { gone, .. } if gone == id)
+}
+
+fn removes_former_membership(event: &StateChangeEvent, id: &ObjectId) -> bool {
+    matches!(event, StateChangeEvent::FormerMembershipRemoved { gone, .. } if gone == id)
 }
 
 /// Current owner of a unique value that a command wants to assign to an object.

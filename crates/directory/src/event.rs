@@ -4,7 +4,9 @@ use crate::account_invitation::AccountInvitation;
 use crate::assertion::Assertion;
 use crate::change_record::GroupMemberChange;
 use crate::command::RequestFingerprint;
+use crate::deadline::Deadline;
 use crate::deleted::{LoginNameReservation, Tombstone};
+use crate::delivery::{Item, Receiver, ReceiverId, RemoteCopy};
 use crate::id::{ObjectId, RequestId};
 use crate::level::FeatureLevel;
 use crate::members::GroupMembership;
@@ -235,6 +237,30 @@ pub enum StateChangeEvent {
     MemberAdded(GroupMembership),
     /// Removes a member from a group.
     MemberRemoved(GroupMembership),
+    /// Sets or removes the end of a membership, together with its deadline.
+    MembershipEndSet {
+        /// The membership. It may be a former one of a deleted object.
+        membership: GroupMembership,
+        /// The new end. `None` removes the stored one, if there is one.
+        end: Option<Time>,
+    },
+    /// Stores a deadline, unless it is stored.
+    DeadlineStored(Deadline),
+    /// Removes a deadline, if it is stored.
+    DeadlineRemoved(Deadline),
+    /// Stores a new or changed receiver of deliveries.
+    ReceiverStored(Box<Receiver>),
+    /// Removes a receiver, if it is stored.
+    ReceiverRemoved(ReceiverId),
+    /// Stores or removes what is known of an item at a SCIM receiver.
+    CopySet {
+        /// Revision that added the receiver.
+        since: Revision,
+        /// The person, group or membership.
+        item: Item,
+        /// `None` removes the stored copy, if there is one.
+        copy: Option<RemoteCopy>,
+    },
     /// Adds an attribute to the schema.
     AttributeDefined(SchemaAttribute),
     /// Adds the record of a change to the history.

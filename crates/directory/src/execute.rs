@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::change_record::ChangeRecord;
 use crate::command::{GroupMemberEdits, HashChange, ObjectSelector, Operation, Principal};
+use crate::deadline::DueTask;
 use crate::definition::Definition;
 use crate::deleted::{
     Ownership, Tombstone, end_own_reservation, find_owner, free_or_reserve, free_unique_values,
@@ -19,7 +20,7 @@ use crate::members::{
     DirectoryLimit, GroupMemberChanges, change_members, check_limit, check_nested_groups,
     end_memberships,
 };
-use crate::model::{ChangeMetadata, Revision, StoredHash};
+use crate::model::{ChangeMetadata, Revision, StoredHash, Time};
 use crate::numbers::{advance_counter, next_number};
 use crate::object::{DirectoryObject, time_value};
 use crate::planted::{PlantedBug, is_planted};
@@ -160,10 +161,16 @@ impl<V: StateView> OperationExecution<'_, V> {
                     edits,
                     verifier,
                     members: members.as_ref(),
+                    ends: &NO_ENDS,
                     password_by: matches!(verifier, HashChange::Set(_)).then_some(self.principal),
                 };
                 change(view, self.revision, self.stamp, before, &changes)
             }
+            Operation::AddTimedMembers(timed) => self.add_timed_members(timed),
+            Operation::Join(joining) => self.join(joining),
+            Operation::PassDeadline => self.pass_deadline(),
+            Operation::ControlReceiver(request) => self.control_receiver(request),
+            Operation::ReportDeliveries(report) => self.report_deliveries(report),
             Operation::StageMembers { step, members } => self.stage_members(step, members),
             Operation::CommitStaged(commit) => self.commit_staged(commit),
             // Finishing a staged change needs no rights: they were checked when it was committed.
@@ -388,7 +395,12 @@ impl<V: StateView> OperationExecution<'_, V> {
             }
         }
         let kept = kept.into_iter().map(StateChangeEvent::SettingChanged);
-        Ok(self.directory_result(change, raised.into_iter().chain(kept).collect()))
+        let mut events: Vec<_> = raised.into_iter().chain(kept).collect();
+        if is < FeatureLevel::DEADLINES && FeatureLevel::DEADLINES <= to {
+            let first = DueTask::ScheduleAccounts(ObjectId::from_bytes([0; 16]));
+            events.push(StateChangeEvent::DeadlineStored(first.at(self.stamp.time)));
+        }
+        Ok(self.directory_result(change, events))
     }
 
     /// Rejects the operation unless the client has the right to do `action`.
@@ -426,7 +438,7 @@ fn create<V: StateView>(
     events.extend(advance_counter(view, &object, next.as_ref())?);
     events.extend(unique_value_events(view, None, &object)?);
     events.extend(verifier.map(|verifier| StateChangeEvent::VerifierStored { id, verifier }));
-    let members = change_members(view, &object, members, &[])?;
+    let members = change_members(view, &object, members, &[], &NO_ENDS)?;
     events.extend(members.events);
     let record = ChangeRecord {
         members: members.changes,
@@ -435,12 +447,16 @@ fn create<V: StateView>(
     Ok(Execution::object(object, record, events))
 }
 
+static NO_ENDS: BTreeMap<ObjectId, Option<Time>> = BTreeMap::new();
+
 /// Requested changes of one object.
 pub(crate) struct RequestedObjectChanges<'a> {
     pub(crate) edits: &'a [AttributeEdit],
     pub(crate) verifier: &'a HashChange,
     /// Requested changes of a group's members. `None` leaves the members as they are.
     pub(crate) members: Option<&'a GroupMemberEdits>,
+    /// Ends of added members, or `None` for a permanent membership. Other members keep the end that they have.
+    pub(crate) ends: &'a BTreeMap<ObjectId, Option<Time>>,
     /// The client that sets a new password, or a first passkey in its place.
     pub(crate) password_by: Option<&'a Principal>,
 }
@@ -451,6 +467,7 @@ impl<'a> RequestedObjectChanges<'a> {
             edits,
             verifier: &HashChange::Keep,
             members: None,
+            ends: &NO_ENDS,
             password_by: None,
         }
     }
@@ -468,6 +485,7 @@ pub(crate) fn change<V: StateView>(
         edits,
         verifier: asked,
         members,
+        ends,
         password_by,
     } = changes;
     let id = before.id;
@@ -491,7 +509,7 @@ pub(crate) fn change<V: StateView>(
         after.attributes.remove(&LOCKED_UNTIL);
     }
     let members = match members {
-        Some(GroupMemberEdits { add, remove }) => change_members(view, &before, add, remove)?,
+        Some(GroupMemberEdits { add, remove }) => change_members(view, &before, add, remove, ends)?,
         None => GroupMemberChanges::default(),
     };
     // A new hash of the same password changes nothing for the account: sessions that were opened with it stay valid, and
@@ -500,7 +518,8 @@ pub(crate) fn change<V: StateView>(
         && kept.is_some()
         && view.level()? >= FeatureLevel::REHASH_KEEPS_VERSION;
     let verifier_changed = verifier != kept;
-    if after == before && members.changes.is_empty() && (keeps_password || !verifier_changed) {
+    let keeps_members = members.changes.is_empty() && members.ends.is_empty();
+    if after == before && keeps_members && (keeps_password || !verifier_changed) {
         let stored = verifier.filter(|_| verifier_changed);
         let stored = stored.map(|verifier| StateChangeEvent::VerifierStored { id, verifier });
         return Ok(Execution {
@@ -557,6 +576,7 @@ pub(crate) fn change<V: StateView>(
     }
     let record = ChangeRecord {
         members: members.changes,
+        ends: members.ends,
         ..ChangeRecord::between(Some(&before), &after)
     };
     Ok(Execution::object(after, record, events))
@@ -687,7 +707,7 @@ pub(crate) fn find<V: StateView>(
 
 /// Rejects a request that expects another version of the object. Call this only after the check of rights, because the
 /// rejection reveals the version.
-fn check_version<E>(
+pub(crate) fn check_version<E>(
     object: &DirectoryObject,
     expected: Option<Revision>,
 ) -> Result<(), ExecutionError<E>> {

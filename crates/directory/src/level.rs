@@ -19,7 +19,7 @@
 //! | 10 | a renamed account keeps its home directory; further formats of names and hashes; suspended memberships |
 //! | 11 | a long history is redacted in steps; a group with very many groups as members is not deleted |
 //! | 12 | settings for privacy and confirmations; the day of the last login; unused invitations are deleted |
-//! | 13 | staged changes of members; states of grants; unconfirmed second factors; marks of strangers; links end with an address; APIs and claims; passkeys instead of passwords |
+//! | 13 | staged changes of members; states of grants; unconfirmed second factors; marks of strangers; links end with an address; APIs and claims; passkeys instead of passwords; deadlines; deliveries |
 //!
 //! Every new field or operation of commands needs the next level. So does every change in the effect of an existing
 //! command.
@@ -127,6 +127,10 @@ impl FeatureLevel {
     /// Feature level from which a link can give a person a passkey instead of a password, and a recent login with it
     /// does what others confirm with their password.
     pub const PASSKEY_ACCOUNTS: Self = Self(13);
+    /// Feature level from which memberships can end, and the history records when an account's validity begins and ends.
+    pub(crate) const DEADLINES: Self = Self(13);
+    /// Feature level from which apps can get changes by SCIM and webhooks.
+    pub const DELIVERIES: Self = Self(13);
     /// The highest feature level that this program version supports.
     pub const SUPPORTED: Self = Self(13);
 
@@ -215,6 +219,12 @@ impl Operation {
             } => FeatureLevel::LOCKS,
             Operation::DefineAttribute { definition: _ } => FeatureLevel::SITE_ATTRIBUTES,
             Operation::Invitations(_) => FeatureLevel::INVITATIONS,
+            Operation::AddTimedMembers(_) | Operation::Join(_) | Operation::PassDeadline => {
+                FeatureLevel::DEADLINES
+            }
+            Operation::ControlReceiver(_) | Operation::ReportDeliveries(_) => {
+                FeatureLevel::DELIVERIES
+            }
             Operation::Revoke(_) => FeatureLevel::REVOCATIONS,
             // Every server can decode the command that raises the feature level. A server that does not support the new
             // level stops.

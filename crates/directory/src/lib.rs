@@ -13,9 +13,11 @@ mod assertion;
 mod change_record;
 mod claim;
 mod command;
+mod deadline;
 mod decide;
 mod definition;
 mod deleted;
+pub mod delivery;
 mod edit;
 mod event;
 mod execute;
@@ -54,6 +56,7 @@ mod sso;
 mod staged;
 mod suspended;
 mod syntax;
+mod timed_members;
 mod token;
 mod value;
 mod view;
@@ -77,6 +80,7 @@ pub use command::{
     Command, GroupMemberEditOperation, GroupMemberEdits, HashChange, ObjectSelector, Operation,
     Principal, RequestFingerprint, TokenSelector,
 };
+pub use deadline::{Deadline, DueTask};
 pub use decide::{Decision, decide, decide_with, reject_above_level};
 pub use definition::{AttributeProperties, Definition, InvalidAttributeDefinition};
 pub use deleted::{ExpiringItem, Expiry, LoginNameReservation, OwnershipReason, Tombstone};
@@ -128,15 +132,18 @@ pub use rejection::Rejection;
 pub use retention::Retention;
 pub use revert::Irreversible;
 pub use revocation::{HolderName, HolderRevocation};
-pub use rights::{Action, PasswordAction, Role, authorize, is_held_by_stranger, roles_of};
+pub use rights::{
+    Action, PasswordAction, Role, authorize, is_held_by_stranger, is_privileged, roles_of,
+};
 pub use schema::{
     ALLOWS_REGISTRATION, API_ADDRESS, API_SCOPE, APP_ADDRESS, APP_NAME, ASKS_CONSENT,
     AttributeLabel, AttributeNumber, CALLS_API, CLAIM, CLIENT_ALIAS, CLIENT_KEY,
     DEFAULT_HOME_PREFIX, DEPARTMENT, DESCRIPTION, DISABLED, FAMILY_NAME, GIVEN_NAME, GRANTS,
     GROUP_FILTER, GROUP_NAME, HOME, ID_TOKEN_LIFETIME, LOCALE, LOGIN_NAME, LOGOUT_NOTICE_ADDRESS,
-    LOGOUT_URI, MAIL, OPENS_APP, PHONE, POSIX_NUMBER, PUBLIC_CLIENT, REAL_NAME, REDIRECT_URI, ROLE,
-    ReadAccess, SECOND_FACTORS, SIGNING_ALGORITHM, STAFF_CLAIM, SUBJECT, Schema, SchemaAttribute,
-    UnknownAttributeError, WriteAccess, ZONE,
+    LOGOUT_URI, MAIL, MAY_JOIN, OPENS_APP, PHONE, POSIX_NUMBER, PUBLIC_CLIENT, REAL_NAME,
+    REDIRECT_URI, ROLE, ReadAccess, SCIM_ADDRESS, SCIM_ADOPTS, SCIM_DELETES, SECOND_FACTORS,
+    SIGNING_ALGORITHM, STAFF_CLAIM, SUBJECT, Schema, SchemaAttribute, UnknownAttributeError,
+    WEBHOOK_ADDRESS, WriteAccess, ZONE,
 };
 pub use settings::{DirectorySetting, InvalidSettingChangeReason, SettingChange, SettingValueUnit};
 pub use spelling::aliases;
@@ -150,6 +157,9 @@ pub use staged::{
 pub use syntax::{
     AttributeSyntax, DEFAULT_ID_TOKEN_LIFETIME_MS, IDENTITY_SCOPES, OauthSyntax, ValueError,
     token_lifetime_ms,
+};
+pub use timed_members::{
+    EndChange, Joining, TimedMembers, ending_groups, has_fresh_factor, latest_end, parse_reason,
 };
 pub use token::{
     AccountToken, InvalidTokenId, NewTokenSpec, PresentedToken, TokenEffect, TokenId, TokenLabel,

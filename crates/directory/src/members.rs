@@ -10,11 +10,12 @@ use crate::event::StateChangeEvent;
 use crate::execute::{ExecutionError, find, reject};
 use crate::id::ObjectId;
 use crate::level::FeatureLevel;
-use crate::model::{ChangeMetadata, Revision};
+use crate::model::{ChangeMetadata, Revision, Time};
 use crate::object::{DirectoryObject, ObjectKind};
 use crate::rejection::Rejection;
 use crate::staged::CurrentGroupMembers;
 use crate::suspended::suspended_memberships;
+use crate::timed_members::EndChange;
 use crate::view::StateView;
 
 /// The relation between a group and one of its members.
@@ -141,15 +142,18 @@ pub(crate) struct GroupMemberChanges {
     /// Changes of members to record in the history. Added members that the group already had are left out, and so are
     /// removed members that it did not have.
     pub(crate) changes: Vec<GroupMemberChange>,
+    pub(crate) ends: Vec<EndChange>,
     pub(crate) events: Vec<StateChangeEvent>,
 }
 
-/// Computes which members a group gets and loses. Adding an existing member or removing a missing one changes nothing.
+/// Computes which members a group gets and loses. Adding an existing member or removing a missing one changes nothing,
+/// unless `ends` has another end for it.
 pub(crate) fn change_members<V: StateView>(
     view: &V,
     group: &DirectoryObject,
     add: &[ObjectSelector],
     remove: &[ObjectSelector],
+    ends: &BTreeMap<ObjectId, Option<Time>>,
 ) -> Result<GroupMemberChanges, ExecutionError<V::Error>> {
     let mut changed = GroupMemberChanges::default();
     if add.is_empty() && remove.is_empty() {
@@ -159,10 +163,32 @@ pub(crate) fn change_members<V: StateView>(
     let current = CurrentGroupMembers::of(view, &group.id)?;
     let mut check = NewGroupMemberValidator::of(view, group.id);
     for (membership, added) in requested_memberships(view, group.id, add, remove)? {
-        if current.contains(&membership)? == added {
+        let (member, is_member) = (membership.member, current.contains(&membership)?);
+        if is_member != added {
+            current.settle(&membership, &mut changed.events)?;
+        }
+        let before = view
+            .membership_end(&group.id, &member)?
+            .filter(|_| is_member);
+        let after = ends
+            .get(&member)
+            .copied()
+            .unwrap_or(before)
+            .filter(|_| added);
+        if before != after {
+            changed.ends.push(EndChange {
+                member,
+                before,
+                after,
+            });
+            changed.events.push(StateChangeEvent::MembershipEndSet {
+                membership,
+                end: after,
+            });
+        }
+        if is_member == added {
             continue;
         }
-        current.settle(&membership, &mut changed.events)?;
         changed.changes.push(GroupMemberChange {
             kind: membership.kind,
             member: membership.member,

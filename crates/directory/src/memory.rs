@@ -1,5 +1,6 @@
 //! In-memory implementation of the directory state. Tests compare the stored state with it.
 
+mod timed;
 mod whole;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -9,8 +10,10 @@ use crate::account_invitation::AccountInvitation;
 use crate::assertion::Assertion;
 use crate::change_record::{ChangeRecord, GroupMemberChange};
 use crate::command::Command;
+use crate::deadline::Deadline;
 use crate::decide::decide;
 use crate::deleted::{ExpiringItem, Expiry, LoginNameReservation, Tombstone};
+use crate::delivery::{Item, Receiver, ReceiverId, RemoteCopy};
 use crate::event::{CommandOutcome, CommandReply, StateChangeEvent};
 use crate::history::DirectoryHistoryReader;
 use crate::id::{ObjectId, RequestEpoch, RequestId};
@@ -38,6 +41,10 @@ pub struct MemoryState {
     last_logins: BTreeMap<ObjectId, Time>,
     memberships: BTreeSet<GroupMembership>,
     suspended: BTreeSet<ObjectId>,
+    ends: BTreeMap<(ObjectId, ObjectId), Time>,
+    deadlines: BTreeSet<Deadline>,
+    receivers: BTreeMap<ReceiverId, Receiver>,
+    copies: BTreeMap<(Revision, Item), RemoteCopy>,
     staged_changes: BTreeMap<StagedChangeId, StagedChange>,
     staged_members: BTreeMap<(StagedChangeId, ObjectKind, ObjectId), GroupMemberChange>,
     deferred_redactions: BTreeMap<ObjectId, Revision>,
@@ -141,6 +148,19 @@ impl MemoryState {
                 let there = self.memberships.remove(membership);
                 assert!(there, "no {membership:?} to remove");
             }
+            StateChangeEvent::MembershipEndSet { membership, end } => {
+                self.set_end(*membership, *end)
+            }
+            StateChangeEvent::DeadlineStored(it) => drop(self.deadlines.insert(*it)),
+            StateChangeEvent::DeadlineRemoved(it) => drop(self.deadlines.remove(it)),
+            StateChangeEvent::ReceiverStored(it) => {
+                drop(self.receivers.insert(it.id, (**it).clone()))
+            }
+            StateChangeEvent::ReceiverRemoved(id) => drop(self.receivers.remove(id)),
+            StateChangeEvent::CopySet { since, item, copy } => match copy {
+                Some(copy) => drop(self.copies.insert((*since, *item), copy.clone())),
+                None => drop(self.copies.remove(&(*since, *item))),
+            },
             StateChangeEvent::TombstoneStored(tombstone) => self.bury(tombstone),
             StateChangeEvent::TombstoneRemoved { id } => {
                 let tombstone = self.tombstones.remove(id).expect("a tombstone to remove");
@@ -573,6 +593,46 @@ impl StateView for MemoryState {
         let of = self.memberships.iter().filter(of_kind);
         let members = of.map(|membership| membership.member);
         Ok(members.take(limit).collect())
+    }
+
+    fn membership_end(
+        &self,
+        group: &ObjectId,
+        member: &ObjectId,
+    ) -> Result<Option<Time>, Infallible> {
+        Ok(self.ends.get(&(*group, *member)).copied())
+    }
+
+    fn deadlines(&self, limit: usize) -> Result<Vec<Deadline>, Infallible> {
+        Ok(self.deadlines.iter().take(limit).copied().collect())
+    }
+
+    fn objects_after(
+        &self,
+        id: &ObjectId,
+        limit: usize,
+    ) -> Result<Vec<DirectoryObject>, Infallible> {
+        let later = self.objects.range(id..).filter(|(other, _)| *other != id);
+        Ok(later.map(|(_, it)| it.clone()).take(limit).collect())
+    }
+
+    fn receiver(&self, id: &ReceiverId) -> Result<Option<Receiver>, Infallible> {
+        Ok(self.receivers.get(id).cloned())
+    }
+
+    fn copies_of(
+        &self,
+        since: Revision,
+        object: &ObjectId,
+    ) -> Result<BTreeMap<Item, RemoteCopy>, Infallible> {
+        let later = self.copies.range((since, Item::from(*object))..);
+        let own = later.take_while(|((of, item), _)| *of == since && item.object == *object);
+        Ok(own.map(|((_, item), copy)| (*item, copy.clone())).collect())
+    }
+
+    fn first_copies(&self, since: Revision, limit: usize) -> Result<Vec<Item>, Infallible> {
+        let of = self.copies.keys().filter(|(of, _)| *of == since);
+        Ok(of.map(|(_, item)| *item).take(limit).collect())
     }
 
     fn verifier(&self, id: &ObjectId) -> Result<Option<StoredHash>, Infallible> {

@@ -194,6 +194,9 @@ pub enum SchemaViolation {
     /// A claim would reveal an attribute that only staff read.
     #[error("only staff read that attribute; to put it into tokens anyway, use staff_claim")]
     ClaimForStaff,
+    /// A reference names a group that does not exist.
+    #[error("no group has that name or id")]
+    NoSuchGroup,
 }
 
 /// State of an account that prevents all its logins.
@@ -325,14 +328,14 @@ impl DirectoryObject {
         keys.collect()
     }
 
-    /// The accounts to which attributes of this object such as `manager` refer. They may have been deleted since.
+    /// The objects to which attributes of this one such as `manager` refer. They may have been deleted since.
     pub fn references<'a>(
         &'a self,
         schema: &'a Schema,
     ) -> impl Iterator<Item = (AttributeNumber, ObjectId)> {
         let values = self.attributes.iter().filter(|(number, _)| {
             let row = schema.by_number(**number);
-            row.is_some_and(|row| row.syntax == AttributeSyntax::Reference)
+            row.is_some_and(|row| row.syntax.is_reference())
         });
         values.flat_map(|(number, values)| {
             let ids = values.iter().filter_map(referenced);

@@ -72,6 +72,12 @@ pub enum PlantedBug {
     SuspensionForgotten,
     /// Deliberate bug: the stored state lists a deleted large group among the groups of its accounts.
     SuspendedMembershipCounts,
+    /// Deliberate bug: a SCIM object is not sent again after a request of an earlier leader may have arrived.
+    LateRequestStays,
+    /// Deliberate bug: a SCIM request is sent before its copy is stored as unknown.
+    RequestUnannounced,
+    /// Deliberate bug: a webhook that has failed counts as delivered.
+    WebhookLost,
 }
 
 #[cfg(feature = "planted-bugs")]

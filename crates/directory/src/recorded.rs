@@ -10,6 +10,10 @@ use crate::settings::DirectorySetting;
 
 /// A record in the history of the directory, stored under the revision of the command that made the change.
 #[derive(Debug, Clone, PartialEq, Eq)]
+#[expect(
+    clippy::large_enum_variant,
+    reason = "nearly all records are of objects"
+)]
 pub enum HistoryRecord {
     /// Record of a change of an account or a group.
     Object(ChangeRecord),

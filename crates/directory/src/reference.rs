@@ -7,8 +7,8 @@ use std::borrow::Cow;
 use crate::command::ObjectSelector;
 use crate::edit::{AttributeEdit, EditAction};
 use crate::execute::ExecutionError;
-use crate::name::LoginName;
-use crate::object::DirectoryObject;
+use crate::name::{GroupName, LoginName};
+use crate::object::{DirectoryObject, SchemaViolation};
 use crate::rejection::Rejection;
 use crate::schema::{AttributeNumber, Schema, SchemaAttribute};
 use crate::syntax::{AttributeSyntax, referenced};
@@ -38,10 +38,19 @@ pub(crate) fn resolve<'e, V: StateView>(
             let values = values.iter().map(|value| {
                 let found = match has.contains(value) {
                     true => Some(value.clone()),
+                    false if row.syntax == AttributeSyntax::GroupReference => {
+                        referenced_group(view, value)?
+                    }
                     false => referenced_account(view, value)?,
                 };
                 match found {
                     Some(id) => Ok(id),
+                    None if must_be_there && row.syntax == AttributeSyntax::GroupReference => {
+                        Err(ExecutionError::Rejected(Rejection::SchemaViolation {
+                            attribute: schema.name(row.number),
+                            violation: SchemaViolation::NoSuchGroup,
+                        }))
+                    }
                     // Report a missing account only for a well-formed reference. The schema check
                     // rejects values of the wrong type or length later.
                     None if must_be_there && row.syntax.accepts(value) => {
@@ -92,7 +101,26 @@ pub fn referenced_account<O: StateView>(
         .map(|found| AttributeValue::Text(found.id.to_string())))
 }
 
+fn referenced_group<V: StateView>(
+    view: &V,
+    value: &AttributeValue,
+) -> Result<Option<AttributeValue>, V::Error> {
+    let by_name = || {
+        GroupName::from_stored(value.to_string())
+            .ok()
+            .map(ObjectSelector::GroupName)
+    };
+    let Some(named) = referenced(value)
+        .map(ObjectSelector::GroupId)
+        .or_else(by_name)
+    else {
+        return Ok(None);
+    };
+    let found = named.find_in(view, |id| view.object(id))?;
+    Ok(found.ok().map(|it| AttributeValue::Text(it.id.to_string())))
+}
+
 fn row(schema: &Schema, number: AttributeNumber) -> Option<&SchemaAttribute> {
     let row = schema.by_number(number);
-    row.filter(|row| row.syntax == AttributeSyntax::Reference)
+    row.filter(|row| row.syntax.is_reference())
 }

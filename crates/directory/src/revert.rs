@@ -1,6 +1,7 @@
 //! Reverts one earlier change of an object, unless a later change touched the same values. The revert is a new change,
 //! and needs the rights for the opposite of the earlier one.
 
+use std::collections::BTreeMap;
 use std::fmt;
 
 use crate::change_record::{ChangeRecord, GroupMemberChange, PasswordEffect};
@@ -39,6 +40,8 @@ pub enum Irreversible {
     Directory,
     /// The change created or revoked a token, and only digests of tokens are stored.
     Token,
+    /// The change was caused by time, or moved the end of a membership.
+    Timed,
 }
 
 /// Formats the reason so that it can follow the words "the change cannot be undone:".
@@ -51,6 +54,7 @@ impl fmt::Display for Irreversible {
             Self::Token => {
                 "it created or revoked a token or a second factor; revoke that one, or create another one instead"
             }
+            Self::Timed => "its time is over, or it moved the end of a membership; set the time that you want instead",
             Self::Directory => "it changed the directory as a whole; change that again instead",
         })
     }
@@ -92,7 +96,17 @@ impl<V: StateView> OperationExecution<'_, V> {
                 let mut edits = edits_back(&record);
                 // A change of second factors is refused below, with a better reason than its read-only attribute.
                 edits.retain(|edit| edit.attribute != SECOND_FACTORS);
-                let members = (!record.members.is_empty()).then(|| opposite(&record.members));
+                // A removed member returns with the end that it had, unless that has passed.
+                let ends = BTreeMap::from_iter(record.ends.iter().map(|it| (it.member, it.before)));
+                let is_over = |id| {
+                    ends.get(&id)
+                        .copied()
+                        .flatten()
+                        .is_some_and(|end| end <= self.stamp.time)
+                };
+                let mut undone = record.members.clone();
+                undone.retain(|it| !is_over(it.member));
+                let members = (!record.members.is_empty()).then(|| opposite(&undone));
                 if members.is_none() || !edits.is_empty() {
                     self.check_rights(Action::Change(&object, &edits, PasswordAction::Keep))?;
                     check_reversible(of, &record)?;
@@ -100,11 +114,16 @@ impl<V: StateView> OperationExecution<'_, V> {
                 }
                 if members.is_some() {
                     self.check_rights(Action::ChangeMembers(&object))?;
-                    check_members(view, of, &object, &record.members)?;
+                    if undone.is_empty() && edits.is_empty() || !record.with_other_end().is_empty()
+                    {
+                        return Err(irreversible(of, Irreversible::Timed));
+                    }
+                    check_members(view, of, &object, &undone)?;
                 }
                 let changes = RequestedObjectChanges {
                     password_by: None,
                     members: members.as_ref(),
+                    ends: &ends,
                     ..RequestedObjectChanges::of_attributes(&edits)
                 };
                 change(view, self.revision, self.stamp, object, &changes)?
@@ -155,6 +174,9 @@ impl ChangeRecord {
         match self.password {
             _ if self.is_redacted() => Some(Irreversible::Erased),
             _ if !self.tokens.is_empty() => Some(Irreversible::Token),
+            _ if self.members.is_empty() && !(self.ends.is_empty() && self.reason.is_empty()) => {
+                Some(Irreversible::Timed)
+            }
             PasswordEffect::Set { .. } | PasswordEffect::Removed { .. } => {
                 Some(Irreversible::Password)
             }
@@ -304,12 +326,7 @@ fn opposite(members: &[GroupMemberChange]) -> GroupMemberEdits {
     let named = |added: bool| {
         let members = members.iter().filter(move |change| change.added == added);
         members
-            .map(|change| match change.kind {
-                ObjectKind::Person | ObjectKind::Service => {
-                    ObjectSelector::AccountId(change.member)
-                }
-                ObjectKind::Group => ObjectSelector::GroupId(change.member),
-            })
+            .map(|change| ObjectSelector::of(change.kind, change.member))
             .collect()
     };
     GroupMemberEdits {

@@ -1,8 +1,8 @@
 //! Rights of clients. Groups grant roles to their members, and roles grant rights. The check uses the groups and roles
 //! in the state to which a command is applied, so a revoked right has no effect on later commands.
 //!
-//! An object is *privileged* if it is a group with a role, or a member of one, directly or through other groups. All
-//! other objects are *ordinary*.
+//! An object is *privileged* if it is a group with a role, or a member of one, directly or through other groups. So
+//! are the groups that may join a privileged one, and their members. All other objects are *ordinary*.
 //!
 //! | | operator | user manager | help desk | the account itself | anyone |
 //! | --- | --- | --- | --- | --- | --- |
@@ -40,6 +40,7 @@
 //! token. But a person without a password sets one, and creates tokens, in a session that has just begun with a passkey.
 
 mod by_token;
+mod joining;
 mod vouching;
 
 use std::collections::BTreeSet;
@@ -48,6 +49,7 @@ use std::fmt;
 
 use crate::api::is_api;
 use crate::command::{HashChange, Principal};
+use crate::delivery::Protocol;
 use crate::edit::AttributeEdit;
 use crate::execute::{ExecutionError, reject};
 use crate::factor::{has_credential, has_second_factor};
@@ -309,7 +311,7 @@ pub(crate) fn check_rights<O: ObjectView>(
                 return Err(refused(objects, &asking, target, Role::UserManager)?);
             }
             let renames = edits.iter().any(|edit| edit.attribute == LOGIN_NAME);
-            if level == ObjectAccessLevel::Owner && renames && is_privileged(objects, target)? {
+            if level == ObjectAccessLevel::Owner && renames && is_privileged(objects, &target.id)? {
                 return Err(needed_for(schema.name(LOGIN_NAME), Role::Operator));
             }
             // Groups grant scopes and roles by the name of the service. One that its clients know by an address or an
@@ -350,7 +352,7 @@ pub(crate) fn check_rights<O: ObjectView>(
                         && target.kind == ObjectKind::Person
                         && !target.values(MAIL).is_empty() =>
                 {
-                    match is_privileged(objects, target)? {
+                    match is_privileged(objects, &target.id)? {
                         true => Err(role_needed(Role::Operator)),
                         false => Ok(()),
                     }
@@ -520,7 +522,7 @@ impl ClientWithRoles {
         objects: &O,
         target: &DirectoryObject,
     ) -> Result<ObjectAccessLevel, O::Error> {
-        self.level_of(target, || is_privileged(objects, target))
+        self.level_of(target, || is_privileged(objects, &target.id))
     }
 
     /// Whether a refusal may reveal that its target has a role, and so is in a group that the client may not see.
@@ -543,6 +545,11 @@ impl ClientWithRoles {
         let account = target.kind.is_account();
         let by_role = match self {
             Self::Operator => return Ok(ObjectAccessLevel::Operator),
+            // Otherwise the app, or a user manager, could end its deliveries unnoticed.
+            _ if has_receiver(target) && self.is(&target.id) => {
+                return Ok(ObjectAccessLevel::Password);
+            }
+            _ if has_receiver(target) => return Ok(ObjectAccessLevel::Nothing),
             Self::Account(id, _) if *id == target.id => return Ok(ObjectAccessLevel::Owner),
             Self::Anyone if person && !has_credential(target) => ObjectAccessLevel::Owner,
             Self::Account(..) if self.has(Role::UserManager) => ObjectAccessLevel::Manager,
@@ -556,8 +563,15 @@ impl ClientWithRoles {
     }
 }
 
-fn is_privileged<O: ObjectView>(objects: &O, object: &DirectoryObject) -> Result<bool, O::Error> {
-    Ok(!roles_of(objects, &object.id)?.is_empty())
+fn has_receiver(object: &DirectoryObject) -> bool {
+    Protocol::ALL
+        .iter()
+        .any(|it| !object.values(it.address()).is_empty())
+}
+
+/// Whether an object has a role, or can get one by joining groups. Only operators change such an object.
+pub fn is_privileged<O: ObjectView>(objects: &O, id: &ObjectId) -> Result<bool, O::Error> {
+    joining::can_reach_role(objects, id)
 }
 
 /// Whether a deleted object would have a role after a restore. Roles of its former groups count even if these groups
@@ -566,7 +580,10 @@ fn was_privileged<O: ObjectView>(objects: &O, gone: &DirectoryObject) -> Result<
     let mut next = vec![gone.clone()];
     let mut known = BTreeSet::from([gone.id]);
     while let Some(gone) = next.pop() {
-        if own_roles(&gone).next().is_some() || known.len() > DirectoryLimit::GroupsOfOne.max() {
+        if own_roles(&gone).next().is_some()
+            || known.len() > DirectoryLimit::GroupsOfOne.max()
+            || is_privileged(objects, &gone.id)?
+        {
             return Ok(true);
         }
         for former in objects.former_memberships(&gone.id)? {
@@ -574,7 +591,7 @@ fn was_privileged<O: ObjectView>(objects: &O, gone: &DirectoryObject) -> Result<
             if former.member != gone.id || !known.insert(group) {
                 continue;
             }
-            if !roles_of(objects, &group)?.is_empty() {
+            if is_privileged(objects, &group)? {
                 return Ok(true);
             }
             next.extend(objects.tombstone(&group)?.map(|tombstone| tombstone.object));
@@ -626,7 +643,9 @@ fn refused<O: ObjectView>(
         }));
     }
     Ok(
-        match asking.may_learn_roles(objects)? && is_privileged(objects, target)? {
+        match asking.may_learn_roles(objects)?
+            && (has_receiver(target) || is_privileged(objects, &target.id)?)
+        {
             true => role_needed(Role::Operator),
             false => role_needed(role),
         },

@@ -325,6 +325,8 @@ pub const GIVEN_NAME: AttributeNumber = AttributeNumber(3);
 pub const FAMILY_NAME: AttributeNumber = AttributeNumber(4);
 /// Number of the attribute for the phone numbers of a person.
 pub const PHONE: AttributeNumber = AttributeNumber(6);
+/// Number of the attribute for the job title of a person.
+pub(crate) const TITLE: AttributeNumber = AttributeNumber(7);
 /// Number of the attribute for the department of a person.
 pub const DEPARTMENT: AttributeNumber = AttributeNumber(8);
 /// Number of the attribute for the language of a person.
@@ -408,6 +410,18 @@ pub const CLIENT_ALIAS: AttributeNumber = AttributeNumber(47);
 pub const CLIENT_KEY: AttributeNumber = AttributeNumber(48);
 /// Number of the attribute that lets dynamic client registration hand out the client id of a public app.
 pub const ALLOWS_REGISTRATION: AttributeNumber = AttributeNumber(49);
+/// Number of the attribute for the base URL of an app's SCIM server.
+pub const SCIM_ADDRESS: AttributeNumber = AttributeNumber(50);
+/// Number of the attribute that lets deliveries take over an app's users and groups with equal names.
+pub const SCIM_ADOPTS: AttributeNumber = AttributeNumber(51);
+/// Number of the attribute that lets deliveries delete an app's users and groups after a purge.
+pub const SCIM_DELETES: AttributeNumber = AttributeNumber(52);
+/// Number of the attribute for the URL at which an app gets every change.
+pub const WEBHOOK_ADDRESS: AttributeNumber = AttributeNumber(53);
+/// Number of the group attribute for the groups whose members may join it for a while.
+pub const MAY_JOIN: AttributeNumber = AttributeNumber(54);
+/// Number of the group attribute for the longest time for which people may join it.
+pub(crate) const LONGEST_MEMBERSHIP: AttributeNumber = AttributeNumber(55);
 
 /// The built-in attributes, in the order of their numbers.
 fn builtin_rows() -> Vec<SchemaAttribute> {
@@ -635,7 +649,36 @@ fn builtin_rows() -> Vec<SchemaAttribute> {
             indexed: true,
             ..of_clients(49, "allows_registration", AttributeSyntax::Flag, 1)
         },
+        of_receivers(50, "scim_address", AttributeSyntax::WebAddress),
+        of_receivers(51, "scim_adopts", AttributeSyntax::Flag),
+        of_receivers(52, "scim_deletes", AttributeSyntax::Flag),
+        of_receivers(53, "webhook_address", AttributeSyntax::WebAddress),
+        SchemaAttribute {
+            values_max: 16,
+            indexed: true,
+            ..of_joinable_groups(54, "may_join", AttributeSyntax::GroupReference)
+        },
+        of_joinable_groups(55, "longest_membership", AttributeSyntax::TokenLifetime),
     ]
+}
+
+/// An attribute of apps that get deliveries. Only staff read it, because some URLs contain a key.
+fn of_receivers(number: u32, name: &'static str, syntax: AttributeSyntax) -> SchemaAttribute {
+    SchemaAttribute {
+        level: FeatureLevel::DELIVERIES,
+        read_by: ReadAccess::Staff,
+        ..of_apps(number, name, syntax)
+    }
+}
+
+/// An attribute of groups that people may join. Only staff read it, because it names other groups.
+fn of_joinable_groups(number: u32, name: &'static str, syntax: AttributeSyntax) -> SchemaAttribute {
+    SchemaAttribute {
+        kinds: ObjectKind::GROUPS,
+        level: FeatureLevel::DEADLINES,
+        read_by: ReadAccess::Staff,
+        ..operators(number, name, syntax)
+    }
 }
 
 /// An attribute of apps, APIs and machines that decides which tokens they get.

@@ -22,6 +22,7 @@ use crate::object::{DirectoryObject, ObjectKind};
 use crate::recorded::HistoryRecord;
 use crate::rejection::Rejection;
 use crate::rights::Action;
+use crate::timed_members::EndChange;
 use crate::view::StateView;
 
 /// Maximum number of staged changes at one time. Every lookup of an account's groups reads them all.
@@ -236,6 +237,15 @@ impl<V: StateView> OperationExecution<'_, V> {
         for member in members.into_iter().take(step) {
             let has_effect = remove_staged_member(self.view, change, member, &mut removed.events)?;
             removed.changes.extend(has_effect.then_some(member));
+            let before = self.view.membership_end(&change.group, &member.member)?;
+            if has_effect && !member.added && before.is_some() {
+                let (member, after) = (member.member, None);
+                removed.ends.push(EndChange {
+                    member,
+                    before,
+                    after,
+                });
+            }
         }
         removed.events.push(match are_left {
             true => StateChangeEvent::StagedChangeStored(change.clone()),
@@ -261,6 +271,7 @@ impl<V: StateView> OperationExecution<'_, V> {
         }
         if let Some(HistoryRecord::Object(record)) = executed.record.as_deref_mut() {
             record.members.extend(settled.changes);
+            record.ends.extend(settled.ends);
         }
         executed.events.extend(settled.events);
         executed
@@ -305,6 +316,16 @@ fn remove_staged_member<V: StateView>(
         true => StateChangeEvent::MemberAdded(membership),
         false => StateChangeEvent::MemberRemoved(membership),
     });
+    if !member.added
+        && view
+            .membership_end(&change.group, &member.member)?
+            .is_some()
+    {
+        events.push(StateChangeEvent::MembershipEndSet {
+            membership,
+            end: None,
+        });
+    }
     Ok(true)
 }
 

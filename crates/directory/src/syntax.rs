@@ -71,6 +71,8 @@ pub enum AttributeSyntax {
     /// A reference to an account, stored as the account's id. A request can contain the login name instead; the state
     /// machine replaces it by the id when it applies the command.
     Reference,
+    /// Like [`Reference`](Self::Reference), for a group: its id, or in a request its name.
+    GroupReference,
     /// The address to which a browser returns from a login page: a URI without fragment and wildcards. Apps on phones
     /// and desktops may use a scheme of their own.
     RedirectUri,
@@ -184,6 +186,7 @@ impl AttributeSyntax {
             Self::Gecos => "gecos",
             Self::SshKey => "ssh_key",
             Self::Reference => "reference",
+            Self::GroupReference => "group_reference",
             Self::RedirectUri => "redirect_uri",
             Self::WebAddress => "web_address",
             Self::TokenLifetime => "token_lifetime",
@@ -199,6 +202,7 @@ impl AttributeSyntax {
             Self::LoginName,
             Self::RealName,
             Self::GroupName,
+            Self::GroupReference,
             Self::PosixNumber,
             Self::Role,
             Self::RedirectUri,
@@ -234,6 +238,7 @@ impl AttributeSyntax {
             | Self::Gecos
             | Self::SshKey
             | Self::Reference
+            | Self::GroupReference
             | Self::RedirectUri
             | Self::WebAddress
             | Self::TokenLifetime
@@ -268,6 +273,10 @@ impl AttributeSyntax {
             Self::Gecos => gecos(line()?)?,
             Self::SshKey => ssh_key(line()?)?,
             Self::Reference => reference(text)?,
+            Self::GroupReference => match text.trim().parse::<ObjectId>() {
+                Ok(id) => id.to_string(),
+                Err(_) => group_name(text)?,
+            },
             Self::RedirectUri => redirect_uri(text)?,
             Self::WebAddress => web_address(text)?,
             Self::TokenLifetime => token_lifetime(&line()?)?,
@@ -286,7 +295,7 @@ impl AttributeSyntax {
         match self {
             Self::LoginName | Self::Reference => NameKind::Login.bytes_max(),
             Self::RealName => NameKind::Real.bytes_max(),
-            Self::GroupName => 128,
+            Self::GroupName | Self::GroupReference => 128,
             Self::Line { bytes_max } | Self::Text { bytes_max } => bytes_max,
             Self::Mail => 254,
             Self::Phone => 64,
@@ -320,6 +329,7 @@ impl AttributeSyntax {
             Self::LoginName | Self::Reference => within_bounds(NameKind::Login, text).is_ok(),
             Self::RealName => within_bounds(NameKind::Real, text).is_ok(),
             Self::GroupName
+            | Self::GroupReference
             | Self::Line { .. }
             | Self::Text { .. }
             | Self::Mail
@@ -344,7 +354,12 @@ impl AttributeSyntax {
     /// Whether an object can store the attribute value. This is stricter than [`accepts`](Self::accepts): a reference
     /// must be an account id, not a login name.
     pub(crate) fn can_store(self, value: &AttributeValue) -> bool {
-        self.accepts(value) && (self != Self::Reference || referenced(value).is_some())
+        self.accepts(value) && (!self.is_reference() || referenced(value).is_some())
+    }
+
+    /// Whether the values are ids of accounts or groups.
+    pub fn is_reference(self) -> bool {
+        matches!(self, Self::Reference | Self::GroupReference)
     }
 
     /// Checks the length of an attribute value's text.
@@ -381,6 +396,7 @@ impl AttributeSyntax {
                 | Self::Gecos
                 | Self::SshKey
                 | Self::Reference
+                | Self::GroupReference
                 | Self::RedirectUri
                 | Self::WebAddress
                 | Self::TokenLifetime

@@ -1,9 +1,13 @@
 //! Traits for read access to the directory's state, which the rules need.
 
+use std::collections::BTreeMap;
+
 use crate::account_invitation::AccountInvitation;
 use crate::assertion::Assertion;
 use crate::change_record::{ChangeRecord, GroupMemberChange};
+use crate::deadline::Deadline;
 use crate::deleted::{Expiry, LoginNameReservation, Tombstone};
+use crate::delivery::{Item, Receiver, ReceiverId, RemoteCopy};
 use crate::event::CommandOutcome;
 use crate::history::DirectoryHistoryReader;
 use crate::id::{ObjectId, RequestId};
@@ -117,6 +121,36 @@ pub trait StateView: DirectoryHistoryReader {
         kind: ObjectKind,
         limit: usize,
     ) -> Result<Vec<ObjectId>, Self::Error>;
+
+    /// Time at which a direct membership ends; `None` if it is permanent, or does not exist.
+    fn membership_end(
+        &self,
+        group: &ObjectId,
+        member: &ObjectId,
+    ) -> Result<Option<Time>, Self::Error>;
+
+    /// The first deadlines, in ascending order, at most `limit`.
+    fn deadlines(&self, limit: usize) -> Result<Vec<Deadline>, Self::Error>;
+
+    /// The objects with the next higher ids, in ascending order, at most `limit`.
+    fn objects_after(
+        &self,
+        id: &ObjectId,
+        limit: usize,
+    ) -> Result<Vec<DirectoryObject>, Self::Error>;
+
+    /// The state of the deliveries to an app; `None` if it has no address for the protocol.
+    fn receiver(&self, id: &ReceiverId) -> Result<Option<Receiver>, Self::Error>;
+
+    /// The copies of an object and of its memberships at the SCIM receiver that was added at the revision `since`.
+    fn copies_of(
+        &self,
+        since: Revision,
+        object: &ObjectId,
+    ) -> Result<BTreeMap<Item, RemoteCopy>, Self::Error>;
+
+    /// The first items that have a copy at that receiver, in ascending order, at most `limit`.
+    fn first_copies(&self, since: Revision, limit: usize) -> Result<Vec<Item>, Self::Error>;
 
     /// The password hash of an account; `None` if the account has no password.
     fn verifier(&self, id: &ObjectId) -> Result<Option<StoredHash>, Self::Error>;

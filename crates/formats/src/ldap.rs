@@ -36,6 +36,7 @@ impl LdapValueFormat {
             AttributeSyntax::LoginName
             | AttributeSyntax::RealName
             | AttributeSyntax::GroupName
+            | AttributeSyntax::GroupReference
             | AttributeSyntax::Line { .. }
             | AttributeSyntax::Text { .. }
             | AttributeSyntax::Mail

@@ -14,6 +14,7 @@ pub mod methods;
 pub mod metrics;
 pub mod route_table;
 pub mod servers;
+mod test_delivery;
 mod test_mail;
 
 use std::sync::Arc;
@@ -47,6 +48,8 @@ pub struct Frontend {
     pub service: Arc<DirectoryService>,
     /// Sender of mails. `None` if no mail server is configured.
     pub mail: Option<Arc<MailClient>>,
+    /// Client for the test messages to apps.
+    pub apps: quorid_runtime::http_client::Client,
     /// Metrics of this server.
     pub metrics: Arc<Metrics>,
     /// Exporter of request traces. `None` if tracing is disabled.

@@ -71,6 +71,7 @@ mod tests {
                 "quorid.v1.Cluster",
                 "quorid.v1.Groups",
                 "quorid.v1.Deleted",
+                "quorid.v1.Deliveries",
                 "quorid.v1.Factors",
                 "quorid.v1.Invitations",
                 "quorid.v1.Logins",

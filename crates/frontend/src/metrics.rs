@@ -1,5 +1,6 @@
 //! Metrics of a server, which Prometheus reads at `/metrics`.
 
+mod deliveries;
 mod recent_statistics;
 
 use std::{cell::RefCell, sync::Arc, time::Duration};
@@ -147,6 +148,7 @@ pub struct Metrics {
     changes: IntGauge,
     changes_bytes: IntGauge,
     invitations: IntGaugeVec,
+    deliveries: deliveries::Deliveries,
     staged_changes: IntGauge,
     watchers: IntGauge,
     lately: LastHourServerStatistics,
@@ -341,6 +343,7 @@ impl Metrics {
                     &["state"],
                 ),
             ),
+            deliveries: deliveries::Deliveries::new(|gauge| register(described, gauge)),
             staged_changes: gauge(
                 "quorid_staged_changes",
                 "Large changes of members that are not finished",
@@ -415,6 +418,11 @@ impl Metrics {
             let gauge = self.invitations.with_label_values(&[state]);
             gauge.set(i64::try_from(count).unwrap_or(i64::MAX));
         }
+    }
+
+    /// Sets the state of the receivers of deliveries.
+    pub fn show_receivers(&self, receivers: &[quorid_service::deliveries::Status]) {
+        self.deliveries.set(receivers);
     }
 
     /// Records the result of the last scheduled backup: an error text, or an empty text after

@@ -27,7 +27,9 @@ pub use self::changes::change;
 pub(super) use self::{
     deleted::{deleted_object, reserved_name, restored},
     factors::{factor_list, factor_reset},
-    groups::{group, group_change, group_name, member, members, new_group, object_name},
+    groups::{
+        group, group_change, group_name, member, members, new_group, object_name, timed_members,
+    },
     pages::page_size,
     schema::{attribute_row, definition},
     sso::{claims_preview, preview_request, sso_change, sso_configuration},

@@ -218,6 +218,18 @@ pub(crate) fn to_status(error: ServiceError) -> Status {
     info.status(message)
 }
 
+impl From<quorid_service::deliveries::Error> for CallError {
+    fn from(error: quorid_service::deliveries::Error) -> Self {
+        match error {
+            quorid_service::deliveries::Error::Invalid(message) => {
+                let info = info(Code::FailedPrecondition, Reason::InvalidSetting);
+                Self(info.with("setting", "receiver").status(message))
+            }
+            quorid_service::deliveries::Error::Failed(error) => error.into(),
+        }
+    }
+}
+
 impl From<SsoUpdateError> for CallError {
     fn from(error: SsoUpdateError) -> Self {
         let message = error.to_string();

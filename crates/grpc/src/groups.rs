@@ -1,9 +1,9 @@
 //! gRPC service `quorid.v1.Groups`.
 
 use quorid_api::proto::{
-    self, ChangeMembersRequest, CreateGroupRequest, DeleteGroupRequest, GetGroupRequest,
-    ListGroupsRequest, ListGroupsResponse, ListMembersRequest, ListMembersResponse,
-    UpdateGroupRequest, groups_server::Groups,
+    self, AddTimedMembersRequest, ChangeMembersRequest, CreateGroupRequest, DeleteGroupRequest,
+    GetGroupRequest, ListGroupsRequest, ListGroupsResponse, ListMembersRequest,
+    ListMembersResponse, UpdateGroupRequest, groups_server::Groups,
 };
 use quorid_service::{ChangeRequest, DeleteRequest};
 
@@ -19,6 +19,7 @@ grpc_service!(Groups {
     update_group(UpdateGroupRequest) -> proto::Group;
     delete_group(DeleteGroupRequest) -> ();
     change_members(ChangeMembersRequest) -> proto::Group;
+    add_timed_members(AddTimedMembersRequest) -> proto::Group;
     list_members(ListMembersRequest) -> ListMembersResponse;
 });
 
@@ -103,6 +104,21 @@ impl GrpcCall<'_> {
         };
         let deleted = self.service.delete(self.caller, removal).await?;
         Ok(deleted.map(drop))
+    }
+
+    pub(super) async fn add_timed_members(
+        self,
+        request: AddTimedMembersRequest,
+    ) -> GrpcResult<proto::Group> {
+        let (timed, id) = (
+            convert::timed_members(&request)?,
+            convert::request_id(&request.request_id)?,
+        );
+        let changed = self
+            .service
+            .add_timed_members(self.caller, timed, id)
+            .await?;
+        Ok(changed.map(|shown| convert::group(&shown)))
     }
 
     pub(super) async fn change_members(

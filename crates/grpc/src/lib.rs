@@ -11,6 +11,7 @@ mod changes;
 mod cluster;
 mod convert;
 mod deleted;
+mod deliveries;
 pub mod errors;
 mod factors;
 #[cfg(any(test, feature = "fuzzing"))]
@@ -32,10 +33,10 @@ use axum::middleware;
 use quorid_api::proto::{
     account_invitations_server::AccountInvitationsServer, accounts_server::AccountsServer,
     changes_server::ChangesServer, cluster_server::ClusterServer, deleted_server::DeletedServer,
-    factors_server::FactorsServer, groups_server::GroupsServer,
-    invitations_server::InvitationsServer, logins_server::LoginsServer, mail_server::MailServer,
-    requests_server::RequestsServer, schema_server::SchemaServer, sso_server::SsoServer,
-    tokens_server::TokensServer,
+    deliveries_server::DeliveriesServer, factors_server::FactorsServer,
+    groups_server::GroupsServer, invitations_server::InvitationsServer,
+    logins_server::LoginsServer, mail_server::MailServer, requests_server::RequestsServer,
+    schema_server::SchemaServer, sso_server::SsoServer, tokens_server::TokensServer,
 };
 use quorid_directory::{Revision, SsoConfiguration};
 use quorid_frontend::{Frontend, caller_of, methods::DESCRIPTORS};
@@ -82,6 +83,7 @@ pub fn router(frontend: &Arc<Frontend>) -> axum::Router {
         LoginsServer,
         ChangesServer,
         DeletedServer,
+        DeliveriesServer,
         ClusterServer,
         MailServer,
         InvitationsServer

@@ -45,6 +45,7 @@ impl GrpcCall<'_> {
             Change::UpdateGroup(it) => call.update_group(it).await?.map(group),
             Change::DeleteGroup(it) => call.delete_group(it).await?.map(Validated::Deleted),
             Change::ChangeMembers(it) => call.change_members(it).await?.map(group),
+            Change::AddTimedMembers(it) => call.add_timed_members(it).await?.map(group),
             Change::SendInvitations(it) => {
                 call.send_invitations(it).await?.map(Validated::Invitations)
             }

@@ -11,6 +11,7 @@ use crate::pseudo;
 macro_rules! files {
     ($folder:literal) => {
         files!($folder:
+            "access",
             "consent",
             "device",
             "factors",

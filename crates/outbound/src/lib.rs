@@ -2,5 +2,21 @@
 //!
 //! This crate is internal: its public items may change in any version.
 
+pub mod deliveries;
 pub mod logout_notices;
 pub mod mail;
+
+/// Maximum length of a stored error of another program, in characters.
+const REASON_CHARS_MAX: usize = 200;
+
+/// Replaces all that a mail program or a terminal would show as a line break, or would obey.
+fn one_line(text: &str) -> String {
+    let is_break = |it: char| it.is_control() || matches!(it, '\u{2028}' | '\u{2029}');
+    text.replace(is_break, " ")
+}
+
+/// Makes one short line of another program's error. It may quote a secret, which must be neither stored nor logged.
+fn reason(error: &str, secret: &str) -> String {
+    let line = one_line(&error.replace(secret, "..."));
+    line.chars().take(REASON_CHARS_MAX).collect()
+}

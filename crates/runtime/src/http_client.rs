@@ -6,7 +6,7 @@
 use std::{io, sync::Arc, time::Duration};
 
 use bytes::Bytes;
-use http::{StatusCode, Uri, header, request};
+use http::{HeaderMap, Request, StatusCode, Uri, header, request};
 use http_body_util::{BodyExt as _, Full};
 use hyper::{body::Incoming, client::conn::http1};
 use hyper_util::rt::TokioIo;
@@ -22,6 +22,8 @@ use crate::seams::{BoxedIo, Network};
 /// Default time limit from connecting to the last byte of the response.
 const TIMEOUT: Duration = Duration::from_secs(15);
 const BODY_BYTES_MAX: usize = 1 << 20;
+/// Time after which an idle connection is not used again. A server that closes it just then would fail the request.
+const IDLE_MAX: Duration = Duration::from_secs(1);
 
 /// HTTP/1.1 client that opens a connection for each request.
 #[derive(Clone)]
@@ -31,12 +33,34 @@ pub struct Client {
     timeout: Duration,
 }
 
+/// Sends requests to one server, one after the other, and keeps the connection between them.
+pub struct Session {
+    client: Client,
+    idle: Option<(Connection, Instant)>,
+}
+
+/// Dropping it closes the connection.
+struct Connection {
+    sender: http1::SendRequest<Full<Bytes>>,
+    _task: JoinSet<hyper::Result<()>>,
+}
+
 /// Successful response, whose body is read on demand. Dropping it closes the connection.
 pub struct Response {
     body: Incoming,
     started: Instant,
     timeout: Duration,
-    _connection: JoinSet<hyper::Result<()>>,
+    connection: Connection,
+}
+
+/// Response with any status.
+pub struct Answer {
+    /// The status.
+    pub status: StatusCode,
+    /// The headers.
+    pub headers: HeaderMap,
+    /// The body, up to 1 MiB, or the reason why it is incomplete.
+    pub body: Result<Vec<u8>, Error>,
 }
 
 /// Reason why a request has failed. In the messages, "it" is the program that was called.
@@ -79,10 +103,32 @@ impl Client {
         Self { timeout, ..self }
     }
 
+    /// Returns a session for many requests to one server.
+    #[must_use]
+    pub fn session(&self) -> Session {
+        Session {
+            client: self.clone(),
+            idle: None,
+        }
+    }
+
     /// Sends a request with an absolute URL, and waits for the head of the response.
     pub async fn send(&self, head: request::Builder, body: Bytes) -> Result<Response, Error> {
+        let (head, response) = self.exchange(None, head, body).await?;
+        if !head.status.is_success() {
+            return Err(Error::Refused(head.status));
+        }
+        Ok(response)
+    }
+
+    async fn exchange(
+        &self,
+        open: Option<Connection>,
+        head: request::Builder,
+        body: Bytes,
+    ) -> Result<(http::response::Parts, Response), Error> {
         let url = head.uri_ref().ok_or(Error::Address)?.clone();
-        let request = head
+        let request: Request<_> = head
             .uri(url.path_and_query().map_or("/", |it| it.as_str()))
             .header(
                 header::HOST,
@@ -91,25 +137,36 @@ impl Client {
             .body(Full::new(body))
             .map_err(|_| Error::Address)?;
         let (started, timeout) = (Instant::now(), self.timeout);
-        let mut task = JoinSet::new();
         let exchange = async {
-            let stream = TokioIo::new(self.connect(&url).await?);
-            let (mut sender, connection) = http1::handshake(stream).await?;
-            let response = sender.send_request(request);
-            task.spawn(connection);
-            Ok::<_, Error>(response.await?)
+            if let Some(mut connection) = open
+                && connection.sender.ready().await.is_ok()
+            {
+                return Ok((connection.sender.send_request(request).await?, connection));
+            }
+            let (mut sender, driver) =
+                http1::handshake(TokioIo::new(self.connect(&url).await?)).await?;
+            let (response, mut task) = (sender.send_request(request), JoinSet::new());
+            task.spawn(driver);
+            Ok::<_, Error>((
+                response.await?,
+                Connection {
+                    sender,
+                    _task: task,
+                },
+            ))
         };
-        let response = timeout_at(started + timeout, exchange).await;
-        let response = response.map_err(|_| Error::TimedOut(timeout))??;
-        if !response.status().is_success() {
-            return Err(Error::Refused(response.status()));
-        }
-        Ok(Response {
-            body: response.into_body(),
-            started,
-            timeout,
-            _connection: task,
-        })
+        let exchanged = timeout_at(started + timeout, exchange).await;
+        let (response, connection) = exchanged.map_err(|_| Error::TimedOut(timeout))??;
+        let (head, body) = response.into_parts();
+        Ok((
+            head,
+            Response {
+                body,
+                started,
+                timeout,
+                connection,
+            },
+        ))
     }
 
     async fn connect(&self, url: &Uri) -> Result<BoxedIo, Error> {
@@ -127,9 +184,34 @@ impl Client {
     }
 }
 
+impl Session {
+    /// Sends a request with an absolute URL, and reads the response. All URLs of a session must have one origin.
+    pub async fn send(&mut self, head: request::Builder, body: Bytes) -> Result<Answer, Error> {
+        let open = self
+            .idle
+            .take()
+            .filter(|(_, since)| since.elapsed() < IDLE_MAX);
+        let (head, mut response) = self
+            .client
+            .exchange(open.map(|(it, _)| it), head, body)
+            .await?;
+        let body = response.read().await;
+        self.idle = body.is_ok().then(|| (response.connection, Instant::now()));
+        Ok(Answer {
+            status: head.status,
+            headers: head.headers,
+            body,
+        })
+    }
+}
+
 impl Response {
     /// Reads the body, up to 1 MiB.
     pub async fn bytes(mut self) -> Result<Vec<u8>, Error> {
+        self.read().await
+    }
+
+    async fn read(&mut self) -> Result<Vec<u8>, Error> {
         let mut bytes = Vec::new();
         loop {
             let frame = timeout_at(self.started + self.timeout, self.body.frame()).await;
@@ -146,7 +228,6 @@ impl Response {
 
 #[cfg(test)]
 mod tests {
-    use http::Request;
     use tokio::{
         io::{AsyncReadExt as _, AsyncWriteExt as _},
         net::TcpListener,

@@ -193,6 +193,7 @@ fn describe_attribute(row: &SchemaAttribute, place: &ScimAttributePath<'_>, name
         | AttributeSyntax::Gecos
         | AttributeSyntax::SshKey
         | AttributeSyntax::Reference
+        | AttributeSyntax::GroupReference
         | AttributeSyntax::RedirectUri
         | AttributeSyntax::WebAddress
         | AttributeSyntax::TokenLifetime

@@ -97,6 +97,8 @@ pub struct ValidatedServerConfig {
     /// Highest feature level that this server supports. It is not configurable; simulations lower
     /// it.
     pub supports: FeatureLevel,
+    /// Time after which a SCIM object is sent again, if a late request may have changed it. Only simulations shorten it.
+    pub delivery_repeat: std::time::Duration,
     pub tls: ServerTlsFilePaths,
     pub certificate_warning_days: u64,
     pub access: AccessMode,
@@ -237,6 +239,7 @@ impl ValidatedServerConfig {
             join,
             form_alone: settings.form_alone.unwrap_or(false),
             supports: FeatureLevel::SUPPORTED,
+            delivery_repeat: quorid_outbound::deliveries::REPEAT_AFTER,
             tls: tls(settings.tls)?,
             certificate_warning_days: bounded!(certificate_warning_days, 30, 0..=3_650),
             access: settings.access.unwrap_or_default(),

@@ -1,6 +1,7 @@
 //! The command `quorid restore`: creates the data directory for the first server of a new cluster from a backup, or
 //! from a data directory of format version 1.
 
+mod deliveries;
 mod format_one;
 mod invitations;
 mod sessions;
@@ -195,6 +196,7 @@ fn restore_backup(
         // verification of the backup, because the file may have been changed since.
         state.install(loader.finish(backup.totals)?)?;
         invitations::fail_queued(state)?;
+        deliveries::pause_all(state)?;
         if let Some(now) = end_sessions {
             sessions::end_all(state, now)?;
         }

@@ -170,6 +170,10 @@ async fn metrics(State(web): State<Arc<Web>>, request: Request) -> Response {
         Ok(counts) => web.metrics.count_invitations(counts),
         Err(error) => return fault(&error),
     }
+    match service.deliveries().statuses() {
+        Ok(receivers) => web.metrics.show_receivers(&receivers),
+        Err(error) => return fault(&error),
+    }
     let text = web.metrics.text(
         &status,
         web.expiry.now(),

@@ -32,7 +32,7 @@
 use quorid_directory::{
     Action, AttributeEdit, ClearTextPassword, DirectoryObject, Effect, ObjectChangeKind,
     ObjectSelector, Operation, Principal, Rejection, RequestId, Revision, StateView as _,
-    StoredHash, roles_of,
+    StoredHash, is_privileged,
 };
 use quorid_passwords::PasswordHashPriority;
 use quorid_runtime::access::AccessDenied;
@@ -212,7 +212,7 @@ impl DirectoryService {
         match self.check_right(caller, &view, &principal, action) {
             Ok(()) => Ok(Some(principal)),
             Err(refused) if refused.is_out_of_scope() && !known => Err(refused),
-            Err(ServiceError::Rejected { .. }) if roles_of(&view, &id)?.is_empty() => Ok(None),
+            Err(ServiceError::Rejected { .. }) if !is_privileged(&view, &id)? => Ok(None),
             // The command of a repeated request is not executed again. It only returns the first
             // answer.
             Err(ServiceError::Rejected { .. }) if known => Ok(Some(principal)),

@@ -13,7 +13,7 @@ use std::collections::BTreeSet;
 use quorid_directory::{
     Action, AttributeEdit, ChangeAuthor, Command, DirectoryObject, Effect, GROUP_NAME,
     GroupMemberEdits, HashChange, LOGIN_NAME, ObjectKind, ObjectSelector, ObjectView as _,
-    Operation, Principal, Rejection, Schema, TokenPurpose, TokenSelector,
+    Operation, Principal, Rejection, Schema, TokenPurpose, TokenSelector, delivery::Control,
 };
 use quorid_node::{MembershipError, ServerUnavailable};
 use quorid_runtime::{
@@ -337,6 +337,43 @@ fn operation_line(operation: &Operation, schema: &Schema, by: AuditLine) -> Audi
             };
             (action, line)
         }
+        Operation::AddTimedMembers(timed) => {
+            let line = adding(
+                named_first(timed.members.iter()),
+                selector_line(&timed.group),
+            );
+            (
+                "change_members",
+                for_time(line, timed.duration_ms, &timed.reason),
+            )
+        }
+        Operation::Join(joining) => {
+            let line = selector_line(&ObjectSelector::GroupId(joining.group));
+            match joining.duration_ms {
+                0 => ("leave_group", line),
+                ms => ("join_group", for_time(line, Some(ms), &joining.reason)),
+            }
+        }
+        Operation::PassDeadline => ("pass_deadline", AuditLine::default()),
+        Operation::ControlReceiver(request) => {
+            let attributes = vec![schema.name(request.protocol.address()).name.into_owned()];
+            let action = match request.control {
+                Control::Pause => "pause_deliveries",
+                Control::Resume => "resume_deliveries",
+                Control::Compare => "compare_receiver",
+                Control::Approve(_) => "approve_deactivations",
+                Control::Rewind(_) => "rewind_deliveries",
+                Control::SetSecret(_) => "set_receiver_secret",
+            };
+            (
+                action,
+                AuditLine {
+                    attributes,
+                    ..selector_line(&request.app)
+                },
+            )
+        }
+        Operation::ReportDeliveries(_) => ("deliver", AuditLine::default()),
         Operation::StageMembers { step, members } => {
             let mut line = selector_line(&ObjectSelector::GroupId(step.group));
             line.added = named_first(members.add.iter());
@@ -440,6 +477,13 @@ fn operation_line(operation: &Operation, schema: &Schema, by: AuditLine) -> Audi
         Operation::RaiseLevel { to } => ("raise_level", named(&format!("level {}", to.0))),
     };
     made_by(AuditLine { action, ..line }, by)
+}
+
+/// Adds the length of a membership and its reason to a line.
+fn for_time(mut line: AuditLine, duration_ms: Option<u64>, reason: &str) -> AuditLine {
+    let length = duration_ms.map_or("permanent".to_owned(), |ms| format!("for {} s", ms / 1_000));
+    line.set_reason(format!("{length}: {reason}").trim_end_matches([':', ' ']));
+    line
 }
 
 fn created_token(purpose: TokenPurpose) -> &'static str {

@@ -64,6 +64,8 @@ pub struct VisibleChange {
     /// Login names or group names for the ids in `record.members`, in the same order. The name of a
     /// deleted object is empty. [`ChangePageLimits::member_names`] may shorten the list.
     pub members: Vec<String>,
+    /// Names for the ids in `record.ends`, likewise.
+    pub ends: Vec<String>,
     /// Login name of the account that made the change. Empty if the change was not made by an
     /// account.
     pub actor: String,
@@ -569,6 +571,7 @@ fn client_view(
         // A change of a group is also in the history of each account that the change added or
         // removed. That account may see nothing else of the change.
         record.members.retain(|change| change.member == own);
+        record.ends.retain(|change| change.member == own);
         if record.id != own {
             record.attributes.clear();
         }
@@ -583,6 +586,11 @@ fn client_view(
         .take(visibility.member_names)
         .map(|change| name(&change.member));
     let members = members.collect::<Result<_, _>>()?;
+    let ends = of_object.iter().flat_map(|record| &record.ends);
+    let ends = ends
+        .take(visibility.member_names)
+        .map(|change| name(&change.member));
+    let ends = ends.collect::<Result<_, _>>()?;
     let actor = match &record.stamp().actor {
         ChangeAuthor::Account(id) => name(id)?,
         ChangeAuthor::Unauthenticated | ChangeAuthor::Operator(_) => String::new(),
@@ -594,6 +602,7 @@ fn client_view(
         record,
         address,
         members,
+        ends,
         actor,
         schema: view.schema().clone(),
     })

@@ -20,7 +20,10 @@ const EDIT_BYTES_MAX: usize = 1024;
 /// disabling accounts, new passwords, small values, settings, and undoing a deletion or a change.
 fn needs_disk_space(operation: &Operation) -> bool {
     let Operation::Change { edits, members, .. } = operation else {
-        return matches!(operation, Operation::Create { .. });
+        return matches!(
+            operation,
+            Operation::Create { .. } | Operation::AddTimedMembers(_)
+        );
     };
     let adds_members = members.as_ref().is_some_and(|it| !it.add.is_empty());
     adds_members || edits.iter().map(added_bytes).sum::<usize>() > EDIT_BYTES_MAX

@@ -3,7 +3,7 @@
 use quorid_directory::{
     Action, AttributeSyntax, AttributeValue, DirectoryObject, FeatureLevel, GROUP_NAME,
     GroupMemberEdits, GroupMembership, HashChange, ObjectId, ObjectKind, ObjectSelector,
-    ObjectView as _, Operation, PasswordAction, Principal, RequestId, UniqueValueKey,
+    ObjectView as _, Operation, PasswordAction, Principal, RequestId, Time, UniqueValueKey,
 };
 use quorid_runtime::turns::{SEARCHES, turn};
 
@@ -21,6 +21,8 @@ pub struct GroupMember {
     pub id: ObjectId,
     /// Login name of the member if it is an account, or group name if it is a group.
     pub name: String,
+    /// End of the membership; `None` if it is permanent.
+    pub end: Option<Time>,
 }
 
 impl DirectoryService {
@@ -66,7 +68,7 @@ impl DirectoryService {
     ///
     /// If the group does not exist, the command is still proposed, so that the error comes from the
     /// Raft log. But only clients that may create such a group can propose the command.
-    async fn authorize_group_change(
+    pub(super) async fn authorize_group_change(
         &self,
         caller: &Caller,
         target: &ObjectSelector,
@@ -204,10 +206,12 @@ impl DirectoryService {
         let mut members = Vec::with_capacity(memberships.len());
         for membership in memberships {
             let object = view.object(&membership.member)?;
+            let end = reading.membership_end(&group.id, &membership.member)?;
             members.extend(object.map(|object| GroupMember {
                 kind: object.kind,
                 id: object.id,
                 name: object.name().to_owned(),
+                end,
             }));
         }
         let page = ListPage::new(members, more, |last| (last.kind, last.id));
@@ -233,7 +237,12 @@ fn take_members(operation: &mut Operation) -> GroupMemberEdits {
 /// existing group.
 fn group_actions<'a>(group: &'a DirectoryObject, operation: &'a Operation) -> Vec<Action<'a>> {
     let Operation::Change { edits, members, .. } = operation else {
-        return vec![Action::Delete(group)];
+        let is_deletion = matches!(operation, Operation::Delete { .. });
+        return vec![if is_deletion {
+            Action::Delete(group)
+        } else {
+            Action::ChangeMembers(group)
+        }];
     };
     let is_members_only = operation.as_members_only().is_some();
     let change = Action::Change(group, edits, PasswordAction::Keep);

@@ -15,7 +15,9 @@ mod bare_password;
 mod by_token;
 mod changes;
 mod cluster;
+mod deadlines;
 mod deleted;
+pub mod deliveries;
 mod disk_limits;
 mod error;
 mod factors;
@@ -44,6 +46,7 @@ mod schema;
 mod sessions;
 mod sso;
 mod staged_members;
+mod timed_members;
 mod tokens;
 mod unused_invitations;
 mod visibility;
@@ -103,6 +106,7 @@ pub use self::{
         SsoAppListItem, SsoAvailability, SsoConfigurationOverview, SsoUpdate, SsoUpdateError,
         VerifiedCode,
     },
+    timed_members::{JoinObstacle, JoinableGroup},
     tokens::{NewTokenWithSecret, TokenCreationRequest, TokenWithLoginName},
 };
 use self::{

@@ -431,6 +431,17 @@ impl Reader {
         Ok(found)
     }
 
+    /// Returns the end of a direct membership that the client has read; `None` if it is permanent.
+    pub fn membership_end(
+        &self,
+        group: &ObjectId,
+        member: &ObjectId,
+    ) -> Result<Option<Time>, ServiceError> {
+        Ok(quorid_directory::StateView::membership_end(
+            &self.view, group, member,
+        )?)
+    }
+
     /// Returns the login name of an account, or the group name of a group.
     pub fn name_of(&self, kind: ObjectKind, id: &ObjectId) -> Result<Option<String>, ServiceError> {
         let by = match kind {

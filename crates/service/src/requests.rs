@@ -375,7 +375,7 @@ pub struct ReferencedAccount {
     pub attribute: AttributeNumber,
     /// Id of the account to which the attribute refers.
     pub id: ObjectId,
-    /// Login name of the account to which the attribute refers.
+    /// Login name of the account to which the attribute refers, or the name of the group.
     pub login_name: String,
 }
 
@@ -419,7 +419,7 @@ impl VisibleObject {
                 self.referenced.push(ReferencedAccount {
                     attribute,
                     id,
-                    login_name: account.login_name().to_owned(),
+                    login_name: account.name().to_owned(),
                 });
             }
         }

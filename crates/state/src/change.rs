@@ -294,6 +294,8 @@ fn message(record: &ChangeRecord) -> proto::ChangeRecord {
         attributes: attributes.collect(),
         password: record.password.store(),
         members: record.members.store(),
+        ends: record.ends.store(),
+        reason: record.reason.store(),
         groups: record.groups.store(),
         created: origin.map(|origin| origin.created.store()),
         changed: origin.map(|origin| origin.changed.store()),
@@ -328,6 +330,8 @@ pub(super) fn decode(bytes: &[u8]) -> Result<HistoryRecord, Fault> {
         attributes,
         password: load(message.password)?,
         members: load(message.members)?,
+        ends: load(message.ends)?,
+        reason: message.reason,
         groups: load(message.groups)?,
         tokens: load(message.tokens)?,
         origin: match (message.created, message.changed) {

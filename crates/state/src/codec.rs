@@ -195,6 +195,8 @@ macro_rules! stored_enum {
     )*};
 }
 
+pub(super) use stored_enum;
+
 stored_enum! {
     ObjectKind as proto::Kind, "kind of object": Person Group Service;
     ObjectChangeKind as proto::Done, "kind of change": Created Changed Deleted Restored Purged;
@@ -207,5 +209,5 @@ stored_enum! {
         SessionLifetime RememberedDevices FreshLogin RolesNeedSecondFactor RolesNeedFreshLogin
         VisibleAttributes Confirmations EverybodyNeedsSecondFactor;
     Irreversible as proto::not_reversible::Why, "reason why a change stays":
-        Password Deletion Erased Directory Token;
+        Password Deletion Erased Directory Token Timed;
 }

@@ -6,8 +6,8 @@ use quorid_directory::{
 use quorid_storage::{Fault, StateTableReader as _};
 
 use super::{
-    ReadView, account_invitation, change, expirations, index, last_login, member, redaction,
-    staged, token, tombstone,
+    ReadView, account_invitation, change, deadline, delivery, expirations, index, last_login,
+    member, redaction, staged, token, tombstone,
 };
 
 impl ReadView {
@@ -32,6 +32,8 @@ impl ReadView {
             (&redaction::TABLE, model.deferred_redactions().len()),
             (&last_login::TABLE, model.last_logins().len()),
             (&staged::MEMBERS, model.staged_member_count()),
+            (&deadline::ENDS, model.ends().len()),
+            (&delivery::COPIES, model.copies().len()),
         ];
         for (table, expected) in row_counts {
             if self.rows().count(table)? != expected as u64 {
@@ -57,6 +59,18 @@ impl ReadView {
         for (account, invitation) in model.invitations() {
             if self.invitation(account)?.as_ref() != Some(invitation) {
                 return Ok(Some("an invitation differs"));
+            }
+        }
+        let Ok(deadlines) = model.deadlines(usize::MAX);
+        if self.deadlines(usize::MAX)? != deadlines {
+            return Ok(Some("the deadlines differ"));
+        }
+        if !self.receivers()?.iter().eq(model.receivers()) {
+            return Ok(Some("the receivers differ"));
+        }
+        for ((since, item), copy) in model.copies() {
+            if self.copies_of(*since, &item.object)?.get(item) != Some(copy) {
+                return Ok(Some("a copy at a receiver differs"));
             }
         }
         for (id, token) in model.tokens() {

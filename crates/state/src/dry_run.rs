@@ -1,10 +1,13 @@
 //! Dry run of commands: computes the result of a command on a read transaction, and stores nothing.
 
+use std::collections::BTreeMap;
+
 use quorid_directory::{
     AccountToken, Command, CommandOutcome, Decision, Expiry, GroupMemberChange, GroupMembership,
     HistoryRecordSummary, HolderName, LoginNameReservation, ObjectId, ObjectKind, RequestId,
     Revision, SsoConfiguration, StagedChange, StagedChangeId, StateView, StoredHash, Time, TokenId,
     UniqueValueKey, decide,
+    delivery::{Item, Receiver, ReceiverId, RemoteCopy},
 };
 use quorid_storage::{Fault, StateTableReader as _};
 

@@ -12,6 +12,8 @@ mod assertion;
 mod change;
 mod codec;
 mod command;
+mod deadline;
+mod delivery;
 #[cfg(any(test, feature = "model"))]
 mod difference;
 mod dry_run;
@@ -109,6 +111,11 @@ const TABLES: StateTableDefinitions = &[
     &account_invitation::DEFERRED,
     &account_invitation::SENT,
     &account_invitation::FAILED,
+    &deadline::ENDS,
+    &deadline::TABLE,
+    &delivery::TABLE,
+    &delivery::COPIES,
+    &delivery::DUE,
 ];
 
 /// Defines a table in the usual way: keys and values are bytes, the digest covers all rows, and a snapshot is valid if

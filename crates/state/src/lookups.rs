@@ -146,6 +146,42 @@ macro_rules! uncached_lookups {
             member::of_kind(self.rows(), group, kind, limit)
         }
 
+        fn membership_end(
+            &self,
+            group: &ObjectId,
+            member: &ObjectId,
+        ) -> Result<Option<Time>, Fault> {
+            $crate::deadline::end(self.rows(), group, member)
+        }
+
+        fn deadlines(&self, limit: usize) -> Result<Vec<quorid_directory::Deadline>, Fault> {
+            $crate::deadline::first(self.rows(), limit)
+        }
+
+        fn objects_after(
+            &self,
+            id: &ObjectId,
+            limit: usize,
+        ) -> Result<Vec<quorid_directory::DirectoryObject>, Fault> {
+            $crate::object::after(self.rows(), id, limit)
+        }
+
+        fn receiver(&self, id: &ReceiverId) -> Result<Option<Receiver>, Fault> {
+            $crate::delivery::receiver(self.rows(), id)
+        }
+
+        fn copies_of(
+            &self,
+            since: Revision,
+            object: &ObjectId,
+        ) -> Result<BTreeMap<Item, RemoteCopy>, Fault> {
+            $crate::delivery::copies_of(self.rows(), since, object)
+        }
+
+        fn first_copies(&self, since: Revision, limit: usize) -> Result<Vec<Item>, Fault> {
+            $crate::delivery::items(self.rows(), since, None, limit)
+        }
+
         fn verifier(&self, id: &ObjectId) -> Result<Option<StoredHash>, Fault> {
             verifier::find(self.rows(), id)
         }

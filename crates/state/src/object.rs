@@ -50,6 +50,17 @@ pub(super) fn find(
     rows.get(&TABLE, id.as_bytes(), decode)
 }
 
+/// Up to `limit` objects that follow the id.
+pub(super) fn after(
+    rows: &impl StateTableReader,
+    id: &ObjectId,
+    limit: usize,
+) -> Result<Vec<DirectoryObject>, Fault> {
+    crate::scan::first_rows(rows, &TABLE, Some(id.as_bytes()), limit, |_, value| {
+        decode(value)
+    })
+}
+
 pub(super) fn is_there(rows: &impl StateTableReader, id: &ObjectId) -> Result<bool, Fault> {
     let found = rows.get(&TABLE, id.as_bytes(), |_| Ok(()))?;
     Ok(found.is_some())

@@ -65,6 +65,7 @@ stored_oneof! {
         ReadOnly => ReadOnly(proto::Nothing {}),
         ClaimWithoutSource => ClaimWithoutSource(proto::Nothing {}),
         ClaimForStaff => ClaimForStaff(proto::Nothing {}),
+        NoSuchGroup => NoSuchGroup(proto::Nothing {}),
     }
 }
 

@@ -8,7 +8,9 @@ use quorid_directory::{
     GroupMemberChange, GroupMembership, HistoryRecord, HistoryRecordSummary, HolderName,
     LoginNameReservation, ObjectId, ObjectKind, RequestId, Revision, Schema, SsoConfiguration,
     StagedChange, StagedChangeId, StateChangeEvent, StateView, StoredHash, Time, TokenId,
-    UniqueValueKey, decide, reject_above_level,
+    UniqueValueKey, decide,
+    delivery::{Item, Receiver, ReceiverId, RemoteCopy},
+    reject_above_level,
 };
 use quorid_storage::{
     Fault, IntoStorageFault as _, RaftLogPosition, StateTableReader as _, TableWriteBatch,
@@ -17,7 +19,7 @@ use quorid_storage::{
 use super::{
     account_invitation, assertion, change,
     command::PartlyDecodedLogCommand,
-    expirations, last_login,
+    deadline, delivery, expirations, last_login,
     lookups::uncached_lookups,
     member, object, outcome, redaction, revocation, schema,
     single_values::{
@@ -225,6 +227,22 @@ impl<'b, 't> StateWriteBatch<'b, 't> {
             }
             StateChangeEvent::MemberAdded(membership) => member::put(self.batch, membership),
             StateChangeEvent::MemberRemoved(membership) => member::remove(self.batch, membership),
+            StateChangeEvent::MembershipEndSet { membership, end } => {
+                deadline::set_end(self.batch, membership, *end)
+            }
+            StateChangeEvent::DeadlineStored(it) => {
+                self.batch.insert(&deadline::TABLE, &deadline::key(it), &[])
+            }
+            StateChangeEvent::DeadlineRemoved(it) => {
+                self.batch.remove(&deadline::TABLE, &deadline::key(it))
+            }
+            StateChangeEvent::ReceiverStored(it) => delivery::put(self.batch, it),
+            StateChangeEvent::ReceiverRemoved(id) => self
+                .batch
+                .remove(&delivery::TABLE, &delivery::receiver_key(id)),
+            StateChangeEvent::CopySet { since, item, copy } => {
+                delivery::set_copy(self.batch, *since, item, copy.as_ref())
+            }
             StateChangeEvent::MembershipsSuspended { group } => {
                 self.batch.insert(&member::SUSPENDED, group.as_bytes(), &[])
             }

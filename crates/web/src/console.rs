@@ -10,12 +10,14 @@ mod changes;
 mod cluster;
 mod confirmation;
 mod deleted;
+mod deliveries;
 mod factor_reset;
 mod factors;
 mod fields;
 mod file_forms;
 mod importing;
 mod invitations;
+mod joining;
 mod links;
 mod lists;
 mod live;
@@ -482,6 +484,8 @@ async fn page(visit: &Visit, headers: &HeaderMap) -> Result<Reply, ServiceError>
         Route::Create => objects::create(visit, is_group).await,
         Route::Import => importing::route(visit).await,
         Route::Invitations => invitations::route(visit).await,
+        Route::Deliveries(route) => Box::pin(deliveries::route(visit, route, name)).await,
+        Route::Access => joining::route(visit).await,
         Route::Deleted => deleted::list(visit).await,
         Route::Restore => deleted::restore(visit).await,
         Route::Changes => changes::latest(visit).await,

@@ -360,7 +360,9 @@ impl RandomRaftLogEntryGenerator {
                 self.login_name().as_str().to_owned()
             }
             AttributeSyntax::RealName => self.real_name().as_str().to_owned(),
-            AttributeSyntax::GroupName => self.group_name().as_str().to_owned(),
+            AttributeSyntax::GroupName | AttributeSyntax::GroupReference => {
+                self.group_name().as_str().to_owned()
+            }
             AttributeSyntax::Role => self.chance.choose(&Role::ALL).as_str().to_owned(),
             AttributeSyntax::Line { .. }
             | AttributeSyntax::Text { .. }

@@ -81,12 +81,12 @@ class Cluster:
         answer: dict[str, Any] = json.loads(self.run(*arguments, "--output", "json"))
         return answer
 
-    def follow_page(self, begin: str, addresses: dict[str, str]) -> str:
-        """Runs the command of docs/operations/sso.md that begins like this, and returns its output. `addresses` are the
-        ones to use instead of those on the page."""
-        command = next((line for line in PAGE.read_text().splitlines() if line.strip().startswith(begin)), None)
+    def follow_page(self, begin: str, addresses: dict[str, str], page: Path = PAGE) -> str:
+        """Runs the command of a page that begins like this, and returns its output. `addresses` are the ones to use
+        instead of those on the page."""
+        command = next((line for line in page.read_text().splitlines() if line.strip().startswith(begin)), None)
         if command is None:
-            raise RuntimeError(f"{PAGE} has no command that begins with: {begin}")
+            raise RuntimeError(f"{page} has no command that begins with: {begin}")
         for documented, used in addresses.items():
             command = command.replace(documented, used)
         print(f"$ {command.strip()}", flush=True)

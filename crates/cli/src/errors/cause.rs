@@ -84,6 +84,10 @@ causes! {
     CheckFailed = "CHECK_FAILED",
     /// `quorid salvage` could not bring back all changes.
     NotSalvaged = "NOT_SALVAGED",
+    /// The app has no receiver of deliveries.
+    NoReceiver = "NO_RECEIVER",
+    /// An app has not confirmed a change or a test message.
+    NotDelivered = "NOT_DELIVERED",
     /// The writing clients in the tour of `quorid demo` got no acknowledgement in time.
     WritesStandStill = "WRITES_STAND_STILL",
     /// A client in the tour of `quorid demo` was not informed of a new leader in time.

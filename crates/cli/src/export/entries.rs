@@ -6,7 +6,7 @@ use std::{
 };
 
 use futures_util::StreamExt as _;
-use quorid_api::{Account, AccountName, Client, Error, Read, Reason};
+use quorid_api::{Account, AccountName, Error, Read, Reason};
 use quorid_directory::{ObjectKind, POSIX_NUMBER, Schema, SchemaAttribute};
 use quorid_formats::{
     groups::ParsedGroup,
@@ -16,7 +16,8 @@ use quorid_formats::{
 use quorid_ldap::LdapTreeLayout;
 
 use crate::{
-    destination::CliOutputDestination, errors::CommandFailure, group::with_members, record::SERVICE,
+    context::Context, destination::CliOutputDestination, errors::CommandFailure,
+    group::with_members, record::SERVICE,
 };
 
 /// LDAP attribute that OpenLDAP knows only with an additional schema.
@@ -29,7 +30,7 @@ const OF_POSIX: [&str; 3] = ["homeDirectory", "loginShell", "gecos"];
 
 /// Writes accounts and groups as LDIF entries below a base DN.
 pub(super) struct LdifExporter<'a> {
-    client: &'a Client,
+    context: &'a Context,
     read: Read,
     schema: &'static Schema,
     tree: LdapTreeLayout,
@@ -46,7 +47,7 @@ type AttributeLine = (String, String);
 
 impl<'a> LdifExporter<'a> {
     pub(super) fn new(
-        client: &'a Client,
+        context: &'a Context,
         read: Read,
         schema: &'static Schema,
         base: &str,
@@ -56,7 +57,7 @@ impl<'a> LdifExporter<'a> {
             CommandFailure::usage(why).hint("--base dc=example,dc=org")
         })?;
         let mut entries = Self {
-            client,
+            context,
             read,
             schema,
             tree,
@@ -74,15 +75,15 @@ impl<'a> LdifExporter<'a> {
         to: &mut CliOutputDestination,
     ) -> Result<[u64; 2], CommandFailure> {
         let mut counts = [0, 0];
-        let mut accounts = pin!(self.client.accounts(self.read));
+        let mut accounts = pin!(self.context.client.accounts(self.read));
         while let Some(account) = accounts.next().await {
             self.account(&account?).await?;
             to.add(&self.text.take())?;
             counts[0] += 1;
         }
-        let mut groups = pin!(self.client.groups(self.read));
+        let mut groups = pin!(self.context.client.groups(self.read));
         while let Some(group) = groups.next().await {
-            if let Some(group) = with_members(group?, self.read, self.client).await? {
+            if let Some(group) = with_members(group?, self.read, self.context).await? {
                 self.group(&group).await?;
                 to.add(&self.text.take())?;
                 counts[1] += 1;
@@ -278,7 +279,7 @@ impl<'a> LdifExporter<'a> {
             return Ok(known.clone());
         }
         let name = AccountName::meant_by(id);
-        let dn = match self.client.get_account(&name, self.read).await {
+        let dn = match self.context.client.get_account(&name, self.read).await {
             Ok(account) if account.kind == SERVICE => {
                 Some(self.tree.entry(ObjectKind::Service, &account.login_name))
             }

@@ -3,7 +3,7 @@
 use std::pin::pin;
 
 use futures_util::StreamExt as _;
-use quorid_api::{Client, Error, Group, GroupName, Read, Reason};
+use quorid_api::{Error, Group, GroupName, Read, Reason};
 use quorid_directory::Schema;
 use quorid_formats::{
     AccountFileFormat,
@@ -16,6 +16,7 @@ use crate::{
     errors::CommandFailure,
     export::{ExportFileCliOptions, csv_line, json_line},
     record, schema,
+    terminal::escape,
 };
 
 pub(super) const EXPORT_EXAMPLES: &str = "\
@@ -65,7 +66,7 @@ pub(super) async fn export(
     let mut groups = pin!(context.client.groups(read));
     let mut count = 0;
     while let Some(group) = groups.next().await {
-        let Some(line) = with_members(group?, read, &context.client).await? else {
+        let Some(line) = with_members(group?, read, context).await? else {
             continue;
         };
         to.add(&match format {
@@ -84,11 +85,12 @@ pub(super) async fn export(
     Ok(())
 }
 
-/// Reads the members of a group. None if the group was deleted meanwhile.
+/// Reads the permanent members of a group: an import would make the others permanent too. None if the group was deleted
+/// meanwhile.
 pub(crate) async fn with_members(
     group: Group,
     read: Read,
-    client: &Client,
+    context: &Context,
 ) -> Result<Option<ParsedGroup>, CommandFailure> {
     let mut line = ParsedGroup {
         group_name: group.group_name,
@@ -103,14 +105,21 @@ pub(crate) async fn with_members(
         );
         return Err(CommandFailure::fault(why));
     };
-    let mut members = pin!(client.members(GroupName::Id(id), read));
+    let (mut members, mut timed) = (pin!(context.client.members(GroupName::Id(id), read)), 0);
     while let Some(member) = members.next().await {
         match member {
+            Ok(member) if member.end_time.is_some() => timed += 1,
             Ok(member) if member.group_name.is_empty() => line.members.push(member.login_name),
             Ok(member) => line.member_groups.push(member.group_name),
             Err(Error::Rejected(why)) if why.reason == Reason::GroupNotFound => return Ok(None),
             Err(error) => return Err(error.into()),
         }
+    }
+    if timed > 0 {
+        let name = escape(&line.group_name);
+        context.out.warn(&format!(
+            "{name}: {timed} memberships that end are left out; only a backup keeps them"
+        ));
     }
     Ok(Some(line))
 }

@@ -27,6 +27,8 @@ pub(super) struct NetEffect {
     pub(super) has_other_password: bool,
     /// The last change of each member, by id.
     pub(super) members: BTreeMap<String, MemberChange>,
+    /// Whether each member whose end has changed has one now, by id.
+    pub(super) ends: BTreeMap<String, bool>,
     /// The last change of each token or second factor, by id.
     pub(super) tokens: BTreeMap<String, TokenChange>,
 }
@@ -81,6 +83,12 @@ impl NetEffect {
         let members = change.members.iter();
         self.members
             .extend(members.map(|it| (it.id.clone(), it.clone())));
+        self.ends.extend(
+            change
+                .ends
+                .iter()
+                .map(|it| (it.id.clone(), it.after.is_some())),
+        );
         for token in &change.tokens {
             // A token that the changes create and revoke never reached the cluster.
             if self.tokens.remove(&token.id).is_none() {

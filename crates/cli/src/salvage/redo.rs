@@ -374,9 +374,27 @@ impl<'a> LostChangeWriter<'a> {
 
     /// Changes members one by one, so that a member that is gone does not keep the others out.
     async fn change_members(&mut self, effect: &NetEffect, group: Uuid) -> CommandResult {
+        for (id, _) in effect
+            .ends
+            .iter()
+            .filter(|(id, _)| !effect.members.contains_key(*id))
+        {
+            self.warn(
+                effect,
+                &format!("the end of the membership of {id} was changed: repeat this by hand"),
+            );
+        }
         for member in effect.members.values() {
             // A member without a name is deleted in the copy.
             if member.display_name.is_empty() {
+                continue;
+            }
+            if member.added && effect.ends.get(&member.id) == Some(&true) {
+                let name = &member.display_name;
+                self.warn(
+                    effect,
+                    &format!("{name} was a member for a time, and is not added again"),
+                );
                 continue;
             }
             let Some(id) = self.id_of(&member.id) else {

@@ -45,7 +45,9 @@ fn samples(attribute: &SchemaAttribute) -> Vec<String> {
     let samples = match attribute.syntax {
         AttributeSyntax::LoginName => ["ana", "ana"],
         AttributeSyntax::RealName => ["Ana Lima", "Ana Lima"],
-        AttributeSyntax::GroupName => ["Head office", "Head office"],
+        AttributeSyntax::GroupName | AttributeSyntax::GroupReference => {
+            ["Head office", "Head office"]
+        }
         AttributeSyntax::Line { .. } => ["a line, with a comma", "another"],
         AttributeSyntax::Text { .. } => ["two\nlines", "one"],
         AttributeSyntax::Mail => ["Ana.Lima@example.org", "ana+b@example.org"],

@@ -199,6 +199,45 @@ async fn an_unencrypted_backup_restores_apps_apis_and_machines_and_needs_new_key
     assert_eq!(answer["scope"], "read", "{answer}");
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn a_restored_cluster_delivers_nothing_until_an_operator_resumes() {
+    let mut directory = CliTestCluster::start().await;
+    directory.set_up_sso();
+    directory.fill();
+    directory.succeed(&["group", "add", "staff", "ana", "--for", "2h"]);
+    let listener = std::net::TcpListener::bind("127.0.0.1:0").expect("a port");
+    let address = format!("http://{}/", listener.local_addr().expect("an address"));
+    directory.succeed(&["delivery", "add", "audit", "--webhook", &address]);
+    let members = directory.succeed(&["group", "show", "staff"]);
+    let (file, config) = (directory.path("monday.backup"), directory.path("s1.toml"));
+    directory.succeed(&["backup", &file]);
+    directory.cluster.stop(0).await.expect("stopped");
+    fs::remove_dir_all(directory.file("s1")).expect("removed");
+    directory.succeed(&["restore", &file, "--server-config", &config]);
+    directory.cluster.start(0).await.expect("started");
+    directory.cluster.wait_ready(PATIENCE).await.expect("ready");
+
+    assert_eq!(directory.succeed(&["group", "show", "staff"]), members);
+    let waited = directory.run(&["disable", "ana", "--wait"]);
+    let receipt = String::from_utf8_lossy(&waited.stdout);
+    assert_eq!(waited.status.code(), Some(7));
+    assert!(
+        receipt.contains("because the cluster was restored"),
+        "{receipt}"
+    );
+
+    directory.succeed(&["sso", "rekey", "--yes"]);
+    directory.succeed(&["delivery", "secret", "audit"]);
+    listener.set_nonblocking(true).expect("set");
+    assert!(listener.accept().is_err());
+    directory.succeed(&["delivery", "resume", "audit"]);
+    let listener = tokio::net::TcpListener::from_std(listener).expect("a listener");
+    tokio::time::timeout(PATIENCE, listener.accept())
+        .await
+        .expect("a webhook")
+        .expect("accepted");
+}
+
 impl CliTestCluster {
     /// Runs a `quorid` command that needs no cluster and must fail with exit code 2. Returns its error message.
     fn refuse_alone(&self, arguments: &[&str]) -> String {

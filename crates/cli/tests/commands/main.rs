@@ -39,5 +39,6 @@ mod spellings;
 mod ssh_keys;
 mod sso;
 mod surface;
+mod timed_members;
 mod tokens;
 mod unread;

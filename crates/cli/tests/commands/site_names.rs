@@ -38,17 +38,23 @@ async fn attributes_of_the_site_keep_their_names_in_searches_and_files() {
     }
     let values: String = names.iter().map(|it| format!(" --set {it}=ours")).collect();
     run(&directory, &format!("create ana Ana{values}"));
-    let filter = names.join("=ours and ") + "=ours";
+    // A filter has a limited number of conditions.
+    let filters: Vec<_> = names
+        .chunks(16)
+        .map(|it| it.join("=ours and ") + "=ours")
+        .collect();
     for format in ["csv", "jsonl", "ldif"] {
         let exported = directory.succeed(&["export", "--format", format]);
         let file = directory.write_file(&format!("people.{format}"), &exported);
         directory.erase("ana");
         directory.succeed(&["import", &file]);
-        assert_eq!(
-            directory.succeed(&["get", "users", "--where", &filter]),
-            "ana\n",
-            "{format}"
-        );
+        for filter in &filters {
+            assert_eq!(
+                directory.succeed(&["get", "users", "--where", filter]),
+                "ana\n",
+                "{format}"
+            );
+        }
     }
 
     run(&directory, "schema add quoridopensapp --of groups");

@@ -5,6 +5,7 @@ use sha2::{Digest, Sha256};
 use super::{Command, GroupMemberEdits, HashChange, ObjectSelector, Operation, TokenSelector};
 use crate::account_invitation::InvitationStep;
 use crate::definition::AttributeProperties;
+use crate::delivery::Control;
 use crate::edit::{AttributeEdit, EditAction};
 use crate::model::Revision;
 use crate::revocation::{HolderName, HolderRevocation};
@@ -172,6 +173,32 @@ impl Command {
                 hash.tag(24).selector(account);
                 hash.each(factor, |hash, id| hash.bytes(id.as_bytes()))
             }
+            Operation::AddTimedMembers(it) => {
+                hash.tag(41)
+                    .selector(&it.group)
+                    .version(it.expected_version);
+                hash.selectors(&it.members)
+                    .optional_number(it.duration_ms)
+                    .text(&it.reason)
+            }
+            Operation::Join(it) => {
+                hash.tag(42).bytes(it.group.as_bytes());
+                hash.number(it.duration_ms).text(&it.reason)
+            }
+            Operation::PassDeadline => hash.tag(43),
+            Operation::ControlReceiver(it) => {
+                hash.tag(44).selector(&it.app).text(it.protocol.as_str());
+                match it.control {
+                    Control::Pause => hash.tag(1),
+                    Control::Resume => hash.tag(2),
+                    Control::Compare => hash.tag(3),
+                    Control::Approve(count) => hash.tag(4).number(count),
+                    Control::Rewind(to) => hash.tag(5).number(to.0),
+                    // A server encrypts the secret anew for a retry.
+                    Control::SetSecret(_) => hash.tag(6),
+                }
+            }
+            Operation::ReportDeliveries(it) => hash.tag(45).number(it.after.0),
             Operation::RaiseLevel { to } => hash.tag(12).bytes(to.0.to_be_bytes()),
         };
         hash.finish()

@@ -86,10 +86,9 @@ impl<V: StateView> OperationExecution<'_, V> {
         let mut edits = first.edits.clone();
         edits.push(AttributeEdit::set(SECOND_FACTORS, kind));
         let changes = RequestedObjectChanges {
-            edits: &edits,
             verifier: &HashChange::Remove,
-            members: None,
             password_by: Some(self.principal),
+            ..RequestedObjectChanges::of_attributes(&edits)
         };
         let mut executed = change(view, self.revision, self.stamp, account, &changes)?;
         if let Some(HistoryRecord::Object(record)) = executed.record.as_deref_mut() {

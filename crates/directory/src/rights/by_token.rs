@@ -1,6 +1,6 @@
 //! Restrictions of what a client can do with a token, in addition to the rights of the token's account.
 
-use super::{Action, PasswordAction, Role, roles_of};
+use super::{Action, PasswordAction, Role, is_privileged, roles_of};
 use crate::execute::{ExecutionError, reject};
 use crate::factor::{LoginRequirement, replaces_password};
 use crate::id::ObjectId;
@@ -90,7 +90,7 @@ fn has_entitled_maker<O: ObjectView>(objects: &O, link: &AccountToken) -> Result
         ChangeAuthor::Account(id) if *id == link.account => true,
         ChangeAuthor::Account(id) if roles_of(objects, id)?.contains(&Role::Operator) => true,
         ChangeAuthor::Account(_) | ChangeAuthor::Unauthenticated => {
-            roles_of(objects, &link.account)?.is_empty()
+            !is_privileged(objects, &link.account)?
         }
     })
 }

@@ -320,6 +320,12 @@ fn assert_told_truly(outcome: &CommandOutcome, events: &[StateChangeEvent]) {
         | StateChangeEvent::TimedRequestsFloorRaised { .. }
         | StateChangeEvent::LastLoginStored { .. }
         | StateChangeEvent::LastLoginRemoved { .. }
+        | StateChangeEvent::MembershipEndSet { .. }
+        | StateChangeEvent::DeadlineStored(_)
+        | StateChangeEvent::DeadlineRemoved(_)
+        | StateChangeEvent::ReceiverStored(_)
+        | StateChangeEvent::ReceiverRemoved(_)
+        | StateChangeEvent::CopySet { .. }
         | StateChangeEvent::SsoConfigured(_)
         | StateChangeEvent::LoginEpochBegun(_)
         | StateChangeEvent::LogoutNoticeStored(_)

@@ -32,6 +32,7 @@ mod sso;
 mod staged;
 mod support;
 mod suspended;
+mod timed_members;
 mod tokens;
 mod values;
 mod vouching;

@@ -1,8 +1,8 @@
 //! Tests of the rules for service accounts, with which programs log in.
 
 use crate::support::{
-    CommandExecutingTestDirectory, account_id, by_login, change, create, create_group, logged_in,
-    members, set, verifier,
+    CommandExecutingTestDirectory, account_id, by_group_name, by_login, change, create,
+    create_group, delete, logged_in, members, set, verifier,
 };
 use quorid_directory::{
     Action, ObjectKind, Operation, Principal, Rejection, Role, SchemaViolation, Time, authorize,
@@ -77,4 +77,34 @@ fn only_user_managers_create_services_and_unauthenticated_clients_cannot_change_
             role
         })
     );
+}
+
+#[test]
+fn only_operators_change_an_app_that_gets_deliveries() {
+    let mut log = CommandExecutingTestDirectory::new();
+    for operation in [
+        create_service(1, "manager"),
+        create_service(2, "wiki"),
+        change(
+            by_login("wiki"),
+            vec![set("scim_address", "https://wiki.example.org/scim")],
+        ),
+        create_group(3, "managers"),
+        change(by_group_name("managers"), vec![set("role", "user_manager")]),
+        members("managers", vec![by_login("manager")], vec![]),
+    ] {
+        log.run(operation).expect("done");
+    }
+    for principal in [logged_in(1, 1), logged_in(2, 2)] {
+        for operation in [
+            delete(by_login("wiki")),
+            change(by_login("wiki"), vec![set("disabled", "true")]),
+        ] {
+            let refused = log.run_as(&principal, operation);
+            assert!(
+                matches!(refused, Err(Rejection::NotPermitted { .. })),
+                "{refused:?}"
+            );
+        }
+    }
 }

@@ -110,6 +110,16 @@ fn of_object(whole: proto::Change, shown: &VisibleChange, record: &ChangeRecord)
         created: token.created,
         purpose: token.purpose.as_str().to_owned(),
     });
+    let ends = record
+        .ends
+        .iter()
+        .zip(&shown.ends)
+        .map(|(it, name)| proto::EndChange {
+            id: it.member.to_string(),
+            display_name: name.clone(),
+            before: it.before.map(timestamp),
+            after: it.after.map(timestamp),
+        });
     let groups = record.groups.iter();
     let groups = groups
         .map(|it| name(ObjectKind::Group, &it.group))
@@ -141,6 +151,8 @@ fn of_object(whole: proto::Change, shown: &VisibleChange, record: &ChangeRecord)
         groups_left,
         groups_joined,
         tokens: tokens.collect(),
+        ends: ends.collect(),
+        reason: record.reason.clone(),
         reverts: record.reverts.map_or(0, |revision| revision.0),
         ..whole
     }

@@ -2,7 +2,8 @@
 
 use quorid_api::proto;
 use quorid_directory::{
-    GroupMemberEdits, GroupName, InvalidObjectId, ObjectKind, ObjectSelector, Schema,
+    GroupMemberEdits, GroupName, InvalidObjectId, ObjectKind, ObjectSelector, Schema, TimedMembers,
+    parse_reason,
 };
 use quorid_service::{ChangeRequest, CreateRequest, GroupMember, VisibleObject};
 
@@ -67,6 +68,28 @@ pub(crate) fn members(add: &[String], remove: &[String]) -> Result<GroupMemberEd
         ))),
         None => Ok(GroupMemberEdits { add, remove }),
     }
+}
+
+/// Parses a request for memberships that end.
+pub(crate) fn timed_members(
+    request: &proto::AddTimedMembersRequest,
+) -> Result<TimedMembers, RequestError> {
+    if request.permanent != (request.seconds == 0) {
+        return Err(RequestError::Message(
+            "give either `seconds` or `permanent`".to_owned(),
+        ));
+    }
+    let reason = parse_reason(&request.reason).map_err(|why| RequestError::Value {
+        attribute: "reason".to_owned(),
+        why,
+    })?;
+    Ok(TimedMembers {
+        group: group_name(&request.name)?,
+        expected_version: expected_version(&request.etag)?,
+        members: members(&request.add, &[])?.add,
+        duration_ms: (!request.permanent).then(|| u64::from(request.seconds) * 1_000),
+        reason,
+    })
 }
 
 fn object_names(names: &[String]) -> Result<Vec<ObjectSelector>, RequestError> {
@@ -136,5 +159,6 @@ pub(crate) fn member(member: &GroupMember) -> proto::Member {
         id: member.id.to_string(),
         login_name,
         group_name,
+        end_time: member.end.map(timestamp),
     }
 }

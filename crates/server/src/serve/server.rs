@@ -14,6 +14,7 @@ use quorid_net::{
 };
 use quorid_node::{ClusterNodeConfig, ObservedCluster, RaftNode, StartingClusterNode, peer_port};
 use quorid_outbound::{
+    deliveries::Dispatcher,
     logout_notices::LogoutNoticeSender,
     mail::{self, MailClient, invitations::InvitationSender},
 };
@@ -66,6 +67,7 @@ pub struct RunningServer {
     peers: JoinHandle<()>,
     /// Task that makes the scheduled backups, if they are configured.
     backups: Option<JoinHandle<()>>,
+    deliveries: JoinHandle<()>,
     audit: Option<Arc<AuditLineQueue>>,
 }
 
@@ -208,12 +210,18 @@ impl RunningServer {
                 .spawn(service.sweep_stale_logins()),
         );
         service.rotate_signing_keys_when_due(Arc::clone(&threads));
+        drop(threads.connection_runtime().spawn(service.pass_deadlines()));
+        let apps =
+            http_client::Client::new(network, Some(tls.client_config_apps(public_authorities)?));
+        let dispatcher = Dispatcher {
+            service: Arc::downgrade(&service),
+            client: apps.clone(),
+            repeat_after: config.delivery_repeat,
+        };
+        let deliveries = threads.connection_runtime().spawn(dispatcher.run());
         let notices = LogoutNoticeSender {
             service: Arc::downgrade(&service),
-            client: http_client::Client::new(
-                network,
-                Some(tls.client_config_apps(public_authorities)?),
-            ),
+            client: apps.clone(),
         };
         drop(threads.connection_runtime().spawn(notices.run()));
         if let Some(client) = mail.clone() {
@@ -227,6 +235,7 @@ impl RunningServer {
             has_default_console_address: config.console_address == config.own.client_address,
             service,
             mail,
+            apps,
             metrics: Arc::clone(&metrics),
             traces,
             expiry,
@@ -288,6 +297,7 @@ impl RunningServer {
             other_ports,
             peers,
             backups,
+            deliveries,
             audit,
         })
     }
@@ -339,6 +349,7 @@ impl RunningServer {
             // Aborting the backup task also deletes the partial file of a running backup.
             backups.abort();
         }
+        self.deliveries.abort();
         let stopped = self.node.shutdown().await;
         self.phase.send_replace(ShutdownPhase::Closing);
         // This server has stopped as a cluster member, so connections from other servers have no

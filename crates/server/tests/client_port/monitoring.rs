@@ -26,6 +26,8 @@ async fn rules_dashboard_and_documentation_name_metrics_that_a_server_has() {
     let mut asking = cluster(&server.connect_without_certificate().await);
     let asked = asking.get_cluster(GetClusterRequest {}).await;
     asked.expect("answered");
+    // Among its accounts is a receiver of deliveries.
+    crate::rights::fill(&server.connect_as_operator().await).await;
     let text = server.get("/metrics").await;
     let samples = text.lines().filter(|line| !line.starts_with('#'));
     let samples: Vec<_> = samples

@@ -51,6 +51,8 @@ const TABLE: &[(&str, &str)] = &[
     ("DeleteGroup", "oOm"),
     ("ChangeMembers", "oOm"),
     ("ChangeMembers of a group that has a role", "oO"),
+    ("AddTimedMembers", "oOm"),
+    ("AddTimedMembers to a group that has a role", "oO"),
     ("ListMembers", READERS),
     ("ListAttributes", READERS),
     ("AddAttribute", "oO"),
@@ -101,6 +103,11 @@ const TABLE: &[(&str, &str)] = &[
     ("RaiseLevel of the Cluster", "oO"),
     ("Backup", "oO"),
     ("SendTestMail", "oO"),
+    ("ListReceivers", "oO"),
+    ("ControlReceiver", "oO"),
+    ("TestReceiver", "oO"),
+    ("PreviewDeliveries", "oO"),
+    ("GetReceipt", "oOm"),
     ("GetSso", "oO"),
     ("ChangeSso", "oO"),
     ("PreviewClaims", "oO"),
@@ -173,7 +180,18 @@ pub(crate) async fn fill(operator: &Channel) {
         account.kind = "service".to_owned();
         account.real_name.clear();
     }
-    people.create_account(service).await.expect("made");
+    let mut hook = service.clone();
+    if let Some(account) = &mut hook.account {
+        "hook".clone_into(&mut account.login_name);
+        // Without a secret, nothing is sent there.
+        account.attributes = vec![Attribute {
+            name: "webhook_address".to_owned(),
+            values: vec!["https://audit.example.org/hook".to_owned()],
+        }];
+    }
+    for service in [service, hook] {
+        people.create_account(service).await.expect("made");
+    }
     for (name, role) in [
         ("operators", Some("operator")),
         ("managers", Some("user_manager")),
@@ -285,6 +303,7 @@ async fn every_call_is_allowed_as_in_the_table() {
                 "Watch",
                 "CheckPassword",
                 "Preview",
+                "TestReceiver",
             ];
             if !refused && !reads.iter().any(|call| what.starts_with(call)) {
                 let change = noted.iter().filter(|line| line["action"] != "login");
@@ -370,6 +389,7 @@ fn the_table_has_every_call_of_the_api() {
         include_str!("../../../api/proto/quorid/v1/changes.proto"),
         include_str!("../../../api/proto/quorid/v1/cluster.proto"),
         include_str!("../../../api/proto/quorid/v1/deleted.proto"),
+        include_str!("../../../api/proto/quorid/v1/deliveries.proto"),
         include_str!("../../../api/proto/quorid/v1/factors.proto"),
         include_str!("../../../api/proto/quorid/v1/mail.proto"),
         include_str!("../../../api/proto/quorid/v1/invitations.proto"),

@@ -55,6 +55,9 @@ impl Sso<'_> {
         let access = Access::of_grant(&active, scopes, api);
         let (claims, response) = self.sign_access_token(sso, client, &access, u64::MAX);
         let id_token = scopes.contains(OauthScope::Openid).then(|| {
+            let until_ms = active
+                .profile
+                .relied_until_ms(&[&active.app], || active.user.claims(&scopes));
             let id_token = IdTokenClaims {
                 client_id: &claims.client_id,
                 user: &active.user,
@@ -66,7 +69,7 @@ impl Sso<'_> {
                 amr: &self.authentication_methods(app, &active),
                 authenticated_at_ms: active.grant.logged_in.0,
                 issued_at_ms: claims.issued_at_ms,
-                expires_at_ms: claims.issued_at_ms + app.id_token_lifetime_ms,
+                expires_at_ms: until_ms.min(claims.issued_at_ms + app.id_token_lifetime_ms),
             };
             let key = sso.signing_key(app.signing_algorithm);
             SecretFromOauthClient::new(key.sign(ID_TOKEN_TYPE, &id_token.claims(&sso.issuer)))
@@ -78,7 +81,8 @@ impl Sso<'_> {
         }
     }
 
-    /// Signs an access token that expires no later than `until_ms`. Returns its claims, and a response with it alone.
+    /// Signs an access token that expires no later than `until_ms`, or than a membership that it relies on. Returns its
+    /// claims, and a response with it alone.
     pub(super) fn sign_access_token(
         self,
         sso: &Issuer,
@@ -87,12 +91,21 @@ impl Sso<'_> {
         until_ms: u64,
     ) -> (OauthAccessTokenClaims, OauthTokenResponse) {
         let now_ms = self.service.clock.now().0;
-        let claims = OauthAccessTokenClaims {
+        let mut claims = OauthAccessTokenClaims {
             id: self.new_token_id(),
             issued_at_ms: now_ms,
             expires_at_ms: until_ms.min(now_ms + ACCESS_TOKEN_MS),
             ..access.token_claims(client)
         };
+        let services: Vec<_> = access
+            .actors
+            .iter()
+            .chain([&*access.app, access.receiver()])
+            .collect();
+        let relied_until_ms = access
+            .profile
+            .relied_until_ms(&services, || access.signed_claims(&sso.issuer, &claims));
+        claims.expires_at_ms = claims.expires_at_ms.min(relied_until_ms);
         let key = sso.signing_key(signing_algorithm(access.receiver()));
         let token = key.sign(
             ACCESS_TOKEN_TYPE,

@@ -11,7 +11,7 @@ use quorid_languages::Language;
 use quorid_service::{AllowedObjectActions, Reader, ServiceError};
 
 use super::{
-    apps, factor_reset, invitations, links,
+    apps, deliveries, factor_reset, invitations, links,
     lists::columns::AccountState,
     memberships, new_password,
     objects::{self, Subject},
@@ -49,6 +49,7 @@ pub(super) async fn page(visit: &Visit, subject: &Subject) -> Result<Page, Servi
     }
     page = page.section(objects::facts(visit, reading, account)?);
     activity::add(&mut page, visit, subject).await?;
+    deliveries::receipt::add(&mut page, visit, account).await?;
     Ok(page.section(memberships::groups(visit, reading, account)?))
 }
 

@@ -291,6 +291,7 @@ pub(super) async fn page(
     }
     let account = objects::path(app.kind, app.id);
     page = page
+        .link("Deliveries", Url::Receivers(app.id))
         .link("Service account", account)
         .link("History", Url::History(Object::of(app.kind, app.id)));
     let (settings, addresses) = settings(visit, &app, None)?;

@@ -231,6 +231,16 @@ fn of_object(
             false => format!("Removed member: {name}"),
         });
     }
+    for (end, name) in record.ends.iter().zip(&change.ends) {
+        if let Some(after) = end.after {
+            lines.push(format!("Member until {}: {name}", visit.time(after)));
+        } else if record.members.iter().all(|it| it.member != end.member) {
+            lines.push(format!("Permanent member: {name}"));
+        }
+    }
+    if !record.reason.is_empty() {
+        lines.push(format!("Reason: {}", record.reason));
+    }
     let unnamed = record.members.len() - change.members.len();
     if unnamed > 0 {
         lines.push(format!("Further changes of members: {unnamed}"));

@@ -6,6 +6,7 @@ use quorid_runtime::access::AccessDenied;
 use quorid_service::{Caller, LoginCredentials, ServiceError};
 
 use super::{
+    deliveries::DeliveryRoute,
     members::WebConsoleClusterPage,
     routes::{ObjectRoute, Route},
     visit::Visit,
@@ -59,7 +60,9 @@ pub(super) fn login_first(visit: &Visit, route: Route) -> Option<String> {
         | Route::CreateApp(_)
         | Route::Cluster(WebConsoleClusterPage::Change(_))
         | Route::Object(ObjectRoute::ChangeTokens) => path,
-        Route::Object(ObjectRoute::ChangeClientSecrets) => path.rsplit_once('/')?.0,
+        Route::Deliveries(DeliveryRoute::New) => "deliveries",
+        Route::Object(ObjectRoute::ChangeClientSecrets)
+        | Route::Deliveries(DeliveryRoute::Secret) => path.rsplit_once('/')?.0,
         _ => return None,
     };
     let is_recent = if visit.is_form() {

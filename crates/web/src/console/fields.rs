@@ -23,7 +23,7 @@ use crate::html::{
 pub(super) const ZONE_FIELD: &str = "zone";
 
 /// The sections of the form of an account or group, each with its attributes. The last one takes all others.
-const SECTIONS: [(&str, &[&str]); 8] = [
+const SECTIONS: [(&str, &[&str]); 9] = [
     (
         "Name",
         &[
@@ -52,6 +52,8 @@ const SECTIONS: [(&str, &[&str]); 8] = [
             "grants",
             "needs_second_factor",
             "needs_fresh_login",
+            "may_join",
+            "longest_membership",
         ],
     ),
     (
@@ -72,6 +74,15 @@ const SECTIONS: [(&str, &[&str]); 8] = [
     (
         "Claims",
         &["subject", "claim", "staff_claim", "group_filter"],
+    ),
+    (
+        "Deliveries",
+        &[
+            "scim_address",
+            "scim_adopts",
+            "scim_deletes",
+            "webhook_address",
+        ],
     ),
     ("Other", &[]),
 ];
@@ -102,6 +113,7 @@ pub(super) fn label(row: &SchemaAttribute) -> String {
     name.replace("Ssh ", "SSH ")
         .replace("Posix ", "POSIX ")
         .replace("Api ", "API ")
+        .replace("Scim ", "SCIM ")
 }
 
 /// Formats the values of an attribute for a web console page, one on each line. References to accounts are shown as
@@ -139,7 +151,10 @@ pub(super) fn shown_value(
 ) -> Result<String, ServiceError> {
     let text = value.to_string();
     let id = text.parse::<ObjectId>().ok();
-    let name = match id.filter(|_| row.syntax == AttributeSyntax::Reference) {
+    let name = match id.filter(|_| row.syntax.is_reference()) {
+        Some(id) if row.syntax == AttributeSyntax::GroupReference => {
+            reading.name_of(ObjectKind::Group, &id)?
+        }
         Some(id) => reading.name_of(ObjectKind::Person, &id)?,
         None => None,
     };
@@ -278,6 +293,9 @@ pub(super) fn field(row: &SchemaAttribute) -> HtmlFormField {
         _ if row.number == OPENS_APP => "Client IDs of apps, one on each line.",
         AttributeSyntax::Reference if several => "Login names, one on each line.",
         AttributeSyntax::Reference => "A login name.",
+        AttributeSyntax::GroupReference => {
+            "Groups whose members may join this one for a while, one on each line."
+        }
         AttributeSyntax::Time => "For example 2026-12-31T18:00:00Z.",
         AttributeSyntax::Role => "Each role includes those before it.",
         AttributeSyntax::TokenLifetime => "From 1m to 24h, for example 8h.",

@@ -2,8 +2,8 @@
 
 use http::StatusCode;
 use quorid_directory::{
-    DirectoryObject, GroupMemberEdits, GroupMembership, GroupName, LoginName, ObjectKind,
-    ObjectSelector, REAL_NAME, ROLE, Role,
+    DirectoryObject, GroupMemberEdits, GroupMembership, GroupName, LoginName, ObjectId, ObjectKind,
+    ObjectSelector, REAL_NAME, ROLE, Role, TimedMembers, parse_reason,
 };
 use quorid_service::{AllowedObjectActions, ChangeRequest, Reader, ServiceError};
 
@@ -15,14 +15,24 @@ use super::{
 };
 use crate::{
     html::page::{
-        ButtonForm, HtmlFormField, HtmlTable, HtmlTableCell, PageForm, PageLink, PageSection,
-        SuggestionKind, UnfinishedSearchNotice, non_empty,
+        ButtonForm, FormInputType, HtmlFormField, HtmlTable, HtmlTableCell, PageForm, PageLink,
+        PageSection, SuggestionKind, UnfinishedSearchNotice, non_empty,
     },
     url::{Object, Url, below_console},
 };
 
 /// Maximum number of groups that the page of their member lists.
 const GROUPS_MAX: usize = 100;
+/// Choices for the length of a new membership: a number of hours, or what happens to its end.
+const TERMS: [(&str, &str); 7] = [
+    ("", "no end"),
+    ("1", "1 hour"),
+    ("8", "8 hours"),
+    ("24", "1 day"),
+    ("168", "7 days"),
+    ("720", "30 days"),
+    ("permanent", "no end, even if it has one now"),
+];
 
 /// Creates the page section with the groups of an account or group, and the roles that they grant.
 pub(super) fn groups(
@@ -60,9 +70,9 @@ pub(super) fn groups(
         let mut row = vec![
             HtmlTableCell::link(group.name, path(ObjectKind::Group, group.id).into()),
             HtmlTableCell::text(if group.is_direct {
-                "direct"
+                with_end(visit, reading, (&group.id, &object.id), "direct")?
             } else {
-                "through another group"
+                "through another group".to_owned()
             }),
             HtmlTableCell::lines(granted),
         ];
@@ -95,15 +105,35 @@ pub(super) fn groups(
     })
 }
 
+/// Appends the end of a direct membership to a word, if it has one.
+fn with_end(
+    visit: &Visit,
+    reading: &Reader,
+    (group, member): (&ObjectId, &ObjectId),
+    word: &str,
+) -> Result<String, ServiceError> {
+    let end = reading.membership_end(group, member)?;
+    Ok(end.map_or(word.to_owned(), |end| {
+        format!("{word}, until {}", visit.time(end))
+    }))
+}
+
 fn add_form(to: String, label: &str, help: &str, kind: SuggestionKind) -> PageForm {
     PageForm {
         to,
-        fields: vec![HtmlFormField {
-            help: non_empty(help),
-            is_required: true,
-            suggestions: Some(kind),
-            ..HtmlFormField::new("add", label, "")
-        }],
+        fields: vec![
+            HtmlFormField {
+                help: non_empty(help),
+                is_required: true,
+                suggestions: Some(kind),
+                ..HtmlFormField::new("add", label, "")
+            },
+            HtmlFormField {
+                input: FormInputType::choice(TERMS),
+                ..HtmlFormField::new("term", "Membership for", "")
+            },
+            HtmlFormField::new("reason", "Reason, if it ends", ""),
+        ],
         submit: "Add",
         ..PageForm::default()
     }
@@ -120,7 +150,7 @@ pub(super) async fn members(
     let (here, text) = (path(group.kind, group.id), visit.query.get("q").trim());
     let table = match text {
         "" => all_members(visit, reading, group, allowed).await?,
-        text => matches(reading, group, allowed, text).await?,
+        text => matches(visit, reading, group, allowed, text).await?,
     };
     let search = PageForm {
         to: here.into(),
@@ -166,10 +196,11 @@ async fn all_members(
     let (memberships, has_more) = reading.members_page(&group.id, after, PAGE).await?;
     let mut rows = Vec::new();
     for membership in &memberships {
+        let direct = with_end(visit, reading, (&group.id, &membership.member), "yes")?;
         rows.extend(
             reading
                 .object(&membership.member)?
-                .map(|it| row(group, allowed, &it, true, "")),
+                .map(|it| row(group, allowed, &it, Some(&direct), "")),
         );
     }
     let mut table = HtmlTable::new(head(allowed), "It has no members.", rows.into_iter());
@@ -186,6 +217,7 @@ async fn all_members(
 }
 
 async fn matches(
+    visit: &Visit,
     reading: &Reader,
     group: &DirectoryObject,
     allowed: &AllowedObjectActions,
@@ -197,18 +229,18 @@ async fn matches(
         is_partial |= page.is_unfinished || page.objects.len() == limit;
         for object in page.objects.into_iter().filter(|it| it.id != group.id) {
             let memberships = reading.memberships(&object.id)?;
-            found.push((
-                memberships
-                    .iter()
-                    .any(|it| it.id == group.id && it.is_direct),
-                object,
-            ));
+            let is_member = memberships
+                .iter()
+                .any(|it| it.id == group.id && it.is_direct);
+            let direct =
+                is_member.then(|| with_end(visit, reading, (&group.id, &object.id), "yes"));
+            found.push((direct.transpose()?, object));
         }
     }
-    found.sort_by_key(|(is_member, _)| !is_member);
+    found.sort_by_key(|(direct, _)| direct.is_none());
     let rows = found
         .iter()
-        .map(|(is_member, object)| row(group, allowed, object, *is_member, text));
+        .map(|(direct, object)| row(group, allowed, object, direct.as_deref(), text));
     let mut table = HtmlTable::new(head(allowed), "Nothing was found.", rows);
     if is_partial {
         let query = form_urlencoded::Serializer::new(String::new())
@@ -229,15 +261,15 @@ fn head(allowed: &AllowedObjectActions) -> &'static [&'static str] {
     &["Name", "Real name or kind", "Direct member", "Action"][..3 + usize::from(allowed.members)]
 }
 
-/// Creates the row of an account or group. Its button returns to the results of the search for `text`.
+/// Creates the row of an account or group, with the text for a direct member. Its button returns to the results of the search for `text`.
 fn row(
     group: &DirectoryObject,
     allowed: &AllowedObjectActions,
     object: &DirectoryObject,
-    is_member: bool,
+    direct: Option<&str>,
     text: &str,
 ) -> Vec<HtmlTableCell> {
-    let (name, field) = if is_member {
+    let (name, field) = if direct.is_some() {
         ("Remove", "remove")
     } else {
         ("Add", "add-object")
@@ -258,7 +290,7 @@ fn row(
     let mut row = vec![
         HtmlTableCell::link(object.name(), path(object.kind, object.id).into()),
         HtmlTableCell::text(about),
-        HtmlTableCell::text(if is_member { "yes" } else { "no" }),
+        HtmlTableCell::text(direct.unwrap_or("no")),
     ];
     row.extend(allowed.members.then(|| HtmlTableCell::button(Some(button))));
     row
@@ -312,11 +344,37 @@ async fn save(
     group: ObjectSelector,
     members: GroupMemberEdits,
 ) -> Result<Reply, ServiceError> {
-    let change = ChangeRequest {
-        members: Some(members),
-        ..ChangeRequest::new(group, Vec::new())
-    };
-    visit.service().modify(&visit.caller, change).await?;
+    let (service, term) = (visit.service(), visit.form.get("term"));
+    if term.is_empty() {
+        let change = ChangeRequest {
+            members: Some(members),
+            ..ChangeRequest::new(group, Vec::new())
+        };
+        service.modify(&visit.caller, change).await?;
+    } else {
+        let hours = term.parse::<u32>().ok().filter(|it| *it > 0);
+        let reason = match parse_reason(visit.form.get("reason")) {
+            Ok(reason) if hours.is_some() || term == "permanent" => reason,
+            parsed => {
+                let why = parsed.map_or_else(
+                    |why| format!("Reason: {why}."),
+                    |_| "Choose a time.".to_owned(),
+                );
+                return refuse(visit, shown, (StatusCode::UNPROCESSABLE_ENTITY, why)).await;
+            }
+        };
+        let duration_ms = hours.map(|it| u64::from(it) * 60 * 60 * 1_000);
+        let timed = TimedMembers {
+            group,
+            expected_version: None,
+            members: members.add,
+            duration_ms,
+            reason,
+        };
+        service
+            .add_timed_members(&visit.caller, timed, None)
+            .await?;
+    }
     let query = form_urlencoded::Serializer::new(String::new())
         .append_pair("done", "saved")
         .extend_pairs(visit.form.find("q").map(|text| ("q", text)))

@@ -50,6 +50,7 @@ pub(super) fn groups(visit: &Visit) -> Vec<NavigationGroup> {
         ("Groups", Icon::Group, Url::Groups, helps),
         ("Invitations", Icon::Plane, Url::Invitations, helps),
         ("Apps and APIs", Icon::Plug, Url::AllApps, operates),
+        ("Deliveries", Icon::Arrows, Url::Deliveries, operates),
         ("Changes", Icon::Clock, Url::Changes, manages),
         ("Deleted", Icon::Bin, Url::Deleted, manages),
     ];
@@ -104,7 +105,7 @@ fn entry(visit: &Visit) -> String {
     let url = match first {
         "" if home(visit) == Route::OwnApps => Url::OwnApps,
         "" if home(visit) == Route::Overview => Url::Console,
-        "" | "password" | "factors" | "sessions" => Url::Profile,
+        "" | "password" | "factors" | "sessions" | "access" => Url::Profile,
         "apps" if !rest.is_empty() => Url::AllApps,
         "import" => Url::Accounts,
         "elections" | "invite" | "servers" => Url::Cluster,

@@ -79,7 +79,7 @@ pub(super) async fn page(visit: &Visit) -> Result<Page, ServiceError> {
     } else {
         "password-first"
     };
-    let page = Page::new(language.text("profile-title"))
+    let mut page = Page::new(language.text("profile-title"))
         .language(language)
         .with_success(success_message(visit))
         .button(language.text("profile-edit"), Url::EditProfile)
@@ -91,6 +91,9 @@ pub(super) async fn page(visit: &Visit) -> Result<Page, ServiceError> {
             Url::History(Object::Account(object.id)),
         )
         .link(language.text("profile-tokens"), Url::Tokens(object.id));
+    if !visit.service().joinable_groups(&visit.visitor)?.is_empty() {
+        page = page.link(language.text("access-title"), Url::Access);
+    }
     Ok(page.section(details))
 }
 

@@ -4,6 +4,7 @@ use quorid_frontend::route_table::{HttpHandlersByMethod, HttpRouteTable};
 
 use super::{
     apps::Kind,
+    deliveries::DeliveryRoute,
     factors::SecondFactorRoute,
     members::{WebConsoleClusterAction, WebConsoleClusterPage},
 };
@@ -53,6 +54,9 @@ pub(super) enum Route {
     Import,
     /// Invitations of accounts by mail.
     Invitations,
+    Deliveries(DeliveryRoute),
+    /// Groups that the visitor may join for a while.
+    Access,
     Deleted,
     Restore,
     Changes,
@@ -270,6 +274,27 @@ pub(super) const ROUTES: HttpRouteTable<Route> = HttpRouteTable(&[
         "invitations",
         &[("GET", Route::Invitations), ("POST", Route::Invitations)],
     ),
+    (
+        "deliveries",
+        &[("GET", Route::Deliveries(DeliveryRoute::List))],
+    ),
+    (
+        "deliveries/new",
+        &[("GET", NEW_RECEIVER), ("POST", NEW_RECEIVER)],
+    ),
+    (
+        "deliveries/{id}",
+        &[("GET", RECEIVERS), ("POST", RECEIVERS)],
+    ),
+    (
+        "deliveries/{id}/secret",
+        &[("GET", RECEIVER_SECRET), ("POST", RECEIVER_SECRET)],
+    ),
+    (
+        "deliveries/{id}/plan",
+        &[("GET", Route::Deliveries(DeliveryRoute::Plan))],
+    ),
+    ("access", &[("GET", Route::Access), ("POST", Route::Access)]),
     ("suggestions", &[("GET", Route::Suggestions)]),
     (
         "appearance",
@@ -338,6 +363,9 @@ const OBJECT: HttpHandlersByMethod<Route> = &[
     ("GET", Route::Object(ObjectRoute::Show)),
     ("POST", Route::Object(ObjectRoute::Change)),
 ];
+const NEW_RECEIVER: Route = Route::Deliveries(DeliveryRoute::New);
+const RECEIVERS: Route = Route::Deliveries(DeliveryRoute::App);
+const RECEIVER_SECRET: Route = Route::Deliveries(DeliveryRoute::Secret);
 const ADD_TOTP: Route = Route::Factors(SecondFactorRoute::AddTotp);
 const ADD_PASSKEY: Route = Route::Factors(SecondFactorRoute::AddPasskey);
 const DELETE: HttpHandlersByMethod<Route> = &[("POST", Route::Object(ObjectRoute::Delete))];

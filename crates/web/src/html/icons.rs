@@ -11,6 +11,7 @@ pub(crate) enum Icon {
     Clock,
     Servers,
     Drop,
+    Arrows,
     Gauge,
     Envelope,
     Plane,
@@ -42,6 +43,7 @@ impl Icon {
             Self::Bin => "M4 7h16M9.5 7V4h5v3M6 7l1 13h10l1-13M10 11v5M14 11v5",
             Self::Clock => "M3.5 12a8.5 8.5 0 1 0 17 0a8.5 8.5 0 1 0-17 0M12 7.5V12l3 2",
             Self::Servers => "M4 4h16v6.5H4zM4 13.5h16V20H4zM7.5 7.2h1M7.5 16.8h1",
+            Self::Arrows => "M4 8h15M15 4l4 4l-4 4M20 16H5M9 12l-4 4l4 4",
             Self::Drop => "M12 3.5c4 4.5 6.5 7.5 6.5 10.5a6.5 6.5 0 0 1-13 0c0-3 2.5-6 6.5-10.5z",
         }
     }

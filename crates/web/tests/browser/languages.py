@@ -198,6 +198,8 @@ class Walk(console.Browser):
         self.check("my-account", "main section")
         self.open("/account/edit")
         self.check("my-account-edit", "main form")
+        self.open("/access")
+        self.check("access", "main section")
         self.open("/sessions")
         self.check("sessions", "table")
         self.open("/password")

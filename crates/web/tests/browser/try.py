@@ -689,6 +689,9 @@ def check_layout(chromium, cluster, pictures):
 
     paths = ["", "/password", "/sessions", "/accounts", "/accounts/new", "/import", "/groups", "/groups/new", "/deleted", "/changes"]
     paths += ["/invitations", "/mail", "/account", "/account/edit", "/roles", "/rules", "/rules?scope=roles"]
+    cluster.run("delivery", "add", "audit", "--webhook", "https://audit.example.org/hook", "--paused")
+    receiver = f"/deliveries/{json.loads(cluster.run('lookup', 'audit', '--output', 'json'))['id']}"
+    paths += ["/access", "/deliveries", "/deliveries/new?protocol=scim", receiver]
     server = f"/servers/{cluster.names[0]}"
     paths += ["/cluster", "/elections", "/invite", server, f"{server}/remove", "/nothing"]
     seen = 0
@@ -714,7 +717,7 @@ def check_layout(chromium, cluster, pictures):
                 answer = ana.open(path)
                 expect(len(answer.body()) < 100_000, f"{path} has {len(answer.body())} bytes")
                 name = path.strip("/").replace(group.strip("/"), "group").replace(ben.strip("/"), "person")
-                name = name.replace("/", "-").replace("?scope=", "-") or "overview"
+                name = name.replace("/", "-").replace("?scope=", "-").replace("?protocol=", "-") or "overview"
                 check_page(ana, Axe(), f"{name}-{scheme}-{width}", pictures)
                 seen += 1
             ana.context.close()

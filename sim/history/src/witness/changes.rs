@@ -9,7 +9,7 @@ use std::{
 
 use quorid_api::{
     AttributeChange, Change,
-    proto::{MemberChange, TokenChange, change},
+    proto::{EndChange, MemberChange, TokenChange, change},
 };
 use quorid_directory::{
     AttributeValue, ChangeRecord, DirectoryWideChange, DirectoryWideHistoryRecord, HistoryRecord,
@@ -320,6 +320,15 @@ fn told_of_object(revision: u64, record: &ChangeRecord, schema: &Schema) -> Chan
             .collect(),
         reverts: record.reverts.map_or(0, |reverted| reverted.0),
         actor_login_name: String::new(),
+        ends: record
+            .ends
+            .iter()
+            .map(|it| EndChange {
+                id: it.member.to_string(),
+                ..EndChange::default()
+            })
+            .collect(),
+        reason: record.reason.clone(),
     }
 }
 
@@ -331,6 +340,9 @@ fn without_present_names(change: &Change) -> Change {
     change.actor_login_name.clear();
     for member in &mut change.members {
         member.display_name.clear();
+    }
+    for end in &mut change.ends {
+        (end.display_name, end.before, end.after) = Default::default();
     }
     change
 }

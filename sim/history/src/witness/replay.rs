@@ -270,6 +270,12 @@ impl DirectoryModelFromCommittedLog {
                 }
             }
             StateChangeEvent::NumberCounterAdvanced { .. }
+            | StateChangeEvent::MembershipEndSet { .. }
+            | StateChangeEvent::DeadlineStored(_)
+            | StateChangeEvent::DeadlineRemoved(_)
+            | StateChangeEvent::ReceiverStored(_)
+            | StateChangeEvent::ReceiverRemoved(_)
+            | StateChangeEvent::CopySet { .. }
             | StateChangeEvent::InvitationStored(_)
             | StateChangeEvent::InvitationRemoved { .. }
             | StateChangeEvent::SsoConfigured(_)

@@ -114,6 +114,11 @@ impl DirectoryModelFromCommittedLog {
             | Asks::Lock { .. }
             | Asks::DefineAttribute { .. }
             | Asks::Revert { .. }
+            | Asks::AddTimedMembers(_)
+            | Asks::Join(_)
+            | Asks::PassDeadline
+            | Asks::ControlReceiver(_)
+            | Asks::ReportDeliveries(_)
             | Asks::RaiseLevel { .. } => false,
         };
         (!may).then(|| format!("account {id} made a change without the right to it: {command:?}"))

@@ -70,6 +70,12 @@ impl<'e> EventForInvariantCheck<'e> {
             | StateChangeEvent::RedactionDeferred { .. }
             | StateChangeEvent::RedactionEnded { .. }
             | StateChangeEvent::NumberCounterAdvanced { .. }
+            | StateChangeEvent::MembershipEndSet { .. }
+            | StateChangeEvent::DeadlineStored(_)
+            | StateChangeEvent::DeadlineRemoved(_)
+            | StateChangeEvent::ReceiverStored(_)
+            | StateChangeEvent::ReceiverRemoved(_)
+            | StateChangeEvent::CopySet { .. }
             | StateChangeEvent::SettingChanged(_)
             | StateChangeEvent::Revoked(_)
             | StateChangeEvent::AttributeDefined(_)

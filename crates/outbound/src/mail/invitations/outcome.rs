@@ -2,10 +2,7 @@
 
 use quorid_directory::DeliveryOutcome;
 
-use crate::mail::MailError;
-
-/// Maximum length of a stored error, in characters.
-const REASON_CHARS_MAX: usize = 200;
+use crate::{mail::MailError, reason};
 
 /// Converts the result of a mail whose link has the secret `code`.
 pub(super) fn of(sent: Result<(), MailError>, code: &str) -> DeliveryOutcome {
@@ -38,12 +35,6 @@ pub(super) fn of(sent: Result<(), MailError>, code: &str) -> DeliveryOutcome {
             DeliveryOutcome::Deferred(reason)
         }
     }
-}
-
-/// One short line. A spam filter may quote the link, whose secret must be neither stored nor logged.
-fn reason(error: &str, code: &str) -> String {
-    let line = super::text::one_line(&error.replace(code, "..."));
-    line.chars().take(REASON_CHARS_MAX).collect()
 }
 
 /// Whether a reply refuses the recipient for good. A wrong password, a refused sender and a denied relay are permanent
@@ -96,6 +87,6 @@ mod tests {
         let error = format!("blocked:\r\nhttps://id/secret {}", "x".repeat(500));
         let reason = reason(&error, "secret");
         assert!(reason.starts_with("blocked:  https://id/... x"), "{reason}");
-        assert_eq!(reason.len(), REASON_CHARS_MAX);
+        assert_eq!(reason.len(), crate::REASON_CHARS_MAX);
     }
 }

@@ -3,7 +3,7 @@
 use quorid_languages::Language;
 use quorid_service::InvitationMail;
 
-use crate::mail::time;
+use crate::{mail::time, one_line};
 
 /// Returns subject and text.
 pub(super) fn compose(
@@ -24,12 +24,6 @@ pub(super) fn compose(
         language.format("invitation-subject", &values),
         language.format("invitation-text", &values) + "\n",
     )
-}
-
-/// Replaces all that a mail program or a terminal would show as a line break, or would obey.
-pub(super) fn one_line(text: &str) -> String {
-    let is_break = |it: char| it.is_control() || matches!(it, '\u{2028}' | '\u{2029}');
-    text.replace(is_break, " ")
 }
 
 #[cfg(test)]

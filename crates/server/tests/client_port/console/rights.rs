@@ -66,6 +66,18 @@ const TABLE: &[(&str, &str, &str, &str)] = &[
     ("GET", "appearance", "", "oO"),
     ("GET", "mail", "", "oO"),
     ("POST", "mail", "to=ana@example.org", "oO"),
+    ("GET", "access", "", READERS),
+    ("GET", "deliveries", "", "oO"),
+    ("GET", "deliveries/new?protocol=scim", "", "oO"),
+    ("GET", "deliveries/{hook}", "", "oO"),
+    (
+        "POST",
+        "deliveries/{hook}",
+        "protocol=webhook&do=pause",
+        "oO",
+    ),
+    ("GET", "deliveries/{hook}/plan?protocol=webhook", "", "oO"),
+    ("GET", "deliveries/{hook}/secret?protocol=webhook", "", "oO"),
     ("GET", "apps", "", READERS),
     ("GET", "apps/all", "", "oO"),
     ("GET", "apps/new", "", "oO"),
@@ -171,7 +183,9 @@ async fn known(operator: &Channel) -> BTreeMap<String, String> {
     }
     let apps = objects.iter().filter(|(kind, ..)| *kind == "accounts");
     let apps: Vec<_> = apps
-        .map(|(_, name, id, version)| ("apps", name.clone(), id.clone(), version.clone()))
+        .flat_map(|(_, name, id, version)| {
+            ["apps", "deliveries"].map(|kind| (kind, name.clone(), id.clone(), version.clone()))
+        })
         .collect();
     objects.extend(apps);
     for (kind, name, id, version) in objects {

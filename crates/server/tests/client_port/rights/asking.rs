@@ -22,8 +22,10 @@ use quorid_api::proto::{
     validate_request::Request as Change,
 };
 use quorid_api::proto::{
-    CancelInvitationsRequest, ListInvitationsRequest, SendInvitationsRequest,
-    account_invitations_client::AccountInvitationsClient,
+    AddTimedMembersRequest, CancelInvitationsRequest, ControlReceiverRequest, GetReceiptRequest,
+    ListInvitationsRequest, ListReceiversRequest, PreviewDeliveriesRequest, SendInvitationsRequest,
+    TestReceiverRequest, account_invitations_client::AccountInvitationsClient,
+    control_receiver_request, deliveries_client::DeliveriesClient,
 };
 use tonic::{Request, Status, transport::Channel};
 
@@ -139,6 +141,10 @@ impl AuthorizationTestGrpcClient {
                     .map(drop)
             }
             "Hold an invitation" | "Take an invitation" => self.invitations(what).await,
+            _ if what.starts_with("AddTimedMembers") => self.add_timed_members(what).await,
+            _ if what.contains("Recei") || what.contains("Deliveries") => {
+                self.deliveries(what).await
+            }
             _ if what.contains("Factors") => self.factors(what).await,
             _ if what.contains("Logins") => self.logins(what).await,
             _ if what.ends_with("Invitations") => self.account_invitations(what).await,
@@ -151,6 +157,65 @@ impl AuthorizationTestGrpcClient {
                 self.cluster(what).await
             }
             _ => self.change_groups(what).await,
+        }
+    }
+
+    async fn add_timed_members(&self, what: &str) -> Result<(), Status> {
+        let group = if what.ends_with("role") {
+            "readers"
+        } else {
+            "team"
+        };
+        let request = AddTimedMembersRequest {
+            name: format!("groups/name:{group}"),
+            add: vec!["accounts/login:rita".to_owned()],
+            seconds: 3_600,
+            ..AddTimedMembersRequest::default()
+        };
+        let mut client = GroupsClient::new(self.channel.clone());
+        client.add_timed_members(self.by(request)).await.map(drop)
+    }
+
+    async fn deliveries(&self, what: &str) -> Result<(), Status> {
+        let mut client = DeliveriesClient::new(self.channel.clone());
+        let (app, protocol) = ("accounts/login:hook".to_owned(), "webhook".to_owned());
+        match what {
+            "ListReceivers" => client
+                .list_receivers(self.by(ListReceiversRequest { app }))
+                .await
+                .map(drop),
+            "ControlReceiver" => {
+                let control = Some(control_receiver_request::Control::Pause(()));
+                let request = ControlReceiverRequest {
+                    app,
+                    protocol,
+                    request_id: String::new(),
+                    control,
+                };
+                client.control_receiver(self.by(request)).await.map(drop)
+            }
+            "TestReceiver" => {
+                let app = "accounts/login:nobody".to_owned();
+                client
+                    .test_receiver(self.by(TestReceiverRequest { app, protocol }))
+                    .await
+                    .map(drop)
+            }
+            "PreviewDeliveries" => {
+                let request = PreviewDeliveriesRequest {
+                    app,
+                    protocol,
+                    page_token: String::new(),
+                };
+                client.preview_deliveries(self.by(request)).await.map(drop)
+            }
+            _ => client
+                .get_receipt(self.by(GetReceiptRequest {
+                    account: app,
+                    wait_ms: 0,
+                }))
+                .await
+                .map(drop),
         }
     }
 

@@ -1,0 +1,102 @@
+//! Calls about the deliveries of changes to apps.
+
+use std::time::Duration;
+
+use futures_util::Stream;
+
+use crate::{
+    AccountName, Client, Error, Read,
+    client::pages,
+    proto::{
+        ControlReceiverRequest, GetReceiptRequest, ListReceiversRequest, PlannedDelivery,
+        PreviewDeliveriesRequest, Receipt, Receiver, TestReceiverRequest,
+        control_receiver_request::Control,
+    },
+    retries::{CallTargetServers, FailedCallTries},
+};
+
+impl Client {
+    /// Lists all receivers, or those of one app with their failed objects. Only for operators.
+    pub async fn receivers(&self, app: Option<&AccountName>) -> Result<Vec<Receiver>, Error> {
+        let app = app.map(ToString::to_string).unwrap_or_default();
+        Ok(self
+            .read(Read::Stale, ListReceiversRequest { app })
+            .await?
+            .receivers)
+    }
+
+    /// Changes the receiver of an app for `scim` or `webhook`. Only for operators.
+    pub async fn control_receiver(
+        &self,
+        app: &AccountName,
+        protocol: &str,
+        control: Control,
+    ) -> Result<Receiver, Error> {
+        let request = ControlReceiverRequest {
+            app: app.to_string(),
+            protocol: protocol.to_owned(),
+            request_id: String::new(),
+            control: Some(control),
+        };
+        self.write(request).await
+    }
+
+    /// Lets the leader send a request that changes nothing at a receiver. The inner error says why that has failed. Only for
+    /// operators.
+    pub async fn test_receiver(
+        &self,
+        app: &AccountName,
+        protocol: &str,
+    ) -> Result<Result<(), String>, Error> {
+        let request = TestReceiverRequest {
+            app: app.to_string(),
+            protocol: protocol.to_owned(),
+        };
+        let plan = self.long_call_plan(CallTargetServers::Leader, false);
+        let error = self
+            .call(&plan, request, &mut FailedCallTries::default())
+            .await?
+            .error;
+        Ok(if error.is_empty() { Ok(()) } else { Err(error) })
+    }
+
+    /// Streams what a receiver would get next. Only for operators.
+    pub fn planned_deliveries(
+        &self,
+        app: &AccountName,
+        protocol: &str,
+    ) -> impl Stream<Item = Result<PlannedDelivery, Error>> + Send + use<> {
+        let (app, protocol) = (app.to_string(), protocol.to_owned());
+        pages(self.clone(), move |client, page_token| {
+            let request = PreviewDeliveriesRequest {
+                app: app.clone(),
+                protocol: protocol.clone(),
+                page_token,
+            };
+            async move {
+                let page = client.read(Read::Linearizable, request).await?;
+                Ok((page.deliveries, page.next_page_token))
+            }
+        })
+    }
+
+    /// Returns which receivers have confirmed the present state of an account. Waits up to `wait` while one may still do so,
+    /// also through a change of the leader. For user managers and operators.
+    pub async fn receipt(&self, account: &AccountName, wait: Duration) -> Result<Receipt, Error> {
+        /// Time for which one call waits. It is below the time limit of an attempt.
+        const STEP_MS: u32 = 200;
+        let until = tokio::time::Instant::now() + wait;
+        loop {
+            let left = until.saturating_duration_since(tokio::time::Instant::now());
+            let wait_ms = u32::try_from(left.as_millis()).map_or(STEP_MS, |ms| ms.min(STEP_MS));
+            let request = GetReceiptRequest {
+                account: account.to_string(),
+                wait_ms,
+            };
+            let receipt = self.read(Read::Linearizable, request).await?;
+            if wait_ms < STEP_MS || receipt.confirmations.iter().all(|it| !it.pending) {
+                return Ok(receipt);
+            }
+        }
+    }
+}

@@ -1,0 +1,247 @@
+//! Deliveries of changes to apps, by SCIM and by webhooks.
+//!
+//! An app with a `scim_address` or a `webhook_address` has a [`Receiver`] for each. There is no queue: the leader reads the
+//! history after the receiver's cursor. For SCIM, it compares the directory with the [`RemoteCopy`] of each object.
+//!
+//! **Invariant:** a copy is stored as [`CopyState::Unknown`] before a request can change it at the receiver. So whatever a
+//! leader had begun, the next one finds it, and a copy in another state is what the receiver has confirmed.
+
+mod rules;
+mod scim;
+
+use std::fmt;
+
+use crate::command::ObjectSelector;
+use crate::id::ObjectId;
+use crate::model::{Revision, Time};
+use crate::schema::{AttributeNumber, SCIM_ADDRESS, WEBHOOK_ADDRESS};
+
+pub(crate) use rules::follow_addresses;
+pub use scim::{Consequences, Person, Plan, Scope, Step, Wanted, brakes, is_urgent};
+
+/// The way in which an app gets changes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Protocol {
+    /// The present state of the persons and groups that may open the app (RFC 7644).
+    Scim,
+    /// Every change of the directory, in order (Standard Webhooks).
+    Webhook,
+}
+
+impl Protocol {
+    /// Both protocols.
+    pub const ALL: [Self; 2] = [Self::Scim, Self::Webhook];
+
+    /// Name in the API, in metrics and on the command line.
+    pub const fn as_str(self) -> &'static str {
+        match self {
+            Self::Scim => "scim",
+            Self::Webhook => "webhook",
+        }
+    }
+
+    /// The protocol with this name.
+    pub fn parse(name: &str) -> Option<Self> {
+        Self::ALL.into_iter().find(|it| it.as_str() == name)
+    }
+
+    /// The attribute of apps with the receiver's URL.
+    pub const fn address(self) -> AttributeNumber {
+        match self {
+            Self::Scim => SCIM_ADDRESS,
+            Self::Webhook => WEBHOOK_ADDRESS,
+        }
+    }
+}
+
+impl fmt::Display for Protocol {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.as_str())
+    }
+}
+
+/// Identifies a receiver.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub struct ReceiverId {
+    /// The service account that has the address.
+    pub app: ObjectId,
+    /// The protocol of that address.
+    pub protocol: Protocol,
+}
+
+/// The state of the deliveries to one address.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Receiver {
+    /// App and protocol.
+    pub id: ReceiverId,
+    /// Revision that added the receiver. Its copies are stored under it, so another SCIM address begins without any.
+    pub since: Revision,
+    /// Revision of the last change by an operator. The leader begins its work anew after one.
+    pub version: Revision,
+    /// Revision of the last change of any kind.
+    pub revision: Revision,
+    /// Reason why nothing is sent.
+    pub pause: Option<Pause>,
+    /// The bearer token or signing key, and the one that it has replaced, both encrypted with the cluster secret.
+    pub secrets: Vec<Vec<u8>>,
+    /// Time at which the first secret was set.
+    pub secret_set: Time,
+    /// The part that the leader reports.
+    pub progress: Progress,
+    /// Number of persons whose copy is active.
+    pub accounts: u64,
+    /// Number of copies with an error.
+    pub failed: u64,
+}
+
+/// Reason why a receiver gets nothing until an operator resumes it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Pause {
+    /// An operator has paused it.
+    Operator,
+    /// The cluster was restored from a backup, perhaps as a test.
+    Restored,
+    /// It has answered a webhook with `410 Gone`.
+    Gone,
+}
+
+/// How far the deliveries to a receiver have come.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Progress {
+    /// Last change that the receiver has confirmed. For SCIM, objects of earlier changes may still have failed copies.
+    pub cursor: Revision,
+    /// All changes that were not sent as webhooks are after this revision.
+    pub lost_after: Revision,
+    /// The last of those changes.
+    pub lost_until: Revision,
+    /// Whether all objects have to be compared with their copies.
+    pub is_comparing: bool,
+    /// Time at which the receiver's own lists were last read; `None` if that is due.
+    pub read: Option<Time>,
+    /// Number of deactivations that wait for an operator.
+    pub held: u64,
+    /// Number of deactivations that an operator has allowed to the next comparison.
+    pub allowed: u64,
+    /// Time of the first request that has failed since the last success.
+    pub failing_since: Option<Time>,
+    /// The last error that concerned the receiver as a whole.
+    pub error: String,
+    /// Time of that error.
+    pub error_time: Time,
+}
+
+impl Progress {
+    /// Moves the cursor of webhooks over changes that are not sent.
+    pub fn skip_to(&mut self, revision: Revision) {
+        if self.lost_until <= self.lost_after {
+            self.lost_after = self.cursor;
+        }
+        (self.lost_until, self.cursor) = (self.lost_until.max(revision), revision);
+    }
+}
+
+/// A person, a group, or a person's membership of a group.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Item {
+    /// The person or the group.
+    pub object: ObjectId,
+    /// The group of a membership.
+    pub group: Option<ObjectId>,
+}
+
+impl From<ObjectId> for Item {
+    fn from(object: ObjectId) -> Self {
+        Self {
+            object,
+            group: None,
+        }
+    }
+}
+
+/// What is known of an [`Item`] at a SCIM receiver.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct RemoteCopy {
+    /// Whether the item is a group.
+    pub is_group: bool,
+    /// The receiver's id of the user or group; empty if it has none.
+    pub id: String,
+    /// The receiver's id of a membership's group.
+    pub group: String,
+    /// The content that the receiver has confirmed.
+    pub state: CopyState,
+    /// Time at which the item is sent again, even without a change.
+    pub due: Option<Time>,
+    /// Number of consecutive failures.
+    pub failures: u32,
+    /// The last of these failures.
+    pub error: String,
+}
+
+/// The content of a [`RemoteCopy`].
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum CopyState {
+    /// A request may be on its way, or has failed.
+    #[default]
+    Unknown,
+    /// The receiver has the item, with the content of this digest.
+    Active(u64),
+    /// The user is deactivated, or the receiver does not have the item.
+    Inactive,
+}
+
+impl CopyState {
+    /// The receiver's lists show the item with a content that was not sent.
+    pub const DIFFERENT: Self = Self::Active(0);
+}
+
+/// An operator's change of a receiver.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Control {
+    /// Stops the deliveries.
+    Pause,
+    /// Continues them, and tries failed objects again at once.
+    Resume,
+    /// Reads a SCIM receiver's lists now, and repairs the differences.
+    Compare,
+    /// Allows the deactivations that the brake holds, if they are no more than this number.
+    Approve(u64),
+    /// Sets the cursor of webhooks. Changes after it are sent again, or those before it skipped.
+    Rewind(Revision),
+    /// Sets the secret, which is encrypted with the cluster secret.
+    SetSecret(Vec<u8>),
+}
+
+/// The leader's work for a receiver since its last report.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Report {
+    /// The receiver.
+    pub receiver: ReceiverId,
+    /// The report has no effect unless this is the receiver's `revision`.
+    pub after: Revision,
+    /// Replaces the stored progress.
+    pub progress: Progress,
+    /// Whether the receiver has answered `410 Gone`.
+    pub is_gone: bool,
+    /// Copies to store or to remove.
+    pub copies: Vec<CopyChange>,
+}
+
+/// A new value of a copy.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct CopyChange {
+    /// The item that the copy is of.
+    pub item: Item,
+    /// `None` removes the copy.
+    pub copy: Option<RemoteCopy>,
+}
+
+/// An operator's request to change a receiver. It changes nothing if the app has no address for the protocol.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ControlRequest {
+    /// The app's service account.
+    pub app: ObjectSelector,
+    /// The protocol of the receiver.
+    pub protocol: Protocol,
+    /// The change.
+    pub control: Control,
+}

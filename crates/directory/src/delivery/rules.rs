@@ -1,0 +1,172 @@
+//! The commands that change receivers. They leave no record in the history, which would have to be delivered in turn.
+
+use std::collections::BTreeMap;
+
+use super::{
+    Control, ControlRequest, CopyState, Item, Pause, Progress, Protocol, Receiver, ReceiverId,
+    RemoteCopy, Report,
+};
+use crate::change_record::ChangeRecord;
+use crate::deadline::DueTask;
+use crate::event::StateChangeEvent;
+use crate::execute::{OperationExecution, RuleResult, find};
+use crate::model::{Revision, Time};
+use crate::rights::Action;
+use crate::view::StateView;
+
+/// The events that add, restart or remove the receivers of an app whose addresses have changed.
+pub(crate) fn follow_addresses<V: StateView>(
+    view: &V,
+    revision: Revision,
+    record: &ChangeRecord,
+) -> Result<Vec<StateChangeEvent>, V::Error> {
+    let mut events = Vec::new();
+    for protocol in Protocol::ALL {
+        let Some(address) = record.attributes.get(&protocol.address()) else {
+            continue;
+        };
+        let id = ReceiverId {
+            app: record.id,
+            protocol,
+        };
+        let stored = view.receiver(&id)?;
+        if let (Protocol::Scim, Some(stored)) = (protocol, &stored) {
+            let forget = DueTask::ForgetCopies(stored.since).at(record.stamp.time);
+            events.push(StateChangeEvent::DeadlineStored(forget));
+        }
+        let new = Receiver::new(id, revision);
+        let receiver = match (protocol, stored) {
+            _ if address.after.is_empty() => {
+                events.push(StateChangeEvent::ReceiverRemoved(id));
+                continue;
+            }
+            (_, None) => new,
+            // The chain of webhooks continues at the new address.
+            (Protocol::Webhook, Some(stored)) => Receiver {
+                version: revision,
+                revision,
+                ..stored
+            },
+            // Ids of one SCIM server may be those of other people at the next.
+            (
+                Protocol::Scim,
+                Some(Receiver {
+                    pause,
+                    secrets,
+                    secret_set,
+                    ..
+                }),
+            ) => Receiver {
+                pause,
+                secrets,
+                secret_set,
+                ..new
+            },
+        };
+        events.push(StateChangeEvent::ReceiverStored(Box::new(receiver)));
+    }
+    Ok(events)
+}
+
+impl Receiver {
+    fn new(id: ReceiverId, revision: Revision) -> Self {
+        Self {
+            id,
+            since: revision,
+            version: revision,
+            revision,
+            pause: None,
+            secrets: Vec::new(),
+            secret_set: Time(0),
+            progress: Progress {
+                cursor: revision,
+                is_comparing: id.protocol == Protocol::Scim,
+                ..Progress::default()
+            },
+            accounts: 0,
+            failed: 0,
+        }
+    }
+
+    /// Pauses a receiver of a restored cluster. The former cluster may have changed it after the backup.
+    pub fn pause_after_restore(&mut self) {
+        self.pause.get_or_insert(Pause::Restored);
+        self.progress.read = None;
+    }
+}
+
+impl<V: StateView> OperationExecution<'_, V> {
+    pub(crate) fn control_receiver(self, request: &ControlRequest) -> RuleResult<V> {
+        self.check_rights(Action::Operate)?;
+        let (app, protocol) = (find(self.view, &request.app)?.id, request.protocol);
+        let Some(mut receiver) = self.view.receiver(&ReceiverId { app, protocol })? else {
+            return Ok(self.directory_result(None, Vec::new()));
+        };
+        let progress = &mut receiver.progress;
+        match (&request.control, protocol) {
+            (Control::Pause, _) => receiver.pause = Some(Pause::Operator),
+            (Control::Resume, _) => receiver.pause = None,
+            (Control::Compare, Protocol::Scim) => progress.read = None,
+            (Control::Approve(count), Protocol::Scim) => {
+                (progress.allowed, progress.is_comparing) = (*count, true)
+            }
+            (Control::Rewind(to), Protocol::Webhook) => {
+                let to = self.revision.min(*to);
+                if to > progress.cursor {
+                    progress.skip_to(to);
+                } else if to <= progress.lost_after {
+                    progress.lost_until = progress.lost_after;
+                }
+                progress.cursor = to;
+            }
+            (Control::SetSecret(secret), _) => {
+                receiver.secrets.insert(0, secret.clone());
+                receiver
+                    .secrets
+                    .truncate(if protocol == Protocol::Webhook { 2 } else { 1 });
+                receiver.secret_set = self.stamp.time;
+            }
+            (Control::Compare | Control::Approve(_), Protocol::Webhook)
+            | (Control::Rewind(_), Protocol::Scim) => {}
+        }
+        (receiver.version, receiver.revision) = (self.revision, self.revision);
+        Ok(self.directory_result(
+            None,
+            vec![StateChangeEvent::ReceiverStored(Box::new(receiver))],
+        ))
+    }
+
+    pub(crate) fn report_deliveries(self, report: &Report) -> RuleResult<V> {
+        let stored = self.view.receiver(&report.receiver)?;
+        let Some(mut receiver) = stored.filter(|it| it.revision == report.after) else {
+            return Ok(self.directory_result(None, Vec::new()));
+        };
+        let (mut events, since) = (Vec::new(), receiver.since);
+        let is_scim = receiver.id.protocol == Protocol::Scim;
+        let copies = report.copies.iter().filter(|_| is_scim);
+        for (item, copy) in BTreeMap::from_iter(copies.map(|it| (it.item, it.copy.clone()))) {
+            let mut before = self.view.copies_of(since, &item.object)?;
+            let (before, after) = (
+                counted(item, before.remove(&item).as_ref()),
+                counted(item, copy.as_ref()),
+            );
+            receiver.accounts = (receiver.accounts + after.0).saturating_sub(before.0);
+            receiver.failed = (receiver.failed + after.1).saturating_sub(before.1);
+            events.push(StateChangeEvent::CopySet { since, item, copy });
+        }
+        receiver.progress = report.progress.clone();
+        receiver.pause = receiver.pause.or(report.is_gone.then_some(Pause::Gone));
+        receiver.revision = self.revision;
+        events.push(StateChangeEvent::ReceiverStored(Box::new(receiver)));
+        Ok(self.directory_result(None, events))
+    }
+}
+
+/// The share of a copy in a receiver's `accounts` and `failed`.
+fn counted(item: Item, copy: Option<&RemoteCopy>) -> (u64, u64) {
+    copy.map_or((0, 0), |copy| {
+        let is_account =
+            item.group.is_none() && !copy.is_group && matches!(copy.state, CopyState::Active(_));
+        (is_account.into(), (!copy.error.is_empty()).into())
+    })
+}

@@ -1,0 +1,44 @@
+//! The ends of memberships and the deliveries in the model.
+
+use std::collections::BTreeMap;
+
+use super::MemoryState;
+use crate::deadline::DueTask;
+use crate::delivery::{Item, Receiver, RemoteCopy};
+use crate::id::ObjectId;
+use crate::members::GroupMembership;
+use crate::model::{Revision, Time};
+
+impl MemoryState {
+    pub(super) fn set_end(&mut self, membership: GroupMembership, end: Option<Time>) {
+        let (key, task) = (
+            (membership.group, membership.member),
+            DueTask::EndMembership(membership),
+        );
+        if let Some(before) = self.ends.remove(&key) {
+            assert!(
+                self.deadlines.remove(&task.at(before)),
+                "every end has a deadline"
+            );
+        }
+        if let Some(end) = end {
+            self.ends.insert(key, end);
+            self.deadlines.insert(task.at(end));
+        }
+    }
+
+    /// The ends of memberships, by group and member.
+    pub fn ends(&self) -> &BTreeMap<(ObjectId, ObjectId), Time> {
+        &self.ends
+    }
+
+    /// All receivers of deliveries, in the order of their ids.
+    pub fn receivers(&self) -> impl Iterator<Item = &Receiver> {
+        self.receivers.values()
+    }
+
+    /// All copies at SCIM receivers.
+    pub fn copies(&self) -> &BTreeMap<(Revision, Item), RemoteCopy> {
+        &self.copies
+    }
+}

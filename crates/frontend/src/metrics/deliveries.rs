@@ -1,0 +1,59 @@
+//! Metrics of the receivers of deliveries.
+
+use prometheus::{IntGaugeVec, Opts};
+use quorid_service::deliveries::Status;
+
+/// Name, help and value of a gauge.
+type Gauge = (&'static str, &'static str, fn(&Status) -> u64);
+
+const GAUGES: [Gauge; 4] = [
+    (
+        "quorid_delivery_lag_seconds",
+        "Age of the oldest change that a receiver lacks, or the time since its requests fail",
+        |it| it.lag_ms / 1_000,
+    ),
+    (
+        "quorid_delivery_failed_objects",
+        "Users, groups and memberships that a SCIM receiver has not accepted",
+        |it| it.failed,
+    ),
+    (
+        "quorid_delivery_held_deactivations",
+        "Deactivations that wait for an operator's approval",
+        |it| it.progress.held,
+    ),
+    (
+        "quorid_delivery_stopped",
+        "1 if a receiver is paused, disabled or without a secret",
+        |it| it.state.is_stopped().into(),
+    ),
+];
+
+#[derive(Debug)]
+pub(super) struct Deliveries([IntGaugeVec; GAUGES.len()]);
+
+impl Deliveries {
+    pub(super) fn new(
+        register: impl Fn(Result<IntGaugeVec, prometheus::Error>) -> IntGaugeVec,
+    ) -> Self {
+        Self(GAUGES.map(|(name, help, _)| {
+            register(IntGaugeVec::new(
+                Opts::new(name, help),
+                &["app", "protocol"],
+            ))
+        }))
+    }
+
+    /// Replaces all values, so that a removed receiver has none.
+    pub(super) fn set(&self, receivers: &[Status]) {
+        for (gauge, (_, _, value)) in self.0.iter().zip(GAUGES) {
+            gauge.reset();
+            for it in receivers {
+                let labels = [it.app.as_str(), it.id.protocol.as_str()];
+                gauge
+                    .with_label_values(&labels)
+                    .set(i64::try_from(value(it)).unwrap_or(i64::MAX));
+            }
+        }
+    }
+}

@@ -1,0 +1,193 @@
+//! gRPC service `quorid.v1.Deliveries`: receivers of changes, and receipts.
+
+use std::time::Duration;
+
+use quorid_api::proto::{
+    self, ControlReceiverRequest, GetReceiptRequest, ListReceiversRequest, ListReceiversResponse,
+    PreviewDeliveriesRequest, PreviewDeliveriesResponse, TestReceiverRequest, TestReceiverResponse,
+    control_receiver_request::Control as Asked, deliveries_server::Deliveries,
+};
+use quorid_directory::{
+    Revision,
+    delivery::{Control, Protocol},
+};
+use quorid_service::{
+    AtRevision,
+    deliveries::{Confirmation, FailedItem, Intention, Status},
+};
+use zeroize::Zeroizing;
+
+use super::{
+    RequestError,
+    call::{GrpcCall, GrpcResult, grpc_service},
+    convert::{self, timestamp},
+};
+
+grpc_service!(Deliveries {
+    list_receivers(ListReceiversRequest) -> ListReceiversResponse;
+    control_receiver(ControlReceiverRequest) -> proto::Receiver;
+    test_receiver(TestReceiverRequest) -> TestReceiverResponse;
+    preview_deliveries(PreviewDeliveriesRequest) -> PreviewDeliveriesResponse;
+    get_receipt(GetReceiptRequest) -> proto::Receipt;
+});
+
+impl GrpcCall<'_> {
+    async fn list_receivers(
+        self,
+        request: ListReceiversRequest,
+    ) -> GrpcResult<ListReceiversResponse> {
+        let app = (!request.app.is_empty())
+            .then(|| convert::account_name(&request.app))
+            .transpose()?;
+        let listed = self
+            .service
+            .deliveries()
+            .list(self.caller, app.as_ref())
+            .await?;
+        Ok(listed.map(|all| ListReceiversResponse {
+            receivers: all.into_iter().map(receiver).collect(),
+        }))
+    }
+
+    async fn control_receiver(
+        self,
+        request: ControlReceiverRequest,
+    ) -> GrpcResult<proto::Receiver> {
+        let named = (
+            &convert::account_name(&request.app)?,
+            protocol(&request.protocol)?,
+        );
+        let (deliveries, id) = (
+            self.service.deliveries(),
+            convert::request_id(&request.request_id)?,
+        );
+        let control = match request.control {
+            Some(Asked::Pause(())) => Control::Pause,
+            Some(Asked::Resume(())) => Control::Resume,
+            Some(Asked::Compare(())) => Control::Compare,
+            Some(Asked::Approve(count)) => Control::Approve(count),
+            Some(Asked::Rewind(revision)) => Control::Rewind(Revision(revision)),
+            Some(Asked::Secret(secret)) => {
+                let secret = Zeroizing::new(secret);
+                return Ok(deliveries
+                    .set_secret(self.caller, named, &secret, id)
+                    .await?
+                    .map(receiver));
+            }
+            None => {
+                return Err(RequestError::Message(
+                    "the request has no `control` that this server knows".to_owned(),
+                )
+                .into());
+            }
+        };
+        Ok(deliveries
+            .control(self.caller, named, control, id)
+            .await?
+            .map(receiver))
+    }
+
+    async fn test_receiver(self, request: TestReceiverRequest) -> GrpcResult<TestReceiverResponse> {
+        let (app, protocol) = (
+            convert::account_name(&request.app)?,
+            protocol(&request.protocol)?,
+        );
+        let sent = self
+            .frontend
+            .test_receiver(self.caller, &app, protocol)
+            .await?;
+        let value = TestReceiverResponse {
+            error: sent.err().unwrap_or_default(),
+        };
+        Ok(AtRevision {
+            value,
+            revision: self.service.revision(),
+        })
+    }
+
+    async fn preview_deliveries(
+        self,
+        request: PreviewDeliveriesRequest,
+    ) -> GrpcResult<PreviewDeliveriesResponse> {
+        let named = (
+            &convert::account_name(&request.app)?,
+            protocol(&request.protocol)?,
+        );
+        let preview = self
+            .service
+            .deliveries()
+            .preview(self.caller, named, &request.page_token)
+            .await?;
+        let planned = |Intention {
+                           action,
+                           name,
+                           detail,
+                       }| proto::PlannedDelivery {
+            action: action.to_owned(),
+            name,
+            detail,
+        };
+        Ok(preview.map(|it| PreviewDeliveriesResponse {
+            deliveries: it.intentions.into_iter().map(planned).collect(),
+            next_page_token: it.next,
+        }))
+    }
+
+    async fn get_receipt(self, request: GetReceiptRequest) -> GrpcResult<proto::Receipt> {
+        let (account, wait) = (
+            convert::account_name(&request.account)?,
+            Duration::from_millis(request.wait_ms.into()),
+        );
+        let receipt = self
+            .service
+            .deliveries()
+            .receipt(self.caller, &account, wait)
+            .await?;
+        Ok(receipt.map(|it| proto::Receipt {
+            change_revision: it.revision.0,
+            confirmations: it.confirmations.into_iter().map(confirmation).collect(),
+        }))
+    }
+}
+
+fn protocol(name: &str) -> Result<Protocol, RequestError> {
+    Protocol::parse(name)
+        .ok_or_else(|| RequestError::Message("`protocol` is neither scim nor webhook".to_owned()))
+}
+
+fn receiver(status: Status) -> proto::Receiver {
+    let failure = |it: FailedItem| proto::FailedDelivery {
+        id: it.id.to_string(),
+        name: it.name,
+        group: it.group,
+        error: it.error,
+        retry_time: Some(timestamp(it.retry)),
+    };
+    proto::Receiver {
+        explanation: status.explanation(),
+        app: status.app,
+        protocol: status.id.protocol.to_string(),
+        address: status.address,
+        state: status.state.as_str().to_owned(),
+        cursor: status.progress.cursor.0,
+        lag_ms: status.lag_ms,
+        last_error_time: (!status.progress.error.is_empty())
+            .then(|| timestamp(status.progress.error_time)),
+        last_error: status.progress.error,
+        accounts: status.accounts,
+        failed: status.failed,
+        failures: status.failed_items.into_iter().map(failure).collect(),
+        held: status.progress.held,
+        read_time: status.progress.read.map(timestamp),
+    }
+}
+
+fn confirmation(it: Confirmation) -> proto::Confirmation {
+    proto::Confirmation {
+        app: it.app,
+        protocol: it.id.protocol.to_string(),
+        confirmed: it.obstacle.is_none(),
+        pending: it.is_pending,
+        reason: it.obstacle.unwrap_or_default(),
+    }
+}

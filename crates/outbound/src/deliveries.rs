@@ -1,0 +1,260 @@
+//! Sends changes to apps, by SCIM and by webhooks.
+//!
+//! The leader runs a task for each receiver, which sends one request at a time. So a receiver that hangs delays no other.
+//! A task can be stopped at any moment: the next one begins from the replicated state.
+//!
+//! During a burst of changes, such as an import, the tasks leave the processor to the clients. Changes that take access
+//! away do not wait for that.
+
+mod failure;
+mod scim;
+mod webhook;
+mod worker;
+
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, Weak},
+    time::Duration,
+};
+
+use quorid_directory::{
+    ChangeRecord, Revision,
+    delivery::{Protocol, ReceiverId},
+};
+use quorid_runtime::http_client::Client;
+use quorid_service::{
+    DirectoryService, ServiceError,
+    deliveries::{Outlook, Target},
+};
+use tokio::{
+    sync::{mpsc, watch},
+    task::JoinSet,
+    time::{Instant, sleep},
+};
+use tracing::debug;
+
+use self::worker::{Stop, Worker};
+
+/// Default time after which a SCIM object is sent again, if an earlier request for it may still arrive.
+pub const REPEAT_AFTER: Duration = Duration::from_secs(60);
+
+/// Longest time between two looks at the receivers.
+const LOOK: Duration = Duration::from_millis(250);
+/// Shortest time between two looks, and the same in a burst. Each makes the server commit its batch of commands.
+const LOOK_PAUSE: Duration = Duration::from_millis(2);
+const BURST_LOOK_PAUSE: Duration = Duration::from_millis(25);
+/// Number of changes within [`LOOK`] that makes a burst.
+const BURST_CHANGES: usize = 50;
+/// Time after which a burst counts as the usual load, so that deliveries cannot fall behind for ever.
+const BURST_MAX: Duration = Duration::from_secs(60);
+/// Number of urgent changes that wait for a SCIM receiver. Further ones are delivered in their turn.
+const URGENT_MAX: usize = 256;
+
+/// Task that starts and stops the tasks of the receivers. Each server runs one.
+pub struct Dispatcher {
+    /// Service layer. The task ends when it is dropped.
+    pub service: Weak<DirectoryService>,
+    /// Client that trusts the authorities of the operating system and of the cluster.
+    pub client: Client,
+    /// [`REPEAT_AFTER`], except in tests.
+    pub repeat_after: Duration,
+}
+
+/// What the dispatcher has seen of the history.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+struct News {
+    /// Number of changes so far.
+    changes: usize,
+    /// Revision of the last change that overtakes others.
+    last_urgent: Revision,
+    is_burst: bool,
+}
+
+/// The deliveries of one term of leadership. Dropping it stops them.
+struct Term {
+    number: u64,
+    seen: Revision,
+    tasks: BTreeMap<ReceiverId, Task>,
+    news: watch::Sender<News>,
+    load: Load,
+}
+
+struct Task {
+    /// Revision of the settings with which it has begun.
+    version: Revision,
+    urgent: mpsc::Sender<Arc<ChangeRecord>>,
+    _running: JoinSet<()>,
+}
+
+/// Recognises bursts by the number of changes in intervals of [`LOOK`].
+struct Load {
+    began: Instant,
+    changes: usize,
+    burst_began: Option<Instant>,
+}
+
+impl Load {
+    fn new() -> Self {
+        Self {
+            began: Instant::now(),
+            changes: 0,
+            burst_began: None,
+        }
+    }
+
+    /// Counts changes, and returns whether deliveries should wait.
+    fn add(&mut self, changes: usize) -> bool {
+        self.changes += changes;
+        if self.changes >= BURST_CHANGES {
+            self.burst_began.get_or_insert_with(Instant::now);
+        }
+        if self.began.elapsed() >= LOOK {
+            let burst_began = self.burst_began.filter(|_| self.changes >= BURST_CHANGES);
+            *self = Self {
+                burst_began,
+                ..Self::new()
+            };
+        }
+        self.burst_began.is_some_and(|it| it.elapsed() < BURST_MAX)
+    }
+}
+
+impl Dispatcher {
+    /// Delivers whenever this server is the leader. Returns when the server stops.
+    pub async fn run(self) {
+        let mut term = None;
+        while let Some(service) = self.service.upgrade() {
+            let pause = self.look(&service, &mut term).await.unwrap_or_else(|_| {
+                term = None;
+                LOOK
+            });
+            drop(service);
+            sleep(pause).await;
+        }
+    }
+
+    /// Waits for a command, and tells the tasks of its changes. Returns the pause before the next look.
+    async fn look(
+        &self,
+        service: &Arc<DirectoryService>,
+        term: &mut Option<Term>,
+    ) -> Result<Duration, ServiceError> {
+        let deliveries = service.deliveries();
+        if let Some(term) = term.as_ref().filter(|it| !it.tasks.is_empty()) {
+            deliveries.wait_beyond(term.seen, LOOK).await?;
+        }
+        let Outlook {
+            term: number,
+            receivers,
+            seen,
+            changes,
+            urgent,
+        } = deliveries.outlook(term.as_ref().map(|it| it.seen))?;
+        term.take_if(|it| it.number != number);
+        let term = term.get_or_insert_with(|| Term {
+            number,
+            seen,
+            tasks: BTreeMap::new(),
+            news: watch::Sender::default(),
+            load: Load::new(),
+        });
+        term.seen = seen;
+        term.tasks
+            .retain(|id, task| receivers.contains(&(*id, task.version)));
+        for (id, version) in receivers {
+            let start = || self.start(service, id, version, term.news.subscribe());
+            term.tasks.entry(id).or_insert_with(start);
+        }
+        let mut news = *term.news.borrow();
+        (news.changes, news.is_burst) = (news.changes + changes, term.load.add(changes));
+        for (revision, record) in urgent {
+            let record = Arc::new(record);
+            news.last_urgent = revision;
+            term.tasks
+                .values()
+                .for_each(|task| drop(task.urgent.try_send(Arc::clone(&record))));
+        }
+        term.news
+            .send_if_modified(|known| std::mem::replace(known, news) != news);
+        Ok(match (term.tasks.is_empty(), news.is_burst) {
+            (true, _) => LOOK,
+            (_, true) => BURST_LOOK_PAUSE,
+            (_, false) => LOOK_PAUSE,
+        })
+    }
+
+    fn start(
+        &self,
+        service: &Arc<DirectoryService>,
+        id: ReceiverId,
+        version: Revision,
+        news: watch::Receiver<News>,
+    ) -> Task {
+        let (service, client, repeat_after) =
+            (Arc::clone(service), self.client.clone(), self.repeat_after);
+        let ((urgent, mut overtaking), mut running) = (mpsc::channel(URGENT_MAX), JoinSet::new());
+        running.spawn(async move {
+            if id.protocol == Protocol::Webhook {
+                overtaking.close();
+            }
+            loop {
+                let work = async {
+                    let (worker, target) =
+                        Worker::start(Arc::clone(&service), id, news.clone()).await?;
+                    match id.protocol {
+                        Protocol::Scim => {
+                            scim::run(worker, &client, target, &mut overtaking, repeat_after).await
+                        }
+                        Protocol::Webhook => webhook::run(worker, &client, target).await,
+                    }
+                };
+                let Err::<std::convert::Infallible, Stop>(why) = work.await;
+                debug!(app = %id.app, "deliveries begin anew: {why}");
+                sleep(LOOK).await;
+            }
+        });
+        Task {
+            version,
+            urgent,
+            _running: running,
+        }
+    }
+}
+
+/// Sends a request that changes nothing at a receiver. The error is a line for the operator.
+pub async fn test(
+    service: &DirectoryService,
+    client: &Client,
+    protocol: Protocol,
+    target: Target,
+) -> Result<(), String> {
+    let sent = match protocol {
+        Protocol::Scim => scim::test(client, target).await,
+        Protocol::Webhook => webhook::test(service, client, target).await,
+    };
+    sent.map_err(|failure| failure.text)
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::time::advance;
+
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn deliveries_wait_for_a_burst_but_not_for_a_lasting_load() {
+        let mut load = Load::new();
+        let mut after = async |intervals, changes| {
+            let mut waits = false;
+            for _ in 0..intervals {
+                advance(LOOK).await;
+                waits = load.add(changes);
+            }
+            waits
+        };
+        assert!(!after(10, 49).await);
+        assert!(after(1, 50).await && after(200, 50).await);
+        assert!(!after(50, 50).await);
+        assert!(!after(1, 0).await && after(1, 50).await);
+    }
+}

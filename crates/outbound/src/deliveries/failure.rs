@@ -1,0 +1,168 @@
+//! Failed requests: their cause in one line, and whether it concerns one object or the whole receiver.
+
+use std::time::Duration;
+
+use http::{StatusCode, header};
+use quorid_directory::Time;
+use quorid_runtime::http_client::{Answer, Error};
+use serde_json::Value;
+
+use crate::reason;
+
+/// Longest pause that a receiver can ask for.
+const RETRY_AFTER_MAX: Duration = Duration::from_secs(60 * 60);
+
+/// Reason why a receiver has not confirmed a request.
+#[derive(Debug, Clone)]
+pub(super) struct Failure {
+    pub(super) text: String,
+    pub(super) status: Option<StatusCode>,
+    /// Whether the receiver works, but refuses this object. Other objects need not wait then.
+    pub(super) is_of_object: bool,
+    /// Whether a SCIM server has found nothing at the path of a `PATCH`.
+    pub(super) has_no_target: bool,
+    /// Value of the header `Retry-After`.
+    retry_after: Option<String>,
+}
+
+impl Failure {
+    pub(super) fn of_receiver(text: impl Into<String>) -> Self {
+        Self {
+            text: text.into(),
+            status: None,
+            is_of_object: false,
+            has_no_target: false,
+            retry_after: None,
+        }
+    }
+
+    pub(super) fn of_object(text: impl Into<String>) -> Self {
+        Self {
+            is_of_object: true,
+            ..Self::of_receiver(text)
+        }
+    }
+
+    /// Returns a successful answer, and converts all others. `secret` is removed from the receiver's text.
+    pub(super) fn check(sent: Result<Answer, Error>, secret: &str) -> Result<Answer, Self> {
+        let answer = sent.map_err(|error| Self::of_receiver(reason(&error.to_string(), secret)))?;
+        let status = answer.status;
+        if status.is_success() {
+            return Ok(answer);
+        }
+        let header = |name| Some(answer.headers.get(name)?.to_str().ok()?.to_owned());
+        let body = answer.body.as_deref().unwrap_or_default();
+        let error = serde_json::from_slice::<Value>(body).ok();
+        let detail = match status.as_u16() {
+            300..=399 => {
+                let to = header(header::LOCATION).unwrap_or_default();
+                format!("redirects are not followed; check the address against {to}")
+            }
+            401 => "it refuses the secret; set another one".to_owned(),
+            _ => detail(body, error.as_ref()),
+        };
+        let text = format!("it answered {status}: {detail}");
+        Err(Self {
+            text: reason(text.trim_end_matches([':', ' ']), secret),
+            status: Some(status),
+            is_of_object: matches!(status.as_u16(), 400 | 409 | 412 | 413 | 422 | 501),
+            has_no_target: error.is_some_and(|it| it["scimType"] == "noTarget"),
+            retry_after: header(header::RETRY_AFTER),
+        })
+    }
+
+    pub(super) fn is(&self, status: StatusCode) -> bool {
+        self.status == Some(status)
+    }
+
+    /// The pause that the receiver has asked for, as seconds or as a date (RFC 9110, section 10.2.3).
+    pub(super) fn asked_pause(&self, now: Time) -> Duration {
+        let text = self.retry_after.as_deref().unwrap_or_default().trim();
+        let until = || {
+            let ms = jiff::fmt::rfc2822::parse(text)
+                .ok()?
+                .timestamp()
+                .as_millisecond();
+            Some(Duration::from_millis(
+                u64::try_from(ms).ok()?.saturating_sub(now.0),
+            ))
+        };
+        let asked = text.parse().ok().map(Duration::from_secs).or_else(until);
+        asked.unwrap_or_default().min(RETRY_AFTER_MAX)
+    }
+}
+
+/// The message of a SCIM error (RFC 7644, section 3.12), or a body that is plain text.
+fn detail(body: &[u8], error: Option<&Value>) -> String {
+    match error {
+        Some(error) => ["detail", "message", "error"]
+            .iter()
+            .find_map(|it| error[it].as_str())
+            .unwrap_or_default()
+            .to_owned(),
+        None if body.trim_ascii_start().starts_with(b"<") => String::new(),
+        None => String::from_utf8_lossy(body).trim().to_owned(),
+    }
+}
+
+/// The pause after a number of consecutive failures. It doubles with each.
+pub(super) fn backoff(first: Duration, failures: u32, longest: Duration) -> Duration {
+    (first * 2_u32.pow(failures.saturating_sub(1).min(20))).min(longest)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn failure(status: u16, retry_after: &str, body: &str) -> Failure {
+        let answer = Answer {
+            status: status.try_into().unwrap(),
+            headers: [(header::RETRY_AFTER, retry_after.parse().unwrap())]
+                .into_iter()
+                .collect(),
+            body: Ok(body.into()),
+        };
+        Failure::check(Ok(answer), "sesame").err().unwrap()
+    }
+
+    #[test]
+    fn the_cause_is_one_line_without_the_secret() {
+        for (status, body, text, is_of_object) in [
+            (
+                400,
+                r#"{"detail": "no\nname"}"#,
+                "it answered 400 Bad Request: no name",
+                true,
+            ),
+            (
+                403,
+                "sesame is too weak",
+                "it answered 403 Forbidden: ... is too weak",
+                false,
+            ),
+            (502, " <html>", "it answered 502 Bad Gateway", false),
+        ] {
+            let failure = failure(status, "", body);
+            assert_eq!(
+                (failure.text.as_str(), failure.is_of_object),
+                (text, is_of_object)
+            );
+        }
+    }
+
+    #[test]
+    fn retry_after_is_seconds_or_a_date_and_an_hour_at_most() {
+        for (text, seconds) in [
+            ("7", 7),
+            ("Thu, 01 Jan 1970 00:00:30 GMT", 20),
+            ("99999999", 3_600),
+            ("soon", 0),
+        ] {
+            assert_eq!(
+                failure(429, text, "").asked_pause(Time(10_000)).as_secs(),
+                seconds,
+                "{text}"
+            );
+        }
+    }
+}

@@ -1,0 +1,140 @@
+//! Sends every change to a receiver, in order, by Standard Webhooks. A failure blocks all later messages.
+
+mod message;
+
+use std::{convert::Infallible, time::Duration};
+
+use base64::{Engine as _, engine::general_purpose::STANDARD};
+use hmac::{Hmac, Mac as _};
+use http::{Request, StatusCode, header};
+use quorid_directory::{PlantedBug, Time, is_planted};
+use quorid_runtime::http_client::{Client, Session};
+use quorid_service::{
+    DirectoryService,
+    deliveries::{Backlog, Target, webhook_key},
+};
+use sha2::Sha256;
+use tracing::warn;
+
+use self::message::{Kind, Message};
+use super::{
+    failure::Failure,
+    worker::{Stop, Worker},
+};
+
+/// Maximum number of changes that are sent after one confirmation of the leadership.
+const PAGE: usize = 64;
+const IDLE: Duration = Duration::from_secs(60);
+
+pub(super) async fn run(
+    mut worker: Worker,
+    client: &Client,
+    target: Target,
+) -> Result<Infallible, Stop> {
+    let mut session = client.session();
+    loop {
+        worker.wait_after_failure().await?;
+        let messages = next_messages(&worker)?;
+        if messages.is_empty() {
+            worker.report_if_due().await?;
+            worker.idle(IDLE).await;
+            continue;
+        }
+        worker.service.deliveries().confirm_leader().await?;
+        for message in messages {
+            if worker.news().last_urgent <= worker.progress.cursor {
+                worker.yield_to_burst().await;
+            }
+            worker.service.deliveries().check_leader()?;
+            match send(&mut session, &target, &message, worker.now()).await {
+                Err(failure) if !is_planted(PlantedBug::WebhookLost) => {
+                    worker.fail(&failure);
+                    worker.is_gone = failure.is(StatusCode::GONE);
+                    break;
+                }
+                Ok(()) | Err(_) => confirm(&mut worker, &message).await?,
+            }
+        }
+    }
+}
+
+fn next_messages(worker: &Worker) -> Result<Vec<Message>, Stop> {
+    let (view, mut previous) = (worker.view()?, worker.progress.cursor);
+    let changes = match view.backlog(previous, PAGE)? {
+        Backlog::Lost(floor) => return Ok(vec![Message::gap(previous, floor, view.now)]),
+        Backlog::Changes(changes) => changes,
+    };
+    let mut messages = Vec::new();
+    for (revision, record) in changes {
+        messages.push(Message::change(
+            previous,
+            &view.with_names(revision, record)?,
+        ));
+        previous = revision;
+    }
+    Ok(messages)
+}
+
+async fn confirm(worker: &mut Worker, message: &Message) -> Result<(), Stop> {
+    let (after, until) = (worker.progress.cursor, message.revision);
+    worker.succeed();
+    if message.kind == Kind::Gap {
+        worker.progress.skip_to(until);
+        let app = &worker.app;
+        warn!(
+            event = "webhooks_lost",
+            app,
+            "{app} misses the changes after revision {after} up to {until}: the history no longer has them"
+        );
+    }
+    worker.progress.cursor = until;
+    // Somebody may wait for the receipt of an urgent change. Of many, the last one is enough.
+    if message.kind == Kind::Urgent && until >= worker.news().last_urgent {
+        return worker.report(Vec::new()).await;
+    }
+    worker.report_if_due().await
+}
+
+pub(super) async fn test(
+    service: &DirectoryService,
+    client: &Client,
+    target: Target,
+) -> Result<(), Failure> {
+    let message = Message::test(u64::from_be_bytes(service.random_bytes()), service.time());
+    send(&mut client.session(), &target, &message, service.time()).await
+}
+
+async fn send(
+    session: &mut Session,
+    target: &Target,
+    message: &Message,
+    now: Time,
+) -> Result<(), Failure> {
+    let (id, seconds) = (
+        format!("msg_{}_{}", target.cluster, message.id),
+        now.0 / 1_000,
+    );
+    let secrets = target.secrets.iter().filter(|(_, until)| now < *until);
+    let signatures: Vec<_> = secrets
+        .filter_map(|(secret, _)| sign(secret, &id, seconds, &message.body))
+        .collect();
+    let head = Request::post(&target.address)
+        .header(header::CONTENT_TYPE, "application/json")
+        .header(header::USER_AGENT, "quorid")
+        .header("webhook-id", id)
+        .header("webhook-timestamp", seconds)
+        .header("webhook-signature", signatures.join(" "));
+    let sent = session.send(head, message.body.clone().into()).await;
+    Failure::check(sent, &target.secrets[0].0).map(drop)
+}
+
+fn sign(secret: &str, id: &str, seconds: u64, body: &str) -> Option<String> {
+    let mac = Hmac::<Sha256>::new_from_slice(&webhook_key(secret)?).ok()?;
+    let mac = mac
+        .chain_update(format!("{id}.{seconds}."))
+        .chain_update(body);
+    Some(format!(
+        "v1,{}",
+        STANDARD.encode(mac.finalize().into_bytes())
+    ))
+}

@@ -1,0 +1,142 @@
+//! The bodies of webhooks. docs/reference/webhooks.md describes them.
+
+use std::collections::BTreeMap;
+
+use quorid_directory::{
+    AttributeValue, ChangeRecord, DirectoryWideChange, HistoryRecord, ObjectChangeKind, ObjectKind,
+    PasswordEffect, Revision, Time, delivery::is_urgent,
+};
+use quorid_service::VisibleChange;
+use serde_json::{Value, json};
+
+/// A webhook before it is signed.
+pub(super) struct Message {
+    /// The part of the header `webhook-id` that is unique within the cluster.
+    pub(super) id: String,
+    /// The cursor after this message.
+    pub(super) revision: Revision,
+    pub(super) kind: Kind,
+    pub(super) body: String,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Kind {
+    Ordinary,
+    /// A change that may have taken access away.
+    Urgent,
+    /// The history no longer has some changes.
+    Gap,
+}
+
+impl Message {
+    pub(super) fn change(previous: Revision, change: &VisibleChange) -> Self {
+        let (name, mut data) = match &change.record {
+            HistoryRecord::Object(record) => of_object(record, change),
+            HistoryRecord::Directory(record) => {
+                ("directory.changed".to_owned(), of_directory(&record.change))
+            }
+        };
+        let stamp = change.record.stamp();
+        data["actor"] = stamp.actor.to_string().into();
+        data["actor_login_name"] = change.actor.as_str().into();
+        let kind = if change.record.object().is_some_and(is_urgent) {
+            Kind::Urgent
+        } else {
+            Kind::Ordinary
+        };
+        Self {
+            id: change.revision.to_string(),
+            revision: change.revision,
+            kind,
+            body: chained(&name, stamp.time, previous, change.revision, data),
+        }
+    }
+
+    pub(super) fn gap(previous: Revision, revision: Revision, now: Time) -> Self {
+        Self {
+            id: format!("gap_{previous}_{revision}"),
+            revision,
+            kind: Kind::Gap,
+            body: chained("gap", now, previous, revision, json!({})),
+        }
+    }
+
+    /// A message outside the chain.
+    pub(super) fn test(number: u64, now: Time) -> Self {
+        Self {
+            id: format!("test_{number}"),
+            revision: Revision(0),
+            kind: Kind::Ordinary,
+            body: json!({"type": "test", "timestamp": now.to_string(), "data": {}}).to_string(),
+        }
+    }
+}
+
+fn chained(name: &str, time: Time, previous: Revision, revision: Revision, data: Value) -> String {
+    let (time, previous, revision) = (time.to_string(), previous.0, revision.0);
+    json!({"type": name, "timestamp": time, "revision": revision, "previous": previous, "data": data}).to_string()
+}
+
+fn of_object(record: &ChangeRecord, change: &VisibleChange) -> (String, Value) {
+    let done = match record.done {
+        ObjectChangeKind::Created => "created",
+        ObjectChangeKind::Changed => "changed",
+        ObjectChangeKind::Deleted => "deleted",
+        ObjectChangeKind::Restored => "restored",
+        ObjectChangeKind::Purged => "purged",
+    };
+    let texts = |values: &[AttributeValue]| Vec::from_iter(values.iter().map(ToString::to_string));
+    let attributes = record.attributes.iter().map(|(number, it)| {
+        (
+            change.schema.name(*number).name,
+            json!({"before": texts(&it.before), "after": texts(&it.after)}),
+        )
+    });
+    let members = record.members.iter().zip(&change.members).map(
+        |(it, name)| json!({"id": it.member.to_string(), "kind": kind(it.kind), "name": name, "added": it.added}),
+    );
+    let time = |end: Option<Time>| end.map(|it| it.to_string());
+    let ends = record.ends.iter().zip(&change.ends).map(
+        |(it, name)| json!({"id": it.member.to_string(), "name": name, "before": time(it.before), "after": time(it.after)}),
+    );
+    let tokens = record.tokens.iter().map(
+        |it| json!({"id": it.id.to_string(), "label": it.label.as_str(), "purpose": it.purpose.as_str(), "created": it.created}),
+    );
+    let data = json!({
+        "id": record.id.to_string(),
+        "name": record.name,
+        "attributes": BTreeMap::from_iter(attributes),
+        "password": match record.password {
+            PasswordEffect::Kept => "kept",
+            PasswordEffect::Set { .. } => "set",
+            PasswordEffect::Removed { .. } => "removed",
+        },
+        "members": Vec::from_iter(members),
+        "ends": Vec::from_iter(ends),
+        "groups": Vec::from_iter(record.groups.iter().map(|it| it.group.to_string())),
+        "tokens": Vec::from_iter(tokens),
+        "reason": record.reason,
+        "reverts": record.reverts.map(|it| it.0),
+    });
+    (format!("{}.{done}", kind(record.kind)), data)
+}
+
+fn of_directory(change: &DirectoryWideChange) -> Value {
+    let name = match change {
+        DirectoryWideChange::Settings(_) => "settings",
+        DirectoryWideChange::AttributeDefined(_) => "schema",
+        DirectoryWideChange::LevelRaised { .. } => "level",
+        DirectoryWideChange::NameFreed { .. } => "reserved_names",
+        DirectoryWideChange::Revoked(_) => "certificates",
+        DirectoryWideChange::SsoConfigured { .. } => "sso",
+    };
+    json!({"name": name})
+}
+
+fn kind(kind: ObjectKind) -> &'static str {
+    match kind {
+        ObjectKind::Person => "person",
+        ObjectKind::Service => "service",
+        ObjectKind::Group => "group",
+    }
+}

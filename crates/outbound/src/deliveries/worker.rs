@@ -1,0 +1,209 @@
+//! What the tasks of all receivers do alike: they store their progress, pause after failures, and wait for work.
+
+use std::{sync::Arc, time::Duration};
+
+use quorid_directory::{
+    Revision, Time,
+    delivery::{CopyChange, Progress, ReceiverId, Report},
+};
+use quorid_service::{
+    DirectoryService, Fault, ServiceError,
+    deliveries::{ReceiverView, Target},
+};
+use tokio::{
+    sync::watch,
+    time::{Instant, sleep, sleep_until, timeout_at},
+};
+use tracing::{info, warn};
+
+use super::{
+    News,
+    failure::{Failure, backoff},
+};
+
+/// Shortest time between two reports that only move the cursor.
+const REPORT_INTERVAL: Duration = Duration::from_secs(1);
+/// Pause of a receiver after its first failure, and the longest one.
+const FIRST_PAUSE: Duration = Duration::from_millis(250);
+const LONGEST_PAUSE: Duration = Duration::from_secs(30);
+/// Pause before each piece of work during a burst.
+const BURST_PAUSE: Duration = Duration::from_millis(200);
+
+/// Reason why a task must begin anew from the replicated state.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum Stop {
+    #[error("the receiver was changed")]
+    Changed,
+    #[error(transparent)]
+    Failed(#[from] ServiceError),
+}
+
+impl From<Fault> for Stop {
+    fn from(fault: Fault) -> Self {
+        Self::Failed(fault.into())
+    }
+}
+
+/// The state of one receiver's task.
+pub(super) struct Worker {
+    pub(super) service: Arc<DirectoryService>,
+    pub(super) app: String,
+    pub(super) progress: Progress,
+    pub(super) is_gone: bool,
+    id: ReceiverId,
+    /// The receiver's revision and progress after the last report, and the earliest time for the next one.
+    stored: (Revision, Progress, Instant),
+    news: watch::Receiver<News>,
+    failures: u32,
+    paused_until: Instant,
+}
+
+impl Worker {
+    /// Reads the receiver. While its secret cannot be decrypted, that is its error.
+    pub(super) async fn start(
+        service: Arc<DirectoryService>,
+        id: ReceiverId,
+        news: watch::Receiver<News>,
+    ) -> Result<(Self, Target), Stop> {
+        // A new leader may not have applied the last reports of its predecessor yet.
+        service.deliveries().confirm_leader().await?;
+        let mut worker = {
+            let view = service.deliveries().view(id)?.ok_or(Stop::Changed)?;
+            Self {
+                app: view.app.login_name().to_owned(),
+                progress: view.receiver.progress.clone(),
+                is_gone: false,
+                stored: (
+                    view.receiver.revision,
+                    view.receiver.progress,
+                    Instant::now(),
+                ),
+                failures: 0,
+                paused_until: Instant::now(),
+                service,
+                id,
+                news,
+            }
+        };
+        loop {
+            let target = worker.service.deliveries().target(&worker.view()?)?;
+            match target {
+                Ok(target) => return Ok((worker, target)),
+                Err(why) => worker.fail(&Failure::of_receiver(why)),
+            }
+            worker.wait_after_failure().await?;
+        }
+    }
+
+    /// Reads the present state. Fails if an operator has changed the receiver since the last report.
+    pub(super) fn view(&self) -> Result<ReceiverView, Stop> {
+        let view = self.service.deliveries().view(self.id)?;
+        view.filter(|it| it.receiver.revision == self.stored.0 && it.receiver.pause.is_none())
+            .ok_or(Stop::Changed)
+    }
+
+    pub(super) fn now(&self) -> Time {
+        self.service.time()
+    }
+
+    pub(super) fn news(&self) -> News {
+        *self.news.borrow()
+    }
+
+    /// Stores the progress and these copies.
+    pub(super) async fn report(&mut self, copies: Vec<CopyChange>) -> Result<(), Stop> {
+        let report = Report {
+            receiver: self.id,
+            after: self.stored.0,
+            progress: self.progress.clone(),
+            is_gone: self.is_gone,
+            copies,
+        };
+        let revision = self
+            .service
+            .deliveries()
+            .report(report)
+            .await?
+            .ok_or(Stop::Changed)?;
+        self.stored = (
+            revision,
+            self.progress.clone(),
+            Instant::now() + REPORT_INTERVAL,
+        );
+        Ok(())
+    }
+
+    /// Stores the progress if it has changed, and the last report is old enough.
+    pub(super) async fn report_if_due(&mut self) -> Result<(), Stop> {
+        if self.progress != self.stored.1 && self.stored.2 <= Instant::now() {
+            self.report(Vec::new()).await?;
+        }
+        Ok(())
+    }
+
+    /// Records that the receiver has answered as it should.
+    pub(super) fn succeed(&mut self) {
+        self.failures = 0;
+        if self.progress.failing_since.take().is_some() {
+            let (app, protocol) = (&self.app, self.id.protocol.as_str());
+            info!(
+                event = "receiver_recovered",
+                app, protocol, "deliveries to {app} work again"
+            );
+        }
+    }
+
+    /// Records a failure of the whole receiver, which then gets no request for a while.
+    pub(super) fn fail(&mut self, failure: &Failure) {
+        let now = self.now();
+        if self.progress.failing_since.is_none() || self.progress.error != failure.text {
+            let (app, protocol, why) = (&self.app, self.id.protocol.as_str(), &failure.text);
+            warn!(
+                event = "delivery_failed",
+                app, protocol, why, "cannot deliver to {app}: {why}"
+            );
+        }
+        self.progress.failing_since.get_or_insert(now);
+        (self.progress.error, self.progress.error_time) = (failure.text.clone(), now);
+        self.failures += 1;
+        let pause =
+            backoff(FIRST_PAUSE, self.failures, LONGEST_PAUSE).max(failure.asked_pause(now));
+        self.paused_until = Instant::now() + pause;
+    }
+
+    pub(super) fn is_paused(&self) -> bool {
+        Instant::now() < self.paused_until
+    }
+
+    /// Stores the last failure, and waits for the end of its pause.
+    pub(super) async fn wait_after_failure(&mut self) -> Result<(), Stop> {
+        if self.is_paused() {
+            if self.progress != self.stored.1 {
+                self.report(Vec::new()).await?;
+            }
+            sleep_until(self.paused_until).await;
+        }
+        Ok(())
+    }
+
+    /// Waits a little during a burst, unless an urgent change comes.
+    pub(super) async fn yield_to_burst(&self) {
+        let (mut news, known) = (self.news.clone(), self.news());
+        if known.is_burst {
+            let is_over = news.wait_for(|it| !it.is_burst || it.last_urgent > known.last_urgent);
+            drop(timeout_at(Instant::now() + BURST_PAUSE, is_over).await);
+        }
+    }
+
+    /// Waits for a change, at most for `longest`, and until the progress is due to be stored.
+    pub(super) async fn idle(&mut self, longest: Duration) {
+        let mut until = Instant::now() + longest;
+        if self.progress != self.stored.1 {
+            until = until.min(self.stored.2);
+        }
+        if let Ok(Err(_)) = timeout_at(until, self.news.changed()).await {
+            // The dispatcher has ended the term, and is about to stop this task.
+            sleep(longest).await;
+        }
+    }
+}

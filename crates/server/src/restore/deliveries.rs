@@ -1,0 +1,21 @@
+//! Pauses the deliveries of a restored state: a copy for a test must not change real apps.
+
+use quorid_directory::StateChangeEvent;
+use quorid_state::DirectoryStore;
+use quorid_storage::Fault;
+
+pub(super) fn pause_all(state: &DirectoryStore) -> Result<(), Fault> {
+    let receivers = state.read()?.receivers()?;
+    if receivers.is_empty() {
+        return Ok(());
+    }
+    let applied = state.read()?.position()?.applied.unwrap_or_default();
+    state.write(|batch| {
+        for mut receiver in receivers {
+            receiver.pause_after_restore();
+            batch.record(&StateChangeEvent::ReceiverStored(Box::new(receiver)))?;
+        }
+        batch.applied(applied);
+        Ok(())
+    })
+}

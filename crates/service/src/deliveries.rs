@@ -1,0 +1,214 @@
+//! Deliveries to apps: what operators read and change, and what the leader's senders need.
+//!
+//! `quorid-outbound` sends the requests. Only this module decrypts the receivers' secrets for it.
+
+mod preview;
+mod receipt;
+mod sending;
+mod status;
+
+use data_encoding::BASE64;
+use quorid_directory::{
+    ObjectSelector, Operation, Principal, RequestId, Revision, StateView as _,
+    delivery::{Control, ControlRequest, Protocol, ReceiverId},
+};
+use quorid_storage::Fault;
+use zeroize::Zeroizing;
+
+pub use self::{
+    preview::{Intention, Preview},
+    receipt::{Confirmation, Receipt},
+    sending::{Backlog, Outlook, ReceiverView, Target},
+    status::{FailedItem, State, Status},
+};
+use crate::{AtRevision, Caller, DirectoryService, ServiceError, SsoAvailability};
+
+/// Purpose under which the secrets of receivers are encrypted.
+const SECRET: &str = "receiver secret";
+const SECRET_BYTES_MAX: usize = 4_096;
+/// Beginning of a secret for webhooks. The key follows in Base64.
+const WEBHOOK_PREFIX: &str = "whsec_";
+
+/// The service's operations for deliveries.
+#[derive(Clone, Copy)]
+pub struct Deliveries<'a> {
+    service: &'a DirectoryService,
+}
+
+/// Reason why a request about a receiver has failed.
+#[derive(Debug, thiserror::Error)]
+pub enum Error {
+    /// The request cannot work as it is. The text says what to change.
+    #[error("{0}")]
+    Invalid(String),
+    /// The request failed for a reason that is not specific to deliveries.
+    #[error(transparent)]
+    Failed(#[from] ServiceError),
+}
+
+impl From<Fault> for Error {
+    fn from(fault: Fault) -> Self {
+        Self::Failed(fault.into())
+    }
+}
+
+/// Formats random bytes as a secret for webhooks.
+#[must_use]
+pub fn webhook_secret(key: &[u8; 32]) -> Zeroizing<String> {
+    Zeroizing::new(format!("{WEBHOOK_PREFIX}{}", BASE64.encode(key)))
+}
+
+/// The signing key in a secret for webhooks; `None` if the text is no such secret.
+#[must_use]
+pub fn webhook_key(secret: &str) -> Option<Zeroizing<Vec<u8>>> {
+    let key = BASE64
+        .decode(secret.strip_prefix(WEBHOOK_PREFIX)?.as_bytes())
+        .ok()?;
+    Some(Zeroizing::new(key)).filter(|it| (24..=64).contains(&it.len()))
+}
+
+/// Checks the form of a receiver's secret. The error does not contain it.
+pub fn check_secret(protocol: Protocol, secret: &str) -> Result<(), Error> {
+    let is_token = (1..=SECRET_BYTES_MAX).contains(&secret.len())
+        && secret.bytes().all(|it| it.is_ascii_graphic());
+    let why = match protocol {
+        Protocol::Scim if !is_token => {
+            "the token must be one word of up to 4,096 ASCII characters, without `Bearer`"
+        }
+        Protocol::Webhook if webhook_key(secret).is_none() => {
+            "the secret must be `whsec_` and 24 to 64 bytes in Base64"
+        }
+        Protocol::Scim | Protocol::Webhook => return Ok(()),
+    };
+    Err(Error::Invalid(why.to_owned()))
+}
+
+impl DirectoryService {
+    /// Returns the operations for deliveries to apps.
+    #[must_use]
+    pub fn deliveries(&self) -> Deliveries<'_> {
+        Deliveries { service: self }
+    }
+}
+
+impl Deliveries<'_> {
+    /// Changes a receiver. [`set_secret`](Self::set_secret) makes [`Control::SetSecret`].
+    pub async fn control(
+        self,
+        caller: &Caller,
+        (app, protocol): (&ObjectSelector, Protocol),
+        mut control: Control,
+        request: Option<RequestId>,
+    ) -> Result<AtRevision<Status>, Error> {
+        let (principal, id) = self.find(caller, app, protocol).await?;
+        match (&mut control, protocol) {
+            (Control::Compare | Control::Approve(_), Protocol::Webhook) => {
+                return Err(Error::Invalid(
+                    "only a SCIM receiver is compared".to_owned(),
+                ));
+            }
+            (Control::Rewind(_), Protocol::Scim) => {
+                return Err(Error::Invalid(
+                    "only webhooks are rewound; compare a SCIM receiver instead".to_owned(),
+                ));
+            }
+            (Control::Rewind(to), Protocol::Webhook) => *to = self.last_change_until(*to)?,
+            _ => {}
+        }
+        let app = ObjectSelector::AccountId(id.app);
+        let operation = Operation::ControlReceiver(ControlRequest {
+            app,
+            protocol,
+            control,
+        });
+        let accepted = self
+            .service
+            .propose_any(caller, principal, request, operation)
+            .await?;
+        let view = self.view(id)?.ok_or_else(|| no_receiver(protocol))?;
+        Ok(accepted.answer(view.status(0)?))
+    }
+
+    /// Sets the bearer token of a SCIM receiver, or the signing secret of webhooks.
+    pub async fn set_secret(
+        self,
+        caller: &Caller,
+        (app, protocol): (&ObjectSelector, Protocol),
+        secret: &str,
+        request: Option<RequestId>,
+    ) -> Result<AtRevision<Status>, Error> {
+        self.find(caller, app, protocol).await?;
+        check_secret(protocol, secret)?;
+        let issuer = match self.service.sso().availability()? {
+            SsoAvailability::Ready(issuer) => issuer,
+            SsoAvailability::SecretMissing => return Err(ServiceError::SecretMissing.into()),
+            SsoAvailability::Off => {
+                let why = "secrets of receivers are encrypted with the keys of single sign-on; set that up first";
+                return Err(Error::Invalid(why.to_owned()));
+            }
+        };
+        let encrypted = issuer
+            .secret
+            .wrap(SECRET, self.service.random_bytes(), secret.as_bytes());
+        self.control(
+            caller,
+            (app, protocol),
+            Control::SetSecret(encrypted),
+            request,
+        )
+        .await
+    }
+
+    /// Returns where and with which secrets an operator's test message goes.
+    pub async fn test_target(
+        self,
+        caller: &Caller,
+        app: &ObjectSelector,
+        protocol: Protocol,
+    ) -> Result<Target, Error> {
+        let (_, id) = self.find(caller, app, protocol).await?;
+        let view = self.view(id)?.ok_or_else(|| no_receiver(protocol))?;
+        self.target(&view)?
+            .map_err(|why| Error::Invalid(why.to_owned()))
+    }
+
+    /// Checks that the client is an operator, and finds a receiver in the newest state.
+    async fn find(
+        self,
+        caller: &Caller,
+        app: &ObjectSelector,
+        protocol: Protocol,
+    ) -> Result<(Principal, ReceiverId), Error> {
+        let principal = self.service.operator(caller, "managing deliveries").await?;
+        self.service.read_barrier(caller).await?;
+        let view = self.service.node.read()?;
+        let app = view
+            .find(app)?
+            .map_err(|why| ServiceError::rejected(why, self.service.revision()))?;
+        let receiver = view.receiver(&ReceiverId {
+            app: app.id,
+            protocol,
+        })?;
+        Ok((principal, receiver.ok_or_else(|| no_receiver(protocol))?.id))
+    }
+
+    /// A cursor names a change, so that `previous` of the next webhook does too.
+    fn last_change_until(self, revision: Revision) -> Result<Revision, Error> {
+        let view = self.service.node.read()?;
+        let newest = view.revision()?;
+        if revision > newest {
+            return Err(Error::Invalid(format!(
+                "the directory is only at revision {newest}"
+            )));
+        }
+        Ok(view
+            .last_change_until(revision)?
+            .unwrap_or(revision.min(view.changes_floor()?)))
+    }
+}
+
+fn no_receiver(protocol: Protocol) -> Error {
+    Error::Invalid(format!(
+        "the app has no {protocol}_address; add the receiver first"
+    ))
+}

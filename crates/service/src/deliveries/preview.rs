@@ -1,0 +1,142 @@
+//! Dry runs: what a receiver would get next. They compare the directory with the stored copies, and send nothing.
+
+use quorid_directory::{
+    ObjectId, ObjectSelector, Revision, SCIM_DELETES,
+    delivery::{CopyState, Protocol, Step, Wanted},
+};
+use quorid_runtime::turns::{SEARCHES, turn};
+use quorid_storage::Fault;
+
+use super::{Backlog, Deliveries, Error, ReceiverView, no_receiver};
+use crate::{AtRevision, Caller};
+
+/// Number of objects or changes in one step.
+const STEP: usize = 64;
+/// Maximum number of steps for one page.
+const STEPS_MAX: usize = 200;
+/// Number of intentions from which a page ends.
+const PAGE: usize = 100;
+
+/// One page of a dry run. It may be empty although more follow.
+#[derive(Debug, Default)]
+pub struct Preview {
+    /// The requests that would be sent.
+    pub intentions: Vec<Intention>,
+    /// Position after which the next page begins; empty on the last page.
+    pub next: String,
+}
+
+/// Something that would be sent to a receiver.
+#[derive(Debug)]
+pub struct Intention {
+    /// `create`, `update`, `deactivate`, `delete`, `create_group`, `update_group`, `add_member`, `remove_member`, and for
+    /// webhooks `send` or `gap`.
+    pub action: &'static str,
+    /// Name of the person or group.
+    pub name: String,
+    /// Name of a membership's group, or the revision of a webhook.
+    pub detail: String,
+}
+
+impl Deliveries<'_> {
+    /// Returns a page of what a receiver would get. `after` is the end of the previous page, or empty.
+    pub async fn preview(
+        self,
+        caller: &Caller,
+        (app, protocol): (&ObjectSelector, Protocol),
+        after: &str,
+    ) -> Result<AtRevision<Preview>, Error> {
+        let (_, id) = self.find(caller, app, protocol).await?;
+        let view = self.view(id)?.ok_or_else(|| no_receiver(protocol))?;
+        let invalid = || Error::Invalid("the page token is not of this list".to_owned());
+        let after = Some(after).filter(|it| !it.is_empty());
+        let preview = match protocol {
+            Protocol::Scim => {
+                view.preview_scim(
+                    caller,
+                    after.map(str::parse).transpose().map_err(|_| invalid())?,
+                )
+                .await?
+            }
+            Protocol::Webhook => {
+                view.preview_webhooks(after.map(str::parse).transpose().map_err(|_| invalid())?)?
+            }
+        };
+        Ok(AtRevision::read_from(&view.view, preview)?)
+    }
+}
+
+impl ReceiverView {
+    async fn preview_scim(
+        &self,
+        caller: &Caller,
+        mut after: Option<ObjectId>,
+    ) -> Result<Preview, Fault> {
+        let mut preview = Preview::default();
+        for _ in 0..STEPS_MAX {
+            turn(&SEARCHES, caller.source()).await;
+            let ids = self.objects(true, after, STEP)?;
+            after = ids.last().copied();
+            for step in self.plans(&ids)?.iter().flat_map(|it| &it.steps) {
+                if let Some(action) = self.action(step) {
+                    let detail = step
+                        .item
+                        .group
+                        .map(|it| self.name(&it))
+                        .transpose()?
+                        .unwrap_or_default();
+                    preview.intentions.push(Intention {
+                        action,
+                        name: self.name(&step.item.object)?,
+                        detail,
+                    });
+                }
+            }
+            if after.is_none() || preview.intentions.len() >= PAGE {
+                break;
+            }
+        }
+        preview.next = after.map(|it| it.to_string()).unwrap_or_default();
+        Ok(preview)
+    }
+
+    fn action(&self, step: &Step) -> Option<&'static str> {
+        let copy = step.copy.as_ref().filter(|it| !it.id.is_empty());
+        Some(match step.wanted {
+            Wanted::Gone if self.app.text(SCIM_DELETES) == "true" => copy.map(|_| "delete")?,
+            Wanted::Gone => copy
+                .filter(|it| !it.is_group && it.state != CopyState::Inactive)
+                .map(|_| "deactivate")?,
+            _ if step.is_confirmed() => return None,
+            Wanted::Person(_) => copy.map_or("create", |_| "update"),
+            Wanted::Group(_) => copy.map_or("create_group", |_| "update_group"),
+            Wanted::Inactive(_) => "deactivate",
+            Wanted::Member(..) => "add_member",
+            Wanted::NoMember => "remove_member",
+        })
+    }
+
+    fn preview_webhooks(&self, after: Option<u64>) -> Result<Preview, Fault> {
+        let intention = |action, name: &str, revision: Revision| Intention {
+            action,
+            name: name.to_owned(),
+            detail: revision.to_string(),
+        };
+        let intentions =
+            match self.backlog(after.map_or(self.receiver.progress.cursor, Revision), PAGE)? {
+                Backlog::Lost(floor) => vec![intention("gap", "", floor)],
+                Backlog::Changes(changes) => {
+                    let all = changes.iter();
+                    all.map(|(revision, it)| {
+                        intention("send", it.object().map_or("", |it| &it.name), *revision)
+                    })
+                    .collect()
+                }
+            };
+        let next = intentions
+            .last()
+            .map(|it| it.detail.clone())
+            .unwrap_or_default();
+        Ok(Preview { intentions, next })
+    }
+}

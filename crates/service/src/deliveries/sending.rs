@@ -1,0 +1,291 @@
+//! What the leader's senders read and store.
+
+use std::time::Duration;
+
+use quorid_directory::{
+    ChangeRecord, DirectoryObject, HistoryRecord, ObjectId, ObjectView as _, Operation, Revision,
+    StateView as _, Time,
+    delivery::{
+        Consequences, Item, Plan, Receiver, ReceiverId, RemoteCopy, Report, Scope, is_urgent,
+    },
+};
+use quorid_node::IfNotLeader;
+use quorid_state::ReadView;
+use quorid_storage::Fault;
+use tokio::time::timeout;
+use zeroize::Zeroizing;
+
+use super::{Deliveries, SECRET};
+use crate::{ServiceError, SsoAvailability, VisibleChange};
+
+/// Maximum size of the changes that are read at once, in bytes as stored.
+const PAGE_BYTES_MAX: u64 = 256 * 1024;
+/// Maximum number of changes that one look reads.
+const LOOKED_AT_MAX: usize = 512;
+/// Time for which a replaced secret still signs webhooks, in ms.
+const OVERLAP_MS: u64 = 24 * 60 * 60 * 1_000;
+
+/// A receiver and its app, in one state of the directory. Drop it before a request is sent.
+pub struct ReceiverView {
+    pub(super) view: ReadView,
+    /// The app's service account.
+    pub app: DirectoryObject,
+    /// The stored receiver.
+    pub receiver: Receiver,
+    /// Time at which the state was read.
+    pub now: Time,
+}
+
+/// The address of a receiver, with its decrypted secrets.
+pub struct Target {
+    /// The URL.
+    pub address: String,
+    /// The secret, and a replaced one with the time until which it is used.
+    pub secrets: Vec<(Zeroizing<String>, Time)>,
+    /// Id of this cluster. A restored one has another.
+    pub cluster: String,
+}
+
+/// The next changes after a cursor.
+pub enum Backlog {
+    /// The history no longer has the changes up to this revision.
+    Lost(Revision),
+    /// Some changes in order; none if the cursor is at the end.
+    Changes(Vec<(Revision, HistoryRecord)>),
+}
+
+/// The receivers that the leader sends to, and the changes since its last look.
+pub struct Outlook {
+    /// The leader's term.
+    pub term: u64,
+    /// Each receiver that is not stopped, with the revision of the last change of its settings.
+    pub receivers: Vec<(ReceiverId, Revision)>,
+    /// Revision up to which the history was read.
+    pub seen: Revision,
+    /// Number of the changes.
+    pub changes: usize,
+    /// Those that overtake others.
+    pub urgent: Vec<(Revision, ChangeRecord)>,
+}
+
+impl Deliveries<'_> {
+    /// Reads the receivers, and the changes after `seen`. Fails unless this server leads.
+    pub fn outlook(self, seen: Option<Revision>) -> Result<Outlook, ServiceError> {
+        let node = &self.service.node;
+        node.check_leader()?;
+        let (view, term) = (node.read()?, node.cluster().borrow().term);
+        let revision = view.revision()?;
+        let mut outlook = Outlook {
+            term,
+            receivers: Vec::new(),
+            seen: revision,
+            changes: 0,
+            urgent: Vec::new(),
+        };
+        for it in self
+            .views(&view)?
+            .into_iter()
+            .filter(|it| it.stopped().is_none())
+        {
+            outlook
+                .receivers
+                .push((it.receiver.id, it.receiver.version.max(it.app.version)));
+        }
+        if !outlook.receivers.is_empty() {
+            // A new leader hurries with the last changes of its predecessor too.
+            let seen = seen.unwrap_or(Revision(revision.0.saturating_sub(LOOKED_AT_MAX as u64)));
+            view.changes(seen, |revision, record| {
+                outlook.changes += 1;
+                outlook.urgent.extend(
+                    record
+                        .into_object()
+                        .filter(is_urgent)
+                        .map(|it| (revision, it)),
+                );
+                if outlook.changes == LOOKED_AT_MAX {
+                    outlook.seen = revision;
+                }
+                Ok(outlook.changes < LOOKED_AT_MAX)
+            })?;
+        }
+        Ok(outlook)
+    }
+
+    /// Waits until this server has applied a later revision, at most for `longest`.
+    pub async fn wait_beyond(
+        self,
+        revision: Revision,
+        longest: Duration,
+    ) -> Result<(), ServiceError> {
+        Ok(timeout(longest, self.service.node.wait_beyond(revision))
+            .await
+            .unwrap_or(Ok(()))?)
+    }
+
+    /// Reads a receiver in this server's state; `None` if it does not exist.
+    pub fn view(self, id: ReceiverId) -> Result<Option<ReceiverView>, Fault> {
+        let view = self.service.node.read()?;
+        view.receiver(&id)?
+            .map_or(Ok(None), |it| self.with_app(&view, it))
+    }
+
+    pub(super) fn views(self, view: &ReadView) -> Result<Vec<ReceiverView>, Fault> {
+        let all = view.receivers()?.into_iter();
+        all.filter_map(|it| self.with_app(view, it).transpose())
+            .collect()
+    }
+
+    fn with_app(self, view: &ReadView, receiver: Receiver) -> Result<Option<ReceiverView>, Fault> {
+        let (app, now) = (view.object(&receiver.id.app)?, self.service.clock.now());
+        Ok(app.map(|app| ReceiverView {
+            view: view.clone(),
+            app,
+            receiver,
+            now,
+        }))
+    }
+
+    /// Decrypts the secrets of a receiver. The inner error tells the operator why that is impossible.
+    pub fn target(self, view: &ReceiverView) -> Result<Result<Target, &'static str>, ServiceError> {
+        let Receiver {
+            id,
+            secrets,
+            secret_set,
+            ..
+        } = &view.receiver;
+        if secrets.is_empty() {
+            return Ok(Err("the receiver has no secret; set one"));
+        }
+        let SsoAvailability::Ready(issuer) = self.service.sso().availability()? else {
+            return Ok(Err(
+                "this server lacks the cluster secret, which decrypts the receiver's secret",
+            ));
+        };
+        let ends = [Time(u64::MAX), secret_set.after(OVERLAP_MS)];
+        let secrets = secrets.iter().zip(ends).map_while(|(bytes, until)| {
+            let text = std::str::from_utf8(&issuer.decrypt(SECRET, bytes)?)
+                .ok()?
+                .to_owned();
+            Some((Zeroizing::new(text), until))
+        });
+        let target = Target {
+            address: view.app.text(id.protocol.address()).to_owned(),
+            secrets: secrets.collect(),
+            cluster: self.service.node.cluster().borrow().cluster_id.clone(),
+        };
+        Ok(Some(target)
+            .filter(|it| !it.secrets.is_empty())
+            .ok_or("the secret cannot be decrypted; set it again"))
+    }
+
+    /// Fails if this server knows that it no longer leads.
+    pub fn check_leader(self) -> Result<(), ServiceError> {
+        Ok(self.service.node.check_leader()?)
+    }
+
+    /// Fails unless a majority confirms that this server leads.
+    pub async fn confirm_leader(self) -> Result<(), ServiceError> {
+        Ok(self.service.node.read_barrier().await?)
+    }
+
+    /// Stores a report. Returns the receiver's new `revision`, or `None` if somebody else has changed it first.
+    pub async fn report(self, report: Report) -> Result<Option<Revision>, ServiceError> {
+        let (service, id) = (self.service, report.receiver);
+        let command = service.own_command(Operation::ReportDeliveries(Box::new(report)))?;
+        let revision = service
+            .propose_command(IfNotLeader::Refuse, command)
+            .await?
+            .revision;
+        Ok(service
+            .node
+            .read()?
+            .receiver(&id)?
+            .map(|it| it.revision)
+            .filter(|it| *it == revision))
+    }
+}
+
+impl ReceiverView {
+    pub(super) fn scope(&self) -> Result<Scope<'_, ReadView>, Fault> {
+        Scope::of(&self.view, &self.app, self.receiver.since, self.now)
+    }
+
+    /// Up to `limit` changes after a revision.
+    pub fn backlog(&self, after: Revision, limit: usize) -> Result<Backlog, Fault> {
+        let floor = self.view.changes_floor()?;
+        if after < floor {
+            return Ok(Backlog::Lost(floor));
+        }
+        let (mut changes, mut bytes) = (Vec::new(), 0);
+        self.view.changes(after, |revision, record| {
+            bytes += record.bytes();
+            changes.push((revision, record));
+            Ok(changes.len() < limit && bytes < PAGE_BYTES_MAX)
+        })?;
+        Ok(Backlog::Changes(changes))
+    }
+
+    /// Adds the names to a change.
+    pub fn with_names(
+        &self,
+        revision: Revision,
+        record: HistoryRecord,
+    ) -> Result<VisibleChange, Fault> {
+        VisibleChange::unrestricted(&self.view, revision, record)
+    }
+
+    /// The work that each of these changes causes for a SCIM receiver.
+    pub fn consequences<'r>(
+        &self,
+        records: impl Iterator<Item = &'r ChangeRecord>,
+    ) -> Result<Vec<Consequences>, Fault> {
+        let scope = self.scope()?;
+        let groups = scope.groups_at_any_depth()?;
+        Ok(records.map(|it| scope.consequences(&groups, it)).collect())
+    }
+
+    /// Compares objects with their copies.
+    pub fn plans(&self, ids: &[ObjectId]) -> Result<Vec<Plan>, Fault> {
+        let scope = self.scope()?;
+        ids.iter().map(|id| scope.plan(id)).collect()
+    }
+
+    /// The groups that open the app.
+    pub fn groups(&self) -> Result<Vec<ObjectId>, Fault> {
+        Ok(self.scope()?.groups)
+    }
+
+    /// The copy of a person or a group.
+    pub fn copy(&self, id: &ObjectId) -> Result<Option<RemoteCopy>, Fault> {
+        Ok(self
+            .view
+            .copies_of(self.receiver.since, id)?
+            .remove(&Item::from(*id)))
+    }
+
+    /// Whether this is the id of a person, or of a deleted one that can be restored.
+    pub fn is_person(&self, id: &ObjectId) -> Result<bool, Fault> {
+        let deleted = self.view.tombstone(id)?.map(|it| it.object);
+        Ok(self
+            .view
+            .object(id)?
+            .or(deleted)
+            .is_some_and(|it| it.kind == quorid_directory::ObjectKind::Person))
+    }
+
+    /// Up to `limit` items that are sent again, the earliest first, each with its time.
+    pub fn due(&self, limit: usize) -> Result<Vec<(Time, Item)>, Fault> {
+        self.view.due_copies(self.receiver.since, limit)
+    }
+
+    /// The next objects after `after` that have copies; with `with_others`, the next of all. An empty list is the end.
+    pub fn objects(
+        &self,
+        with_others: bool,
+        after: Option<ObjectId>,
+        limit: usize,
+    ) -> Result<Vec<ObjectId>, Fault> {
+        self.view
+            .compared_objects(self.receiver.since, with_others, after, limit)
+    }
+}

@@ -1,0 +1,258 @@
+//! The state of receivers, as operators and monitors read it. It is replicated, so every server can answer.
+
+use quorid_directory::{
+    ObjectId, ObjectSelector, ObjectView as _, SCIM_ADOPTS, SCIM_DELETES, StateView as _, Time,
+    delivery::{Pause, Progress, ReceiverId},
+};
+use quorid_storage::Fault;
+
+use super::{Deliveries, ReceiverView};
+use crate::{AtRevision, Caller, ServiceError};
+
+/// Maximum number of failed items in the status of one app.
+const FAILED_MAX: usize = 100;
+/// Maximum number of items that are read to find them.
+const LOOKED_AT_MAX: usize = 2_000;
+/// Lag in ms from which a receiver counts as behind. Its cursor is stored once a second.
+const BEHIND_MS: u64 = 3_000;
+
+/// A receiver without its secrets.
+#[derive(Debug)]
+pub struct Status {
+    /// App and protocol.
+    pub id: ReceiverId,
+    /// Login name of the app.
+    pub app: String,
+    /// The receiver's URL.
+    pub address: String,
+    /// The app's `scim_adopts`.
+    pub adopts: bool,
+    /// The app's `scim_deletes`.
+    pub deletes: bool,
+    /// The most important fact about it.
+    pub state: State,
+    /// Age of the oldest change that waits, or the time since requests fail, in ms.
+    pub lag_ms: u64,
+    /// Cursor, brake and last error.
+    pub progress: Progress,
+    /// Number of active accounts there.
+    pub accounts: u64,
+    /// Number of items with an error.
+    pub failed: u64,
+    /// Some of them, if they were asked for.
+    pub failed_items: Vec<FailedItem>,
+}
+
+/// Summary of a receiver's state.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum State {
+    /// It gets nothing until an operator resumes it.
+    Paused(Pause),
+    /// It gets nothing, because its app is disabled.
+    Disabled,
+    /// It gets nothing until it has a secret.
+    NoSecret,
+    /// The last request has failed.
+    Failing,
+    /// Deactivations wait for an operator.
+    Held,
+    /// All objects are being compared.
+    Comparing,
+    /// Changes wait.
+    Behind,
+    /// It has everything but its failed items.
+    Current,
+}
+
+/// An item that a SCIM receiver has not confirmed.
+#[derive(Debug)]
+pub struct FailedItem {
+    /// Id of the person or group.
+    pub id: ObjectId,
+    /// Its name, or its id after a purge.
+    pub name: String,
+    /// Name of the group, if the item is a membership.
+    pub group: String,
+    /// The last error.
+    pub error: String,
+    /// Time of the next attempt.
+    pub retry: Time,
+}
+
+impl State {
+    /// Name in the API.
+    #[must_use]
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Paused(_) => "paused",
+            Self::Disabled => "disabled",
+            Self::NoSecret => "no_secret",
+            Self::Failing => "failing",
+            Self::Held => "held",
+            Self::Comparing => "comparing",
+            Self::Behind => "behind",
+            Self::Current => "current",
+        }
+    }
+
+    /// Whether nothing is sent until an operator acts.
+    #[must_use]
+    pub fn is_stopped(self) -> bool {
+        matches!(self, Self::Paused(_) | Self::Disabled | Self::NoSecret)
+    }
+}
+
+impl Status {
+    /// Explains the state to an operator.
+    #[must_use]
+    pub fn explanation(&self) -> String {
+        match self.state {
+            State::Paused(Pause::Operator) => "an operator has paused the deliveries".to_owned(),
+            State::Paused(Pause::Restored) => {
+                "deliveries are paused, because the cluster was restored".to_owned()
+            }
+            State::Paused(Pause::Gone) => {
+                "deliveries are paused, because the receiver answered 410 Gone".to_owned()
+            }
+            State::Disabled => "the app is disabled".to_owned(),
+            State::NoSecret => "the receiver has no secret yet".to_owned(),
+            State::Failing => self.progress.error.clone(),
+            State::Held => format!(
+                "{} deactivations wait for an operator's approval",
+                self.progress.held
+            ),
+            State::Comparing => "all persons and groups are being compared".to_owned(),
+            State::Behind => format!("changes of {} s ago still wait", self.lag_ms / 1_000),
+            State::Current if self.failed > 0 => {
+                format!("it has all changes but {} that have failed", self.failed)
+            }
+            State::Current => "it has all changes".to_owned(),
+        }
+    }
+}
+
+impl Deliveries<'_> {
+    /// Lists all receivers, or those of one app with their failed items. Without a leader, the answer may be stale.
+    pub async fn list(
+        self,
+        caller: &Caller,
+        app: Option<&ObjectSelector>,
+    ) -> Result<AtRevision<Vec<Status>>, ServiceError> {
+        self.service.read_barrier_if_leader_answers(caller).await?;
+        self.service
+            .authorize(
+                caller,
+                quorid_directory::Action::Operate,
+                "reading deliveries",
+            )
+            .await?;
+        let view = self.service.node.read()?;
+        let app = app.map(|it| view.find(it)).transpose()?.transpose();
+        let app = app
+            .map_err(|why| ServiceError::rejected(why, self.service.revision()))?
+            .map(|it| it.id);
+        let mut all = Vec::new();
+        for it in self
+            .views(&view)?
+            .iter()
+            .filter(|it| app.is_none_or(|app| app == it.app.id))
+        {
+            all.push(it.status(app.map_or(0, |_| FAILED_MAX))?);
+        }
+        all.sort_by(|a, b| a.app.cmp(&b.app));
+        AtRevision::read_from(&view, all)
+    }
+
+    /// Lists all receivers in this server's state, for its metrics.
+    pub fn statuses(self) -> Result<Vec<Status>, ServiceError> {
+        let views = self.views(&self.service.node.read()?)?;
+        Ok(views
+            .iter()
+            .map(|it| it.status(0))
+            .collect::<Result<_, _>>()?)
+    }
+}
+
+impl ReceiverView {
+    pub(super) fn stopped(&self) -> Option<State> {
+        let is_disabled = !self.app.may_log_in(self.now);
+        let paused = self.receiver.pause.map(State::Paused);
+        paused.or(is_disabled.then_some(State::Disabled)).or(self
+            .receiver
+            .secrets
+            .is_empty()
+            .then_some(State::NoSecret))
+    }
+
+    pub(super) fn status(&self, failed_max: usize) -> Result<Status, Fault> {
+        let (receiver, progress) = (&self.receiver, &self.receiver.progress);
+        let mut oldest = progress.failing_since.unwrap_or(self.now);
+        self.view.changes(progress.cursor, |_, record| {
+            oldest = oldest.min(record.stamp().time);
+            Ok(false)
+        })?;
+        let lag_ms = self.now.0.saturating_sub(oldest.0);
+        let states = [
+            (progress.failing_since.is_some(), State::Failing),
+            (progress.held > progress.allowed, State::Held),
+            (progress.is_comparing, State::Comparing),
+            (lag_ms >= BEHIND_MS, State::Behind),
+        ];
+        let first = states
+            .into_iter()
+            .find_map(|(holds, state)| holds.then_some(state));
+        Ok(Status {
+            id: receiver.id,
+            app: self.app.login_name().to_owned(),
+            address: self.app.text(receiver.id.protocol.address()).to_owned(),
+            adopts: self.app.text(SCIM_ADOPTS) == "true",
+            deletes: self.app.text(SCIM_DELETES) == "true",
+            state: self.stopped().or(first).unwrap_or(State::Current),
+            lag_ms,
+            progress: progress.clone(),
+            accounts: receiver.accounts,
+            failed: receiver.failed,
+            failed_items: self.failed_items(failed_max)?,
+        })
+    }
+
+    /// Up to `limit` items with an error, those that are tried next first.
+    pub fn failed_items(&self, limit: usize) -> Result<Vec<FailedItem>, Fault> {
+        let mut found = Vec::new();
+        if limit == 0 || self.receiver.failed == 0 {
+            return Ok(found);
+        }
+        for (retry, item) in self.due(LOOKED_AT_MAX)? {
+            let copy = self
+                .view
+                .copies_of(self.receiver.since, &item.object)?
+                .remove(&item);
+            if let Some(error) = copy.map(|it| it.error).filter(|it| !it.is_empty()) {
+                let (name, group) = (
+                    self.name(&item.object)?,
+                    item.group.map(|it| self.name(&it)).transpose()?,
+                );
+                found.push(FailedItem {
+                    id: item.object,
+                    name,
+                    group: group.unwrap_or_default(),
+                    error,
+                    retry,
+                });
+            }
+            if found.len() == limit {
+                break;
+            }
+        }
+        Ok(found)
+    }
+
+    pub(super) fn name(&self, id: &ObjectId) -> Result<String, Fault> {
+        let deleted = || self.view.tombstone(id).map(|it| it.map(|it| it.object));
+        let object = self
+            .view
+            .object(id)?
+            .map_or_else(deleted, |it| Ok(Some(it)))?;
+        Ok(object.map_or_else(|| id.to_string(), |it| it.name().to_owned()))
+    }
+}

@@ -1,0 +1,379 @@
+//! The pages *Deliveries*, on which operators add receivers, watch them and change them.
+
+mod actions;
+pub(super) mod receipt;
+
+use quorid_directory::{ObjectId, ObjectKind, ObjectSelector, Role, delivery::Protocol};
+use quorid_service::{
+    ServiceError,
+    deliveries::{State, Status},
+};
+
+use super::{Reply, confirmation, for_operators_only, not_found_page, objects, visit::Visit};
+use crate::{
+    html::{
+        page::{
+            Badge, ButtonForm, FormInputType, HtmlFormField, HtmlTable, HtmlTableCell, Page,
+            PageForm, PageSection, SuggestionKind, Tone,
+        },
+        problem,
+    },
+    url::Url,
+};
+
+/// A page about deliveries, with its form.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum DeliveryRoute {
+    List,
+    New,
+    /// The receivers of one app.
+    App,
+    Secret,
+    /// The dry run.
+    Plan,
+}
+
+pub(super) async fn route(
+    visit: &Visit,
+    route: DeliveryRoute,
+    app: &str,
+) -> Result<Reply, ServiceError> {
+    if !visit.has(Role::Operator) {
+        return Ok(Reply::Page(for_operators_only(Page::new("Deliveries"))));
+    }
+    let protocol = Protocol::parse(
+        visit
+            .form
+            .find("protocol")
+            .unwrap_or(visit.query.get("protocol")),
+    );
+    match (route, app.parse().ok(), protocol, visit.is_form()) {
+        (DeliveryRoute::List, ..) => list(visit).await.map(Reply::Page),
+        (DeliveryRoute::New, _, Some(protocol), true) => actions::add(visit, protocol).await,
+        (DeliveryRoute::New, _, Some(protocol), false) => {
+            Ok(Reply::Page(new_page(visit, protocol)))
+        }
+        (DeliveryRoute::App, Some(app), _, false) => app_page(visit, app).await.map(Reply::Page),
+        (DeliveryRoute::App, Some(app), Some(protocol), true) => {
+            actions::control(visit, app, protocol).await
+        }
+        (DeliveryRoute::Secret, Some(app), Some(protocol), _) => {
+            actions::replace_secret(visit, app, protocol).await
+        }
+        (DeliveryRoute::Plan, Some(app), Some(protocol), _) => {
+            actions::plan(visit, app, protocol).await
+        }
+        _ => Ok(Reply::Page(not_found_page(visit))),
+    }
+}
+
+async fn list(visit: &Visit) -> Result<Page, ServiceError> {
+    let receivers = visit
+        .service()
+        .deliveries()
+        .list(&visit.caller, None)
+        .await?
+        .value;
+    let rows = receivers.iter().map(|it| {
+        vec![
+            HtmlTableCell::link(&it.app, Url::Receivers(it.id.app).into()),
+            HtmlTableCell::text(label(it.id.protocol)),
+            HtmlTableCell::badge(badge(it)),
+            HtmlTableCell::text(format!("{} s", it.lag_ms / 1_000)),
+            HtmlTableCell::text(problem::sentence(&it.explanation())),
+        ]
+    });
+    let table = HtmlTable::new(
+        &["App", "By", "State", "Lag", "Details"],
+        "No app gets deliveries yet.",
+        rows,
+    );
+    let page = Page::new("Deliveries")
+        .lead("By SCIM, an app's own accounts are created, changed and deactivated. A webhook gets every change of the directory.")
+        .button("Add a SCIM receiver", of(Url::NewReceiver, Protocol::Scim))
+        .link("Add a webhook", of(Url::NewReceiver, Protocol::Webhook))
+        .section(PageSection::default().table(table));
+    Ok(Page {
+        is_live: true,
+        ..page
+    })
+}
+
+fn of(url: Url<'_>, protocol: Protocol) -> String {
+    url.with_query(format!("protocol={protocol}"))
+}
+
+fn label(protocol: Protocol) -> &'static str {
+    match protocol {
+        Protocol::Scim => "SCIM",
+        Protocol::Webhook => "Webhook",
+    }
+}
+
+fn badge(status: &Status) -> Badge {
+    let tone = match status.state {
+        State::Current if status.failed == 0 => Tone::Good,
+        State::Comparing | State::Behind => Tone::Plain,
+        State::Current | State::Paused(_) | State::Disabled | State::NoSecret => Tone::Warning,
+        State::Failing | State::Held => Tone::Bad,
+    };
+    tone.badge(status.state.as_str().replace('_', " "))
+}
+
+fn new_page(visit: &Visit, protocol: Protocol) -> Page {
+    let field = |name, label, help: &str| HtmlFormField {
+        help: Some(help.to_owned()),
+        is_required: true,
+        ..HtmlFormField::new(
+            name,
+            label,
+            visit.form.find(name).unwrap_or(visit.query.get(name)),
+        )
+    };
+    let flag = |name, label, help: &str| HtmlFormField {
+        help: Some(help.to_owned()),
+        input: FormInputType::Checkbox {
+            is_checked: visit.form.find(name).is_some(),
+        },
+        ..HtmlFormField::new(name, label, "yes")
+    };
+    let app = |help| HtmlFormField {
+        suggestions: Some(SuggestionKind::Accounts),
+        ..field("app", "App", help)
+    };
+    let (title, lead, mut fields) = match protocol {
+        Protocol::Scim => (
+            "Add a SCIM receiver",
+            "The app gets everybody who may open it, and the groups that open it. Without such a group, it gets all persons.",
+            vec![
+                app("The client ID of an existing app."),
+                field(
+                    "address",
+                    "Address",
+                    "The base URL of its SCIM server, without /Users.",
+                ),
+                token_field(),
+                flag(
+                    "adopt",
+                    "Adopt existing users",
+                    "Takes over the app's active users and its groups that have equal names.",
+                ),
+                flag(
+                    "delete",
+                    "Delete after a purge",
+                    "Otherwise, users at the app are only deactivated.",
+                ),
+            ],
+        ),
+        Protocol::Webhook => (
+            "Add a webhook",
+            "The address gets every change of the directory, with all attributes. Passwords and secrets are never sent.",
+            vec![
+                app("The client ID of an app, or a name for a new service account."),
+                field(
+                    "address",
+                    "Address",
+                    "For example https://audit.example.org/hook.",
+                ),
+            ],
+        ),
+    };
+    fields.push(flag(
+        "paused",
+        "Begin paused",
+        "Then you can look at the dry run first.",
+    ));
+    fields.extend(confirmation::field(visit));
+    let form = PageForm {
+        to: Url::NewReceiver.into(),
+        hidden: vec![("protocol", protocol.to_string())],
+        fields,
+        submit: "Add",
+        ..PageForm::default()
+    };
+    Page::new(title)
+        .link("All deliveries", Url::Deliveries)
+        .section(PageSection::default().lead(lead).form(form))
+}
+
+fn token_field() -> HtmlFormField {
+    HtmlFormField {
+        help: Some(
+            "The bearer token that the app has given you. It is never shown again.".to_owned(),
+        ),
+        input: FormInputType::Password,
+        autocomplete: Some("off"),
+        is_required: true,
+        ..HtmlFormField::new("token", "Token", "")
+    }
+}
+
+async fn app_page(visit: &Visit, app: ObjectId) -> Result<Page, ServiceError> {
+    let named = ObjectSelector::AccountId(app);
+    let receivers = visit
+        .service()
+        .deliveries()
+        .list(&visit.caller, Some(&named))
+        .await?
+        .value;
+    let name = visit
+        .reading()
+        .await?
+        .name_of(ObjectKind::Service, &app)?
+        .unwrap_or_default();
+    let done = match visit.query.get("done") {
+        "saved" => "Saved.",
+        "tested" => "The receiver has accepted the test.",
+        _ => "",
+    };
+    let mut page = Page::new(format!("Deliveries to {name}"))
+        .with_success(done)
+        .link("All deliveries", Url::Deliveries)
+        .link("Service account", objects::path(ObjectKind::Service, app));
+    for protocol in Protocol::ALL {
+        match receivers.iter().find(|it| it.id.protocol == protocol) {
+            Some(status) => page = with_receiver(page, visit, status),
+            None => {
+                let query = form_urlencoded::Serializer::new(String::new())
+                    .extend_pairs([("protocol", protocol.as_str()), ("app", &name)])
+                    .finish();
+                page = page.link(
+                    &format!("Add {}", label(protocol)),
+                    Url::NewReceiver.with_query(query),
+                );
+            }
+        }
+    }
+    Ok(page)
+}
+
+fn with_receiver(page: Page, visit: &Visit, status: &Status) -> Page {
+    let (app, protocol, progress) = (status.id.app, status.id.protocol, &status.progress);
+    let mut section = PageSection::new(label(protocol))
+        .lead(problem::sentence(&status.explanation()))
+        .state("State", badge(status))
+        .fact("Address", &status.address)
+        .fact("Confirmed up to", format!("revision {}", progress.cursor))
+        .fact("Lag", format!("{} s", status.lag_ms / 1_000));
+    if !progress.error.is_empty() {
+        section = section.fact(
+            "Last error",
+            format!("{}: {}", visit.time(progress.error_time), progress.error),
+        );
+    }
+    if protocol == Protocol::Scim {
+        let compared = progress
+            .read
+            .map_or("not yet".to_owned(), |it| visit.time(it));
+        section = section
+            .fact("Active accounts", status.accounts)
+            .fact("Failed objects", status.failed)
+            .fact("Last comparison", compared);
+    } else {
+        let help = "Sends the changes after this revision again, or skips those before it.";
+        section = section.form(PageForm {
+            to: Url::Receivers(app).into(),
+            hidden: vec![
+                ("protocol", protocol.to_string()),
+                ("do", "rewind".to_owned()),
+            ],
+            fields: vec![HtmlFormField {
+                help: Some(help.to_owned()),
+                is_required: true,
+                ..HtmlFormField::new("number", "Revision", "")
+            }],
+            submit: "Rewind",
+            is_quiet: true,
+            ..PageForm::default()
+        });
+    }
+    let page = page.section(section.table(action_table(status)));
+    if status.failed_items.is_empty() {
+        return page;
+    }
+    let rows = status.failed_items.iter().map(|it| {
+        [&it.name, &it.group, &it.error, &visit.time(it.retry)]
+            .map(HtmlTableCell::text)
+            .into()
+    });
+    page.section(PageSection::new("Failed objects").table(HtmlTable::new(
+        &["Name", "In group", "Error", "Next attempt"],
+        "",
+        rows,
+    )))
+}
+
+/// Creates a row for each action that fits the receiver's state.
+fn action_table(status: &Status) -> HtmlTable {
+    let (app, protocol, held) = (status.id.app, status.id.protocol, status.progress.held);
+    let (is_paused, is_scim) = (
+        matches!(status.state, State::Paused(_)),
+        protocol == Protocol::Scim,
+    );
+    let button = |name, action: &str| {
+        HtmlTableCell::button(Some(ButtonForm {
+            name,
+            about: label(protocol).to_owned(),
+            to: Url::Receivers(app).into(),
+            hidden: vec![
+                ("protocol", protocol.to_string()),
+                ("do", action.to_owned()),
+                ("number", held.to_string()),
+            ],
+        }))
+    };
+    let link = |name, url| HtmlTableCell::link(name, of(url, protocol));
+    let rows = [
+        (
+            held > 0,
+            button("Approve", "approve"),
+            &*format!("Deactivates {held} accounts at the app. The dry run lists them."),
+        ),
+        (
+            is_paused,
+            button("Resume", "resume"),
+            "Continues where the deliveries have stopped.",
+        ),
+        (
+            !is_paused && (status.failed > 0 || status.state == State::Failing),
+            button("Try again", "resume"),
+            "Does not wait for the next attempts.",
+        ),
+        (
+            !is_paused,
+            button("Pause", "pause"),
+            "Nothing is sent until you resume.",
+        ),
+        (
+            true,
+            button("Test", "test"),
+            "Sends a request that changes nothing.",
+        ),
+        (
+            true,
+            link("Dry run", Url::ReceiverPlan(app)),
+            "Lists what would be sent next.",
+        ),
+        (
+            is_scim,
+            button("Compare", "compare"),
+            "Reads the app's users and groups now, and repairs the differences.",
+        ),
+        (
+            true,
+            link("Replace the secret", Url::ReceiverSecret(app)),
+            if is_scim {
+                "Sets another token."
+            } else {
+                "The old secret signs too for a day."
+            },
+        ),
+        (
+            is_paused,
+            button("Remove", "remove"),
+            "Ends the deliveries. What the app has stays as it is.",
+        ),
+    ]
+    .map(|(is_shown, action, effect)| is_shown.then(|| vec![action, HtmlTableCell::text(effect)]));
+    HtmlTable::new(&["Action", "Effect"], "", rows.into_iter().flatten())
+}

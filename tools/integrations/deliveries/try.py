@@ -1,0 +1,85 @@
+#!/usr/bin/env python3
+"""Follows docs/operations/deliveries.md with real receivers: scim2-server, a second Quorid, and standardwebhooks.
+
+    try.py                                  runs all trials
+    try.py page faults                      runs these: page, quorid, faults, kills
+    try.py kills --kills 20 --changes 10000 kills so many leaders during so many changes, instead of 2 during 300
+    try.py --can                            only installs the libraries; exit code 77 if the trials cannot run here
+
+Quorid is the program $QUORID, or target/debug/quorid. The first run installs libraries from PyPI (requirements.txt) to
+target/.
+"""
+
+from __future__ import annotations
+
+import argparse
+import os
+import signal
+import sys
+import tempfile
+from pathlib import Path
+
+sys.dont_write_bytecode = True
+
+HERE = Path(__file__).resolve().parent
+sys.path[:0] = [str(HERE), str(HERE.parent / "sso"), str(HERE.parents[1])]
+import environment  # noqa: E402
+
+# The other modules need its libraries.
+environment.enter(environment.target() / "deliveries/venv", HERE / "requirements.txt", (3, 11))
+
+import faults  # noqa: E402
+import kills  # noqa: E402
+import page  # noqa: E402
+import second_quorid  # noqa: E402
+from cluster import Cluster  # noqa: E402
+from processes import Processes  # noqa: E402
+from sender import Sender  # noqa: E402
+
+TRIALS = ["page", "quorid", "faults", "kills"]
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("trials", nargs="*", metavar="TRIAL", help="trials to run (all)")
+    parser.add_argument("--kills", type=int, default=2, help="number of leaders to kill (2)")
+    parser.add_argument("--changes", type=int, default=300, help="number of random changes meanwhile (300)")
+    parser.add_argument("--seed", type=int, default=1, help="seed of those changes (1)")
+    parser.add_argument("--can", action="store_true", help="only check whether the trials can run")
+    arguments = parser.parse_args()
+    if unknown := [it for it in arguments.trials if it not in TRIALS]:
+        parser.error(f"unknown trial: {unknown[0]}")
+    if arguments.can:
+        return
+    program = Path(os.environ.get("QUORID", environment.target() / "debug/quorid")).resolve()
+    if not program.exists():
+        environment.fail(f"there is no {program}", "make build")
+    # End the processes also if this one is asked to end.
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
+    with tempfile.TemporaryDirectory() as folder, Processes(Path(folder)) as processes:
+        try:
+            test(program, processes, arguments)
+        except Exception:
+            for log in sorted(Path(folder).glob("*.log")):
+                print(f"--- Output of {log.stem}:", *log.read_text().splitlines()[-15:], sep="\n", file=sys.stderr)
+            raise
+
+
+def test(program: Path, processes: Processes, arguments: argparse.Namespace) -> None:
+    trials = arguments.trials or TRIALS
+    with Cluster(program, processes, "--timing", "busy", "--servers", "1") as second:
+        os.environ["SSL_CERT_FILE"] = str(second.authority)
+        with Cluster(program, processes, "--timing", "busy") as cluster:
+            sender = Sender(cluster)
+            if "page" in trials:
+                page.test(sender)
+            if "quorid" in trials:
+                second_quorid.test(sender, second)
+            if "faults" in trials:
+                faults.test(sender)
+            if "kills" in trials:
+                kills.test(sender, arguments.kills, arguments.changes, arguments.seed)
+
+
+if __name__ == "__main__":
+    main()
