@@ -44,7 +44,7 @@ const PAGE_BYTES_MAX: u64 = 512 * 1024;
 const MEMBERS_AT_ONCE_MAX: usize = 64;
 
 /// Number of changed members, in all changes of a list together, up to which their reversal is tried.
-const TRIED_MEMBERS_MAX: usize = 2_000;
+const TRIED_MEMBERS_MAX: usize = 500;
 
 /// Maximum number of clients that subscribe to changes of the directory at one server. Each of
 /// these clients reads every change.

@@ -364,7 +364,7 @@ impl ReadView {
         group: &ObjectId,
         mut limit: usize,
     ) -> Result<Option<Vec<ObjectId>>, Fault> {
-        let mut found = BTreeSet::new();
+        let (mut found, mut nested) = (Vec::new(), BTreeSet::new());
         // A deleted group may have suspended memberships.
         let mut groups = Vec::from_iter(self.object(group)?.map(|it| it.id));
         while let Some(group) = groups.pop() {
@@ -375,12 +375,16 @@ impl ReadView {
             }
             limit -= members.len();
             for GroupMembership { member, kind, .. } in members {
-                if found.insert(member) && kind == ObjectKind::Group {
+                found.push(member);
+                if kind == ObjectKind::Group && nested.insert(member) {
                     groups.push(member);
                 }
             }
         }
-        Ok(Some(found.into_iter().collect()))
+        // The members of each group are in order already, which this sort uses.
+        found.sort();
+        found.dedup();
+        Ok(Some(found))
     }
 
     /// Reads at most `limit` direct members of a group that follow `after`. The limit must not be 0.

@@ -14,7 +14,9 @@ use super::{
 use crate::{AtRevision, Caller, DirectoryService, LOOKED_AT_MAX, ReadConsistency, ServiceError};
 
 /// Time after which a search that need not be complete stops.
-const SEARCH_TIME: Duration = Duration::from_millis(20);
+const SEARCH_TIME: Duration = Duration::from_millis(15);
+/// Number of members in a change that take about as long to read as a small change.
+const MEMBERS_PER_CHANGE: usize = 10;
 
 /// The changes that a client looks for.
 #[derive(Clone, Copy)]
@@ -77,13 +79,17 @@ impl DirectoryService {
         while let Some(revision) = next.filter(|_| changes.len() < limits.changes) {
             if let Some(record) = view.recorded(revision)? {
                 yield_if_large(&record, caller.source()).await;
+                examined += record
+                    .object()
+                    .map_or(0, |it| it.members.len() / MEMBERS_PER_CHANGE);
                 if (search.matches)(&record) {
                     changes.push(client_view(&view, visibility, revision, record)?);
                 }
             }
             next = view.last_change_until(Revision(revision.0 - 1))?;
             examined += 1;
-            if examined % LOOKED_AT_MAX == 0 {
+            if examined >= LOOKED_AT_MAX {
+                examined = 0;
                 if !search.is_complete && began.elapsed() > SEARCH_TIME {
                     break;
                 }
