@@ -14,12 +14,13 @@ from scim_client import Json, RefusedError, Scim
 from sender import Sender, expect
 
 PEOPLE_MAX = 100
+CLIENTS = 4
 # The app's groups, and one that is sometimes within the first.
 GROUPS = ["red", "green", "inner"]
 
 
 class Changes:
-    """Makes random changes by SCIM, and counts those that were acknowledged and have changed something."""
+    """Makes random changes by SCIM, in several threads."""
 
     def __init__(self, directory: Scim, seed: int) -> None:
         self.directory, self.chance = directory, random.Random(seed)
@@ -49,7 +50,7 @@ class Changes:
         elif kind < 97:
             scim.patch(f"/Users/{person}", "replace", "userName" if kind < 72 else "displayName", name)
         elif kind < 98:
-            self.people.remove(person)
+            self.people = [it for it in self.people if it != person]
             scim.ask("DELETE", f"/Users/{person}")
         elif kind < 99:
             scim.patch(f"/Groups/{self.groups['red']}", "add", "members", [{"value": self.groups["inner"]}])
@@ -78,10 +79,10 @@ def test(sender: Sender, kills: int, count: int, seed: int) -> None:
     sender.run("delivery", "resume", "ledger")
 
     def wait_for_changes(number: int) -> None:
-        wait_for(lambda: running.done() or len(hook.chain()) >= number, f"{number} webhooks")
+        wait_for(lambda: any(it.done() for it in running) or len(hook.chain()) >= number, f"{number} webhooks")
 
-    with ThreadPoolExecutor() as pool:
-        running = pool.submit(changes.run)
+    with ThreadPoolExecutor(CLIENTS) as pool:
+        running = [pool.submit(changes.run) for _ in range(CLIENTS)]
         try:
             for kill in range(1, kills + 1):
                 wait_for_changes(count * (2 * kill - 1) // (2 * kills))
@@ -89,7 +90,8 @@ def test(sender: Sender, kills: int, count: int, seed: int) -> None:
                     wait_for_changes(count * kill // kills)
         finally:
             changes.done.set()
-        running.result()
+        for client in running:
+            client.result()
 
     status = sender.wait_until("tracker", lambda it: it["state"] in ("held", "current") and not it["lag_ms"], "the end")
     if status["held"]:
