@@ -13,6 +13,7 @@ mod machine;
 mod plan;
 mod preview;
 mod record;
+mod saml;
 mod secret;
 mod settings;
 mod show;
@@ -43,6 +44,7 @@ Examples:
   quorid app add gitea --url https://git.example.org --group engineers
   quorid app add wiki --redirect-uri https://wiki.example.org/oidc/callback --display-name \"Our wiki\"
   quorid app add kubelogin                   an app without a client secret
+  quorid app add crm --metadata crm.xml      an app that uses SAML
   quorid app add gitea --url https://git.example.org --output json | jq -r .client_secret
   quorid app add billing --api https://billing.example.org --scope billing:read=staff
   quorid app add reports --calls billing     a machine, which gets tokens for that API

@@ -1,5 +1,7 @@
 //! `quorid sso`: sets up single sign-on, shows it and changes it.
 
+mod saml_keys;
+
 use std::{fs, path::Path, process::ExitCode};
 
 use clap::{Args, Subcommand};
@@ -64,6 +66,9 @@ pub(crate) enum SsoCliCommand {
     /// Replaces all keys at once, so that people must log in to their apps again
     #[command(after_help = REKEY_EXAMPLES)]
     Rekey(ClientArgs<ConfirmationOption>),
+    /// Replaces the key for SAML, app by app
+    #[command(subcommand, after_help = saml_keys::EXAMPLES)]
+    SamlKey(saml_keys::Command),
 }
 
 #[derive(Args, Debug)]
@@ -100,6 +105,7 @@ impl SsoCliCommand {
             }),
             Self::Set(c) => client(outer, c, set),
             Self::Rekey(c) => client(outer, c, rekey),
+            Self::SamlKey(c) => c.run(outer),
         }
     }
 }
@@ -138,6 +144,9 @@ async fn rekey(confirmation: ConfirmationOption, context: &Context) -> CommandRe
             context
                 .out
                 .warn(&format!("the leader lacks the cluster secret; {ADVICE}"));
+        }
+        Ok(sso) if !sso.saml_keys.is_empty() => {
+            context.out.warn("this replaces the keys for SAML too: no SAML app works until it has the new certificate");
         }
         // The servers refuse the change too, with a reason that fits it.
         Ok(_) | Err(Error::Rejected(_)) => {}
@@ -208,6 +217,7 @@ fn show(sso: &SsoConfiguration, context: &Context) -> CommandResult {
             color: &sso.color,
             logo_bytes: sso.logo.len(),
             keys: sso.keys.iter().map(SigningKeyJson::of).collect(),
+            saml_keys: sso.saml_keys.iter().map(SigningKeyJson::of).collect(),
             ready: sso.ready,
             revision: context.client.session_revision(),
         });
@@ -231,6 +241,12 @@ fn show(sso: &SsoConfiguration, context: &Context) -> CommandResult {
     }
     for key in &sso.keys {
         rows.push("signing key", &describe(&SigningKeyJson::of(key)));
+    }
+    for key in sso.saml_keys.iter().map(SigningKeyJson::of) {
+        rows.push(
+            "SAML key",
+            &format!("{}, made {}", key.id, day(&key.publish_time)),
+        );
     }
     let waiting = &format!("no: the leader lacks the cluster secret; {ADVICE}");
     rows.push("ready", if sso.ready { "yes" } else { waiting });
@@ -256,6 +272,8 @@ struct SsoConfigurationJson<'a> {
     color: &'a str,
     logo_bytes: usize,
     keys: Vec<SigningKeyJson<'a>>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    saml_keys: Vec<SigningKeyJson<'a>>,
     ready: bool,
     revision: u64,
 }

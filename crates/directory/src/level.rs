@@ -124,6 +124,8 @@ impl FeatureLevel {
     pub(crate) const FACTOR_FOR_EVERYBODY: Self = Self(13);
     /// Apps have icons.
     pub(crate) const APP_ICONS: Self = Self(13);
+    /// Keys that sign SAML.
+    pub(crate) const SAML: Self = Self(13);
     /// Feature level from which a link can give a person a passkey instead of a password, and a recent login with it
     /// does what others confirm with their password.
     pub const PASSKEY_ACCOUNTS: Self = Self(13);
@@ -281,6 +283,7 @@ impl Operation {
                 let levels = levels.chain(keeps_secrets.then_some(FeatureLevel::SECOND_FACTORS));
                 let has_icons = !sso.appearance.app_icons.is_empty();
                 let levels = levels.chain(has_icons.then_some(FeatureLevel::APP_ICONS));
+                let levels = levels.chain(sso.saml_keys.first().map(|_| FeatureLevel::SAML));
                 levels.max().unwrap_or(FeatureLevel::SSO)
             }
             Operation::DeleteUnusedInvitation { account: _ } => FeatureLevel::UNUSED_INVITATIONS,

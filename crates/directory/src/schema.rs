@@ -422,6 +422,12 @@ pub const WEBHOOK_ADDRESS: AttributeNumber = AttributeNumber(53);
 pub const MAY_JOIN: AttributeNumber = AttributeNumber(54);
 /// Number of the group attribute for the longest time for which people may join it.
 pub(crate) const LONGEST_MEMBERSHIP: AttributeNumber = AttributeNumber(55);
+/// Number of the attribute for the entity id of an app that uses SAML instead of OpenID Connect.
+pub const SAML_ENTITY: AttributeNumber = AttributeNumber(56);
+/// Number of the attribute for the names and values of the attributes that such an app gets.
+pub const SAML_ATTRIBUTE: AttributeNumber = AttributeNumber(57);
+/// Number of the attribute for the id of the key that signs for such an app.
+pub const SAML_KEY: AttributeNumber = AttributeNumber(58);
 
 /// The built-in attributes, in the order of their numbers.
 fn builtin_rows() -> Vec<SchemaAttribute> {
@@ -659,6 +665,12 @@ fn builtin_rows() -> Vec<SchemaAttribute> {
             ..of_joinable_groups(54, "may_join", AttributeSyntax::GroupReference)
         },
         of_joinable_groups(55, "longest_membership", AttributeSyntax::TokenLifetime),
+        SchemaAttribute {
+            unique: true,
+            ..of_clients(56, "saml_entity", Oauth(OauthSyntax::ClientId), 1)
+        },
+        of_clients(57, "saml_attribute", Oauth(OauthSyntax::SamlAttribute), 32),
+        of_clients(58, "saml_key", AttributeSyntax::Line { bytes_max: 16 }, 1),
     ]
 }
 

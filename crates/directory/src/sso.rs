@@ -36,6 +36,9 @@ pub struct SsoConfiguration {
     pub earlier_secrets: Vec<Vec<u8>>,
     /// Signing keys of all algorithms, the oldest first. At most [`KEYS_MAX`](Self::KEYS_MAX).
     pub keys: Vec<SsoSigningKey>,
+    /// Keys that sign SAML, the oldest first. Their public halves are certificates. Only operators add and remove them. At
+    /// most [`SAML_KEYS_MAX`](Self::SAML_KEYS_MAX).
+    pub saml_keys: Vec<SsoSigningKey>,
     /// Appearance of the login page.
     pub appearance: LoginPageAppearance,
     /// Revision of the last change of this configuration.
@@ -114,6 +117,8 @@ pub enum SigningKeyRotationStep {
 impl SsoConfiguration {
     /// Maximum number of signing keys.
     pub const KEYS_MAX: usize = 8;
+    /// Maximum number of keys for SAML: one and its successor.
+    pub const SAML_KEYS_MAX: usize = 2;
     /// Maximum number of earlier cluster secrets that are kept.
     pub const EARLIER_SECRETS_MAX: usize = 64;
     /// Maximum size of an encoded signing key in bytes: about twice the size of a 4,096-bit RSA
@@ -209,7 +214,8 @@ impl SsoConfiguration {
             && appearance_fits
             && self.appearance.icons_fit()
             && self.keys.len() <= Self::KEYS_MAX
-            && self.keys.iter().all(fits)
+            && self.saml_keys.len() <= Self::SAML_KEYS_MAX
+            && self.keys.iter().chain(&self.saml_keys).all(fits)
             && self.earlier_secrets.len() <= Self::EARLIER_SECRETS_MAX
     }
 }
@@ -223,6 +229,7 @@ impl<V: StateView> OperationExecution<'_, V> {
         let only_rotates = stored.as_ref().is_some_and(|it| {
             (&it.issuer, &it.secret, &it.appearance) == (&new.issuer, &new.secret, &new.appearance)
                 && it.earlier_secrets == new.earlier_secrets
+                && it.saml_keys == new.saml_keys
         });
         if !only_rotates {
             self.check_rights(Action::Operate)?;
@@ -404,6 +411,7 @@ mod tests {
             issuer: "https://id.example.org".to_owned(),
             secret: [0; 16],
             earlier_secrets: Vec::new(),
+            saml_keys: Vec::new(),
             keys,
             appearance: LoginPageAppearance::default(),
             version: Revision(1),

@@ -108,9 +108,51 @@ pub struct AuthorizationRequest {
     pub acr_values: Vec<String>,
     /// PKCE challenge, which a public app always has.
     pub code_challenge: Option<PkceCodeChallenge>,
+    /// What a request of SAML has besides. Its login takes the same steps, but ends in an assertion instead of a code.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub saml: Option<SamlLogin>,
+}
+
+/// The parts of a SAML request that OpenID Connect does not have.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SamlLogin {
+    /// Id of the app's request; `None` if the person has begun the login.
+    pub request_id: Option<String>,
+    /// Authentication contexts that the app accepts.
+    pub contexts: Vec<String>,
 }
 
 impl AuthorizationRequest {
+    /// A login by SAML whose response is posted to a registered consumer, together with the relay state.
+    pub fn of_saml(
+        client_id: String,
+        consumer: String,
+        relay_state: Option<String>,
+        saml: SamlLogin,
+    ) -> Self {
+        Self {
+            client_id,
+            target: OauthRedirectTarget::new(consumer, OauthResponseMode::FormPost, relay_state),
+            has_redirect_uri: true,
+            scopes: OauthScopeSet::parse("openid profile email groups"),
+            api: None,
+            nonce: None,
+            prompt: Vec::new(),
+            max_age_s: None,
+            login_hint: None,
+            id_token_hint: None,
+            ui_locales: Vec::new(),
+            acr_values: Vec::new(),
+            code_challenge: None,
+            saml: Some(saml),
+        }
+    }
+
+    /// Makes the login need a second factor.
+    pub fn require_second_factor(&mut self) {
+        self.acr_values = vec![SECOND_FACTOR_ACR.to_owned()];
+    }
+
     /// Whether the app asks for a login with a second factor, and names no weaker one that it accepts too.
     pub fn wants_second_factor(&self) -> bool {
         let names = |acr| self.acr_values.iter().any(|it| it == acr);
@@ -331,6 +373,7 @@ impl OauthAuthorizationRequest {
             ui_locales: self.words("ui_locales")?,
             acr_values: self.words("acr_values")?,
             code_challenge: self.code_challenge(app)?,
+            saml: None,
         })
     }
 
@@ -431,7 +474,9 @@ impl PendingAuthorization {
         app.redirect_uris
             .iter()
             .any(|it| redirect_uri_matches(it, sent))
-            && (!app.is_public || self.request.code_challenge.is_some())
+            && (!app.is_public
+                || self.request.code_challenge.is_some()
+                || self.request.saml.is_some())
     }
 
     /// Whether the user's last login is recent enough for the app's `prompt` and `max_age`.

@@ -179,7 +179,8 @@ impl JwtSigningKey {
         &self.public
     }
 
-    pub(crate) fn signature(&self, message: &[u8]) -> Vec<u8> {
+    /// Signs any message.
+    pub fn signature(&self, message: &[u8]) -> Vec<u8> {
         match &self.private {
             PrivateKey::Rsa(pair) => {
                 let mut signature = vec![0; pair.public().modulus_len()];

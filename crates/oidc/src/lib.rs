@@ -45,7 +45,7 @@ pub use app::OidcAppRegistration;
 pub use assertion::{ClientAssertion, VerifiedAssertion};
 pub use authorization::{
     AuthorizationRequest, NonRedirectableError, OauthAuthorizationError, OauthAuthorizationRequest,
-    OidcPromptParameter, PendingAuthorization, STATE_BYTES_MAX,
+    OidcPromptParameter, PendingAuthorization, STATE_BYTES_MAX, SamlLogin,
 };
 pub use claims::{IdTokenClaims, IdTokenHintClaims, OidcUserClaims};
 pub use client::OauthClientCredentials;

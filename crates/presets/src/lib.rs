@@ -3,10 +3,12 @@
 //! This crate is internal: its public items may change in any version.
 
 mod catalog;
+mod saml;
 mod snippet;
 
 pub use self::{
     catalog::{PRESETS, SsoAppPreset},
+    saml::{SAML_PRESETS, SamlPreset},
     snippet::{HIDDEN_SECRET, PUBLIC_AUTHORITIES, Snippet, SnippetValues},
 };
 

@@ -23,7 +23,7 @@ fn dependencies(manifest: &Path) -> Vec<String> {
 }
 
 /// Crates without I/O, clock or randomness.
-const PURE: [&str; 4] = ["directory", "oidc", "factors", "languages"];
+const PURE: [&str; 5] = ["directory", "oidc", "saml", "factors", "languages"];
 /// The client interfaces, and the crate that they share.
 const INTERFACES: [&str; 5] = ["frontend", "grpc", "ldap", "scim", "web"];
 

@@ -102,9 +102,9 @@ pub use self::{
     sso::{
         ActiveGrant, AppIconChange, AuthenticatedClient, ForwardAuth, GrantError, GrantRefusal,
         InvalidLoginPageAppearance, Issuer, LoginApi, LoginPageAppearanceChange,
-        PendingDeviceLogin, Preview, PreviewRequest, Redeemed, SignedLogoutNotice, Sso, SsoApp,
-        SsoAppListItem, SsoAvailability, SsoConfigurationOverview, SsoUpdate, SsoUpdateError,
-        VerifiedCode,
+        PendingDeviceLogin, Preview, PreviewRequest, Redeemed, SamlError, SignedLogoutNotice, Sso,
+        SsoApp, SsoAppListItem, SsoAvailability, SsoConfigurationOverview, SsoUpdate,
+        SsoUpdateError, VerifiedCode,
     },
     timed_members::{JoinObstacle, JoinableGroup},
     tokens::{NewTokenWithSecret, TokenCreationRequest, TokenWithLoginName},

@@ -40,6 +40,7 @@ pub use self::{
         authorization_code::VerifiedCode,
         device::PendingDeviceLogin,
         error::{GrantError, GrantRefusal},
+        saml::SamlError,
     },
     issuer::{Issuer, SsoAvailability},
     logout_notices::SignedLogoutNotice,

@@ -123,6 +123,7 @@ impl ProtobufFieldCodec<proto::SsoConfiguration> for SsoConfiguration {
             secret: self.secret.to_vec(),
             earlier_secrets: self.earlier_secrets.store(),
             keys: self.keys.store(),
+            saml_keys: self.saml_keys.store(),
             version: self.version.store(),
             name: self.appearance.name.store(),
             color: self.appearance.color.store(),
@@ -136,6 +137,7 @@ impl ProtobufFieldCodec<proto::SsoConfiguration> for SsoConfiguration {
         let icons = icons.map(|icon| Ok((object_id(&icon.app)?, icon.image)));
         Ok(Self {
             issuer: message.issuer,
+            saml_keys: load(message.saml_keys)?,
             secret: message.secret.as_slice().try_into().or_fault(READING)?,
             earlier_secrets: message.earlier_secrets,
             keys: load(message.keys)?,

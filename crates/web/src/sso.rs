@@ -1,4 +1,4 @@
-//! Single sign-on: OpenID Connect and OAuth 2.0 endpoints, and the login page, on the client port of every server.
+//! Single sign-on: OpenID Connect, OAuth 2.0 and SAML endpoints, and the login page, on the client port of every server.
 //!
 //! `quorid_oidc` parses requests. The service decides who may open an app, and makes codes and tokens. A login in progress
 //! is stored nowhere: its request and its code are encrypted text that the browser carries, so any server can continue it.
@@ -13,6 +13,7 @@ mod forward_auth;
 mod login;
 mod logout;
 mod pages;
+mod saml;
 
 use std::{borrow::Cow, sync::Arc, time::Duration};
 
@@ -78,6 +79,12 @@ enum SsoEndpoint {
     Icon,
     /// Style sheet with the colour of the organisation.
     Color,
+    SamlMetadata,
+    SamlCertificate,
+    /// A login that an app begins by SAML.
+    SamlLogin,
+    /// A login by SAML that the person begins.
+    SamlStart,
 }
 
 /// Single sign-on endpoints by URL path and HTTP method.
@@ -131,14 +138,28 @@ const ROUTES: HttpRouteTable<SsoEndpoint> = HttpRouteTable(&[
     ("login/logo", &[("GET", SsoEndpoint::Logo)]),
     ("login/icon", &[("GET", SsoEndpoint::Icon)]),
     ("login/color.css", &[("GET", SsoEndpoint::Color)]),
+    ("saml/metadata", &[("GET", SsoEndpoint::SamlMetadata)]),
+    ("saml/certificate", &[("GET", SsoEndpoint::SamlCertificate)]),
+    (
+        "saml/sso",
+        &[
+            ("GET", SsoEndpoint::SamlLogin),
+            ("POST", SsoEndpoint::SamlLogin),
+        ],
+    ),
+    ("saml/start", &[("GET", SsoEndpoint::SamlStart)]),
 ]);
 
 impl SsoEndpoint {
     /// Name of this single sign-on endpoint in metrics and traces.
     const fn name(self) -> &'static str {
         match self {
-            Self::Discovery | Self::Keys => "sso/discovery",
-            Self::Authorize | Self::Resume | Self::Consent => "sso/authorize",
+            Self::Discovery | Self::Keys | Self::SamlMetadata | Self::SamlCertificate => {
+                "sso/discovery"
+            }
+            Self::Authorize | Self::Resume | Self::Consent | Self::SamlLogin | Self::SamlStart => {
+                "sso/authorize"
+            }
             Self::Token => "sso/token",
             Self::UserInfo => "sso/userinfo",
             Self::Introspect => "sso/introspect",
@@ -172,7 +193,11 @@ impl SsoEndpoint {
             | Self::LogIn
             | Self::Logo
             | Self::Icon
-            | Self::Color => false,
+            | Self::Color
+            | Self::SamlMetadata
+            | Self::SamlCertificate
+            | Self::SamlLogin
+            | Self::SamlStart => false,
         }
     }
 }
@@ -397,6 +422,10 @@ async fn respond(
         SsoEndpoint::DevicePage => Box::pin(devices::page(&request)).await,
         SsoEndpoint::ForwardAuth => return forward_auth::answer(&request).await,
         SsoEndpoint::Authorize => Box::pin(authorize::begin(&request)).await,
+        SsoEndpoint::SamlMetadata => return saml::metadata(&request),
+        SsoEndpoint::SamlCertificate => return saml::certificate(&request),
+        SsoEndpoint::SamlLogin => Box::pin(saml::begin(&request)).await,
+        SsoEndpoint::SamlStart => Box::pin(saml::start(&request)).await,
         SsoEndpoint::Resume => Box::pin(authorize::resume(&request)).await,
         SsoEndpoint::Consent => Box::pin(authorize::consent(&request)).await,
         SsoEndpoint::LogIn => Box::pin(login::answer(&request)).await,

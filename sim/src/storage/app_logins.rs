@@ -149,6 +149,7 @@ impl RandomSsoCommandGenerator {
         let mut bytes = vec![0; usize::try_from(chance.in_range(1..=2000)).expect("few")];
         chance.fill(&mut bytes);
         Operation::ConfigureSso(SsoConfiguration {
+            saml_keys: Vec::new(),
             issuer: "https://id.example.org".to_owned(),
             secret: [u8::from(chance.percent(10)); 16],
             earlier_secrets: (0..chance.in_range(0..=2))

@@ -118,6 +118,11 @@ class Browser:
         """Opens an address that a person types."""
         return self.follow(Navigation(url))
 
+    def show(self, url: str, text: str) -> None:
+        """Shows a page that a library has made, as if a server at this address had sent it."""
+        self.page = Page(url, 200, http.client.HTTPMessage(), text)
+        _PageReader(self.page).feed(text)
+
     def click(self, url: str) -> Page:
         """Follows a link or button of the page."""
         return self.follow(Navigation(url, source=self.page))

@@ -47,7 +47,8 @@ pub(super) async fn run(args: ApplyAppsArgs, context: &Context) -> CommandResult
     let mut apps = parse(&read(&args.file)?)?;
     let directory = args.file.parent().unwrap_or(Path::new(""));
     for app in &mut apps {
-        for file in app.keys.iter_mut().flatten().chain(&mut app.document_file) {
+        let files = app.keys.iter_mut().flatten().chain(&mut app.document_file);
+        for file in files.chain(&mut app.metadata) {
             *file = directory.join(&file);
         }
     }

@@ -18,9 +18,9 @@ use super::{
     document::redirect_hosts,
     record::{
         self, API_ADDRESS, API_SCOPE, AppGroups, CALLS_API, CLIENT_KEY, ENABLING, PUBLIC_CLIENT,
-        REDIRECT_URI, account_name, values,
+        REDIRECT_URI, SAML_KEY, account_name, values,
     },
-    secret,
+    saml, secret,
     spec::{ValidatedAppSpec, distinct},
 };
 use crate::{
@@ -88,6 +88,7 @@ pub(super) struct SsoAppRegistrationResult {
     pub(super) is_public: bool,
     /// New client secret; `None` if the app is public, or has a key or a secret already.
     pub(super) secret: Option<String>,
+    pub(super) saml: Option<saml::Settings>,
 }
 
 impl SsoAppChangePlan {
@@ -114,6 +115,9 @@ impl SsoAppChangePlan {
         stored.load(&mut spec).await?;
         stored.add_defaults(&mut spec);
         stored.check(&spec)?;
+        if let [key] = spec.values(SAML_KEY) {
+            saml::check_key(key, context).await?;
+        }
         client_ids::check(&spec, account, &names, client).await?;
         let redirect_uris = stored.after(&spec, REDIRECT_URI);
         let kind = if !redirect_uris.is_empty() {
@@ -212,7 +216,8 @@ impl SsoAppChangePlan {
             let is_public = values(&account, PUBLIC_CLIENT) == ["true"];
             let has_key = !values(&account, CLIENT_KEY).is_empty();
             let has_secret = !secret::list(&account, read, context).await?.is_empty();
-            let secret = if is_public || has_key || has_secret {
+            let saml = saml::Settings::prepare(&account, context).await?;
+            let secret = if is_public || has_key || has_secret || saml.is_some() {
                 None
             } else {
                 let created = client.create_client_secret(NewToken::of(account_name(&account)));
@@ -224,6 +229,7 @@ impl SsoAppChangePlan {
                 called_apis,
                 is_public,
                 secret,
+                saml,
             })
         };
         finished.await.map_err(|failure| self.interrupted(failure))

@@ -40,6 +40,8 @@ struct Preview {
     requirements: Vec<String>,
     id_token: Option<Claims>,
     access_token: Option<Claims>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    assertion: Option<Claims>,
 }
 
 pub(super) async fn run(args: PreviewArgs, context: &Context) -> CommandResult {
@@ -70,6 +72,7 @@ pub(super) async fn run(args: PreviewArgs, context: &Context) -> CommandResult {
         allowed: answer.refusal.is_empty(),
         refusal: answer.refusal,
         requirements: answer.requirements,
+        assertion: claims(&answer.assertion_json)?,
         id_token: claims(&answer.id_token_json)?,
         access_token: claims(&answer.access_token_json)?,
     };
@@ -97,6 +100,7 @@ impl Preview {
         let lines = lines.filter(|it| !it.is_empty()).map(|it| escape(it));
         let mut text = Vec::from_iter(lines).join("\n");
         for (title, claims) in [
+            ("SAML assertion", &self.assertion),
             ("ID token", &self.id_token),
             ("Access token", &self.access_token),
         ] {

@@ -34,6 +34,9 @@ pub(super) const SUBJECT: &str = "subject";
 pub(super) const CLIENT_ALIAS: &str = "client_alias";
 pub(super) const CLIENT_KEY: &str = "client_key";
 pub(super) const ALLOWS_REGISTRATION: &str = "allows_registration";
+pub(super) const SAML_ENTITY: &str = "saml_entity";
+pub(super) const SAML_ATTRIBUTE: &str = "saml_attribute";
+pub(super) const SAML_KEY: &str = "saml_key";
 /// Name of the group attribute that lists the apps to which the group's members may log in.
 pub(super) const OPENS_APP: &str = "opens_app";
 /// Name of the group attribute that lists the scopes and roles of the group's members.
@@ -114,6 +117,10 @@ pub(super) struct SsoAppCliOutput {
     key_fingerprints: Vec<String>,
     /// Whether clients that register themselves get this app's client id.
     registration: bool,
+    /// Entity id of an app that uses SAML.
+    saml_entity: String,
+    saml_attributes: Vec<String>,
+    saml_key: String,
 }
 
 impl SsoAppCliOutput {
@@ -147,6 +154,9 @@ impl SsoAppCliOutput {
             api: first(API_ADDRESS),
             subject: first(SUBJECT),
             registration: first(ALLOWS_REGISTRATION) == "true",
+            saml_entity: first(SAML_ENTITY),
+            saml_key: first(SAML_KEY),
+            saml_attributes: all(SAML_ATTRIBUTE),
             client_ids: all(CLIENT_ALIAS),
             group_filter: all(GROUP_FILTER),
             key_fingerprints: all(CLIENT_KEY).iter().map(|it| fingerprint(it)).collect(),
@@ -175,6 +185,9 @@ impl SsoAppCliOutput {
         rows.push("id", &self.id);
         rows.push("client id", &self.name);
         rows.all("client id", &self.client_ids);
+        rows.push("SAML entity id", &self.saml_entity);
+        rows.all("SAML attribute", &self.saml_attributes);
+        rows.push("SAML key", &self.saml_key);
         rows.push("display name", &self.display_name);
         rows.push("address", &self.address);
         rows.all("redirect URI", &self.redirect_uris);

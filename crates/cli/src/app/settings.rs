@@ -11,6 +11,7 @@ use super::{
     record::{
         API_ADDRESS, AppGroups, CLIENT_KEY, REDIRECT_URI, call_names, client_id, open_to, values,
     },
+    saml,
     snippet::{self, Issuer},
 };
 use crate::{context::Context, errors::CommandResult, record::Fields, terminal::escape};
@@ -53,6 +54,9 @@ pub(super) struct SsoAppSettingsOutput {
     resources: Vec<String>,
     #[serde(flatten)]
     snippet: Snippet,
+    /// The settings of an app that uses SAML. Those for OpenID Connect do not apply to it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    saml: Option<saml::Settings>,
     /// One line that says what was done and who may open the app.
     #[serde(skip)]
     pub(super) summary: String,
@@ -126,7 +130,10 @@ impl SsoAppSettingsOutput {
             None if plan.kind == Kind::Machine => {
                 machine::snippet(account, apis, access, issuer, &secret)
             }
-            None => Snippet::default(),
+            None => Snippet {
+                notes: Vec::from_iter(plan.spec.saml.preset.map(|it| it.steps.to_owned())),
+                ..Snippet::default()
+            },
         };
         let resources = apis.iter().flat_map(|api| values(api, API_ADDRESS));
         let token_url = issuer.token_url();
@@ -153,12 +160,20 @@ impl SsoAppSettingsOutput {
             resources: resources.cloned().collect(),
             has_key: !values(account, CLIENT_KEY).is_empty(),
             snippet,
+            saml: app.saml,
             client_secret: secret,
         }
     }
 
     /// Prints whether the app was created or changed, and the settings to enter in the app.
     pub(super) fn show(&self, context: &Context) -> CommandResult {
+        if let Some(saml) = &self.saml {
+            let parts = [escape(&self.summary).into_owned(), saml.to_text()];
+            return context.show(
+                self,
+                [&parts[..], &self.snippet.notes].concat().join("\n\n"),
+            );
+        }
         let mut rows = Fields::default();
         rows.push("issuer", &self.issuer);
         rows.push("discovery URL", &self.discovery_url);

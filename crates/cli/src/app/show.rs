@@ -8,7 +8,11 @@ use quorid_presets::{Snippet, SsoAppPreset};
 use serde::Serialize;
 
 use super::{
-    record::{APP_ADDRESS, AppGroups, REDIRECT_URI, SsoAppCliOutput, called_apis, find, values},
+    record::{
+        APP_ADDRESS, AppGroups, REDIRECT_URI, SAML_ENTITY, SsoAppCliOutput, called_apis, find,
+        values,
+    },
+    saml,
     secret::{self, SecretRecord},
     snippet::{self, Issuer},
     spec,
@@ -41,6 +45,8 @@ struct Output {
     /// Empty unless exactly one preset fits.
     #[serde(flatten)]
     snippet: Snippet,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    saml: Option<saml::Settings>,
 }
 
 pub(super) async fn run(args: ShowAppArgs, context: &Context) -> CommandResult {
@@ -66,11 +72,21 @@ pub(super) async fn run(args: ShowAppArgs, context: &Context) -> CommandResult {
     let presets: Vec<_> = presets.iter().map(|it| it.name).collect();
     let names = Names::read(&context.client, read).await?;
     let apis = called_apis(&app, read, &names, &context.client).await?;
+    let mut saml = None;
+    if !values(&app, SAML_ENTITY).is_empty() && matches!(read, Read::Linearizable) {
+        saml = context
+            .client
+            .sso()
+            .await
+            .ok()
+            .and_then(|sso| saml::Settings::of(&app, &sso));
+    }
     let record = SsoAppCliOutput::new(app, &access, &apis);
     let mut rows = record.rows(&secrets);
     rows.push("fits --preset", &presets.join(", "));
     let mut text = rows.to_text();
     text.extend(snippets.iter().map(snippet::to_text));
+    text.extend(saml.iter().map(|it| format!("\n\n{}", it.to_text())));
     let [snippet] = <[Snippet; 1]>::try_from(snippets).unwrap_or_default();
     context.show(
         &Output {
@@ -78,6 +94,7 @@ pub(super) async fn run(args: ShowAppArgs, context: &Context) -> CommandResult {
             secrets,
             presets,
             snippet,
+            saml,
         },
         text,
     )
@@ -90,7 +107,8 @@ fn presets(
     wanted: Option<&str>,
 ) -> CommandResult<Vec<&'static SsoAppPreset>> {
     let name = app.login_name.as_str();
-    let presets = SsoAppPreset::fitting(name, url, values(app, REDIRECT_URI), wanted);
+    let mut presets = SsoAppPreset::fitting(name, url, values(app, REDIRECT_URI), wanted);
+    presets.retain(|_| values(app, SAML_ENTITY).is_empty());
     match wanted.filter(|_| presets.is_empty()) {
         None => Ok(presets),
         Some(wanted) => {

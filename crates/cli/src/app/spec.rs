@@ -6,7 +6,7 @@ use std::{collections::HashSet, path::PathBuf};
 
 use clap::{ArgAction, Args, builder::PossibleValuesParser};
 use quorid_directory::AttributeSyntax;
-use quorid_presets::{PRESETS, SsoAppPreset, is_plain_name, plain_address};
+use quorid_presets::{PRESETS, SAML_PRESETS, SsoAppPreset, is_plain_name, plain_address};
 use serde::Deserialize;
 
 use super::{
@@ -16,6 +16,7 @@ use super::{
         ALLOWS_REGISTRATION, API_ADDRESS, APP_ADDRESS, APP_NAME, ASKS_CONSENT, ID_TOKEN_LIFETIME,
         LOGOUT_NOTICE_ADDRESS, LOGOUT_URI, PUBLIC_CLIENT, REDIRECT_URI, SIGNING_ALGORITHM,
     },
+    saml,
 };
 use crate::errors::{CommandFailure, CommandResult};
 pub(super) use tokens::claim_name;
@@ -23,6 +24,7 @@ pub(super) use tokens::claim_name;
 const APIS: &str = "APIs and machines";
 const CLAIMS: &str = "Claims";
 const CLIENT_IDS: &str = "Client ids";
+const SAML: &str = "SAML";
 
 /// Requested properties of a single sign-on app, from options or from a file. Omitted properties stay unchanged.
 #[derive(Args, Clone, Debug, Default, PartialEq, Eq, Deserialize)]
@@ -110,10 +112,26 @@ pub(super) struct AppSpec {
     /// Give this app's client id to programs that register with its redirect URIs; it is public and asks for consent
     #[arg(long, action = ArgAction::SetTrue, help_heading = CLIENT_IDS)]
     pub(super) registration: Option<bool>,
+    /// Register an app that uses SAML, from the file with its metadata
+    #[arg(long, value_name = "FILE", help_heading = SAML)]
+    pub(super) metadata: Option<PathBuf>,
+    /// Entity id of a SAML app without metadata; --redirect-uri is its assertion consumer
+    #[arg(long, value_name = "ID", help_heading = SAML)]
+    pub(super) saml_entity: Option<String>,
+    /// Attribute to send instead of the usual ones, such as 'mail={email}'; may be given more than once
+    #[arg(long = "saml-attribute", value_name = "NAME=VALUE", help_heading = SAML)]
+    pub(super) saml_attributes: Option<Vec<String>>,
+    /// Id of the key that signs for this app [default: the oldest]
+    #[arg(long, value_name = "ID", help_heading = SAML)]
+    pub(super) saml_key: Option<String>,
+    /// Your account at the service of a preset for SAML, such as the number of an AWS account
+    #[arg(long, value_name = "NAME", help_heading = SAML)]
+    pub(super) tenant: Option<String>,
 }
 
 pub(super) fn preset_names() -> PossibleValuesParser {
-    PossibleValuesParser::new(PRESETS.iter().map(|preset| preset.name))
+    let of_saml = SAML_PRESETS.iter().map(|preset| preset.name);
+    PossibleValuesParser::new(PRESETS.iter().map(|preset| preset.name).chain(of_saml))
 }
 
 /// Checked properties of an app.
@@ -134,12 +152,14 @@ pub(super) struct ValidatedAppSpec {
     pub(super) calls: Option<Vec<String>>,
     pub(super) key_files: Option<Vec<PathBuf>>,
     pub(super) document: Option<Source>,
+    pub(super) saml: saml::Spec,
 }
 
 impl AppSpec {
     /// Validates the requested properties of the app and adds those from its preset.
     pub(super) fn check(mut self) -> CommandResult<ValidatedAppSpec> {
         let name = login_name(&self.name)?;
+        let mut saml = self.take_saml()?;
         let document = self.document_source()?;
         let token_attributes = self.token_attributes(&name)?;
         let url = self.url.as_deref().map(address).transpose()?;
@@ -147,7 +167,7 @@ impl AppSpec {
             Some(preset) => {
                 Some(SsoAppPreset::named(preset).ok_or_else(|| unknown_preset(preset))?)
             }
-            None if document.is_some() => None,
+            None if document.is_some() || !saml.attributes.is_empty() => None,
             None => SsoAppPreset::named(&name).filter(|it| url.is_some() || !it.needs_url()),
         };
         if let Some(preset) = preset.filter(|it| it.needs_url() && url.is_none()) {
@@ -200,6 +220,7 @@ impl AppSpec {
             attributes.push((SIGNING_ALGORITHM, vec![name]));
         }
         attributes.extend(token_attributes);
+        attributes.append(&mut saml.attributes);
         let registers = self.registration == Some(true);
         let is_public = registers || preset.is_some_and(|it| it.is_public);
         let asks_consent = registers || document.is_some();
@@ -229,6 +250,7 @@ impl AppSpec {
                 .map(|all| all.iter().map(|it| it.to_ascii_lowercase()).collect()),
             key_files: self.keys,
             document,
+            saml,
         })
     }
 
@@ -318,7 +340,7 @@ pub(super) fn distinct(mut values: Vec<String>) -> Vec<String> {
     values
 }
 
-fn valid(syntax: AttributeSyntax, text: &str, what: &str) -> CommandResult<String> {
+pub(super) fn valid(syntax: AttributeSyntax, text: &str, what: &str) -> CommandResult<String> {
     let value = syntax.parse(text).map_err(|why| {
         let what = what.replace('_', " ");
         CommandFailure::usage(format!("{what} `{text}`: {why}"))

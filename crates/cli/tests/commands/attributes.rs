@@ -73,6 +73,7 @@ fn samples(attribute: &SchemaAttribute) -> Vec<String> {
             OauthSyntax::Claim => ["dept=department", "https://example.org/title=title"],
             OauthSyntax::Subject => ["mail", "login_name"],
             OauthSyntax::ClientId => ["CloudDesktop", "https://a.example.org/client.json"],
+            OauthSyntax::SamlAttribute => ["mail={email}", "urn:role=a,{roles}"],
             OauthSyntax::PublicKey => [&key, OTHER_CLIENT_KEY],
         },
     };

@@ -12,6 +12,8 @@ const OWN_SCOPE: &str = "a name that is not a scope of OpenID Connect, such as b
 const GRANT: &str = "an API and its scope, or an app and its role, such as billing:read";
 const CLAIM: &str = "a claim and an attribute, such as badge=employee_number";
 const OWN_CLAIM: &str = "a claim whose name has no meaning in tokens yet, such as badge or mail";
+const SAML_ATTRIBUTE: &str =
+    "a name and a value with at most one claim in braces, such as mail={email}";
 const CLIENT_ID: &str = "a client id of ASCII characters without spaces";
 const PUBLIC_KEY: &str = "a public key of RSA (2,048 to 8,192 bits) or P-256 in PEM form, \
     as `openssl pkey -in key.pem -pubout` prints it";
@@ -59,10 +61,12 @@ pub enum OauthSyntax {
     ClientId,
     /// A public key, stored as the base64 of its `SubjectPublicKeyInfo`.
     PublicKey,
+    /// The name of an attribute in SAML, `=`, and its value, which may have one claim in braces.
+    SamlAttribute,
 }
 
 impl OauthSyntax {
-    pub(super) const ALL: [Self; 7] = [
+    pub(super) const ALL: [Self; 8] = [
         Self::ApiAddress,
         Self::Scope,
         Self::Grant,
@@ -70,6 +74,7 @@ impl OauthSyntax {
         Self::Subject,
         Self::ClientId,
         Self::PublicKey,
+        Self::SamlAttribute,
     ];
 
     pub(super) const fn name(self) -> &'static str {
@@ -81,6 +86,7 @@ impl OauthSyntax {
             Self::Subject => "subject",
             Self::ClientId => "client_id",
             Self::PublicKey => "public_key",
+            Self::SamlAttribute => "saml_attribute",
         }
     }
 
@@ -88,7 +94,9 @@ impl OauthSyntax {
         match self {
             Self::Subject => 16,
             Self::Scope => 64,
-            Self::ApiAddress | Self::Grant | Self::Claim | Self::ClientId => 512,
+            Self::ApiAddress | Self::Grant | Self::Claim | Self::ClientId | Self::SamlAttribute => {
+                512
+            }
             Self::PublicKey => 2048,
         }
     }
@@ -134,6 +142,17 @@ impl OauthSyntax {
                 Ok(text.to_owned())
             }
             Self::PublicKey => public_key(text),
+            Self::SamlAttribute => {
+                all(text, SAML_ATTRIBUTE, |c| c == ' ' || c.is_ascii_graphic())?;
+                let (name, value) = text.split_once('=').unwrap_or_default();
+                let braces: String = text.matches(['{', '}']).collect();
+                let has_parts = !name.is_empty() && !name.contains(['{', '}']) && !value.is_empty();
+                shape(
+                    has_parts && ["", "{}"].contains(&braces.as_str()),
+                    SAML_ATTRIBUTE,
+                )?;
+                Ok(text.to_owned())
+            }
         }
     }
 

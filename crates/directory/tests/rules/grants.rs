@@ -395,6 +395,7 @@ impl World {
             issuer: "https://id.example.org".to_owned(),
             secret: u128::from(self.log.revision).to_be_bytes(),
             earlier_secrets: Vec::new(),
+            saml_keys: Vec::new(),
             keys: Vec::new(),
             appearance: LoginPageAppearance::default(),
             version: stored.map_or(Revision(0), |it| it.version),

@@ -133,6 +133,7 @@ fn sso() -> SsoConfiguration {
         keys: Vec::new(),
         appearance: LoginPageAppearance::default(),
         earlier_secrets: Vec::new(),
+        saml_keys: Vec::new(),
         version: Revision(0),
     }
 }

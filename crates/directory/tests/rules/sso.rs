@@ -324,6 +324,7 @@ fn operators_configure_single_sign_on_and_nobody_overwrites_a_newer_configuratio
         issuer: "https://id.example.org".to_owned(),
         secret: [1; 16],
         earlier_secrets: Vec::new(),
+        saml_keys: Vec::new(),
         keys: Vec::new(),
         appearance: LoginPageAppearance::default(),
         version: Revision(0),
@@ -358,6 +359,17 @@ fn operators_configure_single_sign_on_and_nobody_overwrites_a_newer_configuratio
         configuration(&log.directory).map(|it| it.version),
         Some(Revision(log.revision))
     );
+    let mut with_saml = stored.clone();
+    with_saml.saml_keys.push(quorid_directory::SsoSigningKey {
+        algorithm: "RS256".to_owned(),
+        public: Vec::new(),
+        private: Vec::new(),
+        published: Time(0),
+        signs_from: None,
+        replaced: None,
+    });
+    assert_eq!(configure(&with_saml).level().0, 13);
+    assert!(run(&mut log, &nobody, configure(&with_saml)).is_err());
     let secret = SsoConfiguration {
         secret: [2; 16],
         ..stored

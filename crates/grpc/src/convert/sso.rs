@@ -22,6 +22,8 @@ pub(crate) fn sso_change(request: proto::ChangeSsoRequest) -> Result<SsoUpdate, 
         appearance: LoginPageAppearanceChange::parse(request.name, request.color, request.logo)?,
         app_icon: request.app_icon.map(app_icon).transpose()?,
         renews_keys: request.renew_keys,
+        saml_keys_min: request.saml_keys_min as usize,
+        removed_saml_key: request.remove_saml_key,
     })
 }
 
@@ -50,12 +52,20 @@ pub(crate) fn sso_configuration(
         apps_with_icon: apps.map(ToString::to_string).collect(),
         issuer: configuration.issuer,
         keys: configuration.keys.iter().map(signing_key).collect(),
+        saml_keys: configuration.saml_keys.iter().map(saml_key).collect(),
         name: configuration.appearance.name,
         color: configuration.appearance.color,
         logo: configuration.appearance.logo,
         ready: sso.has_secret,
         open_access,
         server_url,
+    }
+}
+
+fn saml_key(key: &SsoSigningKey) -> proto::SsoSigningKey {
+    proto::SsoSigningKey {
+        id: quorid_saml::Certificate(key.public.clone()).id(),
+        ..signing_key(key)
     }
 }
 
@@ -87,6 +97,7 @@ pub(crate) fn claims_preview(preview: Preview) -> proto::ClaimsPreview {
     proto::ClaimsPreview {
         refusal: preview.refusal.unwrap_or_default(),
         requirements: preview.requirements,
+        assertion_json: preview.assertion.map(json).unwrap_or_default(),
         id_token_json: preview.id_token.map(json).unwrap_or_default(),
         access_token_json: preview.access_token.map(json).unwrap_or_default(),
     }

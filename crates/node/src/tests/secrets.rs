@@ -22,6 +22,7 @@ async fn use_secret(cluster: &TestCluster, secret: &ClusterSecret) {
         issuer: "https://id.example.org".to_owned(),
         secret: secret.fingerprint(),
         earlier_secrets: Vec::new(),
+        saml_keys: Vec::new(),
         keys: Vec::new(),
         appearance: LoginPageAppearance::default(),
         version: Revision(0),

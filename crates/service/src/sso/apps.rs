@@ -6,8 +6,8 @@ use quorid_directory::{
     ALLOWS_REGISTRATION, API_ADDRESS, APP_ADDRESS, APP_NAME, ASKS_CONSENT, AttributeNumber,
     AttributeValue, CALLS_API, CLIENT_ALIAS, DEFAULT_ID_TOKEN_LIFETIME_MS, DirectoryObject, GRANTS,
     ID_TOKEN_LIFETIME, LOGOUT_URI, LoginRequirement, OPENS_APP, ObjectId, ObjectKind,
-    ObjectView as _, PUBLIC_CLIENT, REDIRECT_URI, SIGNING_ALGORITHM, SearchFilter, Subject,
-    WildcardTextPattern, is_api, is_held_by_stranger, may_open_app, token_lifetime_ms,
+    ObjectView as _, PUBLIC_CLIENT, REDIRECT_URI, SAML_ENTITY, SIGNING_ALGORITHM, SearchFilter,
+    Subject, WildcardTextPattern, is_api, is_held_by_stranger, may_open_app, token_lifetime_ms,
 };
 use quorid_oidc::{JwtSigningAlgorithm, OidcAppRegistration};
 use quorid_state::ReadView;
@@ -23,7 +23,7 @@ pub struct SsoApp {
     pub id: ObjectId,
     /// OpenID Connect client registration of the app.
     pub registration: OidcAppRegistration,
-    /// URL of the app's start page; empty if it has none.
+    /// URL of the app's start page; empty if it has none. For a SAML app without one, it is the path that begins a login.
     pub address: String,
     /// Time for which the app's ID tokens are valid, in ms.
     pub id_token_lifetime_ms: u64,
@@ -43,6 +43,12 @@ impl SsoApp {
     #[must_use]
     pub fn is_api(&self) -> bool {
         is_api(&self.account)
+    }
+
+    /// The entity id of an app that uses SAML. Such an app is no client of OAuth.
+    #[must_use]
+    pub fn saml_entity(&self) -> Option<&str> {
+        self.account.texts(SAML_ENTITY).next()
     }
 
     /// The claim `sub` that the app gets for an account.
@@ -224,7 +230,12 @@ pub(crate) fn to_sso_app(app: DirectoryObject) -> SsoApp {
             is_public: is_set(PUBLIC_CLIENT),
             asks_consent: is_set(ASKS_CONSENT),
         },
-        address: app.text(APP_ADDRESS).to_owned(),
+        address: match app.text(APP_ADDRESS) {
+            "" if !app.values(SAML_ENTITY).is_empty() => {
+                format!("{}?app={}", quorid_saml::START_PATH, app.id)
+            }
+            address => address.to_owned(),
+        },
         login_name: app.login_name().to_owned(),
         is_agent: has_document || is_set(ALLOWS_REGISTRATION),
         account: Arc::clone(&app),

@@ -170,7 +170,10 @@ impl Sso<'_> {
         let mut apps = Vec::new();
         for id in view.indexed(&allows)? {
             let account = view.object(&id)?.filter(|it| self.service.may_log_in(it));
-            apps.extend(account.map(|it| to_sso_app(it).registration));
+            let app = account
+                .map(to_sso_app)
+                .filter(|it| it.saml_entity().is_none());
+            apps.extend(app.map(|it| it.registration));
         }
         let app = request.choose(apps.iter())?;
         self.service.client_registered(caller, &app.client_id);
@@ -184,7 +187,7 @@ fn find_client(view: &ReadView, client_id: &str) -> Result<Option<SsoApp>, Fault
     let named = |account, client_id: &str| {
         let mut app = to_sso_app(Some(account).filter(is_oauth_client)?);
         client_id.clone_into(&mut app.registration.client_id);
-        Some(app)
+        Some(app).filter(|it| it.saml_entity().is_none())
     };
     if let Some(account) = view.holder_of(CLIENT_ALIAS, client_id)? {
         return Ok(named(account, client_id));

@@ -13,6 +13,7 @@ use quorid_oidc::{
     ClusterSecret, JwtSigningAlgorithm, JwtSigningKey, OidcIssuerUrl, SignatureNonces, generate_key,
 };
 use quorid_runtime::seams::Executor;
+use quorid_saml::Certificate;
 use quorid_storage::{Fault, IntoStorageFault as _};
 use tokio::time::sleep;
 use tracing::{info, warn};
@@ -44,6 +45,10 @@ pub struct SsoUpdate {
     /// Whether a new cluster secret and new signing keys replace the present ones at once, for example after a server
     /// was stolen. All codes and tokens of apps become invalid.
     pub renews_keys: bool,
+    /// Number of keys for SAML that there should be at least.
+    pub saml_keys_min: usize,
+    /// Id of a key for SAML to remove. The last one stays.
+    pub removed_saml_key: String,
 }
 
 /// Reason why the configuration of single sign-on was not changed.
@@ -153,8 +158,10 @@ impl Sso<'_> {
                 .propose_any(caller, principal.clone(), None, operation)
                 .await?;
             let now = self.service.node.read()?.sso_configuration()?;
-            let expected = (&new.issuer, &new.keys, &new.appearance);
-            if now.is_some_and(|now| (&now.issuer, &now.keys, &now.appearance) == expected) {
+            let expected = (&new.issuer, &new.keys, &new.saml_keys, &new.appearance);
+            if now.is_some_and(|now| {
+                (&now.issuer, &now.keys, &now.saml_keys, &now.appearance) == expected
+            }) {
                 info!(
                     event = "sso_configured",
                     issuer = new.issuer,
@@ -201,8 +208,22 @@ impl Sso<'_> {
             // Without the present secret, the seeds of authenticator apps are lost.
             self.service.node.obtain_secret(stored.secret).await?;
         }
-        let kept = stored.filter(|_| !change.renews_keys);
-        if let Some(kept) = kept {
+        let uses_saml = stored.as_ref().is_some_and(|it| !it.saml_keys.is_empty());
+        let saml_keys_min = change.saml_keys_min.max(uses_saml.into());
+        if let Some(mut kept) = stored.filter(|_| !change.renews_keys) {
+            if kept.saml_keys.len() > 1 {
+                kept.saml_keys
+                    .retain(|it| Certificate(it.public.clone()).id() != change.removed_saml_key);
+            }
+            if kept.saml_keys.len() < saml_keys_min {
+                let secret = self
+                    .service
+                    .node
+                    .secret(kept.secret)
+                    .ok_or(ServiceError::SecretMissing)?;
+                self.add_saml_keys(&mut kept, saml_keys_min, &secret, threads)
+                    .await?;
+            }
             return Ok(SsoConfiguration {
                 issuer,
                 appearance,
@@ -217,12 +238,15 @@ impl Sso<'_> {
             secret: secret.fingerprint(),
             earlier_secrets: self.earlier_secrets(&secret)?,
             keys: Vec::new(),
+            saml_keys: Vec::new(),
             appearance,
             version,
         };
         for algorithm in self.signing_algorithms()? {
             new.publish_key(self.new_signing_key(algorithm, &secret, threads).await?);
         }
+        self.add_saml_keys(&mut new, saml_keys_min, &secret, threads)
+            .await?;
         self.service
             .node
             .share_secret(secret)
@@ -306,6 +330,28 @@ impl Sso<'_> {
             signs_from: None,
             replaced: None,
         })
+    }
+
+    /// Adds keys for SAML until there are `count`.
+    async fn add_saml_keys(
+        self,
+        to: &mut SsoConfiguration,
+        count: usize,
+        secret: &ClusterSecret,
+        threads: &Arc<dyn Executor>,
+    ) -> Result<(), Fault> {
+        while to.saml_keys.len() < count.min(SsoConfiguration::SAML_KEYS_MAX) {
+            let key = self
+                .new_signing_key(JwtSigningAlgorithm::Rs256, secret, threads)
+                .await?;
+            let private = secret
+                .unwrap_bytes(PRIVATE_KEY, &key.private)
+                .unwrap_or_default();
+            let Certificate(public) = Certificate::issue(&private, key.published.0)
+                .or_fault("making a certificate for SAML")?;
+            to.saml_keys.push(SsoSigningKey { public, ..key });
+        }
+        Ok(())
     }
 
     fn read_overview(self) -> Result<AtRevision<SsoConfigurationOverview>, ServiceError> {

@@ -6,6 +6,7 @@ mod client_credentials;
 pub(super) mod device;
 pub(super) mod error;
 mod refresh_token;
+pub(super) mod saml;
 mod token_exchange;
 
 use std::sync::Arc;

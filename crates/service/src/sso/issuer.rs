@@ -4,13 +4,15 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use quorid_directory::{
-    LoginPageAppearance, Revision, SsoConfiguration, StateView as _, TokenId, TokenSecret,
+    LoginPageAppearance, Revision, SsoConfiguration, SsoSigningKey, StateView as _, TokenId,
+    TokenSecret,
 };
 use quorid_factors::{PasskeyError, RelyingParty};
 use quorid_oidc::{
     ClusterSecret, JwtSigningAlgorithm, JwtSigningKey, JwtVerificationKey, OidcIssuerUrl,
     SignatureNonces,
 };
+use quorid_saml::Certificate;
 use quorid_storage::IntoStorageFault as _;
 use zeroize::Zeroizing;
 
@@ -36,6 +38,8 @@ pub struct Issuer {
     es256_key: Option<JwtSigningKey>,
     /// Public keys for verifying all signed tokens that have not expired.
     pub public_keys: Vec<JwtVerificationKey>,
+    /// Keys that sign SAML, the oldest first.
+    saml_keys: Vec<(Certificate, JwtSigningKey)>,
     /// Appearance of the login page.
     pub appearance: LoginPageAppearance,
     pub(super) earlier_secrets: Vec<ClusterSecret>,
@@ -52,6 +56,26 @@ impl Issuer {
             JwtSigningAlgorithm::Rs256 => &self.rs256_key,
             JwtSigningAlgorithm::Es256 => self.es256_key.as_ref().unwrap_or(&self.rs256_key),
         }
+    }
+
+    /// The certificates of the keys that sign SAML, the oldest first.
+    pub fn saml_certificates(&self) -> impl Iterator<Item = &Certificate> {
+        self.saml_keys.iter().map(|(certificate, _)| certificate)
+    }
+
+    /// The certificate for an app with this `saml_key`.
+    #[must_use]
+    pub fn saml_certificate(&self, id: &str) -> Option<&Certificate> {
+        self.saml_key(id).map(|(certificate, _)| certificate)
+    }
+
+    /// The key with this id, or else the oldest.
+    pub(super) fn saml_key(&self, id: &str) -> Option<&(Certificate, JwtSigningKey)> {
+        let chosen = self
+            .saml_keys
+            .iter()
+            .find(|(it, _)| !id.is_empty() && it.id() == id);
+        chosen.or(self.saml_keys.first())
     }
 
     /// Name of the organisation for authenticator apps and passkeys: that of the login page, or else the issuer's host.
@@ -145,15 +169,28 @@ fn decrypt_issuer(
     secret: Arc<ClusterSecret>,
     nonces: SignatureNonces,
 ) -> Result<Issuer, String> {
-    let signing_key = |algorithm: JwtSigningAlgorithm| {
-        let key = stored.signing_key(algorithm.as_str()).map(|key| {
-            let private = secret.unwrap_bytes(PRIVATE_KEY, &key.private);
-            let private = private.ok_or("the cluster secret does not decrypt the signing key")?;
-            JwtSigningKey::from_pkcs8(algorithm, &private, nonces)
-                .map_err(|error| error.to_string())
-        });
-        key.transpose()
+    let decrypt = |key: &SsoSigningKey, algorithm| {
+        let private = secret.unwrap_bytes(PRIVATE_KEY, &key.private);
+        let private = private.ok_or("the cluster secret does not decrypt the signing key")?;
+        JwtSigningKey::from_pkcs8(algorithm, &private, nonces).map_err(|error| error.to_string())
     };
+    let signing_key = |algorithm: JwtSigningAlgorithm| {
+        stored
+            .signing_key(algorithm.as_str())
+            .map(|key| decrypt(key, algorithm))
+            .transpose()
+    };
+    let saml_key = |key: &SsoSigningKey| {
+        Ok((
+            Certificate(key.public.clone()),
+            decrypt(key, JwtSigningAlgorithm::Rs256)?,
+        ))
+    };
+    let saml_keys = stored
+        .saml_keys
+        .iter()
+        .map(saml_key)
+        .collect::<Result<_, String>>()?;
     let rs256_key = signing_key(JwtSigningAlgorithm::Rs256)?;
     let es256_key = signing_key(JwtSigningAlgorithm::Es256)?;
     let public = stored.keys.iter().map(|key| {
@@ -170,6 +207,7 @@ fn decrypt_issuer(
         issuer: OidcIssuerUrl::parse(&stored.issuer).map_err(|error| error.to_string())?,
         rs256_key: rs256_key.ok_or("there is no signing key")?,
         es256_key,
+        saml_keys,
         public_keys: public.collect::<Result<_, _>>()?,
         appearance: stored.appearance,
         secret,

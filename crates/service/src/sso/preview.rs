@@ -17,6 +17,7 @@ use super::{
     access::Access,
     apis::{STRONGEST_LOGIN, ScopedApi},
     apps::to_sso_app,
+    grants::saml,
     profile::Profile,
 };
 use crate::{AtRevision, Caller, ServiceError};
@@ -50,6 +51,8 @@ pub struct Preview {
     pub id_token: Option<Map<String, Value>>,
     /// Claims of the access token.
     pub access_token: Option<Map<String, Value>>,
+    /// `NameID` and attributes for an app that uses SAML, which gets no tokens.
+    pub assertion: Option<Map<String, Value>>,
 }
 
 impl Sso<'_> {
@@ -164,6 +167,16 @@ impl Sso<'_> {
 }
 
 fn claims(issuer: &OidcIssuerUrl, client: &AuthenticatedClient, access: &Access) -> Preview {
+    if client.app.saml_entity().is_some() {
+        let assertion = Some(saml::preview(
+            &access.app,
+            &access.profile.for_app(&access.app),
+        ));
+        return Preview {
+            assertion,
+            ..Preview::default()
+        };
+    }
     let mut access_token = access.signed_claims(issuer, &access.token_claims(client));
     access_token.retain(|name, _| !VARYING_CLAIMS.contains(&name.as_str()));
     let id_token = access.scopes.contains(OauthScope::Openid).then(|| {

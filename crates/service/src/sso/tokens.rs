@@ -129,7 +129,11 @@ impl Sso<'_> {
 
     /// Describes a login by the values of the claim `amr` (RFC 8176). `mfa` does not depend on the request's `acr_values`,
     /// because the browser can remove them.
-    fn authentication_methods(self, app: &SsoApp, active: &ActiveGrant) -> Vec<&'static str> {
+    pub(super) fn authentication_methods(
+        self,
+        app: &SsoApp,
+        active: &ActiveGrant,
+    ) -> Vec<&'static str> {
         let login = active.token.login;
         let mut methods = match login {
             LoginMethod::Password | LoginMethod::RememberedDevice => vec!["pwd"],

@@ -9,6 +9,7 @@ pub(super) mod icon;
 pub(super) mod new;
 mod presets;
 pub(super) mod preview;
+mod saml;
 
 use http::StatusCode;
 use quorid_directory::{
@@ -128,6 +129,7 @@ pub(super) async fn list(visit: &Visit) -> Result<Reply, ServiceError> {
     );
     let page = page
         .button("New app", Url::NewApp)
+        .link("New SAML app", Url::NewApp.with_query("protocol=saml"))
         .link("New API", Url::NewApi)
         .link("New machine", Url::NewMachine)
         .section(PageSection::default().lead(lead).table(table));
@@ -242,6 +244,9 @@ fn settings(
             return Ok((section.lead(lead), None));
         }
     };
+    if saml::is_used_by(app) {
+        return Ok((saml::settings(section, &sso, app), None));
+    }
     let issuer = &sso.issuer;
     let mut section = section
         .setting("Issuer", issuer.as_str())
@@ -297,7 +302,7 @@ pub(super) async fn page(
     let (settings, addresses) = settings(visit, &app, None)?;
     page = page.section(settings);
     page.sections.extend(presets::settings(visit, &app, None)?);
-    if app.text(PUBLIC_CLIENT) != "true" {
+    if app.text(PUBLIC_CLIENT) != "true" && !saml::is_used_by(&app) {
         page = page.section(secrets(visit, named, &app).await?);
     }
     if Kind::all_of(&app) == [Kind::Machine] {

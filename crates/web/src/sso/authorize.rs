@@ -4,7 +4,7 @@ use http::StatusCode;
 use quorid_directory::{LoginMethod, LoginRequirement, has_second_factor};
 use quorid_languages::Language;
 use quorid_oidc::{
-    AuthorizationResponse, NonRedirectableError, OauthAuthorizationError,
+    AuthorizationRequest, AuthorizationResponse, NonRedirectableError, OauthAuthorizationError,
     OauthAuthorizationRequest, OauthError, OauthErrorCode, OidcPromptParameter,
     PendingAuthorization,
 };
@@ -17,6 +17,7 @@ use super::{
     errors::oauth_error,
     login::{self, LoggedInBrowserUser},
     pages::BrowserReply,
+    saml,
 };
 use crate::{
     html::{
@@ -68,6 +69,15 @@ pub(super) async fn begin(request: &SsoHttpRequest) -> Result<BrowserReply, Serv
             ));
         }
     };
+    accept(request, valid, &app).await
+}
+
+/// Begins the login for a request that matches its app.
+pub(super) async fn accept(
+    request: &SsoHttpRequest,
+    valid: AuthorizationRequest,
+    app: &SsoApp,
+) -> Result<BrowserReply, ServiceError> {
     let pending = PendingAuthorization {
         request: valid,
         received_at_ms: request.now_ms(),
@@ -76,7 +86,7 @@ pub(super) async fn begin(request: &SsoHttpRequest) -> Result<BrowserReply, Serv
         // Browsers send no session cookie with a cross-site POST, so the authorization request
         // continues by GET.
         true => Ok(BrowserReply::Next(resume_path(request, &pending))),
-        false => proceed(request, &pending, &app).await,
+        false => proceed(request, &pending, app).await,
     }
 }
 
@@ -102,20 +112,19 @@ pub(super) async fn consent(request: &SsoHttpRequest) -> Result<BrowserReply, Se
         Ok(visitor) if login::has_sent_form(request, &visitor.form_token) => visitor,
         Ok(_) | Err(_) => return Ok(BrowserReply::Next(resume_path(request, &pending))),
     };
-    let response = match request.parameter("answer").as_str() {
+    let reply = match request.parameter("answer").as_str() {
         "allow" => match admit(request, &app, pending.request.api.as_ref(), &visitor.user)? {
-            Ok(api) => grant(request, &pending, &app, &visitor, api),
-            Err(refusal) => pending
-                .request
-                .target
-                .failure(&request.sso.issuer, &refusal.error()),
+            Ok(api) => grant(request, &pending, &app, &visitor, api).await?,
+            Err(refusal) => report(request, &pending, &refusal.error()),
         },
-        _ => {
-            let error = OauthError::new(OauthErrorCode::AccessDenied, "The person refused access.");
-            pending.request.target.failure(&request.sso.issuer, &error)
-        }
+        _ => failure(
+            request,
+            &pending,
+            OauthErrorCode::AccessDenied,
+            "The person refused access.",
+        ),
     };
-    Ok(BrowserReply::after_form(response))
+    Ok(reply.after_form())
 }
 
 /// Returns the URL path that resumes an authorization request, with the encrypted request as its
@@ -142,7 +151,10 @@ pub(super) fn pending(
         }
         return Ok(Err(BrowserReply::Page(page)));
     };
-    let app = sso.app(&pending.request.client_id)?;
+    let app = match pending.request.saml {
+        Some(_) => saml::find_app(request, &pending.request.client_id)?,
+        None => sso.app(&pending.request.client_id)?,
+    };
     let app = app.filter(|app| pending.is_allowed_by(&app.registration));
     Ok(app.map(|app| (pending, app)).ok_or_else(|| {
         let language = request.language(None);
@@ -159,8 +171,19 @@ fn failure(
     code: OauthErrorCode,
     text: &str,
 ) -> BrowserReply {
-    let error = OauthError::new(code, text);
-    BrowserReply::response(pending.request.target.failure(&request.sso.issuer, &error))
+    report(request, pending, &OauthError::new(code, text))
+}
+
+/// Sends an error to the app. With SAML, the person gets it instead.
+fn report(
+    request: &SsoHttpRequest,
+    pending: &PendingAuthorization,
+    error: &OauthError,
+) -> BrowserReply {
+    match pending.request.saml {
+        Some(_) => saml::denied(request, error.description()),
+        None => BrowserReply::response(pending.request.target.failure(&request.sso.issuer, error)),
+    }
 }
 
 /// Returns the logged-in user, if the login is recent enough for the app and is that of the user
@@ -315,7 +338,7 @@ async fn proceed(
             let page = refusal.report(request, app, &visitor.user);
             let error = refusal.error();
             return Ok(if is_silent {
-                BrowserReply::response(asked.target.failure(&request.sso.issuer, &error))
+                report(request, pending, &error)
             } else {
                 with_exits(page, request, pending, app, &error)
             });
@@ -337,19 +360,20 @@ async fn proceed(
             false => consent::page(request, pending, app, api.as_ref(), &visitor),
         });
     }
-    Ok(BrowserReply::response(grant(
-        request, pending, app, &visitor, api,
-    )))
+    grant(request, pending, app, &visitor, api).await
 }
 
-/// Creates the authorization response with a code, which the app redeems for tokens.
-fn grant(
+/// Sends the browser to the app with a code, which the app redeems for tokens, or with a SAML assertion.
+async fn grant(
     request: &SsoHttpRequest,
     pending: &PendingAuthorization,
     app: &SsoApp,
     visitor: &LoggedInBrowserUser,
     api: Option<LoginApi>,
-) -> AuthorizationResponse {
+) -> Result<BrowserReply, ServiceError> {
+    if let Some(login) = &pending.request.saml {
+        return Box::pin(saml::respond(request, (pending, login), app, &visitor.user)).await;
+    }
     let person = visitor.user.account.id;
     request
         .service()
@@ -357,7 +381,9 @@ fn grant(
         .app_visited(&request.caller, person, app, None);
     let (sso, asked) = (request.service().sso(), &pending.request);
     let code = sso.issue_code(&request.sso, asked, &visitor.user, api);
-    asked.target.success(&request.sso.issuer, &code)
+    Ok(BrowserReply::response(
+        asked.target.success(&request.sso.issuer, &code),
+    ))
 }
 
 /// Adds the links that leave a refusal: to a login with another account, and back to the app with `error`.
@@ -405,7 +431,7 @@ fn refusal(language: Language, fault: &NonRedirectableError) -> Page {
 
 /// Error page for a refused authorization request. If the visitor is an operator, the page also
 /// says how to fix the app's registration, most often a slightly different redirect URI.
-async fn refused_with_advice(
+pub(super) async fn refused_with_advice(
     request: &SsoHttpRequest,
     app: &SsoApp,
     fault: &NonRedirectableError,

@@ -58,12 +58,12 @@ impl BrowserReply {
         }
     }
 
-    /// Delivers an authorization response to the app, in reply to a form that the user submitted.
-    pub(super) fn after_form(response: AuthorizationResponse) -> Self {
-        match response {
-            AuthorizationResponse::Redirect { location } => Self::Next(location),
-            AuthorizationResponse::FormPost { action, fields } => Self::AppForm { action, fields },
+    /// Makes this the reply to a form that the user has submitted.
+    pub(super) fn after_form(self) -> Self {
+        if let Self::To(location) = self {
+            return Self::Next(location);
         }
+        self
     }
 
     pub(super) fn into_response(self, request: &SsoHttpRequest) -> Response {

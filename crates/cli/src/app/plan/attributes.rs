@@ -12,7 +12,8 @@ use crate::{
         record::{
             ALLOWS_REGISTRATION, API_ADDRESS, API_SCOPE, APP_ADDRESS, APP_NAME, CALLS_API, CLAIM,
             CLIENT_ALIAS, CLIENT_KEY, GROUP_FILTER, LOGOUT_URI, PUBLIC_CLIENT, REDIRECT_URI,
-            SIGNING_ALGORITHM, STAFF_CLAIM, is_client, values,
+            SAML_ATTRIBUTE, SAML_ENTITY, SAML_KEY, SIGNING_ALGORITHM, STAFF_CLAIM, SUBJECT,
+            is_client, values,
         },
         spec::{ValidatedAppSpec, claim_name, display_name, distinct},
     },
@@ -32,6 +33,22 @@ const LISTS: [&str; 9] = [
     CLIENT_KEY,
 ];
 
+/// The claims that every SAML app can get.
+const SAML_CLAIMS: [&str; 12] = [
+    "sub",
+    "preferred_username",
+    "name",
+    "given_name",
+    "family_name",
+    "email",
+    "email_verified",
+    "locale",
+    "zoneinfo",
+    "updated_at",
+    "groups",
+    "roles",
+];
+
 /// An app's stored attributes, and the way in which a command changes them.
 #[derive(Clone, Copy)]
 pub(super) struct Stored<'a> {
@@ -45,15 +62,17 @@ impl Stored<'_> {
         !values(self.account, attribute).is_empty()
     }
 
-    fn only_adds(self, attribute: &str) -> bool {
-        self.mode == ExistingAppUpdateMode::Add && LISTS.contains(&attribute)
+    fn only_adds(self, spec: &ValidatedAppSpec, attribute: &str) -> bool {
+        // A former consumer would stay the default, and get the assertions for the new entity.
+        let is_described = attribute == REDIRECT_URI && spec.requested(SAML_ENTITY).is_some();
+        self.mode == ExistingAppUpdateMode::Add && LISTS.contains(&attribute) && !is_described
     }
 
     /// Values that an attribute has after the command.
     pub(super) fn after(self, spec: &ValidatedAppSpec, attribute: &str) -> Vec<String> {
         let stored = values(self.account, attribute);
         match spec.requested(attribute) {
-            Some(wanted) if self.only_adds(attribute) => distinct([stored, wanted].concat()),
+            Some(wanted) if self.only_adds(spec, attribute) => distinct([stored, wanted].concat()),
             Some(wanted) => wanted.to_vec(),
             None => stored.to_vec(),
         }
@@ -99,6 +118,21 @@ impl Stored<'_> {
                 spec.set_default(attribute, Some(&at(&spec.url)));
             }
         }
+        if let Some(preset) = spec.saml.preset.filter(|_| !self.has(APP_NAME)) {
+            spec.set_default(APP_NAME, Some(preset.title));
+        }
+        if let Some(wanted) = spec
+            .requested(SAML_ATTRIBUTE)
+            .filter(|_| self.mode == ExistingAppUpdateMode::Add)
+        {
+            let is_kept = |old: &&String| wanted.iter().all(|it| claim_name(it) != claim_name(old));
+            let kept = values(self.account, SAML_ATTRIBUTE).iter().filter(is_kept);
+            spec.set(SAML_ATTRIBUTE, kept.chain(wanted).cloned().collect());
+        }
+        // An app that is in use knows its people by their present names.
+        if spec.saml.needs_mail && !self.has(REDIRECT_URI) {
+            spec.set_default(SUBJECT, Some("mail"));
+        }
         // The algorithm also signs an app's ID tokens, and some programs verify only RS256.
         let is_new_api = spec.requested(API_ADDRESS).is_some() && !self.has(API_ADDRESS);
         if is_new_api && self.after(spec, REDIRECT_URI).is_empty() && !self.has(SIGNING_ALGORITHM) {
@@ -122,6 +156,7 @@ impl Stored<'_> {
                 "--api with its address; a client gets scopes from groups",
             );
         }
+        self.check_saml(spec)?;
         if !is_app && !is_api && !has(CALLS_API) {
             let why = format!("the app `{name}` needs a redirect URI");
             let end = is_client(self.account).then(|| format!("quorid app remove {name}"));
@@ -177,6 +212,59 @@ impl Stored<'_> {
         Ok(())
     }
 
+    fn check_saml(self, spec: &ValidatedAppSpec) -> CommandResult {
+        let (name, asks) = (&spec.name, |attribute: &&str| {
+            !spec.values(attribute).is_empty()
+        });
+        let refuse = |why: String, hint: &str| Err(CommandFailure::usage(why).hint(hint));
+        let Some(entity) = self.after(spec, SAML_ENTITY).pop() else {
+            if [SAML_ATTRIBUTE, SAML_KEY].iter().any(asks) {
+                return refuse(
+                    format!("`{name}` does not use SAML"),
+                    "--metadata FILE, or --saml-entity ID",
+                );
+            }
+            return Ok(());
+        };
+        if let Some(preset) = spec.preset {
+            let why = format!(
+                "`{name}` uses SAML, but the preset {} is for OpenID Connect",
+                preset.name
+            );
+            return refuse(why, &format!("--saml-entity {entity}, and no --preset"));
+        }
+        let of_oauth = [
+            API_ADDRESS,
+            CALLS_API,
+            PUBLIC_CLIENT,
+            CLIENT_ALIAS,
+            CLIENT_KEY,
+        ];
+        if of_oauth.iter().any(asks) || is_client(self.account) && !self.has(SAML_ENTITY) {
+            return refuse(
+                format!("`{name}` cannot use both SAML and OAuth"),
+                "another name for one of them",
+            );
+        }
+        let own = [self.after(spec, CLAIM), self.after(spec, STAFF_CLAIM)].concat();
+        let known = Vec::from_iter(
+            SAML_CLAIMS
+                .into_iter()
+                .chain(own.iter().map(|it| claim_name(it))),
+        );
+        let mut named = spec
+            .values(SAML_ATTRIBUTE)
+            .iter()
+            .filter_map(|it| it.split(['{', '}']).nth(1));
+        match named.find(|it| !known.contains(it)) {
+            Some(claim) => refuse(
+                format!("`{name}` has no claim `{claim}`"),
+                &format!("one of {}; --claim adds others", known.join(", ")),
+            ),
+            None => Ok(()),
+        }
+    }
+
     /// Edits that give the account the requested values.
     pub(super) fn edits(self, spec: &ValidatedAppSpec) -> Vec<AttributeEdit> {
         let mut edits = self.replaced_claims(spec);
@@ -188,7 +276,7 @@ impl Stored<'_> {
             let is_same = missing.is_empty()
                 && wanted.len() == present.len()
                 && (*name != CLIENT_ALIAS || wanted.first() == present.first());
-            if self.only_adds(name) {
+            if self.only_adds(spec, name) {
                 edits.extend((!missing.is_empty()).then(|| AttributeEdit::add(name, missing)));
             } else if !is_same && wanted.is_empty() {
                 edits.push(AttributeEdit::clear(name));
@@ -205,7 +293,7 @@ impl Stored<'_> {
         let is_requested = |old: &str| requested.iter().any(|it| claim_name(it) == claim_name(old));
         let kept = [CLAIM, STAFF_CLAIM]
             .into_iter()
-            .filter(|it| self.only_adds(it) || spec.requested(it).is_none());
+            .filter(|it| self.only_adds(spec, it) || spec.requested(it).is_none());
         kept.filter_map(|attribute| {
             let old = values(self.account, attribute).iter();
             let old = old.filter(|it| is_requested(it) && !spec.values(attribute).contains(it));

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use quorid_directory::{AttributeNumber, DirectoryObject, is_app};
 use quorid_service::{Reader, ServiceError};
 
-use super::{Kind, path};
+use super::{Kind, path, saml};
 use crate::{
     console::{
         fields::{self, WebFormWithErrors},
@@ -63,6 +63,7 @@ const fn flag(
 const SECTIONS: &[(&str, &[Field])] = &[
     ("Name", NAME),
     ("Login", LOGIN),
+    ("SAML", SAML),
     ("API", API),
     ("Tokens", TOKENS),
     ("Access", ACCESS),
@@ -124,6 +125,27 @@ const LOGIN: &[Field] = &[
         APPS,
         "Address for logout notices",
         "Where the app learns that a session has ended (back-channel logout).",
+    ),
+];
+
+const SAML: &[Field] = &[
+    text(
+        "saml_entity",
+        APPS,
+        "Entity ID of the app",
+        "Its assertion consumers are the redirect URIs.",
+    ),
+    text(
+        "saml_attribute",
+        APPS,
+        "Attributes",
+        "One on each line, such as mail={email}. Without any, the app gets the usual claims by their names.",
+    ),
+    text(
+        "saml_key",
+        APPS,
+        "Signing key",
+        "Its id, while the key is replaced. If this is empty, the oldest key signs.",
     ),
 ];
 
@@ -224,7 +246,9 @@ pub(super) fn section(
     let mut ordered = Vec::new();
     for (legend, fields) in SECTIONS {
         let mut legend = Some(*legend);
-        let fields = fields.iter();
+        let fields = fields
+            .iter()
+            .filter(|field| saml::shows(app, field.attribute));
         let fields = fields.filter(|field| kinds.iter().any(|it| field.kinds.contains(it)));
         ordered.extend(fields.filter_map(&mut input).map(|input| HtmlFormField {
             legend: legend.take(),

@@ -4,14 +4,16 @@ use http::StatusCode;
 use quorid_directory::{
     API_ADDRESS, API_SCOPE, APP_ADDRESS, AttributeEdit, AttributeNumber, AttributeValue, CALLS_API,
     CLIENT_KEY, DirectoryObject, EditAction, GRANTS, OPENS_APP, ObjectId, ObjectKind,
-    ObjectSelector, PUBLIC_CLIENT, REDIRECT_URI, SIGNING_ALGORITHM, grant_value,
+    ObjectSelector, PUBLIC_CLIENT, REDIRECT_URI, SAML_ENTITY, SIGNING_ALGORITHM, grant_value,
 };
 use quorid_oidc::JwtSigningAlgorithm;
 use quorid_presets::SsoAppPreset;
-use quorid_service::{ChangeRequest, CreateRequest, Reader, ServiceError, SsoAvailability};
+use quorid_service::{
+    ChangeRequest, CreateRequest, Reader, ServiceError, SsoAvailability, SsoUpdate, SsoUpdateError,
+};
 
 use super::{
-    Kind, change_group, details, how_to_set_up, page, path, presets, reference, with_secret,
+    Kind, change_group, details, how_to_set_up, page, path, presets, reference, saml, with_secret,
 };
 use crate::{
     console::{
@@ -64,6 +66,12 @@ const APP: Form = Form {
     ],
 };
 
+const SAML_APP: Form = Form {
+    title: "New SAML app",
+    attributes: &["app_name", "login_name", "app_address"],
+    ..APP
+};
+
 /// Attributes in the form for a preset, which supplies the others.
 const PRESET_ATTRIBUTES: &[&str] = &["app_address", "app_name", "login_name"];
 
@@ -97,8 +105,9 @@ const MACHINE: Form = Form {
 };
 
 impl Form {
-    fn of(kind: Kind) -> &'static Self {
+    fn of(visit: &Visit, kind: Kind) -> &'static Self {
         match kind {
+            Kind::App if saml::is_chosen(visit) => &SAML_APP,
             Kind::App => &APP,
             Kind::Api => &API,
             Kind::Machine => &MACHINE,
@@ -135,7 +144,7 @@ impl From<ServiceError> for Refusal {
 /// Shows the empty form.
 pub(in crate::console) async fn show(visit: &Visit, kind: Kind) -> Result<Reply, ServiceError> {
     let page = match visit.service().sso().availability()? {
-        SsoAvailability::Off => Page::new(Form::of(kind).title).section(how_to_set_up()),
+        SsoAvailability::Off => Page::new(Form::of(visit, kind).title).section(how_to_set_up()),
         SsoAvailability::Ready(_) | SsoAvailability::SecretMissing => {
             form_page(visit, kind, &FormFieldErrors::new()).await?
         }
@@ -148,7 +157,7 @@ async fn form_page(
     kind: Kind,
     wrong: &FormFieldErrors,
 ) -> Result<Page, ServiceError> {
-    let (reading, form) = (visit.reading().await?, Form::of(kind));
+    let (reading, form) = (visit.reading().await?, Form::of(visit, kind));
     let preset = preset_for(visit, kind);
     let given = |attribute: &&str| {
         let row = reading.schema().by_usual_name(attribute)?;
@@ -167,6 +176,8 @@ async fn form_page(
     };
     let attributes = preset.map_or(form.attributes, |_| PRESET_ATTRIBUTES);
     let mut all: Vec<_> = attributes.iter().filter_map(given).collect();
+    let is_saml = kind == Kind::App && saml::is_chosen(visit);
+    all.extend(is_saml.then(|| saml::metadata_field(visit)));
     let [name, label, help] = form.groups;
     all.push(HtmlFormField {
         help: Some(help.to_owned()),
@@ -177,7 +188,11 @@ async fn form_page(
     all.extend(confirmation::field(visit));
     let inputs = PageForm {
         to: form.url.into(),
-        hidden: Vec::from_iter(preset.map(|it| ("preset", it.name.to_owned()))),
+        hidden: Vec::from_iter(
+            preset
+                .map(|it| ("preset", it.name.to_owned()))
+                .or(is_saml.then(|| ("protocol", "saml".to_owned()))),
+        ),
         fields: all,
         submit: form.submit,
         ..PageForm::default()
@@ -190,7 +205,7 @@ async fn form_page(
     };
     let page = page.link("All apps", Url::AllApps);
     Ok(
-        if kind == Kind::App && preset.is_none() && !visit.is_form() {
+        if kind == Kind::App && preset.is_none() && !is_saml && !visit.is_form() {
             let other = PageSection::new("Any other program").form(inputs);
             page.section(presets::list()).section(other)
         } else {
@@ -229,6 +244,27 @@ async fn write(visit: &Visit, kind: Kind) -> Result<Reply, Refusal> {
     let (addresses, edits): (Vec<_>, Vec<_>) = edits
         .into_iter()
         .partition(|edit| edit.attribute == REDIRECT_URI);
+    if edits.iter().any(|it| it.attribute == SAML_ENTITY) {
+        let first_key = SsoUpdate {
+            saml_keys_min: 1,
+            ..SsoUpdate::default()
+        };
+        match visit
+            .service()
+            .sso()
+            .configure(&confirmation::caller(visit)?, first_key, &visit.web.threads)
+            .await
+        {
+            Ok(_) => {}
+            Err(SsoUpdateError::Failed(error)) => return Err(error.into()),
+            Err(why) => {
+                return Err(Refusal::Other(
+                    StatusCode::CONFLICT,
+                    problem::sentence(&why.to_string()),
+                ));
+            }
+        }
+    }
     let new = CreateRequest::new(ObjectKind::Service, edits);
     let created = visit
         .service()
@@ -236,7 +272,9 @@ async fn write(visit: &Visit, kind: Kind) -> Result<Reply, Refusal> {
         .await?;
     let app = created.value.object;
     let named = ObjectSelector::AccountId(app.id);
-    let needs_secret = app.text(PUBLIC_CLIENT) != "true" && app.values(CLIENT_KEY).is_empty();
+    let needs_secret = app.text(PUBLIC_CLIENT) != "true"
+        && app.values(CLIENT_KEY).is_empty()
+        && !saml::is_used_by(&app);
     match finish(visit, &app, groups, addresses).await {
         Err(error) => {
             let text = format!(
@@ -284,11 +322,17 @@ async fn finish(
 
 /// Checks the whole form before the first write.
 fn draft(visit: &Visit, reading: &Reader, kind: Kind) -> Result<Draft, Refusal> {
-    let form = Form::of(kind);
+    let form = Form::of(visit, kind);
     let edits = fields::edits(reading, None, ObjectKind::Service, &visit.form)?;
     let mut edits = edits.map_err(Refusal::Fields)?;
     if let Some(preset) = preset_for(visit, kind) {
         presets::complete(preset, reading, &mut edits).map_err(Refusal::Fields)?;
+    }
+    if kind == Kind::App && saml::is_chosen(visit) {
+        edits.extend(
+            saml::edits(visit, reading)
+                .map_err(|why| Refusal::Other(StatusCode::UNPROCESSABLE_ENTITY, why))?,
+        );
     }
     let (required, if_missing) = form.required;
     if edits.iter().all(|edit| edit.attribute != required) {

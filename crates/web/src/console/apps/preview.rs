@@ -149,6 +149,7 @@ fn with_result(mut page: Page, preview: Preview) -> Page {
         });
     }
     for (title, claims) in [
+        ("SAML assertion", preview.assertion),
         ("ID token", preview.id_token),
         ("Access token", preview.access_token),
     ] {

@@ -1,0 +1,68 @@
+//! Services that log people in by SAML. Each is known from its own documentation, and was not tried.
+
+/// The addresses and attributes of a service. `{tenant}` stands for the organisation's account there.
+#[derive(Debug, PartialEq, Eq)]
+pub struct SamlPreset {
+    /// Value of `--preset`.
+    pub name: &'static str,
+    /// Name that people see.
+    pub title: &'static str,
+    /// What the tenant is at this service.
+    pub tenant: &'static str,
+    /// The service's entity id.
+    pub entity_id: &'static str,
+    /// Its assertion consumer.
+    pub consumer: &'static str,
+    /// Values of `saml_attribute`.
+    pub attributes: &'static [&'static str],
+    /// What to do at the service.
+    pub steps: &'static str,
+}
+
+/// All presets for SAML.
+pub const SAML_PRESETS: &[SamlPreset] = &[
+    SamlPreset {
+        name: "aws",
+        title: "AWS",
+        tenant: "the number of the AWS account",
+        entity_id: "urn:amazon:webservices",
+        consumer: "https://signin.aws.amazon.com/saml",
+        attributes: &[
+            "https://aws.amazon.com/SAML/Attributes/Role=arn:aws:iam::{tenant}:role/{roles},arn:aws:iam::{tenant}:saml-provider/quorid",
+            "https://aws.amazon.com/SAML/Attributes/RoleSessionName={preferred_username}",
+        ],
+        steps: "In IAM, add a SAML identity provider with the name quorid from the metadata, and roles that trust it. \
+                --role ROLE=GROUP gives such a role to the members of a group.",
+    },
+    SamlPreset {
+        name: "github",
+        title: "GitHub",
+        tenant: "the name of the organisation at GitHub",
+        entity_id: "https://github.com/orgs/{tenant}",
+        consumer: "https://github.com/orgs/{tenant}/saml/consume",
+        attributes: &["full_name={name}", "emails={email}"],
+        steps: "Enable SAML in the organisation's settings, with the login URL, the entity id as issuer, and the certificate.",
+    },
+    SamlPreset {
+        name: "sentry",
+        title: "Sentry",
+        tenant: "the slug of the organisation at sentry.io",
+        entity_id: "https://sentry.io/saml/metadata/{tenant}/",
+        consumer: "https://sentry.io/saml/acs/{tenant}/",
+        attributes: &[
+            "id={sub}",
+            "email={email}",
+            "first_name={given_name}",
+            "last_name={family_name}",
+        ],
+        steps: "Give Sentry's SAML2 provider the metadata, and map the attributes id, email, first_name and last_name.",
+    },
+];
+
+impl SamlPreset {
+    /// Finds a preset by its name.
+    #[must_use]
+    pub fn named(name: &str) -> Option<&'static Self> {
+        SAML_PRESETS.iter().find(|it| it.name == name)
+    }
+}

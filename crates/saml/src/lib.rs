@@ -1,0 +1,40 @@
+//! The messages of a SAML 2.0 identity provider for the Web Browser SSO profile.
+//!
+//! **Invariant:** this crate signs XML, and never verifies it. A request is not trusted, so its signature is ignored: answers
+//! go only to registered addresses.
+//!
+//! This crate is internal: its public items may change in any version.
+
+mod certificate;
+#[cfg(any(test, feature = "fuzzing"))]
+pub mod fuzzing;
+mod metadata;
+mod reader;
+mod request;
+mod response;
+mod writer;
+
+pub use self::{
+    certificate::Certificate,
+    metadata::{ServiceProvider, identity_provider},
+    reader::Error,
+    request::AuthnRequest,
+    response::{Assertion, NameFormat, authn_context, wants_second_factor},
+    writer::ForbiddenCharacter,
+};
+
+/// Path of the identity provider's metadata. Its URL is also the entity id.
+pub const METADATA_PATH: &str = "/saml/metadata";
+/// Path of a signing certificate in PEM form.
+pub const CERTIFICATE_PATH: &str = "/saml/certificate";
+/// Path at which apps begin a login.
+pub const LOGIN_PATH: &str = "/saml/sso";
+/// Path at which a person begins a login to an app that has not asked for one.
+pub const START_PATH: &str = "/saml/start";
+
+const ASSERTION: &str = "urn:oasis:names:tc:SAML:2.0:assertion";
+const METADATA: &str = "urn:oasis:names:tc:SAML:2.0:metadata";
+const PROTOCOL: &str = "urn:oasis:names:tc:SAML:2.0:protocol";
+const SIGNATURE: &str = "http://www.w3.org/2000/09/xmldsig#";
+const POST_BINDING: &str = "urn:oasis:names:tc:SAML:2.0:bindings:HTTP-POST";
+const REDIRECT_BINDING: &str = "urn:oasis:names:tc:SAML:2.0:bindings:HTTP-Redirect";

@@ -1,0 +1,134 @@
+//! Metadata: the documents by which apps and identity providers describe themselves (SAML Metadata, section 2.4).
+
+use crate::{
+    Certificate, ForbiddenCharacter, LOGIN_PATH, METADATA, METADATA_PATH, NameFormat, POST_BINDING,
+    PROTOCOL, REDIRECT_BINDING,
+    reader::{Error, children, flag, parse, text},
+    writer::{Element, MD},
+};
+
+const BYTES_MAX: usize = 256 * 1024;
+const PARTS_MAX: u16 = 1024;
+
+/// What an identity provider needs of an app's metadata.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ServiceProvider {
+    /// The app's entity id.
+    pub entity_id: String,
+    /// Addresses that accept responses by POST, the default first. There is one at least.
+    pub consumers: Vec<String>,
+    /// Whether the only format of names that the app lists is that of mail addresses.
+    pub needs_mail: bool,
+}
+
+impl ServiceProvider {
+    /// Reads metadata with exactly one service provider. Its signature and its keys are ignored.
+    pub fn parse(xml: &str) -> Result<Self, Error> {
+        let document = parse(xml, BYTES_MAX, PARTS_MAX)?;
+        let all = Vec::from_iter(
+            document
+                .descendants()
+                .filter(|it| it.has_tag_name((METADATA, "SPSSODescriptor"))),
+        );
+        let provider = match all[..] {
+            [only] => only,
+            [] => {
+                return Err(Error::Content(
+                    "it describes no service provider; use the app's own metadata",
+                ));
+            }
+            _ => return Err(Error::Content("it describes several service providers")),
+        };
+        let entity_id = provider.parent().and_then(|it| it.attribute("entityID"));
+        let consumers = children(provider, (METADATA, "AssertionConsumerService"));
+        let mut consumers =
+            Vec::from_iter(consumers.filter(|it| it.attribute("Binding") == Some(POST_BINDING)));
+        consumers.sort_by_key(|it| (!flag(*it, "isDefault"), it.has_attribute("isDefault")));
+        let consumers = Vec::from_iter(
+            consumers
+                .iter()
+                .filter_map(|it| Some(it.attribute("Location")?.trim().to_owned())),
+        );
+        if consumers.is_empty() {
+            return Err(Error::Content(
+                "it has no AssertionConsumerService with the binding HTTP-POST",
+            ));
+        }
+        Ok(Self {
+            entity_id: entity_id
+                .ok_or(Error::Content("it has no entityID"))?
+                .trim()
+                .to_owned(),
+            consumers,
+            needs_mail: children(provider, (METADATA, "NameIDFormat"))
+                .map(text)
+                .eq([NameFormat::Mail.uri()]),
+        })
+    }
+}
+
+/// Writes the metadata of the identity provider whose paths are below the URL `origin`.
+pub fn identity_provider(
+    origin: &str,
+    certificates: &[&Certificate],
+) -> Result<String, ForbiddenCharacter> {
+    let md = |name| Element::new(MD, name);
+    let key = |it: &&Certificate| {
+        md("KeyDescriptor")
+            .attribute("use", "signing")
+            .child(it.key_info())
+    };
+    let service = |binding| {
+        md("SingleSignOnService")
+            .attribute("Binding", binding)
+            .attribute("Location", &format!("{origin}{LOGIN_PATH}"))
+    };
+    let provider = md("IDPSSODescriptor")
+        .attribute("WantAuthnRequestsSigned", "false")
+        .attribute("protocolSupportEnumeration", PROTOCOL)
+        .children(certificates.iter().map(key))
+        .children(NameFormat::ALL.map(|it| md("NameIDFormat").text(it.uri())))
+        .children([REDIRECT_BINDING, POST_BINDING].map(service));
+    md("EntityDescriptor")
+        .attribute("entityID", &format!("{origin}{METADATA_PATH}"))
+        .child(provider)
+        .canonical()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::fuzzing::SERVICE_PROVIDER;
+
+    #[test]
+    fn the_default_consumer_comes_first_and_other_bindings_are_left_out() {
+        let app = ServiceProvider::parse(&format!("\u{feff}\r\n{SERVICE_PROVIDER}")).unwrap();
+        assert_eq!(
+            app.consumers,
+            [
+                "https://wiki.example.org/acs",
+                "https://wiki.example.org/old"
+            ]
+        );
+        assert_eq!((&*app.entity_id, app.needs_mail), ("urn:wiki", true));
+    }
+
+    #[test]
+    fn other_files_are_refused_with_their_cause() {
+        let app = SERVICE_PROVIDER.split_once("?>").unwrap().1;
+        for (xml, cause) in [
+            (
+                identity_provider("https://id.example.org", &[]).unwrap(),
+                "no service provider",
+            ),
+            (format!("<all>{app}{app}</all>"), "several"),
+            (app.replace("HTTP-POST", "PAOS"), "HTTP-POST"),
+            (app.replace("entityID", "id"), "entityID"),
+            ("<a>".repeat(10_000), "too many"),
+            ("<!DOCTYPE html><html>".to_owned(), "DTD"),
+        ] {
+            let error = ServiceProvider::parse(&xml).unwrap_err().to_string();
+            assert!(error.contains(cause), "{cause}: {error}");
+        }
+    }
+}

@@ -1,0 +1,251 @@
+//! The signed response that logs a person in to an app (SAML Profiles, section 4.1.4.2).
+
+use std::collections::BTreeMap;
+
+use base64::{Engine as _, prelude::BASE64_STANDARD};
+use sha2::{Digest as _, Sha256};
+
+use crate::{
+    Certificate, ForbiddenCharacter,
+    certificate::timestamp,
+    writer::{DS, Element, SAML, SAMLP},
+};
+
+/// Time in which the browser must bring the response to the app, in ms.
+const LIFETIME_MS: u64 = 5 * 60 * 1_000;
+/// Time by which an app's clock may be behind, in ms.
+const SKEW_MS: u64 = 60 * 1_000;
+const CANONICAL: &str = "http://www.w3.org/2001/10/xml-exc-c14n#";
+
+/// Authentication contexts that every login meets, and those of a login with a second factor. The first are the defaults.
+const ONE_FACTOR: [&str; 3] = [
+    "urn:oasis:names:tc:SAML:2.0:ac:classes:PasswordProtectedTransport",
+    "urn:oasis:names:tc:SAML:2.0:ac:classes:Password",
+    "urn:oasis:names:tc:SAML:2.0:ac:classes:unspecified",
+];
+const TWO_FACTORS: [&str; 2] = [
+    "https://refeds.org/profile/mfa",
+    "http://schemas.microsoft.com/claims/multipleauthn",
+];
+
+pub(crate) fn is_known(context: &str) -> bool {
+    ONE_FACTOR.contains(&context) || TWO_FACTORS.contains(&context)
+}
+
+/// Whether a request accepts only contexts with a second factor.
+pub fn wants_second_factor(requested: &[String]) -> bool {
+    !requested.is_empty()
+        && requested
+            .iter()
+            .all(|it| TWO_FACTORS.contains(&it.as_str()))
+}
+
+/// The first requested context that a login meets, or else the one that describes it.
+pub fn authn_context(requested: &[String], has_second_factor: bool) -> &'static str {
+    let met = ONE_FACTOR
+        .iter()
+        .chain(TWO_FACTORS.iter().filter(|_| has_second_factor));
+    let first = requested
+        .iter()
+        .find_map(|it| met.clone().find(|context| *context == it));
+    first.unwrap_or(if has_second_factor {
+        &TWO_FACTORS[0]
+    } else {
+        &ONE_FACTOR[0]
+    })
+}
+
+/// Format of a `NameID`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum NameFormat {
+    /// An id that never changes.
+    Persistent,
+    /// A mail address.
+    Mail,
+    /// Any other name.
+    Unspecified,
+}
+
+impl NameFormat {
+    pub(crate) const ALL: [Self; 3] = [Self::Persistent, Self::Mail, Self::Unspecified];
+
+    pub(crate) const fn uri(self) -> &'static str {
+        match self {
+            Self::Persistent => "urn:oasis:names:tc:SAML:2.0:nameid-format:persistent",
+            Self::Mail => "urn:oasis:names:tc:SAML:1.1:nameid-format:emailAddress",
+            Self::Unspecified => "urn:oasis:names:tc:SAML:1.1:nameid-format:unspecified",
+        }
+    }
+}
+
+/// What an app learns of one login. Times are in ms since 1970.
+#[derive(Debug, Clone)]
+pub struct Assertion<'a> {
+    /// Random letters and digits, from which the ids of the messages are made.
+    pub id: &'a str,
+    /// Entity id of the identity provider.
+    pub issuer: &'a str,
+    /// Entity id of the app.
+    pub audience: &'a str,
+    /// Address to which the browser posts the response.
+    pub consumer: &'a str,
+    /// Id of the app's request; `None` if there was none.
+    pub request: Option<&'a str>,
+    /// The person's `NameID`.
+    pub name: (NameFormat, &'a str),
+    /// Values by the names of their attributes.
+    pub attributes: &'a BTreeMap<String, Vec<String>>,
+    /// Result of [`authn_context`].
+    pub context: &'a str,
+    /// Id of the session at the identity provider.
+    pub session: &'a str,
+    /// Time at which the person has logged in.
+    pub authenticated_at_ms: u64,
+    /// The present time.
+    pub issued_at_ms: u64,
+    /// Time at which the app must end its own session.
+    pub session_ends_ms: Option<u64>,
+}
+
+impl Assertion<'_> {
+    /// Writes the response. `sign` makes the RSA-SHA256 signatures of the assertion, and then of the response.
+    pub fn response(
+        &self,
+        certificate: &Certificate,
+        sign: impl Fn(&[u8]) -> Vec<u8>,
+    ) -> Result<String, ForbiddenCharacter> {
+        let message = |element: Element, id: &str| {
+            let element = element.attribute("ID", id).attribute("Version", "2.0");
+            element
+                .attribute("IssueInstant", &time(self.issued_at_ms))
+                .child(Element::new(SAML, "Issuer").text(self.issuer))
+        };
+        let id = format!("_a{}", self.id);
+        let assertion = message(Element::new(SAML, "Assertion"), &id).children(self.statements());
+        let assertion = signed(assertion, &id, certificate, &sign)?;
+        let id = format!("_r{}", self.id);
+        let success = Element::new(SAMLP, "StatusCode")
+            .attribute("Value", "urn:oasis:names:tc:SAML:2.0:status:Success");
+        let response = message(Element::new(SAMLP, "Response"), &id)
+            .attribute("Destination", self.consumer)
+            .optional("InResponseTo", self.request)
+            .children([Element::new(SAMLP, "Status").child(success), assertion]);
+        signed(response, &id, certificate, &sign)?.canonical()
+    }
+
+    fn statements(&self) -> Vec<Element> {
+        let saml = |name| Element::new(SAML, name);
+        let until =
+            time((self.issued_at_ms + LIFETIME_MS).min(self.session_ends_ms.unwrap_or(u64::MAX)));
+        let bearer = saml("SubjectConfirmationData")
+            .optional("InResponseTo", self.request)
+            .attribute("NotOnOrAfter", &until)
+            .attribute("Recipient", self.consumer);
+        let (format, name) = self.name;
+        let mut statements = vec![
+            saml("Subject").children([
+                saml("NameID").attribute("Format", format.uri()).text(name),
+                saml("SubjectConfirmation")
+                    .attribute("Method", "urn:oasis:names:tc:SAML:2.0:cm:bearer")
+                    .child(bearer),
+            ]),
+            saml("Conditions")
+                .attribute(
+                    "NotBefore",
+                    &time(self.issued_at_ms.saturating_sub(SKEW_MS)),
+                )
+                .attribute("NotOnOrAfter", &until)
+                .child(saml("AudienceRestriction").child(saml("Audience").text(self.audience))),
+            saml("AuthnStatement")
+                .attribute("AuthnInstant", &time(self.authenticated_at_ms))
+                .attribute("SessionIndex", self.session)
+                .optional(
+                    "SessionNotOnOrAfter",
+                    self.session_ends_ms.map(time).as_deref(),
+                )
+                .child(saml("AuthnContext").child(saml("AuthnContextClassRef").text(self.context))),
+        ];
+        let attributes = self.attributes.iter().map(|(name, values)| {
+            let format = if name.contains(':') { "uri" } else { "basic" };
+            saml("Attribute")
+                .attribute("Name", name)
+                .attribute(
+                    "NameFormat",
+                    &format!("urn:oasis:names:tc:SAML:2.0:attrname-format:{format}"),
+                )
+                .children(values.iter().map(|it| saml("AttributeValue").text(it)))
+        });
+        // The schema allows no empty statement.
+        statements.extend(
+            Some(saml("AttributeStatement").children(attributes))
+                .filter(|it| !it.children.is_empty()),
+        );
+        statements
+    }
+}
+
+/// Adds an enveloped signature after the first child, which is the `Issuer`.
+fn signed(
+    mut element: Element,
+    id: &str,
+    certificate: &Certificate,
+    sign: &impl Fn(&[u8]) -> Vec<u8>,
+) -> Result<Element, ForbiddenCharacter> {
+    let ds = |name| Element::new(DS, name);
+    let algorithm = |name, uri| ds(name).attribute("Algorithm", uri);
+    let reference = ds("Reference")
+        .attribute("URI", &format!("#{id}"))
+        .children([
+            ds("Transforms").children([
+                algorithm(
+                    "Transform",
+                    "http://www.w3.org/2000/09/xmldsig#enveloped-signature",
+                ),
+                algorithm("Transform", CANONICAL),
+            ]),
+            algorithm("DigestMethod", "http://www.w3.org/2001/04/xmlenc#sha256"),
+            ds("DigestValue").text(&BASE64_STANDARD.encode(Sha256::digest(element.canonical()?))),
+        ]);
+    let info = ds("SignedInfo").children([
+        algorithm("CanonicalizationMethod", CANONICAL),
+        algorithm(
+            "SignatureMethod",
+            "http://www.w3.org/2001/04/xmldsig-more#rsa-sha256",
+        ),
+        reference,
+    ]);
+    let value =
+        ds("SignatureValue").text(&BASE64_STANDARD.encode(sign(info.canonical()?.as_bytes())));
+    element.children.insert(
+        1,
+        ds("Signature").children([info, value, certificate.key_info()]),
+    );
+    Ok(element)
+}
+
+fn time(ms: u64) -> String {
+    timestamp(ms).to_string()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn no_context_claims_a_second_factor_that_was_not_used() {
+        let [password, mfa] = [ONE_FACTOR[0], TWO_FACTORS[0]];
+        for (requested, wants, with_password, with_factor) in [
+            (vec![], false, password, mfa),
+            (vec![password], false, password, password),
+            (vec![mfa, password], false, password, mfa),
+            (vec![TWO_FACTORS[1]], true, password, TWO_FACTORS[1]),
+        ] {
+            let requested = Vec::from_iter(requested.into_iter().map(str::to_owned));
+            let answers = [false, true].map(|it| authn_context(&requested, it));
+            assert_eq!(
+                (wants_second_factor(&requested), answers),
+                (wants, [with_password, with_factor])
+            );
+        }
+    }
+}

@@ -1,0 +1,95 @@
+//! What the pages of apps have for SAML: metadata in the form of a new app, and the settings to enter in the app.
+
+use quorid_directory::{
+    AttributeEdit, DirectoryObject, EditAction, REDIRECT_URI, SAML_ENTITY, SAML_KEY, SUBJECT,
+};
+use quorid_saml::{LOGIN_PATH, METADATA_PATH, ServiceProvider};
+use quorid_service::{Issuer, Reader};
+
+use crate::{
+    console::{fields, visit::Visit},
+    html::page::{FormInputType, HtmlFormField, PageSection},
+};
+
+/// Attributes that only apps with SAML have, and those that mean nothing for them.
+const ONLY_SAML: [&str; 3] = ["saml_entity", "saml_attribute", "saml_key"];
+const ONLY_OAUTH: [&str; 8] = [
+    "client_alias",
+    "public_client",
+    "allows_registration",
+    "logout_uri",
+    "logout_notice_address",
+    "calls_api",
+    "signing_algorithm",
+    "client_key",
+];
+
+pub(super) fn is_used_by(app: &DirectoryObject) -> bool {
+    !app.values(SAML_ENTITY).is_empty()
+}
+
+/// Whether the visitor has asked for the form of a new SAML app.
+pub(super) fn is_chosen(visit: &Visit) -> bool {
+    visit
+        .form
+        .find("protocol")
+        .unwrap_or(visit.query.get("protocol"))
+        == "saml"
+}
+
+/// Whether an app's form has a field for this attribute.
+pub(super) fn shows(app: &DirectoryObject, attribute: &str) -> bool {
+    !if is_used_by(app) {
+        &ONLY_OAUTH[..]
+    } else {
+        &ONLY_SAML[..]
+    }
+    .contains(&attribute)
+}
+
+pub(super) fn metadata_field(visit: &Visit) -> HtmlFormField {
+    HtmlFormField {
+        help: Some("The XML that the app offers as its service provider metadata.".to_owned()),
+        input: FormInputType::Lines,
+        is_required: true,
+        ..HtmlFormField::new("metadata", "Metadata", visit.form.get("metadata"))
+    }
+}
+
+/// The attributes that the form's metadata gives. The error is a sentence.
+pub(super) fn edits(visit: &Visit, reading: &Reader) -> Result<Vec<AttributeEdit>, String> {
+    let app = ServiceProvider::parse(visit.form.get("metadata"))
+        .map_err(|why| format!("The metadata is refused: {why}."))?;
+    let subject = app.needs_mail.then(|| (SUBJECT, vec!["mail".to_owned()]));
+    let mut edits = Vec::new();
+    for (attribute, texts) in [
+        (SAML_ENTITY, vec![app.entity_id]),
+        (REDIRECT_URI, app.consumers),
+    ]
+    .into_iter()
+    .chain(subject)
+    {
+        let parse = |text: &String| {
+            fields::parse(reading, attribute, text)
+                .map_err(|why| format!("The metadata has \"{text}\". {why}"))
+        };
+        let action = EditAction::Replace(texts.iter().map(parse).collect::<Result<_, _>>()?);
+        edits.push(AttributeEdit { attribute, action });
+    }
+    Ok(edits)
+}
+
+pub(super) fn settings(section: PageSection, sso: &Issuer, app: &DirectoryObject) -> PageSection {
+    let Some(certificate) = sso.saml_certificate(app.text(SAML_KEY)) else {
+        return section.setting(
+            "There is no key for SAML yet. An operator adds one by",
+            "quorid sso saml-key add",
+        );
+    };
+    let metadata = sso.issuer.url(METADATA_PATH);
+    section
+        .setting("Metadata", format!("{metadata}?key={}", certificate.id()))
+        .setting("Entity ID", metadata)
+        .setting("Login address", sso.issuer.url(LOGIN_PATH))
+        .setting("Certificate", certificate.to_pem())
+}

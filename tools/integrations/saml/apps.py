@@ -1,0 +1,219 @@
+"""Three service providers, each configured by Quorid's metadata alone."""
+
+from __future__ import annotations
+
+import html
+import json
+import subprocess
+import time
+from abc import ABC, abstractmethod
+from pathlib import Path
+from typing import Any
+from urllib.parse import urlsplit
+
+from browser import Browser
+from cluster import Cluster
+from onelogin.saml2.auth import OneLogin_Saml2_Auth
+from onelogin.saml2.idp_metadata_parser import OneLogin_Saml2_IdPMetadataParser
+from onelogin.saml2.settings import OneLogin_Saml2_Settings
+from processes import free_port
+from saml2 import BINDING_HTTP_POST
+from saml2.client import Saml2Client
+from saml2.config import SPConfig
+from saml2.metadata import entity_descriptor
+
+PAGE = Path(__file__).resolve().parents[3] / "docs/operations/saml.md"
+PASSWORD = "four words for a test"
+NAME = 'Ana <b>&amp; "Lima" ]]> Ærø'
+BEGAN = time.monotonic()
+# The NameID and the attributes that an app has accepted.
+Identity = dict[str, list[str]]
+
+
+class Site:
+    """A cluster with ana, who is in the group sales, and eve, who is not."""
+
+    def __init__(self, cluster: Cluster) -> None:
+        self.cluster, self.run, self.folder = cluster, cluster.run, cluster.processes.folder
+        self.run("sso", "init", cluster.issuer)
+        for name in ("ana", "eve"):
+            self.run("create", name, NAME, "--set", f"mail={name}@example.org", "--password-stdin", typed=PASSWORD)
+        self.run("group", "create", "sales", "--member", "ana")
+        self.ana = str(cluster.run_json("lookup", "ana")["id"])
+
+    def follow(self, begin: str, values: dict[str, str] | None = None) -> str:
+        return str(self.cluster.follow_page(begin, values or {}, PAGE))
+
+    def browser(self, person: str = "") -> Browser:
+        """A new browser, in which this person is logged in."""
+        browser = Browser(self.cluster.authority)
+        if person:
+            browser.open(f"{self.cluster.issuer}/console/login")
+            browser.submit(name=person, password=PASSWORD)
+        return browser
+
+    def read(self, url: str) -> str:
+        return str(self.browser().open(url).text)
+
+
+class App(ABC):
+    def __init__(self, site: Site, name: str) -> None:
+        self.site, self.name = site, name
+        self.url = f"https://{name}.example.org"
+
+    def register(self, metadata: str) -> str:
+        """Runs the page's command, and returns the metadata at the URL that it prints."""
+        file = self.site.folder / f"{self.name}.xml"
+        # As an editor on Windows saves it.
+        file.write_text(metadata, encoding="utf-16")
+        values = {"add crm": f"add {self.name}", "crm.xml": str(file)}
+        printed = self.site.follow("quorid app add crm --metadata", values)
+        [url] = [line.split()[-1] for line in printed.splitlines() if line.startswith("metadata URL")]
+        return self.site.read(url)
+
+    @abstractmethod
+    def begin(self, browser: Browser) -> None:
+        """Opens the app, which sends the browser to Quorid."""
+
+    @abstractmethod
+    def finish(self, browser: Browser) -> Identity:
+        """Gives the app the form that the browser shows. Fails if the app refuses it."""
+
+
+class PythonSaml(App):
+    """python3-saml in strict mode, which also validates the schema."""
+
+    def __init__(self, site: Site, name: str) -> None:
+        super().__init__(site, name)
+        self.request_id: str | None = None
+        self.settings: dict[str, Any] = {
+            "strict": True,
+            "sp": {"entityId": f"urn:example:{name}", "assertionConsumerService": {"url": f"{self.url}/acs"}},
+            "security": {"wantMessagesSigned": True, "wantAssertionsSigned": True, "rejectDeprecatedAlgorithm": True},
+        }
+        metadata = OneLogin_Saml2_Settings(self.settings, sp_validation_only=True).get_sp_metadata()
+        self.trust(self.register(metadata))
+
+    def trust(self, metadata: str) -> None:
+        self.settings["idp"] = OneLogin_Saml2_IdPMetadataParser.parse(metadata)["idp"]
+
+    def library(self, fields: dict[str, str]) -> Any:
+        request = {"https": "on", "http_host": urlsplit(self.url).netloc, "script_name": "/acs", "post_data": fields}
+        return OneLogin_Saml2_Auth(request, self.settings)
+
+    def begin(self, browser: Browser, **options: bool) -> None:
+        library = self.library({})
+        url = library.login(return_to='/page?a=1&b="<2>"', **options)
+        self.request_id = library.get_last_request_id()
+        browser.open(url)
+
+    def finish(self, browser: Browser) -> Identity:
+        form = browser.page.form("SAMLResponse")
+        library = self.library(form.fields)
+        library.process_response(request_id=self.request_id)
+        if not library.is_authenticated() or form.action != f"{self.url}/acs":
+            raise PermissionError(library.get_last_error_reason())
+        self.session_end = library.get_session_expiration()
+        return {"NameID": [library.get_nameid()], **library.get_attributes()}
+
+
+class Pysaml2(App):
+    """pysaml2, which sends its request by POST, and verifies signatures by the program xmlsec1."""
+
+    def __init__(self, site: Site, name: str) -> None:
+        super().__init__(site, name)
+        service = {
+            "endpoints": {"assertion_consumer_service": [(f"{self.url}/acs", BINDING_HTTP_POST)]},
+            "want_assertions_signed": True,
+            "want_response_signed": True,
+        }
+        settings = {"entityid": self.url, "service": {"sp": service}, "allow_unknown_attributes": True}
+        metadata = self.register(str(entity_descriptor(SPConfig().load(settings))))
+        self.library = Saml2Client(SPConfig().load({**settings, "metadata": {"inline": [metadata]}}))
+        self.requests: dict[str, str] = {}
+
+    def begin(self, browser: Browser) -> None:
+        request_id, answer = self.library.prepare_for_authenticate(binding=BINDING_HTTP_POST)
+        self.requests = {request_id: "/"}
+        browser.show(self.url, answer["data"])
+        browser.submit("SAMLRequest")
+
+    def finish(self, browser: Browser) -> Identity:
+        text = browser.page.form("SAMLResponse").fields["SAMLResponse"]
+        response = self.library.parse_authn_request_response(text, BINDING_HTTP_POST, self.requests)
+        return {"NameID": [response.name_id.text], **response.ava}
+
+
+class Mellon(App):
+    """Apache with mod_auth_mellon, which signs its requests."""
+
+    MODULE = Path("/usr/lib/apache2/modules/mod_auth_mellon.so")
+    CONFIG = """\
+ServerRoot /usr/lib/apache2
+ServerName 127.0.0.1:{port}
+Listen 127.0.0.1:{port}
+PidFile {folder}/pid
+DefaultRuntimeDir {folder}
+Mutex file:{folder}
+ErrorLog /dev/stderr
+DocumentRoot {folder}
+User www-data
+Group www-data
+{modules}
+MellonLockFile {folder}/lock
+<Location />
+    Options +Includes
+    SetOutputFilter INCLUDES
+    MellonEnable auth
+    MellonEndpointPath /mellon
+    MellonSPPrivateKeyFile {folder}/key
+    MellonSPCertFile {folder}/certificate
+    MellonIdPMetadataFile {folder}/quorid.xml
+    AuthType Mellon
+    Require valid-user
+</Location>
+"""
+    MODULES = ("mpm_event", "authn_core", "authz_core", "authz_user", "include", "auth_mellon")
+
+    def __init__(self, site: Site, name: str) -> None:
+        super().__init__(site, name)
+        folder, port = site.folder / name, free_port()
+        self.url = f"http://127.0.0.1:{port}"
+        folder.mkdir(mode=0o755)
+        pair = ["-keyout", f"{folder}/key", "-out", f"{folder}/certificate"]
+        command = ["openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", "/CN=app", *pair]
+        subprocess.run(command, check=True, capture_output=True)
+        (folder / "quorid.xml").write_text(site.read(f"{site.cluster.issuer}/saml/metadata"))
+        names = ("NAME_ID", "name", "groups")
+        (folder / "person").write_text("\n".join(f'<!--#echo encoding="none" var="MELLON_{it}" -->' for it in names))
+        modules = "\n".join(f"LoadModule {it}_module modules/mod_{it}.so" for it in self.MODULES)
+        (folder / "apache.conf").write_text(self.CONFIG.format(port=port, folder=folder, modules=modules))
+        apache = ["apache2", "-D", "FOREGROUND", "-f", folder / "apache.conf"]
+        site.cluster.processes.start(name, apache).wait_for_port(port)
+        self.register(site.read(f"{self.url}/mellon/metadata"))
+
+    def begin(self, browser: Browser) -> None:
+        browser.open(f"{self.url}/person")
+
+    def finish(self, browser: Browser) -> Identity:
+        # A real site has HTTPS, and MellonCookieSameSite None.
+        browser.show(self.url, browser.page.text)
+        page = browser.submit("SAMLResponse")
+        if page.status != 200:
+            raise PermissionError(str(page))
+        # Mellon passes values on as XML text.
+        values = map(html.unescape, page.text.split("\n"))
+        return {name: [value] for name, value in zip(("NameID", "name", "groups"), values, strict=True)}
+
+
+def expect(what: str, found: object, expected: object) -> None:
+    if found != expected:
+        raise AssertionError(f"{what}: expected {json.dumps(expected, default=str)}, but got {found!r}")
+    print(f"ok, {time.monotonic() - BEGAN:3.0f} s: {what}", flush=True)
+
+
+def expect_page(what: str, browser: Browser, status: int, text: str) -> None:
+    """Expects a page with this text, and without a response for an app."""
+    page = browser.page
+    fits = page.status == status and text in page.text and "SAMLResponse" not in page.text
+    expect(what, "" if fits else str(page), "")

@@ -1,0 +1,69 @@
+#!/usr/bin/env python3
+"""Follows docs/operations/saml.md, and tests whom python3-saml, pysaml2 and Apache's mod_auth_mellon let in.
+
+    try.py          runs all trials
+    try.py --can    only installs the libraries; exit code 77 if the trials cannot run here
+
+Quorid is the program $QUORID, or target/debug/quorid. The first run installs libraries from PyPI (requirements.txt) to
+target/. It needs xmlsec1. Without Debian's libapache2-mod-auth-mellon, that program is skipped.
+"""
+
+from __future__ import annotations
+
+import os
+import shutil
+import signal
+import sys
+import tempfile
+from pathlib import Path
+
+sys.dont_write_bytecode = True
+
+HERE = Path(__file__).resolve().parent
+sys.path[:0] = [str(HERE), str(HERE.parent / "sso"), str(HERE.parents[1])]
+import environment  # noqa: E402
+
+# The other modules need its libraries.
+environment.enter(environment.target() / "saml/venv", HERE / "requirements.txt", (3, 11))
+
+import logins  # noqa: E402
+import refusals  # noqa: E402
+from apps import Mellon, Pysaml2, PythonSaml, Site  # noqa: E402
+from cluster import Cluster  # noqa: E402
+from processes import Processes  # noqa: E402
+
+
+def main() -> None:
+    if sys.argv[1:] not in ([], ["--can"]):
+        sys.exit(__doc__)
+    if not shutil.which("xmlsec1"):
+        environment.fail("xmlsec1 is not installed", "the packages in .ci/packages", code=77)
+    if sys.argv[1:]:
+        return
+    program = Path(os.environ.get("QUORID", environment.target() / "debug/quorid")).resolve()
+    if not program.exists():
+        environment.fail(f"there is no {program}", "make build")
+    os.environ["PATH"] += ":/usr/sbin"
+    # End the processes also if this one is asked to end.
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
+    with (
+        tempfile.TemporaryDirectory() as folder,
+        Processes(Path(folder)) as processes,
+        Cluster(program, processes, "--timing", "busy") as cluster,
+    ):
+        # Apache reads its files as another user.
+        os.chmod(folder, 0o755)
+        site = Site(cluster)
+        crm = PythonSaml(site, "crm")
+        apps = [crm, Pysaml2(site, "erp")]
+        if Mellon.MODULE.exists():
+            apps.append(Mellon(site, "intranet"))
+        else:
+            print("Skipped: mod_auth_mellon (libapache2-mod-auth-mellon is not installed)")
+        logins.test(site, apps)
+        refusals.test(site, crm)
+        logins.test_options(site, crm)
+
+
+if __name__ == "__main__":
+    main()
