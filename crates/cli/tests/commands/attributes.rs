@@ -48,6 +48,7 @@ fn samples(attribute: &SchemaAttribute) -> Vec<String> {
         AttributeSyntax::GroupName | AttributeSyntax::GroupReference => {
             ["Head office", "Head office"]
         }
+        AttributeSyntax::Line { bytes_max: ..20 } => ["short, a comma", "another"],
         AttributeSyntax::Line { .. } => ["a line, with a comma", "another"],
         AttributeSyntax::Text { .. } => ["two\nlines", "one"],
         AttributeSyntax::Mail => ["Ana.Lima@example.org", "ana+b@example.org"],
