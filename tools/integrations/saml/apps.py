@@ -1,4 +1,4 @@
-"""Three service providers, each configured by Quorid's metadata alone."""
+"""Service providers, each configured by Quorid's metadata alone."""
 
 from __future__ import annotations
 
@@ -204,6 +204,46 @@ MellonLockFile {folder}/lock
         # Mellon passes values on as XML text.
         values = map(html.unescape, page.text.split("\n"))
         return {name: [value] for name, value in zip(("NameID", "name", "groups"), values, strict=True)}
+
+
+class SimpleSamlPhp(App):
+    """SimpleSAMLphp in the web server of PHP."""
+
+    HOME = Path("/usr/share/simplesamlphp")
+    CONFIG = """<?php $config = [
+    'baseurlpath' => '{url}/', 'secretsalt' => 'salt of a test', 'timezone' => 'UTC', 'logging.handler' => 'stderr',
+    'tempdir' => '{folder}', 'session.phpsession.savepath' => '{folder}', 'session.cookie.secure' => false,
+    'metadata.sources' => [['type' => 'xml', 'file' => '{folder}/quorid.xml']],
+];"""
+    SOURCES = "<?php $config = ['quorid' => ['saml:SP', 'idp' => '{issuer}/saml/metadata']];"
+    ROUTER = """<?php
+[$_SERVER['SCRIPT_NAME'], $_SERVER['PATH_INFO']] = ['/module.php', substr(strtok($_SERVER['REQUEST_URI'], '?'), 11)];
+if ($_SERVER['REQUEST_URI'] != '/person') return require '{home}/www/module.php';
+require '{home}/www/_include.php';
+$login = new SimpleSAML\\Auth\\Simple('quorid');
+$login->requireAuth(['ReturnTo' => '{url}/person']);
+echo json_encode(['NameID' => [$login->getAuthData('saml:sp:NameID')->getValue()]] + $login->getAttributes());"""
+
+    def __init__(self, site: Site, name: str) -> None:
+        super().__init__(site, name)
+        folder, port, issuer = site.folder / name, free_port(), site.cluster.issuer
+        self.url = f"http://127.0.0.1:{port}"
+        folder.mkdir()
+        (folder / "quorid.xml").write_text(site.read(f"{issuer}/saml/metadata"))
+        for file, text in [("config", self.CONFIG), ("authsources", self.SOURCES), ("router", self.ROUTER)]:
+            (folder / f"{file}.php").write_text(text.format(url=self.url, folder=folder, issuer=issuer, home=self.HOME))
+        php = ["env", f"SIMPLESAMLPHP_CONFIG_DIR={folder}", "php", "-S", f"127.0.0.1:{port}", folder / "router.php"]
+        site.cluster.processes.start(name, php).wait_for_port(port)
+        self.register(site.read(f"{self.url}/module.php/saml/sp/metadata.php/quorid"))
+
+    def begin(self, browser: Browser) -> None:
+        browser.open(f"{self.url}/person")
+
+    def finish(self, browser: Browser) -> Identity:
+        # A real site has HTTPS, and cookies with SameSite=None.
+        browser.show(self.url, browser.page.text)
+        identity: Identity = json.loads(browser.submit("SAMLResponse").text)
+        return identity
 
 
 def expect(what: str, found: object, expected: object) -> None:

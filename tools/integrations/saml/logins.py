@@ -11,6 +11,7 @@ import time
 from collections.abc import Callable
 
 from apps import NAME, PASSWORD, App, PythonSaml, Site, expect, expect_page
+from authenticator_app import AuthenticatorApp
 
 
 def test(site: Site, apps: list[App]) -> None:
@@ -64,9 +65,30 @@ def test_options(site: Site, crm: PythonSaml) -> None:
     expect("an app gets only its attributes", log_in(), {"NameID": mail, "mail": mail, "teams": ["team-sales"]})
     expect("its session ends with the membership", 3000 < crm.session_end - time.time() <= 3600, True)
 
+    second_factor(site, crm)
     replace_key(site, crm, log_in)
     presets(site)
     console(site)
+
+
+def second_factor(site: Site, crm: PythonSaml) -> None:
+    site.run("create", "ida", "Ida", "--set", "mail=ida@example.org", "--password-stdin", typed=PASSWORD)
+    site.run("group", "add", "sales", "ida")
+    site.run("factor", "require", "--app", "crm", "--yes")
+    ida = site.browser("ida")
+    crm.begin(ida)
+    expect_page("an app that requires a second factor gets nobody without one", ida, 200, "second factor")
+    page = ida.open(f"{site.cluster.issuer}/console/factors/totp")
+    app = AuthenticatorApp(re.findall(r'data-copy="Key">([^<]*)', page.text)[0])
+    ida.submit(code=app.next_code())
+    ida, mfa = site.browser(), "https://refeds.org/profile/mfa"
+    crm.settings["security"] |= {"requestedAuthnContext": [mfa], "failOnAuthnContextMismatch": True}
+    crm.begin(ida)
+    ida.submit(name="ida", password=PASSWORD)
+    ida.submit(code=app.next_code())
+    expect("with one, the response has the requested context", crm.finish(ida)["NameID"], ["ida@example.org"])
+    crm.settings["security"] |= {"requestedAuthnContext": True}
+    site.run("factor", "waive", "--app", "crm")
 
 
 def verify_by_xmlsec1(site: Site, response: bytes) -> None:

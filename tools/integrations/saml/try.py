@@ -1,11 +1,11 @@
 #!/usr/bin/env python3
-"""Follows docs/operations/saml.md, and tests whom python3-saml, pysaml2 and Apache's mod_auth_mellon let in.
+"""Follows docs/operations/saml.md, and tests whom python3-saml, pysaml2, mod_auth_mellon and SimpleSAMLphp let in.
 
     try.py          runs all trials
     try.py --can    only installs the libraries; exit code 77 if the trials cannot run here
 
 Quorid is the program $QUORID, or target/debug/quorid. The first run installs libraries from PyPI (requirements.txt) to
-target/. It needs xmlsec1. Without Debian's libapache2-mod-auth-mellon, that program is skipped.
+target/. It needs xmlsec1. Without Debian's libapache2-mod-auth-mellon or simplesamlphp, that program is skipped.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ environment.enter(environment.target() / "saml/venv", HERE / "requirements.txt",
 
 import logins  # noqa: E402
 import refusals  # noqa: E402
-from apps import Mellon, Pysaml2, PythonSaml, Site  # noqa: E402
+from apps import Mellon, Pysaml2, PythonSaml, SimpleSamlPhp, Site  # noqa: E402
 from cluster import Cluster  # noqa: E402
 from processes import Processes  # noqa: E402
 
@@ -60,6 +60,10 @@ def main() -> None:
             apps.append(Mellon(site, "intranet"))
         else:
             print("Skipped: mod_auth_mellon (libapache2-mod-auth-mellon is not installed)")
+        if SimpleSamlPhp.HOME.exists():
+            apps.append(SimpleSamlPhp(site, "library"))
+        else:
+            print("Skipped: SimpleSAMLphp (simplesamlphp is not installed)")
         logins.test(site, apps)
         refusals.test(site, crm)
         logins.test_options(site, crm)
