@@ -216,6 +216,7 @@ def run_tests(chromium, cluster, pictures):
         check_apps(chromium, cluster, issuer, scripts)
     check_app_layout(chromium, cluster, issuer, pictures)
     check_apis(chromium, cluster, issuer, pictures)
+    check_receiver_layout(chromium, cluster, issuer, pictures)
     check_security(chromium, cluster)
     check_failover(chromium, cluster)
     check_server_removal(chromium, cluster)
@@ -684,14 +685,33 @@ def check_apis(chromium, cluster, issuer, pictures):
     report("operators add an API and a machine, grant a scope and preview a token")
 
 
+def check_receiver_layout(chromium, cluster, issuer, pictures):
+    """Checks the pages about deliveries, memberships that end and SAML apps."""
+    from axe_playwright_python.sync_playwright import Axe  # noqa: PLC0415 (as above)
+
+    cluster.run("delivery", "add", "audit", "--webhook", "https://audit.example.org/hook", "--paused")
+    paths = {
+        "access": "/access",
+        "deliveries": "/deliveries",
+        "receiver-new": "/deliveries/new?protocol=scim",
+        "receiver": f"/deliveries/{json.loads(cluster.run('lookup', 'audit', '--output', 'json'))['id']}",
+        "saml-app-new": "/apps/new?protocol=saml",
+    }
+    for scheme, width in [("light", 1280), ("dark", 360)]:
+        ana = Browser(chromium, issuer, color_scheme=scheme, viewport={"width": width, "height": 800}).log_in()
+        for name, path in paths.items():
+            expect(ana.open(path).ok, f"{path} does not open")
+            check_page(ana, Axe(), f"{name}-{scheme}-{width}", pictures)
+        ana.context.close()
+    cluster.run("delete", "audit")
+    report("the pages about deliveries and SAML have no violation that axe finds, and fit their screen")
+
+
 def check_layout(chromium, cluster, pictures):
     from axe_playwright_python.sync_playwright import Axe  # noqa: PLC0415 (as above)
 
     paths = ["", "/password", "/sessions", "/accounts", "/accounts/new", "/import", "/groups", "/groups/new", "/deleted", "/changes"]
     paths += ["/invitations", "/mail", "/account", "/account/edit", "/roles", "/rules", "/rules?scope=roles"]
-    cluster.run("delivery", "add", "audit", "--webhook", "https://audit.example.org/hook", "--paused")
-    receiver = f"/deliveries/{json.loads(cluster.run('lookup', 'audit', '--output', 'json'))['id']}"
-    paths += ["/access", "/deliveries", "/deliveries/new?protocol=scim", receiver]
     server = f"/servers/{cluster.names[0]}"
     paths += ["/cluster", "/elections", "/invite", server, f"{server}/remove", "/nothing"]
     seen = 0
@@ -717,7 +737,7 @@ def check_layout(chromium, cluster, pictures):
                 answer = ana.open(path)
                 expect(len(answer.body()) < 100_000, f"{path} has {len(answer.body())} bytes")
                 name = path.strip("/").replace(group.strip("/"), "group").replace(ben.strip("/"), "person")
-                name = name.replace("/", "-").replace("?scope=", "-").replace("?protocol=", "-") or "overview"
+                name = name.replace("/", "-").replace("?scope=", "-") or "overview"
                 check_page(ana, Axe(), f"{name}-{scheme}-{width}", pictures)
                 seen += 1
             ana.context.close()
