@@ -111,6 +111,8 @@ def tester(url, ca, _work):
     filling.get_random_example_value = example
     context = ssl.create_default_context(cafile=ca)
     with httpx2.Client(base_url=url, auth=(NAME, PASSWORD), verify=context, timeout=60) as client:
+        testers = client.get("/Groups", params={"filter": 'displayName eq "Testers"'}).json()["Resources"][0]
+        SAMPLES["may_join"] = lambda: testers["id"]
         results = check_server(SyncSCIMClient(client))
     if len(results) < 100:
         raise SystemExit(f"error: only {len(results)} checks were made: {results}")
