@@ -158,7 +158,7 @@ impl From<ObjectId> for Item {
     }
 }
 
-/// What is known of an [`Item`] at a SCIM receiver.
+/// Known state of an [`Item`] at a SCIM receiver.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct RemoteCopy {
     /// Whether the item is a group.

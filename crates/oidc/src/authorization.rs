@@ -108,7 +108,7 @@ pub struct AuthorizationRequest {
     pub acr_values: Vec<String>,
     /// PKCE challenge, which a public app always has.
     pub code_challenge: Option<PkceCodeChallenge>,
-    /// What a request of SAML has besides. Its login takes the same steps, but ends in an assertion instead of a code.
+    /// Additional fields of a SAML request. Its login takes the same steps, but ends in an assertion instead of a code.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub saml: Option<SamlLogin>,
 }

@@ -60,7 +60,7 @@ pub struct Dispatcher {
     pub repeat_after: Duration,
 }
 
-/// What the dispatcher has seen of the history.
+/// The dispatcher's view of the history.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 struct News {
     /// Number of changes so far.

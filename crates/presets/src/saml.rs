@@ -7,7 +7,7 @@ pub struct SamlPreset {
     pub name: &'static str,
     /// Name that people see.
     pub title: &'static str,
-    /// What the tenant is at this service.
+    /// Meaning of the tenant at this service.
     pub tenant: &'static str,
     /// The service's entity id.
     pub entity_id: &'static str,
@@ -15,7 +15,7 @@ pub struct SamlPreset {
     pub consumer: &'static str,
     /// Values of `saml_attribute`.
     pub attributes: &'static [&'static str],
-    /// What to do at the service.
+    /// Set-up instructions for the service.
     pub steps: &'static str,
 }
 

@@ -10,7 +10,7 @@ use crate::{
 const BYTES_MAX: usize = 256 * 1024;
 const PARTS_MAX: u16 = 1024;
 
-/// What an identity provider needs of an app's metadata.
+/// The parts of an app's metadata that an identity provider needs.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ServiceProvider {
     /// The app's entity id.

@@ -78,7 +78,7 @@ impl NameFormat {
     }
 }
 
-/// What an app learns of one login. Times are in ms since 1970.
+/// Statement about one login, for an app. Times are in ms since 1970.
 #[derive(Debug, Clone)]
 pub struct Assertion<'a> {
     /// Random letters and digits, from which the ids of the messages are made.

@@ -26,7 +26,7 @@ use crate::{AtRevision, Caller, DirectoryService, ServiceError, SsoAvailability}
 /// Purpose under which the secrets of receivers are encrypted.
 const SECRET: &str = "receiver secret";
 const SECRET_BYTES_MAX: usize = 4_096;
-/// Beginning of a secret for webhooks. The key follows in Base64.
+/// Prefix of a secret for webhooks. The key follows in Base64.
 const WEBHOOK_PREFIX: &str = "whsec_";
 
 /// The service's operations for deliveries.

@@ -22,7 +22,7 @@ pub struct JoinableGroup {
     pub end: Option<Time>,
 }
 
-/// What a session lacks to join a group.
+/// Reason why a session may not join a group.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum JoinObstacle {
     /// The person has no second factor that a thief of the password cannot have added.

@@ -19,7 +19,7 @@ use crate::{
     record::Fields,
 };
 
-/// What a SAML app has besides the properties of other apps.
+/// Properties that only SAML apps have.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Spec {
     pub(super) attributes: Vec<(&'static str, Vec<String>)>,

@@ -1,4 +1,4 @@
-//! What the tasks of all receivers do alike: they store their progress, pause after failures, and wait for work.
+//! Common steps of the tasks of all receivers: they store their progress, pause after failures, and wait for work.
 
 use std::{sync::Arc, time::Duration};
 

@@ -26,7 +26,7 @@ pub struct Preview {
     pub next: String,
 }
 
-/// Something that would be sent to a receiver.
+/// A pending delivery to a receiver.
 #[derive(Debug)]
 pub struct Intention {
     /// `create`, `update`, `deactivate`, `delete`, `create_group`, `update_group`, `add_member`, `remove_member`, and for

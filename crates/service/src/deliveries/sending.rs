@@ -1,4 +1,4 @@
-//! What the leader's senders read and store.
+//! Reads and writes of the leader's senders.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! What the pages of apps have for SAML: metadata in the form of a new app, and the settings to enter in the app.
+//! SAML parts of the pages of apps: metadata in the form of a new app, and the settings to enter in the app.
 
 use quorid_directory::{
     AttributeEdit, DirectoryObject, EditAction, REDIRECT_URI, SAML_ENTITY, SAML_KEY, SUBJECT,
