@@ -1,0 +1,470 @@
+//! The built-in attributes.
+//!
+//! To add an attribute, add a row here. Storage, the API, the command line, import and export read this table and name
+//! no attributes themselves. A site may have taken the new name, so other code finds the attribute by its number or by
+//! [`Schema::by_usual_name`](super::Schema::by_usual_name).
+
+use std::borrow::Cow;
+
+use super::{AttributeNumber, ReadAccess, SchemaAttribute, WriteAccess};
+use crate::api::ApiAccess;
+use crate::level::FeatureLevel;
+use crate::object::ObjectKind;
+use crate::rights::Role;
+use crate::syntax::{AttributeSyntax, OauthSyntax};
+
+/// Number of the attribute for the login name of an account.
+pub const LOGIN_NAME: AttributeNumber = AttributeNumber(1);
+/// Number of the attribute for the display name of a person.
+pub const REAL_NAME: AttributeNumber = AttributeNumber(2);
+/// Number of the attribute for the given name of a person.
+pub const GIVEN_NAME: AttributeNumber = AttributeNumber(3);
+/// Number of the attribute for the family name of a person.
+pub const FAMILY_NAME: AttributeNumber = AttributeNumber(4);
+/// Number of the attribute for the phone numbers of a person.
+pub const PHONE: AttributeNumber = AttributeNumber(6);
+/// Number of the attribute for the job title of a person.
+pub(crate) const TITLE: AttributeNumber = AttributeNumber(7);
+/// Number of the attribute for the department of a person.
+pub const DEPARTMENT: AttributeNumber = AttributeNumber(8);
+/// Number of the attribute for the language of a person.
+pub const LOCALE: AttributeNumber = AttributeNumber(10);
+/// Number of the attribute for the time zone of a person.
+pub const ZONE: AttributeNumber = AttributeNumber(11);
+/// Number of the attribute for the description of an account or a group.
+pub const DESCRIPTION: AttributeNumber = AttributeNumber(13);
+/// Number of the attribute for the name of a group.
+pub const GROUP_NAME: AttributeNumber = AttributeNumber(14);
+
+/// Number of the attribute for the mail addresses of an account. Password reset links are sent to the first address.
+pub const MAIL: AttributeNumber = AttributeNumber(5);
+/// Number of the attribute for the POSIX number of an account or a group. For an account, it is both the user id and
+/// the group id.
+pub const POSIX_NUMBER: AttributeNumber = AttributeNumber(15);
+/// Number of the attribute for the home directory of an account.
+pub const HOME: AttributeNumber = AttributeNumber(16);
+/// Directory with the home directories of accounts that have a POSIX number but no stored home directory.
+pub const DEFAULT_HOME_PREFIX: &str = "/home/";
+
+/// Number of the attribute for the roles that a group grants to its members.
+pub const ROLE: AttributeNumber = AttributeNumber(22);
+/// Number of the attribute that disables an account. A disabled account cannot log in.
+pub const DISABLED: AttributeNumber = AttributeNumber(19);
+/// Number of the attribute for the time from which an account can log in.
+pub(crate) const VALID_FROM: AttributeNumber = AttributeNumber(20);
+/// Number of the attribute for the time from which an account can no longer log in.
+pub(crate) const EXPIRES: AttributeNumber = AttributeNumber(21);
+/// Number of the attribute for the time at which the lock of an account ends. Accounts are locked after too many wrong
+/// passwords.
+pub(crate) const LOCKED_UNTIL: AttributeNumber = AttributeNumber(25);
+
+/// Number of the attribute for an app's redirect URIs, to which a browser may return after a login.
+/// A service account with a redirect URI is an app.
+pub const REDIRECT_URI: AttributeNumber = AttributeNumber(26);
+/// Number of the attribute for the addresses to which a browser may return after a logout from an
+/// app.
+pub const LOGOUT_URI: AttributeNumber = AttributeNumber(27);
+/// Number of the attribute for the address at which an app receives logout notices.
+pub const LOGOUT_NOTICE_ADDRESS: AttributeNumber = AttributeNumber(28);
+/// Number of the attribute for the start page of an app.
+pub const APP_ADDRESS: AttributeNumber = AttributeNumber(29);
+/// Number of the attribute that marks an app as a public OAuth client, which has no client secret.
+pub const PUBLIC_CLIENT: AttributeNumber = AttributeNumber(30);
+/// Number of the attribute that makes an app ask for a person's consent before it gets their data.
+pub const ASKS_CONSENT: AttributeNumber = AttributeNumber(31);
+/// Number of the group attribute that lists the apps to which the group's members may log in.
+pub const OPENS_APP: AttributeNumber = AttributeNumber(32);
+/// Number of the attribute for the name of an app that people see, such as `Gitea`.
+pub const APP_NAME: AttributeNumber = AttributeNumber(33);
+/// Number of the attribute for the time for which the ID tokens of an app are valid.
+pub const ID_TOKEN_LIFETIME: AttributeNumber = AttributeNumber(34);
+/// Number of the attribute for the algorithm that signs the tokens of an app.
+pub const SIGNING_ALGORITHM: AttributeNumber = AttributeNumber(35);
+/// Number of the attribute that lists the kinds of second factors that a person has.
+pub const SECOND_FACTORS: AttributeNumber = AttributeNumber(36);
+/// Number of the attribute of apps and groups that require a second factor.
+pub(crate) const NEEDS_SECOND_FACTOR: AttributeNumber = AttributeNumber(37);
+/// Number of the attribute of apps and groups that require a fresh login.
+pub(crate) const NEEDS_FRESH_LOGIN: AttributeNumber = AttributeNumber(38);
+/// Number of the attribute for the audience of an API. A service account with one is an API.
+pub const API_ADDRESS: AttributeNumber = AttributeNumber(39);
+/// Number of the attribute for the scopes that an API has.
+pub const API_SCOPE: AttributeNumber = AttributeNumber(40);
+/// Number of the attribute for the APIs for which a service may get tokens.
+pub const CALLS_API: AttributeNumber = AttributeNumber(41);
+/// Number of the group attribute for the scopes of APIs and the roles in apps that the group's members have.
+pub const GRANTS: AttributeNumber = AttributeNumber(42);
+/// Number of the attribute that copies attributes of accounts into the tokens of an app or an API.
+pub const CLAIM: AttributeNumber = AttributeNumber(43);
+/// Number of the attribute like [`CLAIM`] that may also copy attributes which only staff read.
+pub const STAFF_CLAIM: AttributeNumber = AttributeNumber(44);
+/// Number of the attribute for the patterns of the group names that an app or an API learns.
+pub const GROUP_FILTER: AttributeNumber = AttributeNumber(45);
+/// Number of the attribute that chooses the claim `sub` for an app or an API.
+pub const SUBJECT: AttributeNumber = AttributeNumber(46);
+/// Number of the attribute for further client ids of a service.
+pub const CLIENT_ALIAS: AttributeNumber = AttributeNumber(47);
+/// Number of the attribute for the public keys that verify the client assertions of a service.
+pub const CLIENT_KEY: AttributeNumber = AttributeNumber(48);
+/// Number of the attribute that lets dynamic client registration hand out the client id of a public app.
+pub const ALLOWS_REGISTRATION: AttributeNumber = AttributeNumber(49);
+/// Number of the attribute for the base URL of an app's SCIM server.
+pub const SCIM_ADDRESS: AttributeNumber = AttributeNumber(50);
+/// Number of the attribute that lets deliveries take over an app's users and groups with equal names.
+pub const SCIM_ADOPTS: AttributeNumber = AttributeNumber(51);
+/// Number of the attribute that lets deliveries delete an app's users and groups after a purge.
+pub const SCIM_DELETES: AttributeNumber = AttributeNumber(52);
+/// Number of the attribute for the URL at which an app gets every change.
+pub const WEBHOOK_ADDRESS: AttributeNumber = AttributeNumber(53);
+/// Number of the group attribute for the groups whose members may join it for a while.
+pub const MAY_JOIN: AttributeNumber = AttributeNumber(54);
+/// Number of the group attribute for the longest time for which people may join it.
+pub(crate) const LONGEST_MEMBERSHIP: AttributeNumber = AttributeNumber(55);
+/// Number of the attribute for the entity id of an app that uses SAML instead of OpenID Connect.
+pub const SAML_ENTITY: AttributeNumber = AttributeNumber(56);
+/// Number of the attribute for the names and values of the attributes that such an app gets.
+pub const SAML_ATTRIBUTE: AttributeNumber = AttributeNumber(57);
+/// Number of the attribute for the id of the key that signs for such an app.
+pub const SAML_KEY: AttributeNumber = AttributeNumber(58);
+
+/// The built-in attributes, in the order of their numbers.
+pub(super) fn rows() -> Vec<SchemaAttribute> {
+    use AttributeSyntax::Oauth;
+    vec![
+        SchemaAttribute {
+            kinds: ObjectKind::ACCOUNTS,
+            required: true,
+            unique: true,
+            ldap: &["uid"],
+            scim: "userName",
+            ..owners(1, "login_name", AttributeSyntax::LoginName)
+        },
+        SchemaAttribute {
+            required: true,
+            ldap: &["cn", "displayName"],
+            scim: "displayName",
+            ..owners(2, "real_name", AttributeSyntax::RealName)
+        },
+        SchemaAttribute {
+            ldap: &["givenName"],
+            scim: "name.givenName",
+            ..managers(3, "given_name", AttributeSyntax::Line { bytes_max: 128 })
+        },
+        SchemaAttribute {
+            indexed: true,
+            ldap: &["sn"],
+            scim: "name.familyName",
+            ..managers(4, "family_name", AttributeSyntax::Line { bytes_max: 128 })
+        },
+        SchemaAttribute {
+            kinds: ObjectKind::ACCOUNTS,
+            values_max: 16,
+            unique: true,
+            ldap: &["mail"],
+            scim: "emails",
+            ..managers(5, "mail", AttributeSyntax::Mail)
+        },
+        SchemaAttribute {
+            values_max: 16,
+            ldap: &["telephoneNumber"],
+            scim: "phoneNumbers",
+            ..owners(6, "phone", AttributeSyntax::Phone)
+        },
+        SchemaAttribute {
+            indexed: true,
+            ldap: &["title"],
+            scim: "title",
+            ..managers(7, "title", AttributeSyntax::Line { bytes_max: 256 })
+        },
+        SchemaAttribute {
+            indexed: true,
+            ldap: &["departmentNumber"],
+            scim: "urn:ietf:params:scim:schemas:extension:enterprise:2.0:User:department",
+            ..managers(8, "department", AttributeSyntax::Line { bytes_max: 256 })
+        },
+        SchemaAttribute {
+            unique: true,
+            read_by: ReadAccess::Staff,
+            ldap: &["employeeNumber"],
+            scim: "urn:ietf:params:scim:schemas:extension:enterprise:2.0:User:employeeNumber",
+            ..managers(
+                9,
+                "employee_number",
+                AttributeSyntax::Line { bytes_max: 64 },
+            )
+        },
+        SchemaAttribute {
+            ldap: &["preferredLanguage"],
+            scim: "preferredLanguage",
+            ..owners(10, "locale", AttributeSyntax::Language)
+        },
+        SchemaAttribute {
+            scim: "timezone",
+            ..owners(11, "zone", AttributeSyntax::Zone)
+        },
+        SchemaAttribute {
+            kinds: ObjectKind::ACCOUNTS,
+            values_max: 64,
+            ldap: &["sshPublicKey"],
+            ..owners(12, "ssh_public_key", AttributeSyntax::SshKey)
+        },
+        SchemaAttribute {
+            kinds: ObjectKind::ALL,
+            ldap: &["description"],
+            ..managers(13, "description", AttributeSyntax::Text { bytes_max: 4096 })
+        },
+        SchemaAttribute {
+            kinds: ObjectKind::GROUPS,
+            required: true,
+            unique: true,
+            ldap: &["cn"],
+            scim: "displayName",
+            ..managers(14, "group_name", AttributeSyntax::GroupName)
+        },
+        SchemaAttribute {
+            kinds: ObjectKind::ALL,
+            unique: true,
+            never_reused: true,
+            ldap: &["gidNumber", "uidNumber"],
+            ..operators(15, "posix_number", AttributeSyntax::PosixNumber)
+        },
+        SchemaAttribute {
+            ldap: &["homeDirectory"],
+            ..of_accounts(managers(16, "home", AttributeSyntax::Path))
+        },
+        SchemaAttribute {
+            ldap: &["loginShell"],
+            ..of_accounts(managers(17, "shell", AttributeSyntax::Path))
+        },
+        SchemaAttribute {
+            ldap: &["gecos"],
+            ..of_accounts(managers(18, "gecos", AttributeSyntax::Gecos))
+        },
+        SchemaAttribute {
+            // SCIM's `active` has the opposite value: an account is active if it is not disabled.
+            scim: "active",
+            ..of_accounts(managers(19, "disabled", AttributeSyntax::Flag))
+        },
+        of_accounts(managers(20, "valid_from", AttributeSyntax::Time)),
+        of_accounts(managers(21, "expires", AttributeSyntax::Time)),
+        SchemaAttribute {
+            kinds: ObjectKind::GROUPS,
+            values_max: Role::ALL.len(),
+            indexed: true,
+            ..operators(22, "role", AttributeSyntax::Role)
+        },
+        SchemaAttribute {
+            indexed: true,
+            level: FeatureLevel::REFERENCES,
+            ldap: &["manager"],
+            scim: "urn:ietf:params:scim:schemas:extension:enterprise:2.0:User:manager",
+            ..of_accounts(managers(23, "manager", AttributeSyntax::Reference))
+        },
+        SchemaAttribute {
+            kinds: ObjectKind::ALL,
+            values_max: 16,
+            unique: true,
+            level: FeatureLevel::SERVICES,
+            scim: "externalId",
+            ..managers(24, "external_id", AttributeSyntax::Line { bytes_max: 256 })
+        },
+        SchemaAttribute {
+            level: FeatureLevel::LOCKS,
+            ..of_accounts(managers(25, "locked_until", AttributeSyntax::Time))
+        },
+        SchemaAttribute {
+            values_max: 32,
+            // Redirect URIs are indexed, so that listing the apps does not read all accounts.
+            indexed: true,
+            ..of_apps(26, "redirect_uri", AttributeSyntax::RedirectUri)
+        },
+        SchemaAttribute {
+            values_max: 32,
+            ..of_apps(27, "logout_uri", AttributeSyntax::RedirectUri)
+        },
+        of_apps(28, "logout_notice_address", AttributeSyntax::WebAddress),
+        of_apps(29, "app_address", AttributeSyntax::WebAddress),
+        of_apps(30, "public_client", AttributeSyntax::Flag),
+        of_apps(31, "asks_consent", AttributeSyntax::Flag),
+        SchemaAttribute {
+            kinds: ObjectKind::GROUPS,
+            values_max: 256,
+            indexed: true,
+            level: FeatureLevel::SSO,
+            ..managers(32, "opens_app", AttributeSyntax::Reference)
+        },
+        of_apps(33, "app_name", AttributeSyntax::Line { bytes_max: 64 }),
+        SchemaAttribute {
+            level: FeatureLevel::APP_TOKEN_OPTIONS,
+            ..of_apps(34, "id_token_lifetime", AttributeSyntax::TokenLifetime)
+        },
+        SchemaAttribute {
+            level: FeatureLevel::APP_TOKEN_OPTIONS,
+            ..of_apps(35, "signing_algorithm", AttributeSyntax::SigningAlgorithm)
+        },
+        SchemaAttribute {
+            values_max: 2,
+            indexed: true,
+            level: FeatureLevel::SECOND_FACTORS,
+            changed_by: WriteAccess::Server,
+            read_by: ReadAccess::Staff,
+            ..owners(
+                36,
+                "second_factors",
+                AttributeSyntax::Line { bytes_max: 16 },
+            )
+        },
+        login_requirement(37, "needs_second_factor"),
+        login_requirement(38, "needs_fresh_login"),
+        SchemaAttribute {
+            unique: true,
+            ..of_clients(39, "api_address", Oauth(OauthSyntax::ApiAddress), 1)
+        },
+        of_clients(
+            40,
+            "api_scope",
+            Oauth(OauthSyntax::Scope),
+            ApiAccess::SCOPES_MAX,
+        ),
+        SchemaAttribute {
+            indexed: true,
+            ..of_clients(41, "calls_api", AttributeSyntax::Reference, 64)
+        },
+        SchemaAttribute {
+            kinds: ObjectKind::GROUPS,
+            indexed: true,
+            ..of_clients(42, "grants", Oauth(OauthSyntax::Grant), 256)
+        },
+        of_clients(43, "claim", Oauth(OauthSyntax::Claim), 32),
+        of_clients(44, "staff_claim", Oauth(OauthSyntax::Claim), 32),
+        of_clients(
+            45,
+            "group_filter",
+            AttributeSyntax::Line { bytes_max: 128 },
+            32,
+        ),
+        of_clients(46, "subject", Oauth(OauthSyntax::Subject), 1),
+        SchemaAttribute {
+            unique: true,
+            ..of_clients(47, "client_alias", Oauth(OauthSyntax::ClientId), 8)
+        },
+        of_clients(48, "client_key", Oauth(OauthSyntax::PublicKey), 8),
+        SchemaAttribute {
+            indexed: true,
+            ..of_clients(49, "allows_registration", AttributeSyntax::Flag, 1)
+        },
+        of_receivers(50, "scim_address", AttributeSyntax::WebAddress),
+        of_receivers(51, "scim_adopts", AttributeSyntax::Flag),
+        of_receivers(52, "scim_deletes", AttributeSyntax::Flag),
+        of_receivers(53, "webhook_address", AttributeSyntax::WebAddress),
+        SchemaAttribute {
+            values_max: 16,
+            indexed: true,
+            ..of_joinable_groups(54, "may_join", AttributeSyntax::GroupReference)
+        },
+        of_joinable_groups(55, "longest_membership", AttributeSyntax::TokenLifetime),
+        SchemaAttribute {
+            unique: true,
+            ..of_clients(56, "saml_entity", Oauth(OauthSyntax::ClientId), 1)
+        },
+        of_clients(57, "saml_attribute", Oauth(OauthSyntax::SamlAttribute), 32),
+        of_clients(58, "saml_key", AttributeSyntax::Line { bytes_max: 16 }, 1),
+    ]
+}
+
+/// An attribute of apps that get deliveries. Only staff read it, because some URLs contain a key.
+fn of_receivers(number: u32, name: &'static str, syntax: AttributeSyntax) -> SchemaAttribute {
+    SchemaAttribute {
+        level: FeatureLevel::DELIVERIES,
+        read_by: ReadAccess::Staff,
+        ..of_apps(number, name, syntax)
+    }
+}
+
+/// An attribute of groups that people may join. Only staff read it, because it names other groups.
+fn of_joinable_groups(number: u32, name: &'static str, syntax: AttributeSyntax) -> SchemaAttribute {
+    SchemaAttribute {
+        kinds: ObjectKind::GROUPS,
+        level: FeatureLevel::DEADLINES,
+        read_by: ReadAccess::Staff,
+        ..operators(number, name, syntax)
+    }
+}
+
+/// An attribute of apps, APIs and machines that decides which tokens they get.
+fn of_clients(
+    number: u32,
+    name: &'static str,
+    syntax: AttributeSyntax,
+    values_max: usize,
+) -> SchemaAttribute {
+    SchemaAttribute {
+        values_max,
+        level: FeatureLevel::APIS,
+        ..of_apps(number, name, syntax)
+    }
+}
+
+/// A flag by which an app or a group sets a requirement for logins.
+fn login_requirement(number: u32, name: &'static str) -> SchemaAttribute {
+    SchemaAttribute {
+        kinds: &[ObjectKind::Group, ObjectKind::Service],
+        indexed: true,
+        level: FeatureLevel::SECOND_FACTORS,
+        ..operators(number, name, AttributeSyntax::Flag)
+    }
+}
+
+/// A single-valued attribute of persons that the account's owner, user managers and operators can change.
+pub(super) fn owners(number: u32, name: &'static str, syntax: AttributeSyntax) -> SchemaAttribute {
+    SchemaAttribute {
+        number: AttributeNumber(number),
+        level: FeatureLevel::BASE,
+        name: Cow::Borrowed(name),
+        ldap: &[],
+        scim: "",
+        kinds: ObjectKind::PERSONS,
+        required: false,
+        syntax,
+        values_max: 1,
+        unique: false,
+        indexed: false,
+        never_reused: false,
+        changed_by: WriteAccess::Owner,
+        read_by: ReadAccess::Everyone,
+    }
+}
+
+/// A single-valued attribute of persons that only user managers and operators can change.
+fn managers(number: u32, name: &'static str, syntax: AttributeSyntax) -> SchemaAttribute {
+    SchemaAttribute {
+        changed_by: WriteAccess::Manager,
+        ..owners(number, name, syntax)
+    }
+}
+
+/// Extends an attribute of persons to all accounts, that is, to services too.
+fn of_accounts(row: SchemaAttribute) -> SchemaAttribute {
+    SchemaAttribute {
+        kinds: ObjectKind::ACCOUNTS,
+        ..row
+    }
+}
+
+/// A single-valued attribute of persons that only operators can change.
+fn operators(number: u32, name: &'static str, syntax: AttributeSyntax) -> SchemaAttribute {
+    SchemaAttribute {
+        changed_by: WriteAccess::Operator,
+        ..owners(number, name, syntax)
+    }
+}
+
+/// A single-valued attribute of apps, that is, of service accounts that use single sign-on. Only operators can change it,
+/// because it decides where people's logins are sent.
+fn of_apps(number: u32, name: &'static str, syntax: AttributeSyntax) -> SchemaAttribute {
+    SchemaAttribute {
+        kinds: ObjectKind::SERVICES,
+        level: FeatureLevel::SSO,
+        ..operators(number, name, syntax)
+    }
+}
