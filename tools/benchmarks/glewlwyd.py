@@ -94,7 +94,7 @@ database={{ type="sqlite3"; path="{database}"; }};
             self.connection.close()
             return False
 
-    def _send(self, method: str, path: str, document: dict[str, Any], cookie: str = "") -> http.client.HTTPMessage:
+    def send(self, method: str, path: str, document: dict[str, Any], cookie: str = "") -> http.client.HTTPMessage:
         headers = {"Content-Type": "application/json", "Cookie": cookie}
         self.connection.request(method, f"/api/{path}", json.dumps(document), headers)
         response = self.connection.getresponse()
@@ -105,7 +105,7 @@ database={{ type="sqlite3"; path="{database}"; }};
 
     def log_in(self, name: str, password: str) -> str:
         """Returns the cookie of a new session."""
-        cookie: str = self._send("POST", "auth/", {"username": name, "password": password})["Set-Cookie"]
+        cookie: str = self.send("POST", "auth/", {"username": name, "password": password})["Set-Cookie"]
         return cookie.split(";")[0]
 
     def _add_app(self, folder: Path) -> None:
@@ -113,7 +113,7 @@ database={{ type="sqlite3"; path="{database}"; }};
         private, public = folder / "glewlwyd.key", folder / "glewlwyd.pub"
         subprocess.run(["openssl", "genrsa", "-out", private, "2048"], check=True, capture_output=True)
         subprocess.run(["openssl", "rsa", "-in", private, "-pubout", "-out", public], check=True, capture_output=True)
-        parameters = {
+        self.parameters = {
             "iss": f"https://{self.host}",
             "jwt-type": "rsa",
             "jwt-key-size": "256",
@@ -130,9 +130,9 @@ database={{ type="sqlite3"; path="{database}"; }};
             "email-claim": "mandatory",
             "scope": [],
         }
-        plugin = {"module": "oidc", "name": "oidc", "display_name": "OpenID Connect", "parameters": parameters}
-        self._send("POST", "mod/plugin/", {**plugin, "order_rank": 0, "readonly": False}, self.administrator)
-        app = {
+        plugin = {"module": "oidc", "name": "oidc", "display_name": "OpenID Connect", "parameters": self.parameters}
+        self.send("POST", "mod/plugin/", {**plugin, "order_rank": 0, "readonly": False}, self.administrator)
+        self.app = {
             "client_id": CLIENT_ID,
             "client_secret": CLIENT_SECRET,
             "confidential": True,
@@ -142,12 +142,12 @@ database={{ type="sqlite3"; path="{database}"; }};
             "token_endpoint_auth_method": ["client_secret_basic"],
             "scope": [],
         }
-        self._send("POST", "client/", app, self.administrator)
+        self.send("POST", "client/", self.app, self.administrator)
 
     def add_person(self, name: str, real_name: str, mail: str) -> str:
         """Adds a person who allows the app to read their data, and returns the cookie of a new session."""
         user = {"username": name, "password": PASSWORD, "name": real_name, "email": mail, "enabled": True}
-        self._send("POST", "user/", {**user, "scope": ["openid", "g_profile"]}, self.administrator)
+        self.send("POST", "user/", {**user, "scope": ["openid", "g_profile"]}, self.administrator)
         session = self.log_in(name, PASSWORD)
-        self._send("PUT", f"auth/grant/{CLIENT_ID}", {"scope": "openid"}, session)
+        self.send("PUT", f"auth/grant/{CLIENT_ID}", {"scope": "openid"}, session)
         return session

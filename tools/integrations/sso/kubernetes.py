@@ -6,6 +6,7 @@ import hashlib
 import json
 import secrets
 import ssl
+import subprocess
 import threading
 from base64 import urlsafe_b64encode
 from http.server import BaseHTTPRequestHandler, HTTPServer
@@ -15,7 +16,7 @@ from urllib.parse import parse_qs, urlencode, urlsplit
 from urllib.request import Request, urlopen
 
 from app import App
-from processes import free_port
+from processes import Processes, free_port
 
 
 class Kubernetes(App):
@@ -23,28 +24,9 @@ class Kubernetes(App):
     needs = ("kube-apiserver", "etcd", "openssl")
 
     def start(self) -> None:
-        etcd, peer = (f"http://127.0.0.1:{free_port()}" for _ in range(2))
-        self.cluster.processes.start(
-            "etcd",
-            [
-                "etcd",
-                f"--data-dir={self.folder}/etcd",
-                f"--listen-client-urls={etcd}",
-                f"--advertise-client-urls={etcd}",
-                f"--listen-peer-urls={peer}",
-                f"--initial-advertise-peer-urls={peer}",
-                f"--initial-cluster=default={peer}",
-                "--unsafe-no-fsync",
-            ],
-        )
         flags = self.register("--preset", "kubelogin")["settings"].split("\n\n")[0]
-        key = f"{self.folder}/key.pem"
-        self.shell(f"openssl genrsa -out {key} 2048")
-        own = f"""--oidc-ca-file={self.cluster.authority} --etcd-servers={etcd} \\
-            --bind-address=127.0.0.1 --secure-port={self.port} --cert-dir={self.folder} --authorization-mode=RBAC \\
-            --service-account-issuer=https://kubernetes --service-account-key-file={key} \\
-            --service-account-signing-key-file={key} --service-cluster-ip-range=10.0.0.0/24"""
-        server = self.background(["sh", "-euc", f"exec {flags} {own}"])
+        own = prepare_server(self.cluster.processes, self.folder, self.port, "https://kubernetes")
+        server = self.background(["sh", "-euc", f"exec {flags} --oidc-ca-file={self.cluster.authority} {own}"])
         server.wait_for(self.is_ready, "the rights of people")
 
     def is_ready(self) -> bool:
@@ -91,6 +73,30 @@ class Kubernetes(App):
         # Kubernetes adds the issuer to the names, and a group of its own.
         own = [it.removeprefix("quorid:") for it in user["groups"] if it.startswith("quorid:")]
         return {"id": user["username"].removeprefix(f"{self.cluster.issuer}#"), "groups": own}
+
+
+def prepare_server(processes: Processes, folder: Path, port: int, issuer: str) -> str:
+    """Starts etcd, and returns the flags of an API server whose service accounts have this issuer."""
+    etcd, peer = (f"http://127.0.0.1:{free_port()}" for _ in range(2))
+    processes.start(
+        "etcd",
+        [
+            "etcd",
+            f"--data-dir={folder}/etcd",
+            f"--listen-client-urls={etcd}",
+            f"--advertise-client-urls={etcd}",
+            f"--listen-peer-urls={peer}",
+            f"--initial-advertise-peer-urls={peer}",
+            f"--initial-cluster=default={peer}",
+            "--unsafe-no-fsync",
+        ],
+    )
+    key = folder / "key.pem"
+    subprocess.run(["openssl", "genrsa", "-out", key, "2048"], check=True, capture_output=True)
+    return f"""--etcd-servers={etcd} \\
+        --bind-address=127.0.0.1 --secure-port={port} --cert-dir={folder} --authorization-mode=RBAC \\
+        --service-account-issuer={issuer} --service-account-key-file={key} \\
+        --service-account-signing-key-file={key} --service-cluster-ip-range=10.0.0.0/24"""
 
 
 def send(request: Request, authority: Path) -> str:
