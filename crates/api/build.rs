@@ -19,6 +19,7 @@ fn main() -> Result<(), Box<dyn Error>> {
             "quorid/v1/invitations.proto",
             "quorid/v1/logins.proto",
             "quorid/v1/mail.proto",
+            "quorid/v1/providers.proto",
             "quorid/v1/requests.proto",
             "quorid/v1/schema.proto",
             "quorid/v1/sso.proto",

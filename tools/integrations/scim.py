@@ -49,6 +49,7 @@ SAMPLES = {
     "role": lambda: "reader",
     "grants": lambda: "billing:read",
     "longest_membership": lambda: "2h",
+    "follows_claim": lambda: "partner:groups=engineers",
     "ssh_public_key": lambda: "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIBmfVkfhWcKcSlTT3RiCEPlHfcTTFaqGSGw1rNHUhAXX",
     # Who has a POSIX number has a name for POSIX, too; and what has the form of an id is no name.
     "userName": lambda: f"u{uuid.uuid4().hex[:24]}",

@@ -65,6 +65,7 @@ mod leader;
 mod login;
 mod password_link;
 pub mod pem;
+mod provider;
 mod reason;
 mod request_stream;
 mod retries;
@@ -102,9 +103,10 @@ pub use proto::{
     AttributeDefinition, AttributeEdit, Change, ChangeSsoRequest, ClusterView, CountLoginsResponse,
     DeletedObject, Group, InvitationCounts, InvitationResult, ListAccountsResponse,
     ListFactorsResponse, ListGroupsResponse, ListLoginsResponse, ListMembersResponse, LoginEntry,
-    LoginHour, Member, MoveServerRequest, PlannedDelivery, Receipt, Receiver, RememberedDevice,
-    ReplaceServerRequest, ReservedName, ResetFactorsResponse, Revocation, SecondFactor, Server,
-    ServerRole, ServerStatus, Setting, SettingChange, SsoConfiguration, Token,
+    LoginHour, Member, MoveServerRequest, PlannedDelivery, Provider, ProviderLink,
+    ProviderSettings, Receipt, Receiver, RememberedDevice, ReplaceServerRequest, ReservedName,
+    ResetFactorsResponse, Revocation, SecondFactor, Server, ServerRole, ServerStatus, Setting,
+    SettingChange, SsoConfiguration, Token,
 };
 pub use reason::Reason;
 pub use rpc::SHORT_PAGE;

@@ -19,6 +19,7 @@ use crate::{
         groups_client::GroupsClient as Groups,
         invitations_client::InvitationsClient as Invitations,
         logins_client::LoginsClient as Logins, mail_client::MailClient as Mail,
+        providers_client::ProvidersClient as Providers,
         requests_client::RequestsClient as Requests, schema_client::SchemaClient as Schema,
         sso_client::SsoClient as Sso, tokens_client::TokensClient as Tokens,
         validate_request::Request as Change, validate_response::Result as Validated,
@@ -345,6 +346,11 @@ rpcs! {
     Deliveries.get_receipt(GetReceiptRequest) -> proto::Receipt;
     Schema.list_attributes(ListAttributesRequest) -> proto::ListAttributesResponse;
     Schema.add_attribute(AddAttributeRequest) -> proto::AttributeDefinition;
+    Providers.list_providers(ListProvidersRequest) -> proto::ListProvidersResponse;
+    Providers.save_provider(SaveProviderRequest) -> proto::Provider;
+    Providers.test_provider(TestProviderRequest) -> proto::TestProviderResponse;
+    Providers.list_provider_links(ListProviderLinksRequest) -> proto::ListProviderLinksResponse;
+    Providers.remove_provider_link(RemoveProviderLinkRequest) -> proto::ListProviderLinksResponse;
     Sso.get_sso(GetSsoRequest) -> proto::SsoConfiguration;
     Sso.change_sso(ChangeSsoRequest) -> proto::SsoConfiguration;
     Sso.preview_claims(PreviewClaimsRequest) -> proto::ClaimsPreview;

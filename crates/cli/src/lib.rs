@@ -49,6 +49,7 @@ mod operating_user;
 mod options;
 mod password;
 mod password_link;
+mod provider;
 mod record;
 mod recover;
 mod restore;
@@ -137,6 +138,9 @@ enum CliCommand {
     /// Invites persons by mail, and lists who has not answered
     #[command(subcommand)]
     Invitation(invitation::InvitationCommand),
+    /// Lets people and workloads log in by other providers
+    #[command(subcommand)]
+    Provider(provider::ProviderCommand),
     /// Sends changes to apps by SCIM and webhooks
     #[command(subcommand)]
     Delivery(delivery::DeliveryCommand),
@@ -337,6 +341,7 @@ pub fn main() -> ExitCode {
         CliCommand::Service(command) => command.run(outer),
         CliCommand::Token(command) => command.run(outer),
         CliCommand::Invitation(command) => command.run(outer),
+        CliCommand::Provider(command) => command.run(outer),
         CliCommand::Delivery(command) => command.run(outer),
         CliCommand::Factor(command) => command.run(outer),
         CliCommand::App(command) => command.run(outer),

@@ -16,6 +16,7 @@ use crate::level::FeatureLevel;
 use crate::model::{ChangeAuthor, ClientAddress, CommonName, Revision, StoredHash, Time};
 use crate::name::{GroupName, LoginName};
 use crate::object::{DirectoryObject, ObjectKind, UniqueValueKey};
+use crate::provider;
 use crate::rejection::Rejection;
 use crate::revocation::HolderRevocation;
 use crate::schema::GROUP_NAME;
@@ -231,6 +232,8 @@ pub enum Operation {
         /// Id of the token that stores the factor to remove. `None` removes all factors and ends the account's sessions.
         factor: Option<TokenId>,
     },
+    /// Changes a provider's secret or a link, or acts on a login by a provider.
+    Provider(Box<provider::Step>),
     /// Raises the feature level of the directory: from then on, commands may use the features of that level.
     RaiseLevel {
         /// The new feature level of the directory. A level below the current one is refused.

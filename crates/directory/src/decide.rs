@@ -12,6 +12,7 @@ use crate::level::FeatureLevel;
 use crate::model::{ChangeMetadata, Revision, Time};
 use crate::object::DirectoryObject;
 use crate::planted::{PlantedBug, has_small_steps, is_planted};
+use crate::provider::Step;
 use crate::redaction::continue_redaction;
 use crate::rejection::Rejection;
 use crate::retention::{Retention, forget_changes, forget_outcomes, forget_timed_outcomes};
@@ -236,9 +237,10 @@ fn reused(command: &Command) -> Rejection {
 /// Whether the id of a new object or token is already in use. Ids are random, so this should never happen. If it does,
 /// the command changes nothing and stores no outcome, and a new request gets another id.
 fn id_is_in_use<V: StateView>(view: &V, command: &Command) -> Result<bool, V::Error> {
-    let is_taken = |new: &NewTokenSpec| -> Result<bool, V::Error> {
+    let client = command.principal.account();
+    let is_taken = |new: &NewTokenSpec, owner| -> Result<bool, V::Error> {
         Ok(match view.token(&new.id)? {
-            Some(stored) => !continues_session(view, &command.principal, &stored, new)?,
+            Some(stored) => !continues_session(view, owner, &stored, new)?,
             None => false,
         })
     };
@@ -252,11 +254,22 @@ fn id_is_in_use<V: StateView>(view: &V, command: &Command) -> Result<bool, V::Er
         Operation::CommitStaged(commit) => {
             Ok(commit.creates_group && is_object(&commit.step.group)?)
         }
-        Operation::CreateToken { token, .. } => is_taken(token),
+        Operation::CreateToken { token, .. } => is_taken(token, client),
         Operation::LogIn(login) => {
             let device = login.device.iter().map(|token| token.id);
-            Ok(is_taken(&login.session)? || has_any_token(view, device)?)
+            let owner = login.link.as_ref().map_or(client, |_| Some(login.account));
+            Ok(is_taken(&login.session, owner)? || has_any_token(view, device)?)
         }
+        Operation::Provider(step) => match &**step {
+            Step::SetSecret { token, .. } => has_any_token(view, [*token]),
+            Step::Create { id, .. } => is_object(id),
+            Step::LogIn {
+                account, session, ..
+            } => is_taken(session, Some(*account)),
+            Step::Link(_) | Step::Adopt { .. } | Step::Follow { .. } | Step::Unlink { .. } => {
+                Ok(false)
+            }
+        },
         Operation::AddFactors(factors) => has_any_token(view, factors.iter().map(|it| it.id)),
         Operation::AddFirstPasskey(first) => {
             has_any_token(view, [first.passkey.id, first.session.id])

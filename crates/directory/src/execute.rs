@@ -22,8 +22,9 @@ use crate::members::{
 };
 use crate::model::{ChangeMetadata, Revision, StoredHash, Time};
 use crate::numbers::{advance_counter, next_number};
-use crate::object::{DirectoryObject, time_value};
+use crate::object::{DirectoryObject, ObjectKind, time_value};
 use crate::planted::{PlantedBug, is_planted};
+use crate::provider::check_following;
 use crate::recorded::{
     DirectoryWideChange, DirectoryWideHistoryRecord, HistoryRecord, SettingDiff,
 };
@@ -129,16 +130,8 @@ impl<V: StateView> OperationExecution<'_, V> {
                 members,
             } => {
                 may(Action::Create(*kind, edits))?;
-                let mut object = DirectoryObject {
-                    id: *id,
-                    kind: *kind,
-                    created: self.stamp.clone(),
-                    changed: self.stamp,
-                    version: self.revision,
-                    password_version: verifier.as_ref().map(|_| self.revision),
-                    is_vouched: None,
-                    attributes: BTreeMap::new(),
-                };
+                let mut object = self.new_object(*id, *kind);
+                object.password_version = verifier.as_ref().map(|_| self.revision);
                 object.is_vouched = vouched_after(view, self.principal, &object)?;
                 create(view, object, edits, verifier.clone(), members)
             }
@@ -267,10 +260,25 @@ impl<V: StateView> OperationExecution<'_, V> {
             Operation::AddFactors(factors) => self.add_factors(factors),
             Operation::AddFirstPasskey(first) => self.add_first_passkey(first),
             Operation::RemoveFactors { account, factor } => self.remove_factors(account, *factor),
+            Operation::Provider(step) => self.provider_step(step),
             Operation::RaiseLevel { to } => {
                 may(Action::Operate)?;
                 self.raise_level(*to)
             }
+        }
+    }
+
+    /// An object that this command creates, still without attributes.
+    pub(crate) fn new_object(&self, id: ObjectId, kind: ObjectKind) -> DirectoryObject {
+        DirectoryObject {
+            id,
+            kind,
+            created: self.stamp.clone(),
+            changed: self.stamp.clone(),
+            version: self.revision,
+            password_version: None,
+            is_vouched: None,
+            attributes: BTreeMap::new(),
         }
     }
 
@@ -424,7 +432,7 @@ impl<V: StateView> OperationExecution<'_, V> {
     }
 }
 
-fn create<V: StateView>(
+pub(crate) fn create<V: StateView>(
     view: &V,
     mut object: DirectoryObject,
     edits: &[AttributeEdit],
@@ -612,6 +620,7 @@ fn edit<V: StateView>(
             violation,
         })
     })?;
+    check_following(view, object, &edits)?;
     check_limit(DirectoryLimit::ObjectBytes, object.attribute_bytes())
 }
 

@@ -12,11 +12,13 @@ mod requirements;
 use crate::edit::AttributeEdit;
 use crate::id::ObjectId;
 use crate::model::Time;
+use crate::provider::Link;
 use crate::token::{NewTokenSpec, TokenId, TokenLabel, TokenSecretDigest};
 
 pub use enrolment::{check_factor_change, has_confirmed_factor};
-pub(crate) use first_passkey::replaces_password;
+pub(crate) use enrolment::{check_own_change, end_other_logins};
 pub use first_passkey::{has_credential, is_newcomer};
+pub(crate) use first_passkey::{has_passkey, replaces_password};
 pub use requirements::{LoginRequirement, has_second_factor};
 
 /// Kind of a second factor.
@@ -122,6 +124,8 @@ pub struct SecondFactorLogin {
     pub device: Option<NewTokenSpec>,
     /// Whether the browser has also used a password link, which confirms the account's factors.
     pub confirms: bool,
+    /// The link by which a provider has replaced the password. The provider is the principal then.
+    pub link: Option<Link>,
 }
 
 /// How a person proved their identity at the login that began a session.
@@ -136,16 +140,46 @@ pub enum LoginMethod {
     PasswordAnd(SecondFactorKind),
     /// The person used only a passkey, which verified them by a PIN or a fingerprint.
     Passkey,
+    /// The person only logged in at a provider.
+    Provider,
+    /// The person logged in at a provider, in a browser in which they had used a second factor earlier.
+    ProviderOnRememberedDevice,
+    /// The person logged in at a provider, and gave this second factor.
+    ProviderAnd(SecondFactorKind),
+    /// The person logged in at a provider with a second factor of that provider, which an operator trusts.
+    TrustedProvider,
 }
 
 impl LoginMethod {
     /// Whether the login satisfies a requirement for a second factor.
     pub fn is_multi_factor(self) -> bool {
-        self != Self::Password
+        !matches!(self, Self::Password | Self::Provider)
     }
 
-    /// Whether the person used a second factor at this very login, and not only a remembered device.
+    /// Whether the person used a second factor of this directory at this very login.
     pub fn used_factor(self) -> bool {
-        matches!(self, Self::PasswordAnd(_) | Self::Passkey)
+        matches!(
+            self,
+            Self::PasswordAnd(_) | Self::Passkey | Self::ProviderAnd(_)
+        )
+    }
+
+    /// Whether a remembered device has replaced the second factor.
+    pub fn is_remembered(self) -> bool {
+        matches!(
+            self,
+            Self::RememberedDevice | Self::ProviderOnRememberedDevice
+        )
+    }
+
+    /// Whether a provider has replaced the password.
+    pub fn is_by_provider(self) -> bool {
+        matches!(
+            self,
+            Self::Provider
+                | Self::ProviderOnRememberedDevice
+                | Self::ProviderAnd(_)
+                | Self::TrustedProvider
+        )
     }
 }

@@ -19,7 +19,7 @@
 //! | 10 | a renamed account keeps its home directory; further formats of names and hashes; suspended memberships |
 //! | 11 | a long history is redacted in steps; a group with very many groups as members is not deleted |
 //! | 12 | settings for privacy and confirmations; the day of the last login; unused invitations are deleted |
-//! | 13 | staged changes of members; states of grants; unconfirmed second factors; marks of strangers; links end with an address; APIs and claims; passkeys instead of passwords; deadlines; deliveries |
+//! | 13 | staged changes of members; states of grants; unconfirmed second factors; marks of strangers; links end with an address; APIs and claims; passkeys instead of passwords; deadlines; deliveries; providers |
 //!
 //! Every new field or operation of commands needs the next level. So does every change in the effect of an existing
 //! command.
@@ -133,6 +133,8 @@ impl FeatureLevel {
     pub(crate) const DEADLINES: Self = Self(13);
     /// Feature level from which apps can get changes by SCIM and webhooks.
     pub const DELIVERIES: Self = Self(13);
+    /// Feature level from which people and workloads can log in by other providers.
+    pub const PROVIDERS: Self = Self(13);
     /// The highest feature level that this program version supports.
     pub const SUPPORTED: Self = Self(13);
 
@@ -253,10 +255,13 @@ impl Operation {
                 TokenPurpose::SecondFactor(_) | TokenPurpose::RememberedDevice => {
                     FeatureLevel::SECOND_FACTORS
                 }
+                TokenPurpose::ProviderSecret => FeatureLevel::PROVIDERS,
             },
             Operation::AddFirstPasskey(first) => {
                 FeatureLevel::PASSKEY_ACCOUNTS.max(of_edits(&first.edits))
             }
+            Operation::Provider(_) => FeatureLevel::PROVIDERS,
+            Operation::LogIn(login) if login.link.is_some() => FeatureLevel::PROVIDERS,
             Operation::LogIn(login) if login.confirms => FeatureLevel::CONFIRMED_FACTORS,
             Operation::AddFactors(factors)
                 if factors.iter().any(|it| it.credential.is_unconfirmed) =>

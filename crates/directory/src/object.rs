@@ -197,6 +197,9 @@ pub enum SchemaViolation {
     /// A reference names a group that does not exist.
     #[error("no group has that name or id")]
     NoSuchGroup,
+    /// A provider's claim would decide who has a role.
+    #[error("the group has a role or leads to one, so no provider may change its members")]
+    PrivilegedGroup,
 }
 
 /// State of an account that prevents all its logins.

@@ -8,6 +8,7 @@ use crate::members::DirectoryLimit;
 use crate::model::{Revision, Time};
 use crate::name::LoginName;
 use crate::object::{ObjectKind, SchemaViolation};
+use crate::provider;
 use crate::revert::Irreversible;
 use crate::rights::Role;
 use crate::schema::AttributeLabel;
@@ -287,6 +288,9 @@ pub enum Rejection {
         /// Time at which one-time codes are accepted again.
         until: Time,
     },
+    /// A step that concerns a provider or a link is refused.
+    #[error(transparent)]
+    Provider(provider::Refusal),
     /// The command needs a higher feature level than the directory has.
     #[error(
         "this needs feature level {needed}, and the directory is at level {is}; an operator raises the \
@@ -392,6 +396,7 @@ impl Rejection {
             | Self::TokenNotFound { .. }
             | Self::FactorRefused { .. }
             | Self::CodesLocked { .. }
+            | Self::Provider(_)
             | Self::NotReserved { .. }
             | Self::WrongKind { .. }
             | Self::GroupCycle { .. }

@@ -26,7 +26,8 @@
 //! | read changes | yes | yes | | of itself | |
 //! | change the cluster | yes | | | | |
 //!
-//! An account with a second factor counts as having a password, and cannot delete itself.
+//! An account with a second factor or a link to a provider counts as having a password. One with a second factor cannot
+//! delete itself. Links are removed like second factors.
 //!
 //! In the first and the last column, an account is a person: user managers create services, and unauthenticated clients
 //! cannot change them.
@@ -37,7 +38,7 @@
 //!
 //! A client with a token has the rights of the token's account, as far as the token's scope allows. No token can change
 //! the password of its own account, create other tokens or delete its own account, because the effect would outlive the
-//! token. But a person without a password sets one, and creates tokens, in a session that has just begun with a passkey.
+//! token. But a person without a password sets one, and creates tokens, in a session that has just begun.
 
 mod by_token;
 mod joining;
@@ -58,6 +59,7 @@ use crate::members::{DirectoryLimit, all_groups_of};
 use crate::model::Time;
 use crate::object::{DirectoryObject, ObjectKind, SchemaViolation, SearchKey};
 use crate::privacy::VisibleAttributes;
+use crate::provider::is_provider;
 use crate::rejection::Rejection;
 use crate::schema::{AttributeLabel, CLIENT_ALIAS, LOGIN_NAME, MAIL, ROLE, Schema, WriteAccess};
 use crate::settings::DirectorySetting;
@@ -379,7 +381,8 @@ pub(crate) fn check_rights<O: ObjectView>(
                 TokenPurpose::Session
                 | TokenPurpose::Grant
                 | TokenPurpose::SecondFactor(_)
-                | TokenPurpose::RememberedDevice => {
+                | TokenPurpose::RememberedDevice
+                | TokenPurpose::ProviderSecret => {
                     reject(Rejection::PasswordNeeded { account: target.id })
                 }
                 TokenPurpose::Program if level(target)? >= least => Ok(()),
@@ -545,11 +548,11 @@ impl ClientWithRoles {
         let account = target.kind.is_account();
         let by_role = match self {
             Self::Operator => return Ok(ObjectAccessLevel::Operator),
-            // Otherwise the app, or a user manager, could end its deliveries unnoticed.
-            _ if has_receiver(target) && self.is(&target.id) => {
+            // Otherwise the app, or a user manager, could end its deliveries unnoticed, or enable a provider.
+            _ if is_for_operators(target) && self.is(&target.id) => {
                 return Ok(ObjectAccessLevel::Password);
             }
-            _ if has_receiver(target) => return Ok(ObjectAccessLevel::Nothing),
+            _ if is_for_operators(target) => return Ok(ObjectAccessLevel::Nothing),
             Self::Account(id, _) if *id == target.id => return Ok(ObjectAccessLevel::Owner),
             Self::Anyone if person && !has_credential(target) => ObjectAccessLevel::Owner,
             Self::Account(..) if self.has(Role::UserManager) => ObjectAccessLevel::Manager,
@@ -563,10 +566,12 @@ impl ClientWithRoles {
     }
 }
 
-fn has_receiver(object: &DirectoryObject) -> bool {
-    Protocol::ALL
-        .iter()
-        .any(|it| !object.values(it.address()).is_empty())
+/// Whether a service is a provider, or has a receiver.
+fn is_for_operators(object: &DirectoryObject) -> bool {
+    is_provider(object)
+        || Protocol::ALL
+            .iter()
+            .any(|it| !object.values(it.address()).is_empty())
 }
 
 /// Whether an object has a role, or can get one by joining groups. Only operators change such an object.
@@ -644,7 +649,7 @@ fn refused<O: ObjectView>(
     }
     Ok(
         match asking.may_learn_roles(objects)?
-            && (has_receiver(target) || is_privileged(objects, &target.id)?)
+            && (is_for_operators(target) || is_privileged(objects, &target.id)?)
         {
             true => role_needed(Role::Operator),
             false => role_needed(role),

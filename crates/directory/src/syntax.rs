@@ -4,6 +4,7 @@ mod app_tokens;
 mod invisible;
 mod oauth;
 mod of_site;
+mod provider;
 mod uri;
 
 use std::ops::RangeInclusive;

@@ -110,6 +110,8 @@ pub enum TokenPurpose {
     SecondFactor(SecondFactorKind),
     /// A browser sends the token as a cookie, so that a login with the password needs no second factor.
     RememberedDevice,
+    /// The token stores the directory's encrypted client secret at a provider. No client can present it.
+    ProviderSecret,
 }
 
 impl TokenPurpose {
@@ -129,6 +131,7 @@ impl TokenPurpose {
             Self::DeviceLogin => "device_login",
             Self::SecondFactor(kind) => kind.as_str(),
             Self::RememberedDevice => "remembered_device",
+            Self::ProviderSecret => "provider_secret",
         }
     }
 }
@@ -230,7 +233,7 @@ pub struct AccountToken {
     pub api: Option<ApiAccess>,
     /// How the person logged in, for a session and for the access that an app got in it. `Password` for other tokens.
     pub login: LoginMethod,
-    /// Data with which servers verify a second factor. Only tokens with the purpose `SecondFactor` have it.
+    /// Data with which servers verify a second factor, or the encrypted secret of a provider. Other tokens have none.
     pub credential: Option<FactorCredential>,
     /// The [login epoch](ObjectView::login_epoch) in which a session or a grant began; 0 for other tokens.
     pub epoch: Revision,
@@ -291,7 +294,8 @@ impl AccountToken {
             | TokenPurpose::ClientSecret
             | TokenPurpose::DeviceLogin
             | TokenPurpose::SecondFactor(_)
-            | TokenPurpose::RememberedDevice => None,
+            | TokenPurpose::RememberedDevice
+            | TokenPurpose::ProviderSecret => None,
             TokenPurpose::Session => {
                 Some(last.after(self.idle_max_ms.unwrap_or(Self::IDLE_MAX_MS)))
             }
@@ -318,7 +322,8 @@ impl AccountToken {
             | TokenPurpose::PasswordLink
             | TokenPurpose::ClientSecret
             | TokenPurpose::Grant
-            | TokenPurpose::DeviceLogin => now.day(),
+            | TokenPurpose::DeviceLogin
+            | TokenPurpose::ProviderSecret => now.day(),
             TokenPurpose::Session
             | TokenPurpose::SecondFactor(_)
             | TokenPurpose::RememberedDevice => Time(now.0 - now.0 % Self::IDLE_STEP_MS),

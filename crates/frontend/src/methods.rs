@@ -76,6 +76,7 @@ mod tests {
                 "quorid.v1.Invitations",
                 "quorid.v1.Logins",
                 "quorid.v1.Mail",
+                "quorid.v1.Providers",
                 "quorid.v1.Requests",
                 "quorid.v1.Schema",
                 "quorid.v1.Sso",

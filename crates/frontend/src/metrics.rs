@@ -95,6 +95,7 @@ pub struct Metrics {
     requests: IntCounterVec,
     latency: HistogramVec,
     token_requests: IntCounterVec,
+    provider_logins: IntCounterVec,
     /// Number of open client connections.
     pub connections: IntGauge,
     /// Number of refused client connections. Reasons are missing TLS, an invalid certificate, and
@@ -195,6 +196,16 @@ impl Metrics {
                 &["grant", "result"],
             ),
         );
+        let provider_logins = register(
+            described,
+            IntCounterVec::new(
+                Opts::new(
+                    "quorid_provider_logins_total",
+                    "Logins and links by other providers, by result",
+                ),
+                &["result"],
+            ),
+        );
         let forwarded = register(
             described,
             IntCounterVec::new(
@@ -211,6 +222,7 @@ impl Metrics {
             requests,
             latency,
             token_requests,
+            provider_logins,
             connections: gauge("quorid_connections", "Open client connections"),
             connections_refused: counter(
                 "quorid_connections_refused_total",
@@ -404,6 +416,11 @@ impl Metrics {
         self.token_requests
             .with_label_values(&[grant, result])
             .inc();
+    }
+
+    /// Counts a login or a link by another provider. The result is `ok`, `refused` or `failed`.
+    pub fn provider_login(&self, result: &'static str) {
+        self.provider_logins.with_label_values(&[result]).inc();
     }
 
     /// Sets the numbers of invitations.

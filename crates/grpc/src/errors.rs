@@ -230,6 +230,19 @@ impl From<quorid_service::deliveries::Error> for CallError {
     }
 }
 
+impl From<quorid_service::providers::Error> for CallError {
+    fn from(error: quorid_service::providers::Error) -> Self {
+        if let quorid_service::providers::Error::Failed(
+            quorid_service::SecondFactorError::Failed(error),
+        ) = error
+        {
+            return error.into();
+        }
+        let info = info(Code::FailedPrecondition, Reason::InvalidSetting);
+        Self(info.with("setting", "provider").status(error.to_string()))
+    }
+}
+
 impl From<SsoUpdateError> for CallError {
     fn from(error: SsoUpdateError) -> Self {
         let message = error.to_string();

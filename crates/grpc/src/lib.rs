@@ -21,6 +21,7 @@ mod health;
 mod invitations;
 mod logins;
 mod mail;
+mod providers;
 mod requests;
 mod schema;
 mod sso;
@@ -35,8 +36,9 @@ use quorid_api::proto::{
     changes_server::ChangesServer, cluster_server::ClusterServer, deleted_server::DeletedServer,
     deliveries_server::DeliveriesServer, factors_server::FactorsServer,
     groups_server::GroupsServer, invitations_server::InvitationsServer,
-    logins_server::LoginsServer, mail_server::MailServer, requests_server::RequestsServer,
-    schema_server::SchemaServer, sso_server::SsoServer, tokens_server::TokensServer,
+    logins_server::LoginsServer, mail_server::MailServer, providers_server::ProvidersServer,
+    requests_server::RequestsServer, schema_server::SchemaServer, sso_server::SsoServer,
+    tokens_server::TokensServer,
 };
 use quorid_directory::{Revision, SsoConfiguration};
 use quorid_frontend::{Frontend, caller_of, methods::DESCRIPTORS};
@@ -84,6 +86,7 @@ pub fn router(frontend: &Arc<Frontend>) -> axum::Router {
         ChangesServer,
         DeletedServer,
         DeliveriesServer,
+        ProvidersServer,
         ClusterServer,
         MailServer,
         InvitationsServer

@@ -25,6 +25,7 @@ macro_rules! files {
             "password",
             "problem",
             "profile",
+            "providers",
             "refusal",
             "reset",
             "script",

@@ -185,6 +185,7 @@ fn rejected(rejection: &Rejection) -> LdapResultCode {
         }
         Rejection::NotPermitted { .. }
         | Rejection::AppNotOpen { .. }
+        | Rejection::Provider(_)
         | Rejection::SecondFactorNeeded { .. }
         | Rejection::FreshLoginNeeded { .. }
         | Rejection::FactorRefused { .. }

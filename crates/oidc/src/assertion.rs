@@ -3,7 +3,9 @@
 use serde_json::Value;
 
 use crate::{
-    JwtVerificationKey, OauthError, OauthErrorCode, OidcIssuerUrl, SecretFromOauthClient, jwt::Jwt,
+    JwtVerificationKey, OauthError, OauthErrorCode, OidcIssuerUrl, SecretFromOauthClient,
+    jwt::{Jwt, audiences},
+    provider::WorkloadToken,
 };
 
 /// Value of the parameter `client_assertion_type`.
@@ -44,6 +46,11 @@ impl ClientAssertion {
         Ok((Self(text), client_id.to_owned()))
     }
 
+    /// The assertion as the token of a workload, if somebody else than its subject has issued it.
+    pub fn workload(&self) -> Option<WorkloadToken<'_>> {
+        WorkloadToken::parse(self.0.expose())
+    }
+
     /// Verifies the assertion with the keys of the client that it names. Its `kid` is ignored: clients choose it freely.
     pub fn verify(
         &self,
@@ -79,11 +86,7 @@ impl ClientAssertion {
         }
         // Another server can name this one's token endpoint as its own, and replay here what a client sends to it. The
         // issuer cannot be faked in this way (CVE-2025-27370).
-        let audiences = match claims.get("aud") {
-            Some(Value::Array(all)) => all.as_slice(),
-            one => one.map(std::slice::from_ref).unwrap_or_default(),
-        };
-        if audiences != [issuer.as_str()] {
+        if audiences(&claims) != [issuer.as_str()] {
             return Err(refused(&format!(
                 "The only aud of the client_assertion must be the issuer, {issuer}"
             )));

@@ -161,9 +161,12 @@ impl AuthorizationRequest {
 
     /// Whether the app asks for a recent login with a second factor (step-up), for which no remembered device counts.
     pub fn wants_fresh_second_factor(&self) -> bool {
-        let wants_recent_login =
-            self.max_age_s.is_some() || self.prompt.contains(&OidcPromptParameter::Login);
-        wants_recent_login && self.wants_second_factor()
+        self.wants_recent_login() && self.wants_second_factor()
+    }
+
+    /// Whether the app has sent `max_age` or `prompt=login`.
+    pub fn wants_recent_login(&self) -> bool {
+        self.max_age_s.is_some() || self.prompt.contains(&OidcPromptParameter::Login)
     }
 }
 

@@ -94,12 +94,21 @@ impl OauthClientCredentials {
                 "The client_assertion_type must be {JWT_BEARER}"
             )));
         }
-        let (assertion, client_id) = ClientAssertion::parse(text)?;
-        if form.get("client_id")?.is_some_and(|id| id != client_id) {
-            return Err(invalid_client(
-                "The client_id is not the sub of the client_assertion.",
-            ));
-        }
+        let (assertion, subject) = ClientAssertion::parse(text)?;
+        let client_id = match (form.text("client_id")?, assertion.workload()) {
+            (Some(id), Some(_)) => id,
+            (None, Some(_)) => {
+                return Err(invalid_client(
+                    "Both iss and sub of the client_assertion must be the client id. A workload sends its client_id too.",
+                ));
+            }
+            (Some(id), None) if id != subject => {
+                return Err(invalid_client(
+                    "The client_id is not the sub of the client_assertion.",
+                ));
+            }
+            (_, None) => subject,
+        };
         Ok(Self {
             client_id,
             secret: None,

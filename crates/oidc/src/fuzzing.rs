@@ -1,4 +1,4 @@
-//! Fuzz target `sso_requests`: everything that browsers, apps and machines send for single sign-on.
+//! Fuzz target `sso_requests`: everything that browsers, apps, machines and providers send for single sign-on.
 
 use std::sync::LazyLock;
 
@@ -15,10 +15,10 @@ use crate::{
     OauthGrantToRedeem, OauthRedirectTarget, OauthTokenRequest, OidcAppRegistration, OidcIssuerUrl,
     OidcLogoutRequest, PendingAuthorization, RegistrationRequest, SignatureNonces, TokenSubmission,
     assertion::JWT_BEARER, bearer_token, closest_redirect_uri, first_difference, generate_key,
-    redirect_uri_matches, token::TOKEN_EXCHANGE_GRANT, verify,
+    provider, redirect_uri_matches, token::TOKEN_EXCHANGE_GRANT, verify,
 };
 
-const NOW_MS: u64 = 1_800_000_000_000;
+pub(crate) const NOW_MS: u64 = 1_800_000_000_000;
 const ISSUER: &str = "https://id.example.org";
 const REDIRECT_URIS: [&str; 3] = [
     "https://a.example/cb?x=1",
@@ -27,7 +27,7 @@ const REDIRECT_URIS: [&str; 3] = [
 ];
 
 /// Key that signs fuzzed JWTs, so that the checks behind the signature are reached.
-static KEY: LazyLock<JwtSigningKey> = LazyLock::new(|| signing_key(1));
+pub(crate) static KEY: LazyLock<JwtSigningKey> = LazyLock::new(|| signing_key(1));
 static OTHER_KEY: LazyLock<JwtSigningKey> = LazyLock::new(|| signing_key(2));
 
 /// Runs one fuzz input. Its first byte selects the decoder. The other bytes are one text, or two
@@ -38,7 +38,7 @@ pub fn check(data: &[u8]) {
     };
     let text = String::from_utf8_lossy(bytes);
     let (first, second) = text.split_once('\n').unwrap_or((&text, ""));
-    match kind % 12 {
+    match kind % 14 {
         0 => check_authorization(bytes),
         1 => {
             let form = || form_urlencoded::parse(second.as_bytes());
@@ -80,11 +80,13 @@ pub fn check(data: &[u8]) {
         8 => check_assertion(first, second),
         9 => check_access_token(&text),
         10 => check_registration(bytes),
-        _ => check_client_key(bytes),
+        11 => check_client_key(bytes),
+        12 => provider::fuzzing::check_token(first, second),
+        _ => provider::fuzzing::check_documents(bytes),
     }
 }
 
-fn issuer() -> OidcIssuerUrl {
+pub(crate) fn issuer() -> OidcIssuerUrl {
     OidcIssuerUrl::parse(ISSUER).expect("a valid issuer")
 }
 
@@ -95,7 +97,7 @@ fn signing_key(byte: u8) -> JwtSigningKey {
 }
 
 /// Returns a JWT with a valid signature of [`KEY`]. Header and claims need not be JSON.
-fn sign(header: &str, claims: &str) -> String {
+pub(crate) fn sign(header: &str, claims: &str) -> String {
     let signed = [header, claims]
         .map(|it| BASE64_URL_SAFE_NO_PAD.encode(it))
         .join(".");
@@ -313,7 +315,10 @@ fn check_secrets(text: &str, bytes: &[u8]) {
 
 /// Valid inputs, from which the fuzzer starts.
 pub fn seeds() -> Vec<Vec<u8>> {
-    let texts = login_seeds().into_iter().chain(api_seeds());
+    let texts = login_seeds()
+        .into_iter()
+        .chain(api_seeds())
+        .chain(provider::fuzzing::seeds());
     let texts = texts.map(|(kind, text)| [&[kind], text.as_bytes()].concat());
     texts
         .chain(client_keys().map(|der| [&[11], &der[..]].concat()))

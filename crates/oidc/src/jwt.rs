@@ -82,6 +82,19 @@ impl<'a> Jwt<'a> {
         self.header.typ.as_deref()
     }
 
+    pub(crate) fn algorithm(&self) -> &str {
+        &self.header.alg
+    }
+
+    pub(crate) fn key_id(&self) -> Option<&str> {
+        self.header.kid.as_deref()
+    }
+
+    /// Whether `verifies` accepts the signed text and its signature, and the header has no critical extension.
+    pub(crate) fn passes(&self, verifies: impl FnOnce(&[u8], &[u8]) -> bool) -> bool {
+        self.header.crit.is_none() && verifies(self.signed.as_bytes(), &self.signature)
+    }
+
     pub(crate) fn claims(&self) -> Option<Map<String, Value>> {
         serde_json::from_slice(&decode(self.claims)?).ok()
     }
@@ -89,8 +102,15 @@ impl<'a> Jwt<'a> {
     /// The key defines the algorithm. The token only names it, and must name the right one.
     pub(crate) fn is_signed_by(&self, key: &JwtVerificationKey) -> bool {
         self.header.alg == key.algorithm().as_str()
-            && self.header.crit.is_none()
-            && key.verifies(self.signed.as_bytes(), &self.signature)
+            && self.passes(|message, signature| key.verifies(message, signature))
+    }
+}
+
+/// The values of the claim `aud`, which is one value or a list.
+pub(crate) fn audiences(claims: &Map<String, Value>) -> &[Value] {
+    match claims.get("aud") {
+        Some(Value::Array(all)) => all,
+        one => one.map(std::slice::from_ref).unwrap_or_default(),
     }
 }
 
@@ -101,8 +121,6 @@ fn decode(part: &str) -> Option<Vec<u8>> {
 /// Verifies the signature and type of a JWT of this issuer, and returns its claims. They may have expired.
 pub fn verify(text: &str, typ: &str, keys: &[JwtVerificationKey]) -> Option<Map<String, Value>> {
     let jwt = Jwt::split(text)?;
-    let key = keys
-        .iter()
-        .find(|key| Some(key.id()) == jwt.header.kid.as_deref())?;
+    let key = keys.iter().find(|key| Some(key.id()) == jwt.key_id())?;
     (jwt.typ() == Some(typ) && jwt.is_signed_by(key)).then(|| jwt.claims())?
 }

@@ -12,6 +12,8 @@
 //!
 //! Requests and codes are encrypted with the [`ClusterSecret`], which every server has. So any server can continue a
 //! login that another one started, and nothing is stored for it.
+//!
+//! [`provider`] has the opposite role: Quorid as the client of another provider.
 
 mod access_token;
 mod api;
@@ -31,6 +33,7 @@ mod jwt;
 mod keys;
 mod logout;
 mod parameters;
+pub mod provider;
 mod redirect_uri;
 mod registration;
 mod response;

@@ -235,6 +235,7 @@ fn rejected(rejection: &Rejection, detail: String) -> ScimError {
         | Rejection::LimitExceeded { .. } => ScimError::invalid_value(detail),
         Rejection::NotPermitted { .. }
         | Rejection::AppNotOpen { .. }
+        | Rejection::Provider(_)
         | Rejection::SecondFactorNeeded { .. }
         | Rejection::FreshLoginNeeded { .. }
         | Rejection::FactorRefused { .. }

@@ -7,6 +7,7 @@
 mod invitations;
 mod logins;
 mod oauth;
+mod providers;
 
 use std::collections::BTreeSet;
 
@@ -290,15 +291,6 @@ fn operation_line(operation: &Operation, schema: &Schema, by: AuditLine) -> Audi
         let edited: BTreeSet<_> = edits.iter().map(|edit| edit.attribute).collect();
         named_first(edited.iter().map(|it| schema.name(*it).name))
     };
-    let named = |display_name: &str| AuditLine {
-        display_name: display_name.to_owned(),
-        ..AuditLine::default()
-    };
-    let adding = |added, line| AuditLine { added, ..line };
-    let removing = |name: String, line| AuditLine {
-        removed: vec![name],
-        ..line
-    };
     let (action, line) = match operation {
         Operation::Create {
             id: _, // The object id may stay unused, for example if the request is a retry.
@@ -474,9 +466,28 @@ fn operation_line(operation: &Operation, schema: &Schema, by: AuditLine) -> Audi
                 Some(id) => ("remove_factor", removing(format!("factor {id}"), line)),
             }
         }
+        Operation::Provider(step) => providers::line(step),
         Operation::RaiseLevel { to } => ("raise_level", named(&format!("level {}", to.0))),
     };
     made_by(AuditLine { action, ..line }, by)
+}
+
+fn named(display_name: &str) -> AuditLine {
+    AuditLine {
+        display_name: display_name.to_owned(),
+        ..AuditLine::default()
+    }
+}
+
+fn adding(added: Vec<String>, line: AuditLine) -> AuditLine {
+    AuditLine { added, ..line }
+}
+
+fn removing(name: String, line: AuditLine) -> AuditLine {
+    AuditLine {
+        removed: vec![name],
+        ..line
+    }
 }
 
 /// Adds the length of a membership and its reason to a line.
@@ -491,7 +502,8 @@ fn created_token(purpose: TokenPurpose) -> &'static str {
         TokenPurpose::Program
         | TokenPurpose::Session
         | TokenPurpose::SecondFactor(_)
-        | TokenPurpose::RememberedDevice => "create_token",
+        | TokenPurpose::RememberedDevice
+        | TokenPurpose::ProviderSecret => "create_token",
         TokenPurpose::PasswordLink => "create_password_link",
         TokenPurpose::ClientSecret => "create_client_secret",
         TokenPurpose::Grant => "open_app",

@@ -5,7 +5,7 @@
 
 use quorid_directory::{
     AttributeEdit, AttributeValue, EditAction, Operation, PlantedBug, RequestId, StateView as _,
-    is_planted,
+    is_planted, provider::Step,
 };
 
 use super::{Caller, DirectoryService, ServiceError};
@@ -19,6 +19,9 @@ const EDIT_BYTES_MAX: usize = 1024;
 /// Returns false for operations that an operator needs while disks are almost full: deleting,
 /// disabling accounts, new passwords, small values, settings, and undoing a deletion or a change.
 fn needs_disk_space(operation: &Operation) -> bool {
+    if let Operation::Provider(step) = operation {
+        return matches!(**step, Step::Create { .. });
+    }
     let Operation::Change { edits, members, .. } = operation else {
         return matches!(
             operation,

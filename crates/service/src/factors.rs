@@ -7,18 +7,20 @@ mod confirmation;
 mod enrolment;
 mod first_passkey;
 mod login;
+mod provider;
 mod sealed;
 
 use quorid_directory::{
-    AccountToken, Action, DirectorySetting, LOCALE, LoginMethod, LoginRequirement, MAIL, ObjectId,
-    ObjectKind, ObjectSelector, ObjectView as _, Operation, Principal, Rejection, RequestId, Role,
-    StateView as _, Time, TokenId, TokenPurpose,
+    AccountToken, Action, DirectoryObject, DirectorySetting, LOCALE, LoginRequirement, MAIL,
+    ObjectId, ObjectKind, ObjectSelector, ObjectView as _, Operation, Principal, Rejection,
+    RequestId, Role, StateView as _, Time, TokenId, TokenPurpose,
 };
 use quorid_factors::PasskeyError;
 use quorid_runtime::access::AccessDenied;
 use quorid_storage::Fault;
 use tracing::info;
 
+pub(crate) use self::provider::Vouched;
 pub use self::{
     enrolment::{RecoveryCodeTexts, TotpEnrolment},
     login::{
@@ -119,13 +121,13 @@ impl DirectoryService {
 }
 
 impl Factors<'_> {
-    /// Lists the second factors of an account, for its owner and for clients with a role.
-    pub async fn list(
+    /// Finds an account whose ways to log in the client may see: its own, or any if it has a role.
+    pub(crate) async fn readable_account(
         self,
         caller: &Caller,
         named: &ObjectSelector,
         consistency: ReadConsistency,
-    ) -> Result<AtRevision<AccountSecondFactors>, ServiceError> {
+    ) -> Result<DirectoryObject, ServiceError> {
         self.service.wait_until_fresh(caller, consistency).await?;
         let reader = match caller.operator {
             Some(_) => None,
@@ -141,6 +143,18 @@ impl Factors<'_> {
             let (attribute, role) = (None, Role::Reader);
             return Err(rejected(Rejection::NotPermitted { attribute, role }));
         }
+        Ok(account)
+    }
+
+    /// Lists the second factors of an account, for its owner and for clients with a role.
+    pub async fn list(
+        self,
+        caller: &Caller,
+        named: &ObjectSelector,
+        consistency: ReadConsistency,
+    ) -> Result<AtRevision<AccountSecondFactors>, ServiceError> {
+        let account = self.readable_account(caller, named, consistency).await?;
+        let view = self.service.node.read()?;
         let mut tokens = view.tokens_of(&account.id)?;
         tokens.sort_by_key(|token| token.created.time);
         let (factors, mut devices): (Vec<_>, Vec<_>) = tokens
@@ -158,7 +172,7 @@ impl Factors<'_> {
             devices,
             is_required: LoginRequirement::SecondFactor.applies_to(&view, &account.id)?,
         };
-        Ok(AtRevision { value, revision })
+        AtRevision::read_from(&view, value)
     }
 
     /// Whether a token is a remembered device that still counts. An operator may have shortened the time since the
@@ -242,7 +256,7 @@ impl Factors<'_> {
         let view = self.service.node.read()?;
         let fresh_ms = view.setting(DirectorySetting::FreshLogin)?;
         let is_fresh = self.service.clock.now() < user.logged_in.after(fresh_ms)
-            && user.login != LoginMethod::RememberedDevice;
+            && !user.login.is_remembered();
         let app = view.object(&app.id)?;
         for (requirement, is_met) in [
             (LoginRequirement::FreshLogin, is_fresh),

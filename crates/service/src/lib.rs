@@ -37,6 +37,7 @@ mod objects;
 mod owner_notices;
 mod password_links;
 mod passwords;
+pub mod providers;
 mod read_path;
 mod reading;
 mod recent_logins;
@@ -124,6 +125,7 @@ use quorid_passwords::HashPool;
 use quorid_runtime::{
     access::AccessMode,
     audit::AuditLineQueue,
+    http_client,
     seams::{Clock, RandomByteSource},
 };
 /// Error after a disk failure or a bug of the server.
@@ -163,12 +165,13 @@ pub struct DirectoryService {
     audit: Option<Arc<AuditLineQueue>>,
     refusals: Mutex<RefusalAuditRateLimiter>,
     sso: sso::State,
+    providers: providers::Remote,
     clock: Arc<dyn Clock>,
     entropy: Arc<dyn RandomByteSource>,
 }
 
 impl DirectoryService {
-    /// Creates the service, which offers its operations on top of a node of the Raft cluster.
+    /// Creates the service, which offers its operations on top of a node of the Raft cluster. `http` calls providers.
     #[must_use]
     pub fn new(
         node: RaftNode,
@@ -177,6 +180,7 @@ impl DirectoryService {
         passwords: HashPool,
         clock: Arc<dyn Clock>,
         entropy: Arc<dyn RandomByteSource>,
+        http: http_client::Client,
     ) -> Self {
         let logins = VerifiedLoginCache::new(entropy.as_ref());
         let passwords = Arc::new(passwords);
@@ -197,6 +201,7 @@ impl DirectoryService {
             audit: None,
             refusals: Mutex::default(),
             sso: sso::State::default(),
+            providers: providers::Remote::new(http),
             clock,
             entropy,
         }

@@ -2,8 +2,8 @@
 
 use quorid_directory::{
     ChangeAuthor, ChangeRecord, InvitationState, LOCALE, MAIL, ObjectChangeKind, ObjectKind,
-    ObjectView as _, PasswordEffect, Revision, SecondFactorKind, StateView as _, Time,
-    TokenPurpose, object_at_version,
+    ObjectView as _, PROVIDER_LINK, PasswordEffect, Revision, SecondFactorKind, StateView as _,
+    Time, TokenPurpose, object_at_version,
 };
 use quorid_state::ReadView;
 use quorid_storage::Fault;
@@ -23,6 +23,10 @@ pub enum CredentialChange {
     FactorRemoved,
     /// New recovery codes were made.
     RecoveryCodes,
+    /// An account at a provider was linked.
+    Linked,
+    /// A link to a provider was removed.
+    Unlinked,
     /// The mail address has changed.
     Address,
 }
@@ -130,7 +134,7 @@ fn answers_invitation(
         && matches!(state, Some(InvitationState::Answered { revision: at, .. }) if at == revision))
 }
 
-/// The change of the password or of second factors in a record. A first passkey that replaces the random password of a new
+/// The change of the password, of links or of second factors in a record. A first passkey that replaces the random password of a new
 /// operator is a new factor.
 fn login_change(record: &ChangeRecord) -> Option<CredentialChange> {
     match record.password {
@@ -139,6 +143,14 @@ fn login_change(record: &ChangeRecord) -> Option<CredentialChange> {
             return Some(CredentialChange::PasswordRemoved);
         }
         PasswordEffect::Removed { .. } | PasswordEffect::Kept => {}
+    }
+    if let Some(links) = record.attributes.get(&PROVIDER_LINK) {
+        let is_added = links.after.iter().any(|it| !links.before.contains(it));
+        return Some(if is_added {
+            CredentialChange::Linked
+        } else {
+            CredentialChange::Unlinked
+        });
     }
     // A reset by somebody else has its own mail, whose outcome is a part of the response.
     if record.stamp.actor != ChangeAuthor::Account(record.id) {

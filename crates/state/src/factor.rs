@@ -24,6 +24,12 @@ impl ProtobufFieldCodec<i32> for LoginMethod {
             Self::PasswordAnd(Totp) => proto::LoginMethod::PasswordAndTotp,
             Self::PasswordAnd(RecoveryCode) => proto::LoginMethod::PasswordAndRecoveryCode,
             Self::Passkey => proto::LoginMethod::Passkey,
+            Self::Provider => proto::LoginMethod::Provider,
+            Self::ProviderOnRememberedDevice => proto::LoginMethod::ProviderOnRememberedDevice,
+            Self::ProviderAnd(Passkey) => proto::LoginMethod::ProviderAndPasskey,
+            Self::ProviderAnd(Totp) => proto::LoginMethod::ProviderAndTotp,
+            Self::ProviderAnd(RecoveryCode) => proto::LoginMethod::ProviderAndRecoveryCode,
+            Self::TrustedProvider => proto::LoginMethod::TrustedProvider,
         })
     }
 
@@ -37,6 +43,12 @@ impl ProtobufFieldCodec<i32> for LoginMethod {
             proto::LoginMethod::PasswordAndTotp => Self::PasswordAnd(Totp),
             proto::LoginMethod::PasswordAndRecoveryCode => Self::PasswordAnd(RecoveryCode),
             proto::LoginMethod::Passkey => Self::Passkey,
+            proto::LoginMethod::Provider => Self::Provider,
+            proto::LoginMethod::ProviderOnRememberedDevice => Self::ProviderOnRememberedDevice,
+            proto::LoginMethod::ProviderAndPasskey => Self::ProviderAnd(Passkey),
+            proto::LoginMethod::ProviderAndTotp => Self::ProviderAnd(Totp),
+            proto::LoginMethod::ProviderAndRecoveryCode => Self::ProviderAnd(RecoveryCode),
+            proto::LoginMethod::TrustedProvider => Self::TrustedProvider,
         })
     }
 }
@@ -96,6 +108,7 @@ impl ProtobufFieldCodec<proto::LogIn> for Box<SecondFactorLogin> {
             session: Some(self.session.store()),
             device: self.device.store(),
             confirms: self.confirms,
+            link: self.link.store(),
         }
     }
 
@@ -110,6 +123,7 @@ impl ProtobufFieldCodec<proto::LogIn> for Box<SecondFactorLogin> {
             session: load(message.session.ok_or_else(|| missing("log_in.session"))?)?,
             device: load(message.device)?,
             confirms: message.confirms,
+            link: load(message.link)?,
         }))
     }
 }

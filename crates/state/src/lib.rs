@@ -28,6 +28,7 @@ mod member;
 mod membership;
 mod object;
 mod outcome;
+mod provider;
 mod read_view;
 mod redaction;
 mod rejection;

@@ -48,6 +48,7 @@ stored_oneof! {
         CodesLocked { until } => CodesLocked(until),
         MembersNotSettled { group, change } => MembersNotSettled(proto::MembersNotSettled { group, change }),
         StagingFailed { group } => StagingFailed(group),
+        Provider(why) => Provider(why),
         OutOfScope { needed } => OutOfScope(needed),
         RequestReused { request } => RequestReused(request),
     }
@@ -66,6 +67,7 @@ stored_oneof! {
         ClaimWithoutSource => ClaimWithoutSource(proto::Nothing {}),
         ClaimForStaff => ClaimForStaff(proto::Nothing {}),
         NoSuchGroup => NoSuchGroup(proto::Nothing {}),
+        PrivilegedGroup => PrivilegedGroup(proto::Nothing {}),
     }
 }
 

@@ -229,6 +229,7 @@ impl ProtobufFieldCodec<i32> for TokenPurpose {
             Self::SecondFactor(SecondFactorKind::Totp) => proto::Purpose::Totp,
             Self::SecondFactor(SecondFactorKind::RecoveryCode) => proto::Purpose::RecoveryCode,
             Self::RememberedDevice => proto::Purpose::RememberedDevice,
+            Self::ProviderSecret => proto::Purpose::ProviderSecret,
         })
     }
 
@@ -244,6 +245,7 @@ impl ProtobufFieldCodec<i32> for TokenPurpose {
             proto::Purpose::Totp => Self::SecondFactor(SecondFactorKind::Totp),
             proto::Purpose::RecoveryCode => Self::SecondFactor(SecondFactorKind::RecoveryCode),
             proto::Purpose::RememberedDevice => Self::RememberedDevice,
+            proto::Purpose::ProviderSecret => Self::ProviderSecret,
             proto::Purpose::Unspecified => return Err(missing("token.purpose")),
         })
     }

@@ -30,8 +30,10 @@ mod objects;
 mod overview;
 mod own;
 mod own_apps;
+mod own_links;
 mod password_reset;
 mod profile;
+mod providers;
 mod requirements;
 mod roles;
 mod routes;
@@ -365,7 +367,7 @@ async fn respond_unauthenticated(
 ) -> Result<Reply, ServiceError> {
     match (route, form) {
         (Some(Route::PasswordLink), form) => {
-            links::follow(web, caller, &parts.headers, path, form).await
+            links::follow(web, caller, parts, (path, query), form).await
         }
         (Some(Route::Forgotten), form) if web.mail.is_some() => Ok(password_reset::answer(
             web,
@@ -486,6 +488,8 @@ async fn page(visit: &Visit, headers: &HeaderMap) -> Result<Reply, ServiceError>
         Route::Invitations => invitations::route(visit).await,
         Route::Deliveries(route) => Box::pin(deliveries::route(visit, route, name)).await,
         Route::Access => joining::route(visit).await,
+        Route::Providers(route) => Box::pin(providers::route(visit, route, name)).await,
+        Route::OwnLinks => Box::pin(own_links::answer(visit, headers)).await,
         Route::Deleted => deleted::list(visit).await,
         Route::Restore => deleted::restore(visit).await,
         Route::Changes => changes::latest(visit).await,
@@ -524,6 +528,7 @@ async fn of_object(
         ObjectRoute::CreatePasswordLink => links::create(visit, named).await,
         ObjectRoute::Invite => invitations::change(visit, named).await,
         ObjectRoute::ResetFactors => factor_reset::reset(visit, named).await,
+        ObjectRoute::Unlink => providers::unlink(visit, named).await,
         ObjectRoute::Tokens => tokens::show(visit, named).await,
         ObjectRoute::ChangeTokens => tokens::change(visit, named).await,
         ObjectRoute::Delete => objects::delete(visit, named).await,

@@ -39,6 +39,8 @@ pub struct Web {
     default_language: Language,
     /// Limit for log messages about apps with a wrong client secret.
     refused_apps: LineLimit,
+    /// Limit for log messages about providers that fail.
+    failed_providers: LineLimit,
     /// Import files that were uploaded to this server's web console.
     imports: console::Imports,
     /// Counts of open web console pages that receive live updates.
@@ -60,6 +62,7 @@ impl Web {
             sso,
             default_language,
             refused_apps: LineLimit::default(),
+            failed_providers: LineLimit::default(),
             imports: console::Imports::default(),
             live_pages: console::LivePages::default(),
         }
@@ -97,5 +100,5 @@ pub fn routes() -> impl Iterator<Item = (&'static str, String)> {
 /// Whether a path is that of an endpoint or a page of single sign-on.
 #[must_use]
 pub fn is_sso_path(path: &str) -> bool {
-    sso::routes().iter().any(|(_, known)| known == path)
+    sso::has_route(path)
 }

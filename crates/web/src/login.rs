@@ -2,6 +2,7 @@
 
 pub(crate) mod browsers;
 pub(crate) mod enrolment;
+pub(crate) mod providers;
 pub(crate) mod session;
 
 use http::{HeaderMap, StatusCode};
@@ -44,6 +45,8 @@ pub(crate) struct LoginForms<'a> {
     pub(crate) lead: String,
     /// Whether the person must use a second factor even in a remembered browser.
     pub(crate) ignores_devices: bool,
+    /// Whether an earlier login must not count, so that a provider has to ask the person again.
+    pub(crate) is_fresh: bool,
 }
 
 /// Result of a login form that a browser has sent.
@@ -64,6 +67,7 @@ impl<'a> LoginForms<'a> {
             next: within(next).to_owned(),
             lead: String::new(),
             ignores_devices: false,
+            is_fresh: false,
         }
     }
 
@@ -71,14 +75,20 @@ impl<'a> LoginForms<'a> {
     pub(crate) fn of_parameters(web: &'a Web, language: Language, parameters: &FormValues) -> Self {
         let mut forms = Self::of_console(web, language, parameters.get("next"));
         if parameters.find(AGAIN).is_some() {
-            forms.hidden.push((AGAIN, String::new()));
-            forms.lead = language.text("login-again").to_owned();
-            forms.ignores_devices = true;
+            forms = forms.again();
         }
         forms
     }
 
-    /// Creates the page that asks for login name and password, and offers passkeys.
+    /// Makes this a login for which no earlier one counts.
+    pub(crate) fn again(mut self) -> Self {
+        self.hidden.push((AGAIN, String::new()));
+        self.lead = self.language.text("login-again").to_owned();
+        (self.ignores_devices, self.is_fresh) = (true, true);
+        self
+    }
+
+    /// Creates the page that asks for login name and password, and offers passkeys and providers.
     pub(crate) fn first_page(&self, name: &str) -> Page {
         self.password_page(name, false)
     }
@@ -115,7 +125,8 @@ impl<'a> LoginForms<'a> {
                 ..HtmlFormField::new(STAY, language.text("login-stay"), "yes")
             });
         }
-        let page = Page::translated(language, "login-title").lead(&self.lead);
+        let mut page = Page::translated(language, "login-title").lead(&self.lead);
+        page.sections.extend(providers::for_login(self));
         let page = page.section(PageSection::default().form(form));
         if self.web.mail.is_some() && self.web.console {
             return page.link(language.text("reset-title"), forgotten_path(&self.next));
@@ -219,7 +230,7 @@ impl<'a> LoginForms<'a> {
         })
     }
 
-    fn browser(&self, headers: &HeaderMap) -> BrowserStateAtLogin {
+    pub(crate) fn browser(&self, headers: &HeaderMap) -> BrowserStateAtLogin {
         BrowserStateAtLogin {
             label: browsers::name(headers),
             session: session::token(headers).map(|(token, _)| token),
@@ -281,11 +292,21 @@ impl<'a> LoginForms<'a> {
         let by_password = caller
             .clone()
             .with_login(Some(LoginCredentials::new(login_name, password)));
-        match service
+        let outcome = service
             .factors()
             .begin_session(&by_password, browser)
-            .await?
-        {
+            .await?;
+        self.after_first_step(caller, browser, outcome).await
+    }
+
+    /// Completes a login whose password or provider was right, or returns the page for the second factor.
+    pub(crate) async fn after_first_step(
+        &self,
+        caller: &Caller,
+        browser: &BrowserStateAtLogin,
+        outcome: PasswordLoginOutcome,
+    ) -> Result<LoginFormOutcome, SecondFactorError> {
+        match outcome {
             PasswordLoginOutcome::LoggedIn(session) => {
                 Ok(self.logged_in(caller, browser, session).await)
             }

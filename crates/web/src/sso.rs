@@ -13,6 +13,7 @@ mod forward_auth;
 mod login;
 mod logout;
 mod pages;
+mod providers;
 mod saml;
 
 use std::{borrow::Cow, sync::Arc, time::Duration};
@@ -79,6 +80,10 @@ enum SsoEndpoint {
     Icon,
     /// Style sheet with the colour of the organisation.
     Color,
+    /// Sends the browser to another provider.
+    ProviderLogin,
+    /// The redirect URI to which a provider sends it back.
+    ProviderCallback,
     SamlMetadata,
     SamlCertificate,
     /// A login that an app begins by SAML.
@@ -138,6 +143,14 @@ const ROUTES: HttpRouteTable<SsoEndpoint> = HttpRouteTable(&[
     ("login/logo", &[("GET", SsoEndpoint::Logo)]),
     ("login/icon", &[("GET", SsoEndpoint::Icon)]),
     ("login/color.css", &[("GET", SsoEndpoint::Color)]),
+    (
+        "login/provider/{name}",
+        &[("GET", SsoEndpoint::ProviderLogin)],
+    ),
+    (
+        "login/callback/{name}",
+        &[("GET", SsoEndpoint::ProviderCallback)],
+    ),
     ("saml/metadata", &[("GET", SsoEndpoint::SamlMetadata)]),
     ("saml/certificate", &[("GET", SsoEndpoint::SamlCertificate)]),
     (
@@ -160,6 +173,7 @@ impl SsoEndpoint {
             Self::Authorize | Self::Resume | Self::Consent | Self::SamlLogin | Self::SamlStart => {
                 "sso/authorize"
             }
+            Self::ProviderLogin | Self::ProviderCallback => "sso/provider",
             Self::Token => "sso/token",
             Self::UserInfo => "sso/userinfo",
             Self::Introspect => "sso/introspect",
@@ -197,6 +211,8 @@ impl SsoEndpoint {
             | Self::SamlMetadata
             | Self::SamlCertificate
             | Self::SamlLogin
+            | Self::ProviderLogin
+            | Self::ProviderCallback
             | Self::SamlStart => false,
         }
     }
@@ -214,6 +230,15 @@ pub(super) fn router(web: &Arc<Web>) -> Router {
 /// HTTP methods and paths of all endpoints of single sign-on.
 pub(super) fn routes() -> Vec<(&'static str, String)> {
     ROUTES.list("")
+}
+
+pub(super) fn has_route(path: &str) -> bool {
+    let steps: Vec<_> = path
+        .strip_prefix('/')
+        .unwrap_or_default()
+        .split('/')
+        .collect();
+    ROUTES.find("GET", &steps) != Err(HttpRouteError::Path)
 }
 
 /// Request to an endpoint of single sign-on.
@@ -429,6 +454,8 @@ async fn respond(
         SsoEndpoint::Resume => Box::pin(authorize::resume(&request)).await,
         SsoEndpoint::Consent => Box::pin(authorize::consent(&request)).await,
         SsoEndpoint::LogIn => Box::pin(login::answer(&request)).await,
+        SsoEndpoint::ProviderLogin => Ok(Box::pin(providers::begin(&request)).await),
+        SsoEndpoint::ProviderCallback => Ok(Box::pin(providers::callback(&request)).await),
         SsoEndpoint::LogOut => Box::pin(logout::answer(&request)).await,
     };
     match page {

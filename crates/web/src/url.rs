@@ -55,6 +55,13 @@ pub(crate) enum Url<'a> {
     ReceiverPlan(ObjectId),
     /// The page *Temporary access*.
     Access,
+    Providers,
+    NewProvider,
+    Provider(&'a str),
+    /// The page *Linked accounts*.
+    OwnLinks,
+    /// Form that removes a link of an account.
+    LinksOf(ObjectId),
     Groups,
     NewGroup,
     Import,
@@ -69,6 +76,8 @@ pub(crate) enum Url<'a> {
     Invite,
     /// Login page for apps and devices.
     Login,
+    /// Begins a login at the provider with this name.
+    ProviderLogin(&'a str),
     Logo,
     /// Image on the tile of the app that the query names.
     Icon,
@@ -201,6 +210,12 @@ impl Display for Url<'_> {
             Self::ReceiverSecret(id) => write!(f, "{CONSOLE}/deliveries/{id}/secret"),
             Self::ReceiverPlan(id) => write!(f, "{CONSOLE}/deliveries/{id}/plan"),
             Self::Access => write!(f, "{CONSOLE}/access"),
+            Self::Providers => write!(f, "{CONSOLE}/providers"),
+            Self::NewProvider => write!(f, "{CONSOLE}/new-provider"),
+            Self::Provider(name) => write!(f, "{CONSOLE}/providers/{name}"),
+            Self::OwnLinks => write!(f, "{CONSOLE}/links"),
+            Self::LinksOf(id) => write!(f, "{CONSOLE}/accounts/{id}/links"),
+            Self::ProviderLogin(name) => write!(f, "/login/provider/{name}"),
             Self::Invitation(id) => write!(f, "{CONSOLE}/accounts/{id}/invitation"),
             Self::ResetFactors(id) => write!(f, "{CONSOLE}/accounts/{id}/factors"),
             Self::Tokens(id) => write!(f, "{CONSOLE}/accounts/{id}/tokens"),
@@ -296,6 +311,12 @@ mod tests {
             Url::ReceiverSecret(id),
             Url::ReceiverPlan(id),
             Url::Access,
+            Url::Providers,
+            Url::NewProvider,
+            Url::Provider(name),
+            Url::OwnLinks,
+            Url::LinksOf(id),
+            Url::ProviderLogin(name),
             Url::Mail,
             Url::Deleted,
             Url::Restore,

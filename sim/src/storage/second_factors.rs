@@ -150,6 +150,7 @@ impl SimPersonWithFactors {
             session: browser_token(TokenPurpose::Session, chance),
             device,
             confirms: false,
+            link: None,
         }))
     }
 }

@@ -5,10 +5,13 @@ use quorid_presets::{HIDDEN_SECRET, Snippet};
 
 use super::{
     grants::Grants,
-    record::{API_ADDRESS, AppGroups, CLIENT_KEY, values},
+    record::{API_ADDRESS, AppGroups, CLIENT_KEY, WORKLOAD, values},
     snippet::Issuer,
 };
 use crate::{record::if_empty, terminal::escape};
+
+const ASSERTION: &str = " -d client_assertion_type=urn:ietf:params:oauth:client-assertion-type:jwt-bearer \
+                         -d \"client_assertion=$ASSERTION\"";
 
 /// `secret` is empty unless it was just made.
 pub(super) fn snippet(
@@ -29,7 +32,13 @@ pub(super) fn snippet(
         curl += &format!(" --cacert {}", quoted(ca));
     }
     let mut form = "-d grant_type=client_credentials".to_owned();
-    if values(machine, CLIENT_KEY).is_empty() {
+    if !values(machine, WORKLOAD).is_empty() {
+        notes.push(format!(
+            "$ASSERTION is a JWT of the workload's provider. Its only aud is {}.",
+            issuer.url
+        ));
+        form += &format!(" -d client_id={name}{ASSERTION}");
+    } else if values(machine, CLIENT_KEY).is_empty() {
         curl += &format!(" -u {name}:{}", if_empty(secret, HIDDEN_SECRET));
     } else {
         notes.push(format!(
@@ -37,8 +46,7 @@ pub(super) fn snippet(
              and its exp is less than an hour ahead.",
             issuer.url
         ));
-        form += " -d client_assertion_type=urn:ietf:params:oauth:client-assertion-type:jwt-bearer \
-                 -d \"client_assertion=$ASSERTION\"";
+        form += ASSERTION;
     }
     let addresses = apis.iter().flat_map(|it| values(it, API_ADDRESS));
     let commands = addresses.map(|address| {

@@ -18,7 +18,7 @@ use super::{
     document::redirect_hosts,
     record::{
         self, API_ADDRESS, API_SCOPE, AppGroups, CALLS_API, CLIENT_KEY, ENABLING, PUBLIC_CLIENT,
-        REDIRECT_URI, SAML_KEY, account_name, values,
+        REDIRECT_URI, SAML_KEY, WORKLOAD, account_name, values,
     },
     saml, secret,
     spec::{ValidatedAppSpec, distinct},
@@ -118,6 +118,13 @@ impl SsoAppChangePlan {
         if let [key] = spec.values(SAML_KEY) {
             saml::check_key(key, context).await?;
         }
+        for (name, _) in spec
+            .values(WORKLOAD)
+            .iter()
+            .filter_map(|it| it.split_once(':'))
+        {
+            crate::provider::find(name, context).await?;
+        }
         client_ids::check(&spec, account, &names, client).await?;
         let redirect_uris = stored.after(&spec, REDIRECT_URI);
         let kind = if !redirect_uris.is_empty() {
@@ -214,7 +221,9 @@ impl SsoAppChangePlan {
             let account = self.update(client, account, edits).await?;
             let called_apis = record::called_apis(&account, read, &self.names, client).await?;
             let is_public = values(&account, PUBLIC_CLIENT) == ["true"];
-            let has_key = !values(&account, CLIENT_KEY).is_empty();
+            let has_key = [CLIENT_KEY, WORKLOAD]
+                .iter()
+                .any(|it| !values(&account, it).is_empty());
             let has_secret = !secret::list(&account, read, context).await?.is_empty();
             let saml = saml::Settings::prepare(&account, context).await?;
             let secret = if is_public || has_key || has_secret || saml.is_some() {

@@ -33,6 +33,7 @@ pub(super) const GROUP_FILTER: &str = "group_filter";
 pub(super) const SUBJECT: &str = "subject";
 pub(super) const CLIENT_ALIAS: &str = "client_alias";
 pub(super) const CLIENT_KEY: &str = "client_key";
+pub(super) const WORKLOAD: &str = "workload";
 pub(super) const ALLOWS_REGISTRATION: &str = "allows_registration";
 pub(super) const SAML_ENTITY: &str = "saml_entity";
 pub(super) const SAML_ATTRIBUTE: &str = "saml_attribute";
@@ -115,6 +116,8 @@ pub(super) struct SsoAppCliOutput {
     subject: String,
     /// SHA-256 of each client key.
     key_fingerprints: Vec<String>,
+    /// Provider and subject of the tokens that replace a client secret.
+    workloads: Vec<String>,
     /// Whether clients that register themselves get this app's client id.
     registration: bool,
     /// Entity id of an app that uses SAML.
@@ -160,6 +163,7 @@ impl SsoAppCliOutput {
             client_ids: all(CLIENT_ALIAS),
             group_filter: all(GROUP_FILTER),
             key_fingerprints: all(CLIENT_KEY).iter().map(|it| fingerprint(it)).collect(),
+            workloads: all(WORKLOAD),
             redirect_uris: all(REDIRECT_URI),
             logout_uris: all(LOGOUT_URI),
             groups,
@@ -213,6 +217,7 @@ impl SsoAppCliOutput {
         for key in &self.key_fingerprints {
             rows.push("client key", &format!("SHA-256 {key}"));
         }
+        rows.all("workload", &self.workloads);
         for secret in secrets {
             rows.push("client secret", &secret.to_text());
         }

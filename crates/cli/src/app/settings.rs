@@ -9,7 +9,8 @@ use super::{
     machine,
     plan::{Kind, SsoAppChangeOutcome, SsoAppChangePlan, SsoAppRegistrationResult},
     record::{
-        API_ADDRESS, AppGroups, CLIENT_KEY, REDIRECT_URI, call_names, client_id, open_to, values,
+        API_ADDRESS, AppGroups, CLIENT_KEY, REDIRECT_URI, WORKLOAD, call_names, client_id, open_to,
+        values,
     },
     saml,
     snippet::{self, Issuer},
@@ -62,6 +63,8 @@ pub(super) struct SsoAppSettingsOutput {
     pub(super) summary: String,
     #[serde(skip)]
     has_key: bool,
+    #[serde(skip)]
+    has_workload: bool,
 }
 
 impl SsoAppChangeOutcome {
@@ -159,6 +162,7 @@ impl SsoAppSettingsOutput {
             calls: call_names(account, apis),
             resources: resources.cloned().collect(),
             has_key: !values(account, CLIENT_KEY).is_empty(),
+            has_workload: !values(account, WORKLOAD).is_empty(),
             snippet,
             saml: app.saml,
             client_secret: secret,
@@ -206,6 +210,9 @@ impl SsoAppSettingsOutput {
     fn secret_text(&self) -> String {
         match (self.public, self.client_secret.as_str()) {
             (true, _) => "none: the app is public".to_owned(),
+            (false, "") if self.has_workload => {
+                "none needed: it presents a token of its provider".to_owned()
+            }
             (false, "") if self.has_key => "none needed: it has a client key".to_owned(),
             (false, "") => format!("exists; `quorid app secret {}` adds another one", self.name),
             (false, secret) => secret.to_owned(),

@@ -82,6 +82,9 @@ pub(super) struct AppSpec {
     // Otherwise, clap would quote a pasted key as an unknown option.
     #[arg(long = "client-key", value_name = "FILE", allow_hyphen_values = true, help_heading = APIS)]
     pub(super) keys: Option<Vec<PathBuf>>,
+    /// Provider and exact subject of the tokens that replace the client secret; may be given more than once
+    #[arg(long = "workload", value_name = "PROVIDER:SUBJECT", help_heading = APIS)]
+    pub(super) workloads: Option<Vec<String>>,
     /// Value of the claim `roles` for the members of a group; may be given more than once
     #[arg(long = "role", value_name = "NAME=GROUP", value_parser = Grant::parse_role, help_heading = CLAIMS)]
     #[serde(default, deserialize_with = "Grant::table")]

@@ -88,6 +88,10 @@ causes! {
     NoReceiver = "NO_RECEIVER",
     /// An app has not confirmed a change or a test message.
     NotDelivered = "NOT_DELIVERED",
+    /// The directory has no provider with this name.
+    NoProvider = "NO_PROVIDER",
+    /// A provider does not answer, or its settings are wrong.
+    ProviderFailed = "PROVIDER_FAILED",
     /// The writing clients in the tour of `quorid demo` got no acknowledgement in time.
     WritesStandStill = "WRITES_STAND_STILL",
     /// A client in the tour of `quorid demo` was not informed of a new leader in time.

@@ -2,6 +2,7 @@
 
 mod documents;
 mod files;
+mod providers;
 
 use std::{env, process::Command};
 

@@ -76,6 +76,12 @@ fn samples(attribute: &SchemaAttribute) -> Vec<String> {
             OauthSyntax::ClientId => ["CloudDesktop", "https://a.example.org/client.json"],
             OauthSyntax::SamlAttribute => ["mail={email}", "urn:role=a,{roles}"],
             OauthSyntax::PublicKey => [&key, OTHER_CLIENT_KEY],
+            OauthSyntax::ProviderPreset => ["google", "gitlab"],
+            OauthSyntax::ClaimValue => ["hd=example.org", "groups=a, b"],
+            OauthSyntax::LinkingClaim => ["oid=entra-scim", "sub=okta"],
+            OauthSyntax::ProviderClaim => ["gitlab:groups=acme/web", "entra:roles=a, b"],
+            OauthSyntax::Workload => ["k8s:system:serviceaccount:a:b", "ci:repo:Acme/web"],
+            OauthSyntax::Link => panic!("no client sets a link"),
         },
     };
     let number = if attribute.values_max == 1 { 1 } else { 2 };

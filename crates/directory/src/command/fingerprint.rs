@@ -8,6 +8,7 @@ use crate::definition::AttributeProperties;
 use crate::delivery::Control;
 use crate::edit::{AttributeEdit, EditAction};
 use crate::model::Revision;
+use crate::provider::Step;
 use crate::revocation::{HolderName, HolderRevocation};
 use crate::sso::LoginPageAppearance;
 use crate::staged::StagedChangeStep;
@@ -199,6 +200,7 @@ impl Command {
                 }
             }
             Operation::ReportDeliveries(it) => hash.tag(45).number(it.after.0),
+            Operation::Provider(step) => hash.tag(46).provider_step(step),
             Operation::RaiseLevel { to } => hash.tag(12).bytes(to.0.to_be_bytes()),
         };
         hash.finish()
@@ -302,6 +304,7 @@ impl RequestFieldHasher {
             TokenPurpose::DeviceLogin => 6,
             TokenPurpose::SecondFactor(_) => 7,
             TokenPurpose::RememberedDevice => 8,
+            TokenPurpose::ProviderSecret => 9,
         });
         self.text(scope.as_str()).text(label.as_str());
         self.optional_number(*lifetime_ms);
@@ -331,6 +334,31 @@ impl RequestFieldHasher {
             InvitationStep::Report(deliveries) => self
                 .tag(4)
                 .each(deliveries, |hash, it| hash.bytes(it.link.as_bytes())),
+        }
+    }
+
+    fn provider_step(&mut self, step: &Step) -> &mut Self {
+        match step {
+            Step::SetSecret { provider, .. } => self.tag(1).bytes(provider.as_bytes()),
+            Step::Link(link) => self.tag(2).text(&link.key()),
+            Step::Adopt { link, external_id } => self.tag(3).text(&link.key()).text(external_id),
+            Step::Create { link, edits, .. } => self.tag(4).text(&link.key()).edits(edits),
+            Step::Follow {
+                link,
+                group,
+                is_member,
+            } => self
+                .tag(5)
+                .text(&link.key())
+                .bytes(group.as_bytes())
+                .flag(*is_member),
+            Step::LogIn { link, session, .. } => self
+                .tag(6)
+                .text(&link.key())
+                .bytes(session.digest.as_bytes()),
+            Step::Unlink { account, provider } => {
+                self.tag(7).selector(account).bytes(provider.as_bytes())
+            }
         }
     }
 

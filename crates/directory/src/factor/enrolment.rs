@@ -12,6 +12,7 @@ use crate::level::FeatureLevel;
 use crate::members::{DirectoryLimit, check_limit, set_version};
 use crate::model::{ChangeMetadata, Revision, Time};
 use crate::object::{DirectoryObject, ObjectKind};
+use crate::provider::{has_usable_link, links};
 use crate::rejection::Rejection;
 use crate::rights::{Action, check_rights};
 use crate::schema::SECOND_FACTORS;
@@ -85,7 +86,11 @@ impl<V: StateView> OperationExecution<'_, V> {
         let own = tokens.iter().find(|it| it.id == *session);
         if let Some((own, first)) = own.zip(first).filter(|_| is_first) {
             events.push(StateChangeEvent::TokenStored(Box::new(AccountToken {
-                login: LoginMethod::PasswordAnd(first.kind),
+                login: if own.login.is_by_provider() {
+                    LoginMethod::ProviderAnd(first.kind)
+                } else {
+                    LoginMethod::PasswordAnd(first.kind)
+                },
                 ..own.clone()
             })));
         }
@@ -121,7 +126,9 @@ impl<V: StateView> OperationExecution<'_, V> {
         let view = self.view;
         let account = find(view, account)?;
         match self.principal.account() == Some(account.id) {
-            true => check_own_change(view, self.stamp.time, self.principal, &account)?,
+            true => {
+                check_own_change(view, self.stamp.time, self.principal, &account)?;
+            }
             false => {
                 let action = Action::ChangeFactors(&account);
                 self.check_rights(action)?;
@@ -137,11 +144,12 @@ impl<V: StateView> OperationExecution<'_, V> {
                 None => Ok(Execution::unchanged(account)),
             };
         }
-        // Without a password, a passkey is the only way in.
+        // Without a password and a provider, a passkey is the only way in.
         if self.principal.account() == Some(account.id)
             && account.password_version.is_none()
             && !lasting_kinds(&kept).contains(&SecondFactorKind::Passkey)
             && view.level()? >= FeatureLevel::PASSKEY_ACCOUNTS
+            && !has_usable_link(view, self.stamp.time, links(&account))?
         {
             return reject(Rejection::PasswordNeeded {
                 account: account.id,
@@ -191,7 +199,7 @@ pub(super) fn factor_token(
 
 /// Ends the remembered devices of an account, and its sessions and logins to apps except those of the session `kept`.
 /// They began with the password alone, or perhaps with a factor that was stolen.
-fn end_other_logins<V: StateView>(
+pub(crate) fn end_other_logins<V: StateView>(
     view: &V,
     now: Time,
     account: &ObjectId,
@@ -204,13 +212,13 @@ fn end_other_logins<V: StateView>(
     })
 }
 
-/// Checks that a person changes their own second factors in a browser, shortly after a login.
-fn check_own_change<V: StateView>(
+/// Checks that a person changes their own second factors or links in a browser, shortly after a login. Returns the session.
+pub(crate) fn check_own_change<V: StateView>(
     view: &V,
     now: Time,
     principal: &Principal,
     account: &DirectoryObject,
-) -> Result<(), ExecutionError<V::Error>> {
+) -> Result<TokenId, ExecutionError<V::Error>> {
     let action = Action::ChangeFactors(account);
     check_rights(view, now, principal, action)?;
     let session = match principal {
@@ -223,7 +231,8 @@ fn check_own_change<V: StateView>(
             expected: ObjectKind::Person,
             actual: account.kind,
         }),
-        Some(session) => check_factor_change(account, (session.created.time, session.login), now),
+        Some(session) => check_factor_change(account, (session.created.time, session.login), now)
+            .map(|()| session.id),
         None => Err(Rejection::FreshLoginNeeded {
             account: account.id,
         }),

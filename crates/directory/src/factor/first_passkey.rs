@@ -14,6 +14,7 @@ use crate::invitation::has_invited_names;
 use crate::level::FeatureLevel;
 use crate::model::Time;
 use crate::object::{DirectoryObject, ObjectKind};
+use crate::provider::has_link;
 use crate::recorded::HistoryRecord;
 use crate::rejection::Rejection;
 use crate::rights::{Action, PasswordAction};
@@ -22,9 +23,15 @@ use crate::token::{AccountToken, TokenEffect, TokenPurpose, new_token_events};
 use crate::value::AttributeValue;
 use crate::view::{ObjectView, StateView};
 
-/// Whether an account has a password or a second factor.
+/// Whether an account has a password, a second factor or a link to a provider.
 pub fn has_credential(account: &DirectoryObject) -> bool {
-    account.password_version.is_some() || has_second_factor(account)
+    account.password_version.is_some() || has_second_factor(account) || has_link(account)
+}
+
+pub(crate) fn has_passkey(account: &DirectoryObject) -> bool {
+    account
+        .texts(SECOND_FACTORS)
+        .any(|it| it == SecondFactorKind::Passkey.as_str())
 }
 
 /// Whether a person has no way to log in yet. The random password of an account for a new operator is none.
@@ -34,23 +41,27 @@ pub fn is_newcomer<O: ObjectView>(
 ) -> Result<bool, O::Error> {
     Ok(account.kind == ObjectKind::Person
         && !has_second_factor(account)
+        && !has_link(account)
         && (account.password_version.is_none()
             || has_invited_names(account) && objects.last_login(&account.id)?.is_none()))
 }
 
 /// Whether a session may do what others confirm with their password: its account has none, and it began recently with a
-/// passkey.
+/// passkey or at a provider.
 pub(crate) fn replaces_password<O: ObjectView>(
     objects: &O,
     session: &AccountToken,
     now: Time,
 ) -> Result<bool, O::Error> {
     let login = (session.created.time, session.login);
-    Ok(session.login == LoginMethod::Passkey
-        && objects.level()? >= FeatureLevel::PASSKEY_ACCOUNTS
-        && objects.object(&session.account)?.is_some_and(|account| {
-            account.password_version.is_none() && check_factor_change(&account, login, now).is_ok()
-        }))
+    Ok(
+        (session.login == LoginMethod::Passkey || session.login.is_by_provider())
+            && objects.level()? >= FeatureLevel::PASSKEY_ACCOUNTS
+            && objects.object(&session.account)?.is_some_and(|account| {
+                account.password_version.is_none()
+                    && check_factor_change(&account, login, now).is_ok()
+            }),
+    )
 }
 
 impl<V: StateView> OperationExecution<'_, V> {

@@ -6,6 +6,7 @@ use crate::event::StateChangeEvent;
 use crate::execute::{ExecutionError, OperationExecution, RuleResult, find, reject};
 use crate::model::{Revision, Time};
 use crate::planted::{PlantedBug, is_planted};
+use crate::provider::check_linked;
 use crate::rejection::Rejection;
 use crate::rights::Action;
 use crate::settings::DirectorySetting;
@@ -17,7 +18,7 @@ const LOCK_MAX_MS: u64 = 10 * 24 * 60 * 60 * 1_000;
 
 impl<V: StateView> OperationExecution<'_, V> {
     /// Begins a session, unless the code or signature of the login was used before. `principal` has the verified
-    /// password, or names the passkey if the person used nothing else.
+    /// password, or names the provider of the link, or the passkey if the person used nothing else.
     pub(crate) fn log_in(self, login: &SecondFactorLogin) -> RuleResult<V> {
         let view = self.view;
         let (now, id) = (self.stamp.time, login.proof.token);
@@ -35,11 +36,22 @@ impl<V: StateView> OperationExecution<'_, V> {
             {
                 LoginMethod::Passkey
             }
+            (TokenPurpose::SecondFactor(kind), false) if login.link.is_some() => {
+                LoginMethod::ProviderAnd(kind)
+            }
+            (TokenPurpose::RememberedDevice, false) if login.link.is_some() => {
+                LoginMethod::ProviderOnRememberedDevice
+            }
             (TokenPurpose::SecondFactor(kind), false) => LoginMethod::PasswordAnd(kind),
             (TokenPurpose::RememberedDevice, false) => LoginMethod::RememberedDevice,
             _ => return Err(refused(id)),
         };
-        if method != LoginMethod::Passkey {
+        if let Some(link) = &login.link {
+            let (_, linked) = check_linked(view, now, self.principal, link)?;
+            if linked.id != account.id {
+                return Err(refused(id));
+            }
+        } else if method != LoginMethod::Passkey {
             let action = Action::CreateToken(&account, TokenPurpose::Session);
             self.check_rights(action)?;
         }

@@ -40,7 +40,8 @@ pub(super) fn check_token<O: ObjectView>(
         | TokenPurpose::Grant
         | TokenPurpose::DeviceLogin
         | TokenPurpose::SecondFactor(_)
-        | TokenPurpose::RememberedDevice => reject(Rejection::OutOfScope { needed: None }),
+        | TokenPurpose::RememberedDevice
+        | TokenPurpose::ProviderSecret => reject(Rejection::OutOfScope { needed: None }),
     }
 }
 
@@ -112,7 +113,8 @@ fn check_scope<E>(token: &AccountToken, action: Action<'_>) -> Result<(), Execut
             | TokenPurpose::ClientSecret
             | TokenPurpose::DeviceLogin
             | TokenPurpose::SecondFactor(_)
-            | TokenPurpose::RememberedDevice,
+            | TokenPurpose::RememberedDevice
+            | TokenPurpose::ProviderSecret,
         ) => None,
         Action::Change(target, _, password)
             if target.id == token.account && password != PasswordAction::Keep =>

@@ -9,6 +9,7 @@ use crate::history::DirectoryHistoryReader;
 use crate::level::FeatureLevel;
 use crate::model::ChangeAuthor;
 use crate::object::DirectoryObject;
+use crate::provider::has_link;
 use crate::token::TokenPurpose;
 use crate::view::StateView;
 
@@ -39,8 +40,10 @@ pub(crate) fn vouched_after<V: StateView>(
     {
         author = link.created.actor;
     }
-    // A passkey of the stranger would outlast the new password.
-    let vouches = author != ChangeAuthor::Account(account.id) && !has_second_factor(account);
+    // A passkey or a link of the stranger would outlast the new password.
+    let vouches = author != ChangeAuthor::Account(account.id)
+        && !has_second_factor(account)
+        && !has_link(account);
     Ok(if vouches {
         Some(true)
     } else {

@@ -48,6 +48,8 @@ pub const DEFAULT_HOME_PREFIX: &str = "/home/";
 
 /// Number of the attribute for the roles that a group grants to its members.
 pub const ROLE: AttributeNumber = AttributeNumber(22);
+/// Number of the attribute for the ids that SCIM clients have given an object.
+pub const EXTERNAL_ID: AttributeNumber = AttributeNumber(24);
 /// Number of the attribute that disables an account. A disabled account cannot log in.
 pub const DISABLED: AttributeNumber = AttributeNumber(19);
 /// Number of the attribute for the time from which an account can log in.
@@ -126,6 +128,30 @@ pub const SAML_ENTITY: AttributeNumber = AttributeNumber(56);
 pub const SAML_ATTRIBUTE: AttributeNumber = AttributeNumber(57);
 /// Number of the attribute for the id of the key that signs for such an app.
 pub const SAML_KEY: AttributeNumber = AttributeNumber(58);
+/// Number of the attribute for the issuer of a provider. A service account with one is a provider.
+pub const PROVIDER_ISSUER: AttributeNumber = AttributeNumber(59);
+/// Number of the attribute for the preset of a provider.
+pub const PROVIDER_PRESET: AttributeNumber = AttributeNumber(60);
+/// Number of the attribute for this directory's client id at a provider.
+pub const PROVIDER_CLIENT_ID: AttributeNumber = AttributeNumber(61);
+/// Number of the attribute for further scopes that a provider is asked for.
+pub const PROVIDER_SCOPE: AttributeNumber = AttributeNumber(62);
+/// Number of the attribute for the claims that a person needs for a login by a provider.
+pub const PROVIDER_ADMITS: AttributeNumber = AttributeNumber(63);
+/// Number of the attribute that lets a provider create accounts.
+pub const PROVIDER_CREATES: AttributeNumber = AttributeNumber(64);
+/// Number of the attribute for the claim of a provider that equals the external ids of a SCIM client.
+pub const PROVIDER_LINKS_BY: AttributeNumber = AttributeNumber(65);
+/// Number of the attribute for the values of a provider's claim `amr` that count as a second factor.
+pub const PROVIDER_TRUSTED_AMR: AttributeNumber = AttributeNumber(66);
+/// Number of the attribute for the public keys of a provider that the servers cannot reach.
+pub const PROVIDER_KEYS: AttributeNumber = AttributeNumber(67);
+/// Number of the attribute for a person's links to accounts at providers.
+pub const PROVIDER_LINK: AttributeNumber = AttributeNumber(68);
+/// Number of the group attribute for the claims of providers that its members follow.
+pub const FOLLOWS_CLAIM: AttributeNumber = AttributeNumber(69);
+/// Number of the attribute for the subjects at providers whose tokens replace a service's client secret.
+pub const WORKLOAD: AttributeNumber = AttributeNumber(70);
 
 /// The built-in attributes, in the order of their numbers.
 pub(super) fn rows() -> Vec<SchemaAttribute> {
@@ -369,7 +395,56 @@ pub(super) fn rows() -> Vec<SchemaAttribute> {
         },
         of_clients(57, "saml_attribute", Oauth(OauthSyntax::SamlAttribute), 32),
         of_clients(58, "saml_key", AttributeSyntax::Line { bytes_max: 16 }, 1),
+        SchemaAttribute {
+            indexed: true,
+            ..of_providers(59, "provider_issuer", AttributeSyntax::WebAddress, 1)
+        },
+        of_providers(60, "provider_preset", Oauth(OauthSyntax::ProviderPreset), 1),
+        of_providers(61, "provider_client_id", Oauth(OauthSyntax::ClientId), 1),
+        of_providers(62, "provider_scope", Oauth(OauthSyntax::ClientId), 16),
+        of_providers(63, "provider_admits", Oauth(OauthSyntax::ClaimValue), 64),
+        of_providers(64, "provider_creates", AttributeSyntax::Flag, 1),
+        of_providers(65, "provider_links_by", Oauth(OauthSyntax::LinkingClaim), 1),
+        of_providers(
+            66,
+            "provider_trusted_amr",
+            AttributeSyntax::Line { bytes_max: 128 },
+            8,
+        ),
+        of_providers(
+            67,
+            "provider_keys",
+            AttributeSyntax::Text { bytes_max: 16_384 },
+            1,
+        ),
+        SchemaAttribute {
+            kinds: ObjectKind::PERSONS,
+            unique: true,
+            changed_by: WriteAccess::Server,
+            ..of_providers(68, "provider_link", Oauth(OauthSyntax::Link), 16)
+        },
+        SchemaAttribute {
+            kinds: ObjectKind::GROUPS,
+            indexed: true,
+            ..of_providers(69, "follows_claim", Oauth(OauthSyntax::ProviderClaim), 16)
+        },
+        of_providers(70, "workload", Oauth(OauthSyntax::Workload), 16),
     ]
+}
+
+/// An attribute that decides who gets in by a provider. Only staff read it.
+fn of_providers(
+    number: u32,
+    name: &'static str,
+    syntax: AttributeSyntax,
+    values_max: usize,
+) -> SchemaAttribute {
+    SchemaAttribute {
+        values_max,
+        level: FeatureLevel::PROVIDERS,
+        read_by: ReadAccess::Staff,
+        ..of_apps(number, name, syntax)
+    }
 }
 
 /// An attribute of apps that get deliveries. Only staff read it, because some URLs contain a key.

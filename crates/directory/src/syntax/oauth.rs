@@ -2,7 +2,7 @@
 
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 
-use super::{ValueError, all, shape, uri, within};
+use super::{ValueError, all, provider, shape, uri, within};
 use crate::claim::Subject;
 use crate::name::LoginName;
 
@@ -63,10 +63,22 @@ pub enum OauthSyntax {
     PublicKey,
     /// The name of an attribute in SAML, `=`, and its value, which may have one claim in braces.
     SamlAttribute,
+    /// The name of a preset for providers.
+    ProviderPreset,
+    /// The name of a provider's claim, `=`, and a value.
+    ClaimValue,
+    /// The name of a provider's claim, `=`, and the name of a SCIM client.
+    LinkingClaim,
+    /// The login name of a provider, a colon, and a [`ClaimValue`](Self::ClaimValue).
+    ProviderClaim,
+    /// The login name of a provider, a colon, and a subject. Its case matters.
+    Workload,
+    /// A [`Link`](crate::provider::Link).
+    Link,
 }
 
 impl OauthSyntax {
-    pub(super) const ALL: [Self; 8] = [
+    pub(super) const ALL: [Self; 14] = [
         Self::ApiAddress,
         Self::Scope,
         Self::Grant,
@@ -75,6 +87,12 @@ impl OauthSyntax {
         Self::ClientId,
         Self::PublicKey,
         Self::SamlAttribute,
+        Self::ProviderPreset,
+        Self::ClaimValue,
+        Self::LinkingClaim,
+        Self::ProviderClaim,
+        Self::Workload,
+        Self::Link,
     ];
 
     pub(super) const fn name(self) -> &'static str {
@@ -87,16 +105,29 @@ impl OauthSyntax {
             Self::ClientId => "client_id",
             Self::PublicKey => "public_key",
             Self::SamlAttribute => "saml_attribute",
+            Self::ProviderPreset => "provider_preset",
+            Self::ClaimValue => "claim_value",
+            Self::LinkingClaim => "linking_claim",
+            Self::ProviderClaim => "provider_claim",
+            Self::Workload => "workload",
+            Self::Link => "provider_link",
         }
     }
 
     pub(super) const fn bytes_max(self) -> usize {
         match self {
-            Self::Subject => 16,
+            Self::Subject | Self::ProviderPreset => 16,
             Self::Scope => 64,
-            Self::ApiAddress | Self::Grant | Self::Claim | Self::ClientId | Self::SamlAttribute => {
-                512
-            }
+            Self::ApiAddress
+            | Self::Grant
+            | Self::Claim
+            | Self::ClientId
+            | Self::SamlAttribute
+            | Self::ClaimValue
+            | Self::LinkingClaim
+            | Self::ProviderClaim
+            | Self::Workload
+            | Self::Link => 512,
             Self::PublicKey => 2048,
         }
     }
@@ -142,6 +173,12 @@ impl OauthSyntax {
                 Ok(text.to_owned())
             }
             Self::PublicKey => public_key(text),
+            Self::ProviderPreset => provider::preset(text),
+            Self::ClaimValue => provider::claim_value(text),
+            Self::LinkingClaim => provider::linking_claim(text),
+            Self::ProviderClaim => provider::provider_claim(text),
+            Self::Workload => provider::workload(text),
+            Self::Link => provider::link(text),
             Self::SamlAttribute => {
                 all(text, SAML_ATTRIBUTE, |c| c == ' ' || c.is_ascii_graphic())?;
                 let (name, value) = text.split_once('=').unwrap_or_default();
@@ -156,8 +193,12 @@ impl OauthSyntax {
         }
     }
 
-    /// Comparison key of a value. Clients normalise the address of an API in different ways.
+    /// Comparison key of a value. Clients normalise the address of an API in different ways, and the label of a link does not
+    /// identify it.
     pub(super) fn key(self, text: &str) -> Vec<u8> {
+        if self == Self::Link {
+            return text.split(' ').next().unwrap_or_default().into();
+        }
         let parts = text.split_once("://").filter(|_| self == Self::ApiAddress);
         let Some((scheme, rest)) = parts else {
             return text.into();

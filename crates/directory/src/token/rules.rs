@@ -95,7 +95,8 @@ impl<V: StateView> OperationExecution<'_, V> {
         Ok(self.directory_result(None, events))
     }
 
-    fn recorded(
+    /// The result of a change of tokens. The history records those in `tokens`.
+    pub(crate) fn recorded(
         self,
         mut account: DirectoryObject,
         tokens: Vec<TokenEffect>,
@@ -119,12 +120,12 @@ impl<V: StateView> OperationExecution<'_, V> {
 /// gets a new secret and login time, and the apps that were opened in it keep their access.
 pub(crate) fn continues_session<V: StateView>(
     view: &V,
-    principal: &Principal,
+    owner: Option<ObjectId>,
     stored: &AccountToken,
     new: &NewTokenSpec,
 ) -> Result<bool, V::Error> {
     Ok([stored.purpose, new.purpose] == [TokenPurpose::Session; 2]
-        && principal.account() == Some(stored.account)
+        && owner == Some(stored.account)
         && view.level()? >= FeatureLevel::CONTINUED_SESSIONS)
 }
 
@@ -208,7 +209,10 @@ fn replaced_tokens<E>(
     others.retain(|token| token.purpose == new.purpose && token.id != new.id);
     let mut ended: Vec<_> = expired.iter().map(|token| token.id).collect();
     match new.purpose {
-        TokenPurpose::Program | TokenPurpose::ClientSecret | TokenPurpose::SecondFactor(_) => {
+        TokenPurpose::Program
+        | TokenPurpose::ClientSecret
+        | TokenPurpose::SecondFactor(_)
+        | TokenPurpose::ProviderSecret => {
             check_limit(DirectoryLimit::Tokens, others.len() + 1)?;
         }
         // Anybody can begin the login of a device. The address with the most of them loses one, so that it cannot cancel
@@ -332,7 +336,8 @@ pub fn end_sessions<V: StateView>(
         TokenPurpose::Program
         | TokenPurpose::ClientSecret
         | TokenPurpose::DeviceLogin
-        | TokenPurpose::SecondFactor(_) => false,
+        | TokenPurpose::SecondFactor(_)
+        | TokenPurpose::ProviderSecret => false,
     })
 }
 
@@ -383,7 +388,10 @@ fn removed(id: TokenId) -> StateChangeEvent {
 /// often an account changed, so recording these would reveal the account's activity.
 fn change(token: &AccountToken, created: bool) -> Option<TokenEffect> {
     let is_change = match token.purpose {
-        TokenPurpose::Program | TokenPurpose::ClientSecret | TokenPurpose::SecondFactor(_) => true,
+        TokenPurpose::Program
+        | TokenPurpose::ClientSecret
+        | TokenPurpose::SecondFactor(_)
+        | TokenPurpose::ProviderSecret => true,
         TokenPurpose::PasswordLink => token.created.actor != ChangeAuthor::Unauthenticated,
         TokenPurpose::Session
         | TokenPurpose::Grant

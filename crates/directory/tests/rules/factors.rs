@@ -93,6 +93,7 @@ impl FactorTestDirectory {
             session: token(self.last_session, TokenPurpose::Session),
             device: device.map(|number| token(number, TokenPurpose::RememberedDevice)),
             confirms: false,
+            link: None,
         };
         self.run(principal, Operation::LogIn(Box::new(login)))?;
         Ok(self.last_session)

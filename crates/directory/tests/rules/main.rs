@@ -18,6 +18,7 @@ mod levels;
 mod locks;
 mod numbers;
 mod password_links;
+mod providers;
 mod references;
 mod requests;
 mod revert;

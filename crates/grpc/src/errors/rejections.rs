@@ -70,6 +70,7 @@ pub(super) fn describe(rejection: &Rejection) -> GrpcErrorInfo {
         Rejection::AppNotOpen { app } => {
             info(PermissionDenied, Reason::NotPermitted).with("account_id", app)
         }
+        Rejection::Provider(_) => info(PermissionDenied, Reason::NotPermitted),
         Rejection::SecondFactorNeeded { .. }
         | Rejection::FreshLoginNeeded { .. }
         | Rejection::FactorRefused { .. }

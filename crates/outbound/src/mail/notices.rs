@@ -93,6 +93,8 @@ fn subject_id(change: CredentialChange) -> &'static str {
         CredentialChange::FactorAdded => "notice-factor-added",
         CredentialChange::FactorRemoved => "notice-factor-removed",
         CredentialChange::RecoveryCodes => "notice-recovery-codes",
+        CredentialChange::Linked => "providers-notice-linked",
+        CredentialChange::Unlinked => "providers-notice-unlinked",
         CredentialChange::Address => "notice-address",
     }
 }

@@ -191,6 +191,8 @@ impl RunningServer {
             };
             tokio::spawn(backups.run())
         });
+        let apps =
+            http_client::Client::new(network, Some(tls.client_config_apps(public_authorities)?));
         let service = DirectoryService::new(
             node.clone(),
             config.access,
@@ -198,6 +200,7 @@ impl RunningServer {
             passwords,
             Arc::clone(&clock),
             entropy,
+            apps.clone(),
         )
         .with_audit_log(audit.clone());
         let service = Arc::new(service);
@@ -211,8 +214,6 @@ impl RunningServer {
         );
         service.rotate_signing_keys_when_due(Arc::clone(&threads));
         drop(threads.connection_runtime().spawn(service.pass_deadlines()));
-        let apps =
-            http_client::Client::new(network, Some(tls.client_config_apps(public_authorities)?));
         let dispatcher = Dispatcher {
             service: Arc::downgrade(&service),
             client: apps.clone(),

@@ -21,6 +21,7 @@ mod login_page;
 mod logout;
 mod one_grant;
 mod prompts;
+mod providers;
 mod refresh;
 mod stale_reads;
 mod testbed;

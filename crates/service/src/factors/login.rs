@@ -4,7 +4,7 @@ use quorid_directory::{
     AccountToken, DirectoryObject, DirectorySetting, FeatureLevel, LoginRequirement, NewTokenSpec,
     ObjectId, ObjectSelector, ObjectView as _, Operation, PresentedToken, Principal, Rejection,
     SecondFactorKind, SecondFactorLogin, SecondFactorProof, StateView as _, TokenId, TokenLabel,
-    TokenPurpose, TokenScope, has_second_factor,
+    TokenPurpose, TokenScope, has_second_factor, provider::Link,
 };
 use quorid_factors::{PasskeyAssertion, PasskeyChallenge, RecoveryCode, TotpSeed, is_totp_code};
 use subtle::ConstantTimeEq as _;
@@ -37,7 +37,7 @@ pub struct BrowserStateAtLogin {
     pub receipt: String,
 }
 
-/// Result of a correct password at a login in a browser.
+/// Result of a correct password at a login in a browser, or of a provider in its place.
 #[derive(Debug)]
 pub enum PasswordLoginOutcome {
     /// The login is complete.
@@ -92,6 +92,24 @@ pub enum SecondFactorAnswer<'a> {
     },
 }
 
+/// Proof of the first step of a login: a password, a provider, or a passkey alone.
+pub(super) struct FirstStep {
+    pub(super) account: ObjectId,
+    pub(super) principal: Principal,
+    /// The link, if the principal is a provider.
+    pub(super) link: Option<Link>,
+}
+
+impl FirstStep {
+    fn without_link(account: ObjectId, principal: Principal) -> Self {
+        Self {
+            account,
+            principal,
+            link: None,
+        }
+    }
+}
+
 impl Factors<'_> {
     /// Checks the password of a person in a browser. Begins a session, unless the account has a second factor and the
     /// browser is not remembered.
@@ -121,7 +139,8 @@ impl Factors<'_> {
                 return Ok(PasswordLoginOutcome::SecondFactorNeeded(sealed));
             };
             let way = LoginWay::RememberedDevice;
-            let session = self.conclude(caller, principal, account, (way, Ok(proof)), browser);
+            let first = FirstStep::without_link(account, principal);
+            let session = self.conclude(caller, first, (way, Ok(proof)), browser);
             return Ok(PasswordLoginOutcome::LoggedIn(session.await?));
         }
         let (session, token) = self.new_session_token(&account, browser)?;
@@ -151,7 +170,7 @@ impl Factors<'_> {
     }
 
     /// Finds a valid remembered device of the account among the tokens in a browser's cookies.
-    fn remembered_device(
+    pub(super) fn remembered_device(
         self,
         account: &ObjectId,
         presented: &[PresentedToken],
@@ -231,11 +250,16 @@ impl Factors<'_> {
         })
     }
 
-    /// Returns the account whose password was right at the first step of a login, and its principal.
+    /// Returns the account that has passed the first step of a login, and the proof.
     fn verified_account(
         self,
         verified: &str,
-    ) -> Result<(DirectoryObject, Principal), SecondFactorError> {
+    ) -> Result<(DirectoryObject, FirstStep), SecondFactorError> {
+        if let Ok(state) = self.open_step(SecondFactorStep::ProviderVerified, verified) {
+            return self
+                .verified_by_provider(&state)?
+                .ok_or(SecondFactorError::Expired);
+        }
         let state = self.open_step(SecondFactorStep::PasswordVerified, verified)?;
         let id = state.account.ok_or(SecondFactorError::Expired)?;
         let password = state.revision;
@@ -245,7 +269,10 @@ impl Factors<'_> {
                 && has_second_factor(it)
         });
         let account = account.ok_or(SecondFactorError::Expired)?;
-        Ok((account, Principal::Account { id, password }))
+        Ok((
+            account,
+            FirstStep::without_link(id, Principal::Account { id, password }),
+        ))
     }
 
     /// Completes a login by a second factor. `verified` is the text from [`PasswordLoginOutcome::SecondFactorNeeded`].
@@ -257,12 +284,13 @@ impl Factors<'_> {
         browser: &BrowserStateAtLogin,
     ) -> Result<NewBrowserSession, SecondFactorError> {
         self.service.read_barrier(caller).await?;
-        let (account, principal) = self.verified_account(verified)?;
+        let (account, first) = self.verified_account(verified)?;
         let tokens = self.service.node.read()?.tokens_of(&account.id)?;
         let (way, proof) = match answer {
             SecondFactorAnswer::Code(code) if is_totp_code(code) => (
                 LoginWay::PasswordAndCode,
-                self.verify_totp(caller, &principal, &tokens, code).await,
+                self.verify_totp(caller, &first.principal, &tokens, code)
+                    .await,
             ),
             SecondFactorAnswer::Code(code) => (
                 LoginWay::PasswordAndRecoveryCode,
@@ -290,8 +318,11 @@ impl Factors<'_> {
             self.service
                 .login_refused(caller, &account, &error.to_string());
         }
-        self.conclude(caller, principal, account.id, (way, proof), browser)
-            .await
+        let way = first
+            .link
+            .as_ref()
+            .map_or(way, |_| LoginWay::ProviderAndFactor);
+        self.conclude(caller, first, (way, proof), browser).await
     }
 
     /// Logs a person in by a passkey alone, which must have verified the person.
@@ -326,23 +357,23 @@ impl Factors<'_> {
         let proof =
             proof.inspect_err(|it| logins.factor_checked(caller, account, way, Some(it)))?;
         let id = proof.token;
-        let principal = Principal::Token { id, account };
-        self.conclude(caller, principal, account, (way, Ok(proof)), browser)
+        let first = FirstStep::without_link(account, Principal::Token { id, account });
+        self.conclude(caller, first, (way, Ok(proof)), browser)
             .await
     }
 
     /// Begins the session if the factor was right, and records the outcome of the login.
-    async fn conclude(
+    pub(super) async fn conclude(
         self,
         caller: &Caller,
-        principal: Principal,
-        account: ObjectId,
+        first: FirstStep,
         (way, proof): (LoginWay, Result<SecondFactorProof, SecondFactorError>),
         browser: &BrowserStateAtLogin,
     ) -> Result<NewBrowserSession, SecondFactorError> {
+        let account = first.account;
         let session = match proof {
             Ok(proof) => {
-                let session = self.log_in_with(caller, principal, account, proof, browser);
+                let session = self.log_in_with(caller, first, proof, browser);
                 session.await.map_err(SecondFactorError::from)
             }
             Err(error) => Err(error),
@@ -414,8 +445,11 @@ impl Factors<'_> {
     async fn log_in_with(
         self,
         caller: &Caller,
-        principal: Principal,
-        account: ObjectId,
+        FirstStep {
+            account,
+            principal,
+            link,
+        }: FirstStep,
         proof: SecondFactorProof,
         browser: &BrowserStateAtLogin,
     ) -> Result<NewBrowserSession, ServiceError> {
@@ -435,6 +469,7 @@ impl Factors<'_> {
             proof,
             session,
             device,
+            link,
             confirms: level >= FeatureLevel::CONFIRMED_FACTORS
                 && self.is_receipt_of(&browser.receipt, &account)?,
         }));
@@ -449,7 +484,7 @@ impl Factors<'_> {
         })
     }
 
-    fn new_session_token(
+    pub(super) fn new_session_token(
         self,
         account: &ObjectId,
         browser: &BrowserStateAtLogin,

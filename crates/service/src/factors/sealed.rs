@@ -13,6 +13,9 @@ use crate::{Issuer, SsoAvailability};
 pub(super) enum SecondFactorStep {
     /// The password was right, and the second factor is missing.
     PasswordVerified,
+    /// A provider has replaced the password, and the second factor is missing. The data is the id of the provider's secret,
+    /// and the link.
+    ProviderVerified,
     PasskeyLogin,
     PasskeyEnrolment,
     /// A newcomer makes a passkey at a password link. The data begins with the id of the link.
@@ -26,6 +29,7 @@ impl SecondFactorStep {
     fn purpose(self) -> &'static str {
         match self {
             Self::PasswordVerified => "verified password",
+            Self::ProviderVerified => "verified provider",
             Self::PasskeyLogin => "passkey login",
             Self::PasskeyEnrolment => "passkey enrolment",
             Self::FirstPasskey => "first passkey",
@@ -36,7 +40,7 @@ impl SecondFactorStep {
 
     fn lifetime_ms(self) -> u64 {
         match self {
-            Self::PasswordVerified => 10 * 60 * 1_000,
+            Self::PasswordVerified | Self::ProviderVerified => 10 * 60 * 1_000,
             Self::PasskeyLogin
             | Self::PasskeyEnrolment
             | Self::FirstPasskey
@@ -58,7 +62,7 @@ pub(super) struct SecondFactorStepState {
 
 impl Factors<'_> {
     /// Returns the issuer, whose cluster secret and host name second factors need.
-    pub(super) fn issuer(self) -> Result<Arc<Issuer>, SecondFactorError> {
+    pub(crate) fn issuer(self) -> Result<Arc<Issuer>, SecondFactorError> {
         match self.service.sso().availability()? {
             SsoAvailability::Ready(sso) => Ok(sso),
             SsoAvailability::Off => Err(SecondFactorError::NotSetUp),

@@ -57,6 +57,8 @@ labelled! {
         PasswordAndCode: "password_and_code", "password and code";
         PasswordAndRecoveryCode: "password_and_recovery_code", "password and recovery code";
         RememberedDevice: "remembered_device", "password on a remembered device";
+        Provider: "provider", "provider";
+        ProviderAndFactor: "provider_and_factor", "provider and second factor";
         Token: "token", "token";
         ClientSecret: "client_secret", "client secret";
         Session: "session", "session";
@@ -81,6 +83,7 @@ labelled! {
         PasskeyRefused: "passkey_refused", "invalid response of the passkey";
         WrongToken: "wrong_token", "wrong token";
         TokenExpired: "token_expired", "token expired";
+        NotAdmitted: "not_admitted", "lacks a claim that the provider needs";
         NotInGroup: "not_in_group", "in no group that opens the app";
         NoMailAddress: "no_mail_address", "app needs a mail address";
         NotVouched: "not_vouched", "account created or taken without a login";

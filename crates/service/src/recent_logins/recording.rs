@@ -155,6 +155,7 @@ fn way_of(purpose: TokenPurpose) -> Option<LoginWay> {
         | TokenPurpose::Grant
         | TokenPurpose::DeviceLogin
         | TokenPurpose::SecondFactor(_)
-        | TokenPurpose::RememberedDevice => None,
+        | TokenPurpose::RememberedDevice
+        | TokenPurpose::ProviderSecret => None,
     }
 }

@@ -117,7 +117,7 @@ impl Sso<'_> {
         Ok(token.id)
     }
 
-    /// Verifies an assertion and uses it up. Returns the id of its key.
+    /// Verifies an assertion and uses it up, unless it is the token of a workload. Returns the id of the credential.
     async fn use_assertion(
         self,
         caller: &Caller,
@@ -125,6 +125,13 @@ impl Sso<'_> {
         app: &SsoApp,
         assertion: &ClientAssertion,
     ) -> Result<String, GrantError> {
+        if let Some(token) = assertion.workload() {
+            return self
+                .service
+                .providers()
+                .verify_workload(sso, &app.account, &token)
+                .await;
+        }
         let keys: Vec<_> = keys(&app.account).collect();
         let verified = assertion.verify(&sso.issuer, &keys, self.service.clock.now().0)?;
         let assertion = Assertion::new(&app.id, &verified.id, Time(verified.expires_at_ms));
@@ -140,7 +147,7 @@ impl Sso<'_> {
         Ok(verified.key_id)
     }
 
-    /// Whether a machine still has the client secret or the key with this id.
+    /// Whether a machine still has the client secret, the key or the workload with this id.
     pub(super) fn has_credential(
         self,
         view: &ReadView,
@@ -148,7 +155,8 @@ impl Sso<'_> {
         id: &str,
     ) -> Result<bool, Fault> {
         let Ok(secret) = id.parse() else {
-            return Ok(keys(machine).any(|key| key.id() == id));
+            return Ok(keys(machine).any(|key| key.id() == id)
+                || self.service.providers().has_workload(view, machine, id)?);
         };
         let now = self.service.clock.now();
         Ok(view

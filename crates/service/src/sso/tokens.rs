@@ -142,14 +142,23 @@ impl Sso<'_> {
             }
             LoginMethod::PasswordAnd(SecondFactorKind::Passkey) => vec!["pwd", "hwk"],
             LoginMethod::Passkey => vec!["hwk", "user"],
+            // RFC 8176 has no value for another provider. This is the one of Entra ID.
+            LoginMethod::Provider
+            | LoginMethod::ProviderOnRememberedDevice
+            | LoginMethod::TrustedProvider => vec!["fed"],
+            LoginMethod::ProviderAnd(SecondFactorKind::Totp | SecondFactorKind::RecoveryCode) => {
+                vec!["fed", "otp"]
+            }
+            LoginMethod::ProviderAnd(SecondFactorKind::Passkey) => vec!["fed", "hwk"],
         };
-        if login.is_multi_factor()
-            && matches!(
-                self.service
-                    .factors()
-                    .count_as_mfa(app, &active.token.account),
-                Ok(true)
-            )
+        if login == LoginMethod::TrustedProvider
+            || login.is_multi_factor()
+                && matches!(
+                    self.service
+                        .factors()
+                        .count_as_mfa(app, &active.token.account),
+                    Ok(true)
+                )
         {
             methods.push("mfa");
         }

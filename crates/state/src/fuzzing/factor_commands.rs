@@ -92,6 +92,7 @@ fn log_in(factor: u8) -> Operation {
         session: token(10 + factor, TokenPurpose::Session),
         device: Some(token(20 + factor, TokenPurpose::RememberedDevice)),
         confirms: false,
+        link: None,
     }))
 }
 

@@ -5,7 +5,7 @@ mod activity;
 
 use quorid_directory::{
     DEPARTMENT, DISABLED, DirectoryObject, MAIL, ObjectKind, ObjectSelector, REAL_NAME, Role,
-    has_second_factor, is_oauth_client,
+    has_second_factor, is_oauth_client, provider::is_provider,
 };
 use quorid_languages::Language;
 use quorid_service::{AllowedObjectActions, Reader, ServiceError};
@@ -73,6 +73,9 @@ fn with_links(
         page = page
             .link("History", Url::History(at))
             .link("Tokens", Url::Tokens(account.id));
+    }
+    if is_provider(account) && visit.has(Role::Operator) {
+        page = page.link("Provider", Url::Provider(account.login_name()));
     }
     if is_oauth_client(account) && visit.has(Role::Operator) {
         let kind = apps::Kind::all_of(account)[0];

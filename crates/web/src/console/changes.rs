@@ -259,6 +259,7 @@ fn of_object(
             TokenPurpose::SecondFactor(SecondFactorKind::RecoveryCode) => {
                 format!("Recovery codes {done}")
             }
+            TokenPurpose::ProviderSecret => format!("Secret at the provider {done}"),
             TokenPurpose::Program
             | TokenPurpose::RememberedDevice
             | TokenPurpose::Session

@@ -1,5 +1,5 @@
 //! Confirmation of changes that outlive a session, so that nobody else can make them at an unattended browser. A visitor
-//! enters their password again. One who has no password logs in again with a passkey.
+//! enters their password again. One who has no password logs in again.
 
 use quorid_directory::{ClearTextPassword, LoginName, check_factor_change};
 use quorid_runtime::access::AccessDenied;
@@ -8,6 +8,7 @@ use quorid_service::{Caller, LoginCredentials, ServiceError};
 use super::{
     deliveries::DeliveryRoute,
     members::WebConsoleClusterPage,
+    providers::ProviderRoute,
     routes::{ObjectRoute, Route},
     visit::Visit,
 };
@@ -28,7 +29,7 @@ pub(super) fn field(visit: &Visit) -> Option<HtmlFormField> {
     })
 }
 
-/// Returns the client of a confirmed form: authenticated by the password in it, or by a recent login with a passkey.
+/// Returns the client of a confirmed form: authenticated by the password in it, or by a recent login without one.
 pub(super) fn caller(visit: &Visit) -> Result<Caller, ServiceError> {
     let (service, user) = (visit.service(), &visit.visitor);
     if !visit.has_password() {
@@ -58,8 +59,10 @@ pub(super) fn login_first(visit: &Visit, route: Route) -> Option<String> {
         | Route::ChangeOwnPassword
         | Route::NewApp(_)
         | Route::CreateApp(_)
+        | Route::Providers(ProviderRoute::One)
         | Route::Cluster(WebConsoleClusterPage::Change(_))
         | Route::Object(ObjectRoute::ChangeTokens) => path,
+        Route::Providers(ProviderRoute::New) => "providers",
         Route::Deliveries(DeliveryRoute::New) => "deliveries",
         Route::Object(ObjectRoute::ChangeClientSecrets)
         | Route::Deliveries(DeliveryRoute::Secret) => path.rsplit_once('/')?.0,

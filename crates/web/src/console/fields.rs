@@ -23,7 +23,7 @@ use crate::html::{
 pub(super) const ZONE_FIELD: &str = "zone";
 
 /// The sections of the form of an account or group, each with its attributes. The last one takes all others.
-const SECTIONS: [(&str, &[&str]); 9] = [
+const SECTIONS: [(&str, &[&str]); 10] = [
     (
         "Name",
         &[
@@ -54,6 +54,7 @@ const SECTIONS: [(&str, &[&str]); 9] = [
             "needs_fresh_login",
             "may_join",
             "longest_membership",
+            "follows_claim",
         ],
     ),
     (
@@ -68,6 +69,7 @@ const SECTIONS: [(&str, &[&str]); 9] = [
             "calls_api",
             "client_alias",
             "client_key",
+            "workload",
             "allows_registration",
         ],
     ),
@@ -82,6 +84,20 @@ const SECTIONS: [(&str, &[&str]); 9] = [
             "scim_adopts",
             "scim_deletes",
             "webhook_address",
+        ],
+    ),
+    (
+        "Provider",
+        &[
+            "provider_issuer",
+            "provider_preset",
+            "provider_client_id",
+            "provider_scope",
+            "provider_admits",
+            "provider_creates",
+            "provider_links_by",
+            "provider_trusted_amr",
+            "provider_keys",
         ],
     ),
     ("Other", &[]),
@@ -369,6 +385,12 @@ fn oauth_help(row: &SchemaAttribute) -> Option<&'static str> {
         "client_key" => {
             "For private_key_jwt instead of a client secret: RSA or P-256. Paste blocks that begin with -----BEGIN PUBLIC \
              KEY-----."
+        }
+        "workload" => {
+            "A provider and one exact subject, whose tokens replace the client secret, such as k8s:system:serviceaccount:shop:billing."
+        }
+        "follows_claim" => {
+            "PROVIDER:CLAIM=VALUE, such as gitlab:groups=acme/web. People join and leave the group when they log in by that provider."
         }
         "allows_registration" => {
             "For an app without a secret, such as an MCP client. The program must use redirect URIs of this app, and each \

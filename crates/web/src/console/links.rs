@@ -1,5 +1,5 @@
 //! Password links: one-time links with which the owner of an account sets a new password without a login. A person
-//! who has no way to log in yet may choose a passkey instead.
+//! who has no way to log in yet may choose a passkey or a provider instead.
 //!
 //! Opening a password link does not use it up, because mail scanners open links too. Only sending the form does. If the
 //! response is lost, the form can be sent again: the link is invalid then, but the password in the form is the current
@@ -7,7 +7,7 @@
 
 use std::{fmt::Display, sync::Arc};
 
-use http::{HeaderMap, StatusCode};
+use http::{HeaderMap, StatusCode, request::Parts};
 use quorid_directory::{
     AttributeEdit, DirectoryObject, LOCALE, LoginName, MAIL, ObjectSelector, PresentedToken,
     REAL_NAME, RealName, TokenPurpose, has_credential,
@@ -19,18 +19,18 @@ use quorid_outbound::mail::{MailClient, MailError};
 use quorid_service::{
     Caller, ChangeRequest, LoginCredentials, NewTokenWithSecret, PasswordChange,
     PasswordResetLinkAccount, PasswordResetLinkMail, SecondFactorError, ServiceError,
-    SsoAvailability, TokenCreationRequest,
+    SsoAvailability, TokenCreationRequest, providers::Intent,
 };
 
 use super::{Reply, new_password, objects::path, own, password_reset, visit::Visit};
 use crate::{
     Web,
     html::{
-        forms::FormValues,
+        forms::{FormValues, is_same_origin},
         page::{FormInputType, HtmlFormField, Page, PageForm, PageSection, PasskeyFormAction},
         problem,
     },
-    login::{self, LoginFormOutcome, LoginForms, session},
+    login::{self, LoginFormOutcome, LoginForms, providers, session},
     url::Url,
 };
 
@@ -38,6 +38,8 @@ use crate::{
 const BY_MAIL: &str = "mail";
 /// Hidden field of the form for a first password. A form that is sent again comes without a valid link to tell that.
 const FIRST: &str = "first";
+/// Query parameter with the provider that a newcomer has chosen.
+const PROVIDER: &str = "provider";
 
 /// Creates the section on an account's page in which a visitor can create a password link.
 pub(super) fn section(visit: &Visit, account: &DirectoryObject) -> PageSection {
@@ -141,10 +143,11 @@ async fn send(
 pub(super) async fn follow(
     web: &Arc<Web>,
     caller: Caller,
-    headers: &HeaderMap,
-    path: &str,
+    parts: &Parts,
+    (path, query): (&str, &FormValues),
     form: Option<FormValues>,
 ) -> Result<Reply, ServiceError> {
+    let headers = &parts.headers;
     let (kind, in_path) = path.split_once('/').unwrap_or((path, ""));
     let code = form.as_ref().map_or(in_path, |form| form.get("code"));
     let holder = match PresentedToken::parse(code) {
@@ -169,6 +172,10 @@ pub(super) async fn follow(
         with_names: kind == WELCOME,
     };
     match &form {
+        // Another site could otherwise have a visitor's account at the provider linked to the holder of its link.
+        None if query.find(PROVIDER).is_some() && is_same_origin(headers, &parts.uri) => Ok(link
+            .go_to_provider(&caller, headers, query.get(PROVIDER))
+            .await),
         None => link.page(&FormValues::default()).map(Reply::Page),
         Some(form) if has_passkey(form) => link.add_passkey(&caller, headers, form).await,
         Some(form) => link.set_password(caller, given, headers, form).await,
@@ -267,6 +274,26 @@ impl OpenLink<'_> {
         }
     }
 
+    async fn go_to_provider(&self, caller: &Caller, headers: &HeaderMap, name: &str) -> Reply {
+        let next = login_forms(self.web, self.language, headers, true).next;
+        match providers::depart(
+            self.web,
+            (caller, headers),
+            name,
+            Intent::Accept(&self.holder),
+            &next,
+        )
+        .await
+        {
+            Ok((url, cookies)) => Reply::To(url).with_cookies(cookies),
+            Err(error) => Reply::Page(providers::failure(self.language, &error, &self.path())),
+        }
+    }
+
+    fn path(&self) -> String {
+        format!("{}/{}", Url::NewPassword, self.code)
+    }
+
     /// Returns the edits for the names in the form, or an error message.
     fn names(&self, form: &FormValues) -> Result<Vec<AttributeEdit>, String> {
         let invalid =
@@ -342,7 +369,14 @@ impl OpenLink<'_> {
         } else {
             Url::NewPassword
         };
-        Ok(self.heading().section(section.form(PageForm {
+        let mut page = self.heading();
+        if !has_credential(account) && !self.with_names {
+            page.sections
+                .extend(providers::buttons(self.web, language, |name| {
+                    format!("{}?{PROVIDER}={name}", self.path())
+                }));
+        }
+        Ok(page.section(section.form(PageForm {
             to: url.into(),
             hidden,
             username,

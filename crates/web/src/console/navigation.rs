@@ -57,6 +57,7 @@ pub(super) fn groups(visit: &Visit) -> Vec<NavigationGroup> {
     let site = [
         ("Roles", Icon::Star, Url::Roles, operates),
         ("Login rules", Icon::Shield, Url::Requirements, operates),
+        ("Providers", Icon::Door, Url::Providers, operates),
         ("Mail", Icon::Envelope, Url::Mail, operates),
         ("Appearance", Icon::Drop, Url::Appearance, operates),
         ("Cluster", Icon::Servers, Url::Cluster, operates),
@@ -105,7 +106,8 @@ fn entry(visit: &Visit) -> String {
     let url = match first {
         "" if home(visit) == Route::OwnApps => Url::OwnApps,
         "" if home(visit) == Route::Overview => Url::Console,
-        "" | "password" | "factors" | "sessions" | "access" => Url::Profile,
+        "" | "password" | "factors" | "sessions" | "access" | "links" => Url::Profile,
+        "new-provider" => Url::Providers,
         "apps" if !rest.is_empty() => Url::AllApps,
         "import" => Url::Accounts,
         "elections" | "invite" | "servers" => Url::Cluster,

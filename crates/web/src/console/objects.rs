@@ -3,7 +3,7 @@
 use http::StatusCode;
 use quorid_directory::{
     DISABLED, DirectoryObject, GROUP_NAME, LOGIN_NAME, ObjectId, ObjectKind, ObjectSelector,
-    Rejection, Revision, Role, SECOND_FACTORS,
+    PROVIDER_LINK, Rejection, Revision, Role, SECOND_FACTORS,
 };
 use quorid_languages::Language;
 use quorid_service::{
@@ -212,8 +212,16 @@ pub(super) fn facts(
 ) -> Result<PageSection, ServiceError> {
     let mut section = PageSection::new("Details");
     // The title, the badge and the ways to log in show these.
-    let is_shown_elsewhere =
-        |number| [LOGIN_NAME, GROUP_NAME, DISABLED, SECOND_FACTORS].contains(&number);
+    let is_shown_elsewhere = |number| {
+        [
+            LOGIN_NAME,
+            GROUP_NAME,
+            DISABLED,
+            SECOND_FACTORS,
+            PROVIDER_LINK,
+        ]
+        .contains(&number)
+    };
     for row in reading.schema().rows() {
         let value = fields::readable_values(reading, &visit.zone, row, object)?;
         if !value.is_empty() && !is_shown_elsewhere(row.number) {

@@ -1,7 +1,7 @@
 //! *My account*: what the directory has about the visitor, and the form for the part that everybody may change. Both are
 //! translated.
 
-use quorid_directory::{LOCALE, ObjectSelector, SchemaAttribute, WriteAccess};
+use quorid_directory::{LOCALE, ObjectSelector, SchemaAttribute, WriteAccess, provider::has_link};
 use quorid_languages::Language;
 use quorid_service::ServiceError;
 
@@ -91,6 +91,9 @@ pub(super) async fn page(visit: &Visit) -> Result<Page, ServiceError> {
             Url::History(Object::Account(object.id)),
         )
         .link(language.text("profile-tokens"), Url::Tokens(object.id));
+    if has_link(&visit.visitor.account) || !visit.service().providers().offers()?.is_empty() {
+        page = page.link(language.text("providers-title"), Url::OwnLinks);
+    }
     if !visit.service().joinable_groups(&visit.visitor)?.is_empty() {
         page = page.link(language.text("access-title"), Url::Access);
     }

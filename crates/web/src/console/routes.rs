@@ -7,6 +7,7 @@ use super::{
     deliveries::DeliveryRoute,
     factors::SecondFactorRoute,
     members::{WebConsoleClusterAction, WebConsoleClusterPage},
+    providers::ProviderRoute,
 };
 
 /// Page or form that answers requests to a URL path of the web console.
@@ -57,6 +58,9 @@ pub(super) enum Route {
     Deliveries(DeliveryRoute),
     /// Groups that the visitor may join for a while.
     Access,
+    Providers(ProviderRoute),
+    /// The links of the visitor to providers.
+    OwnLinks,
     Deleted,
     Restore,
     Changes,
@@ -85,6 +89,8 @@ pub(super) enum ObjectRoute {
     /// Invites an account by mail, or cancels its invitation.
     Invite,
     ResetFactors,
+    /// Removes a link to a provider.
+    Unlink,
     Tokens,
     ChangeTokens,
     Delete,
@@ -252,6 +258,10 @@ pub(super) const ROUTES: HttpRouteTable<Route> = HttpRouteTable(&[
         "accounts/{id}/invitation",
         &[("POST", Route::Object(ObjectRoute::Invite))],
     ),
+    (
+        "accounts/{id}/links",
+        &[("POST", Route::Object(ObjectRoute::Unlink))],
+    ),
     ("accounts/{id}/delete", DELETE),
     ("accounts/{id}/history", HISTORY),
     ("accounts/{id}/edit", EDIT),
@@ -295,6 +305,19 @@ pub(super) const ROUTES: HttpRouteTable<Route> = HttpRouteTable(&[
         &[("GET", Route::Deliveries(DeliveryRoute::Plan))],
     ),
     ("access", &[("GET", Route::Access), ("POST", Route::Access)]),
+    (
+        "providers",
+        &[("GET", Route::Providers(ProviderRoute::List))],
+    ),
+    ("providers/{name}", &[("GET", PROVIDER), ("POST", PROVIDER)]),
+    (
+        "new-provider",
+        &[("GET", NEW_PROVIDER), ("POST", NEW_PROVIDER)],
+    ),
+    (
+        "links",
+        &[("GET", Route::OwnLinks), ("POST", Route::OwnLinks)],
+    ),
     ("suggestions", &[("GET", Route::Suggestions)]),
     (
         "appearance",
@@ -366,6 +389,8 @@ const OBJECT: HttpHandlersByMethod<Route> = &[
 const NEW_RECEIVER: Route = Route::Deliveries(DeliveryRoute::New);
 const RECEIVERS: Route = Route::Deliveries(DeliveryRoute::App);
 const RECEIVER_SECRET: Route = Route::Deliveries(DeliveryRoute::Secret);
+const PROVIDER: Route = Route::Providers(ProviderRoute::One);
+const NEW_PROVIDER: Route = Route::Providers(ProviderRoute::New);
 const ADD_TOTP: Route = Route::Factors(SecondFactorRoute::AddTotp);
 const ADD_PASSKEY: Route = Route::Factors(SecondFactorRoute::AddPasskey);
 const DELETE: HttpHandlersByMethod<Route> = &[("POST", Route::Object(ObjectRoute::Delete))];

@@ -84,6 +84,8 @@ pub(crate) struct PageSection {
     pub(crate) items: Vec<String>,
     pub(crate) facts: Vec<LabeledWebPageValue>,
     pub(crate) tiles: Vec<AppLinkTile>,
+    /// Links that look like buttons of equal rank.
+    pub(crate) choices: Vec<PageLink>,
     pub(crate) steps: Vec<Step>,
     pub(crate) qr_code: Option<QrCodeImage>,
     pub(crate) charts: Vec<LastHourMetricChart>,

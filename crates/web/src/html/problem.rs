@@ -191,6 +191,7 @@ fn rejected(rejection: &Rejection) -> StatusCode {
         Rejection::NotPermitted { .. }
         | Rejection::OutOfScope { .. }
         | Rejection::AppNotOpen { .. }
+        | Rejection::Provider(_)
         | Rejection::SecondFactorNeeded { .. }
         | Rejection::FreshLoginNeeded { .. }
         | Rejection::FactorRefused { .. }

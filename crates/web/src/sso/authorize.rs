@@ -239,10 +239,11 @@ fn unmet_requirement(
     let Ok(api) = admit(request, app, pending.request.api.as_ref(), user)? else {
         return Ok(None);
     };
-    if pending.request.wants_fresh_second_factor() && user.login == LoginMethod::RememberedDevice {
+    if pending.request.wants_fresh_second_factor() && user.login.is_remembered() {
         return Ok(Some((LoginRequirement::FreshLogin, app.clone())));
     }
     let lacks_factor = pending.request.wants_second_factor()
+        && user.login != LoginMethod::TrustedProvider
         && !(user.login.is_multi_factor()
             && service.factors().count_as_mfa(app, &user.account.id)?);
     let unmet = service.factors().unmet_login_requirement(app, user)?;

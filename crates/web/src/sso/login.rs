@@ -87,7 +87,9 @@ pub(super) async fn answer(request: &SsoHttpRequest) -> Result<BrowserReply, Ser
     let parameters = FormValues::parse(&request.parameters);
     // A page that is reloaded, or reached by Back, may belong to a browser that has logged in meanwhile.
     let may_skip = !request.is_post && parameters.find(AGAIN).is_none();
-    if request.parameter("next").starts_with(DEVICE_PAGE_PATH) {
+    // The login of a device, or one that has been at a provider, has its way on in `next`.
+    let next = request.parameter("next");
+    if next.starts_with(DEVICE_PAGE_PATH) || next.starts_with(&Url::Resume.to_string()) {
         let forms = LoginForms {
             to: Url::Login,
             ..LoginForms::of_parameters(&request.web, language, &parameters)
@@ -127,6 +129,9 @@ pub(super) async fn answer(request: &SsoHttpRequest) -> Result<BrowserReply, Ser
         next,
         lead: language.format("login-for-app", &[("app", &app.registration.name)]),
         ignores_devices: app.needs_fresh_login || asked.wants_fresh_second_factor(),
+        is_fresh: app.needs_fresh_login
+            || asked.wants_recent_login()
+            || parameters.find(AGAIN).is_some(),
     };
     let hint = asked.login_hint.as_deref().unwrap_or_default();
     Ok(page_or_login(request, forms, &parameters, hint).await)

@@ -47,6 +47,8 @@ pub(super) enum BrowserReply {
         next: Option<String>,
         page: Page,
     },
+    /// Another reply, with these values of `Set-Cookie`.
+    WithCookies(Box<Self>, Vec<String>),
 }
 
 impl BrowserReply {
@@ -56,6 +58,10 @@ impl BrowserReply {
             AuthorizationResponse::Redirect { location } => Self::To(location),
             AuthorizationResponse::FormPost { action, fields } => Self::AppForm { action, fields },
         }
+    }
+
+    pub(super) fn with_cookies(self, cookies: impl IntoIterator<Item = String>) -> Self {
+        Self::WithCookies(Box::new(self), cookies.into_iter().collect())
     }
 
     /// Makes this the reply to a form that the user has submitted.
@@ -93,6 +99,9 @@ impl BrowserReply {
             Self::LoggedIn { session, next } => {
                 let response = shown(moving(next), web, OWN_FORMS);
                 cookies::with_cookies(response, session::login_cookies(&session))
+            }
+            Self::WithCookies(inner, values) => {
+                cookies::with_cookies(inner.into_response(request), values)
             }
             Self::LoggedOut { next, page } => {
                 let page = next.map_or(page, moving);

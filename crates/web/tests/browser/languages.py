@@ -200,6 +200,8 @@ class Walk(console.Browser):
         self.check("my-account-edit", "main form")
         self.open("/access")
         self.check("access", "main section")
+        self.open("/links")
+        self.check("links", "main section")
         self.open("/sessions")
         self.check("sessions", "table")
         self.open("/password")

@@ -686,11 +686,20 @@ def check_apis(chromium, cluster, issuer, pictures):
 
 
 def check_receiver_layout(chromium, cluster, issuer, pictures):
-    """Checks the pages about deliveries, memberships that end and SAML apps."""
+    """Checks the pages about deliveries, memberships that end, SAML apps and providers."""
     from axe_playwright_python.sync_playwright import Axe  # noqa: PLC0415 (as above)
 
     cluster.run("delivery", "add", "audit", "--webhook", "https://audit.example.org/hook", "--paused")
+    with tempfile.NamedTemporaryFile("w") as secret:
+        print("secret", file=secret, flush=True)
+        # This preset has no discovery, so nobody needs to answer.
+        options = ["--issuer", "http://127.0.0.1:9", "--client-id", "id", "--secret-file", secret.name]
+        cluster.run("provider", "add", "github", *options)
     paths = {
+        "providers": "/providers",
+        "provider-new": "/new-provider?preset=entra",
+        "provider": "/providers/github",
+        "links": "/links",
         "access": "/access",
         "deliveries": "/deliveries",
         "receiver-new": "/deliveries/new?protocol=scim",
@@ -698,13 +707,18 @@ def check_receiver_layout(chromium, cluster, issuer, pictures):
         "saml-app-new": "/apps/new?protocol=saml",
     }
     for scheme, width in [("light", 1280), ("dark", 360)]:
-        ana = Browser(chromium, issuer, color_scheme=scheme, viewport={"width": width, "height": 800}).log_in()
+        ana = Browser(chromium, issuer, color_scheme=scheme, viewport={"width": width, "height": 800})
+        ana.open("/login")
+        ana.page.get_by_role("link", name="Continue with GitHub").wait_for()
+        check_page(ana, Axe(), f"login-providers-{scheme}-{width}", pictures)
+        ana.log_in()
         for name, path in paths.items():
             expect(ana.open(path).ok, f"{path} does not open")
             check_page(ana, Axe(), f"{name}-{scheme}-{width}", pictures)
         ana.context.close()
     cluster.run("delete", "audit")
-    report("the pages about deliveries and SAML have no violation that axe finds, and fit their screen")
+    cluster.run("provider", "remove", "github")
+    report("the pages about deliveries, SAML and providers have no violation that axe finds, and fit their screen")
 
 
 def check_layout(chromium, cluster, pictures):

@@ -13,7 +13,7 @@ use crate::{
             ALLOWS_REGISTRATION, API_ADDRESS, API_SCOPE, APP_ADDRESS, APP_NAME, CALLS_API, CLAIM,
             CLIENT_ALIAS, CLIENT_KEY, GROUP_FILTER, LOGOUT_URI, PUBLIC_CLIENT, REDIRECT_URI,
             SAML_ATTRIBUTE, SAML_ENTITY, SAML_KEY, SIGNING_ALGORITHM, STAFF_CLAIM, SUBJECT,
-            is_client, values,
+            WORKLOAD, is_client, values,
         },
         spec::{ValidatedAppSpec, claim_name, display_name, distinct},
     },
@@ -21,7 +21,7 @@ use crate::{
 };
 
 /// Attributes with several values, to which `quorid app add` adds.
-const LISTS: [&str; 9] = [
+const LISTS: [&str; 10] = [
     REDIRECT_URI,
     LOGOUT_URI,
     API_SCOPE,
@@ -31,6 +31,7 @@ const LISTS: [&str; 9] = [
     GROUP_FILTER,
     CLIENT_ALIAS,
     CLIENT_KEY,
+    WORKLOAD,
 ];
 
 /// The claims that every SAML app can get.
@@ -183,6 +184,10 @@ impl Stored<'_> {
             let hint = format!("quorid modify {name} --clear public_client, or --clear client_key");
             return Err(CommandFailure::usage(why).hints(is_client(self.account).then_some(hint)));
         }
+        if has(WORKLOAD) && is_set(PUBLIC_CLIENT) {
+            let why = format!("`{name}` cannot be public and have a workload");
+            return refuse(why, "no --public");
+        }
         let was_confidential =
             is_client(self.account) && values(self.account, PUBLIC_CLIENT) != ["true"];
         if was_confidential
@@ -239,6 +244,7 @@ impl Stored<'_> {
             PUBLIC_CLIENT,
             CLIENT_ALIAS,
             CLIENT_KEY,
+            WORKLOAD,
         ];
         if of_oauth.iter().any(asks) || is_client(self.account) && !self.has(SAML_ENTITY) {
             return refuse(

@@ -8,7 +8,7 @@ use serde::{Deserialize as _, Deserializer};
 use super::{AppSpec, distinct, valid};
 use crate::{
     app::record::{
-        API_ADDRESS, API_SCOPE, CLAIM, CLIENT_ALIAS, GROUP_FILTER, STAFF_CLAIM, SUBJECT,
+        API_ADDRESS, API_SCOPE, CLAIM, CLIENT_ALIAS, GROUP_FILTER, STAFF_CLAIM, SUBJECT, WORKLOAD,
     },
     errors::{CommandFailure, CommandResult},
 };
@@ -39,6 +39,7 @@ impl AppSpec {
             (GROUP_FILTER, self.group_filter.take()),
             (SUBJECT, self.subject.take().map(|it| vec![it])),
             (CLIENT_ALIAS, self.aliases(name)),
+            (WORKLOAD, self.workloads.take()),
         ] {
             let Some(values) = values else { continue };
             let checked = values

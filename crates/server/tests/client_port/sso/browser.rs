@@ -21,6 +21,8 @@ pub(super) struct SsoTestBrowser {
     pub(super) receipt: Option<String>,
     /// Cookie with the way back from a password link, as `name=value`.
     back: Option<String>,
+    /// Cookies of logins that have gone to a provider, by name.
+    attempts: BTreeMap<String, String>,
     /// Header `Accept-Language`; empty for none.
     pub(super) languages: &'static str,
 }
@@ -88,6 +90,7 @@ impl SsoTestBrowser {
             device: None,
             receipt: None,
             back: None,
+            attempts: BTreeMap::new(),
             languages: "",
         }
     }
@@ -95,7 +98,8 @@ impl SsoTestBrowser {
     fn cookies(&self) -> String {
         let cookies = [&self.cookie, &self.device, &self.receipt, &self.back]
             .into_iter()
-            .flatten();
+            .flatten()
+            .chain(self.attempts.values());
         cookies.cloned().collect::<Vec<_>>().join("; ")
     }
 
@@ -112,6 +116,19 @@ impl SsoTestBrowser {
             )
             .await;
         self.follow(response).await
+    }
+
+    /// Follows the link with this text on a page.
+    pub(super) async fn click(&mut self, page: &str, text: &str) -> TestBrowserRedirectEnd {
+        let (before, _) = page
+            .split_once(&format!(">{text}<"))
+            .unwrap_or_else(|| panic!("no link {text} in {page}"));
+        let link = before
+            .rsplit("<a ")
+            .next()
+            .and_then(|it| between(it, "href=\"", "\""))
+            .expect("a link");
+        self.open(link.trim_start_matches(ISSUER)).await
     }
 
     /// Sends a form from a page of another web site. Browsers add no session cookie to it.
@@ -196,6 +213,16 @@ impl SsoTestBrowser {
             for cookie in response.headers().get_all(header::SET_COOKIE) {
                 let cookie = cookie.to_str().expect("text");
                 let pair = cookie.split(';').next().unwrap_or_default();
+                if let Some((name, value)) = pair
+                    .split_once('=')
+                    .filter(|_| pair.starts_with("__Host-quorid-provider-"))
+                {
+                    match value {
+                        "" => self.attempts.remove(name),
+                        _ => self.attempts.insert(name.to_owned(), pair.to_owned()),
+                    };
+                    continue;
+                }
                 let kept = match pair.split(['-', '=']).nth(2) {
                     Some("device") => &mut self.device,
                     Some("receipt") => &mut self.receipt,

@@ -25,14 +25,18 @@ const LOGIN: &str = "/console/login";
 const FACTORS: &str = "/console/factors";
 
 /// Authenticator app of a person, with the recovery codes that came with it.
-struct TestTotpApp {
+pub(super) struct TestTotpApp {
     seed: TotpSeed,
     recovery_codes: Vec<String>,
 }
 
 impl TestTotpApp {
     /// Adds an app to the account that is logged in at the browser. Returns it and the page after the enrolment.
-    async fn add(testbed: &SsoTestbed, browser: &mut SsoTestBrowser, path: &str) -> (Self, String) {
+    pub(super) async fn add(
+        testbed: &SsoTestbed,
+        browser: &mut SsoTestBrowser,
+        path: &str,
+    ) -> (Self, String) {
         let (_, page) = browser.open(path).await.page();
         let mut app = Self {
             seed: shown_seed(&page),
@@ -49,13 +53,13 @@ impl TestTotpApp {
     }
 
     /// Advances the servers' clock to the next time step, and returns its code.
-    fn next_code(&self, testbed: &SsoTestbed) -> String {
+    pub(super) fn next_code(&self, testbed: &SsoTestbed) -> String {
         testbed.pass_s(30);
         self.seed.code_at(testbed.servers[0].clock.now().0)
     }
 
     /// Returns six digits that are not the code of any time step near the present one.
-    fn wrong_code(&self, testbed: &SsoTestbed) -> String {
+    pub(super) fn wrong_code(&self, testbed: &SsoTestbed) -> String {
         let now = testbed.servers[0].clock.now().0;
         let near: Vec<_> = (0..10)
             .map(|step| self.seed.code_at(now - 60_000 + step * 30_000))
@@ -128,7 +132,7 @@ async fn enter_code(
 }
 
 #[track_caller]
-fn assert_page(destination: TestBrowserRedirectEnd, status: u16, text: &str) -> String {
+pub(super) fn assert_page(destination: TestBrowserRedirectEnd, status: u16, text: &str) -> String {
     let (actual, page) = destination.page();
     assert!(actual == status && page.contains(text), "{actual}: {page}");
     page

@@ -10,6 +10,7 @@ use crate::{
     console::{
         Reply, invitations,
         objects::{Subject, path_of},
+        providers,
         visit::Visit,
     },
     html::page::{ButtonForm, HtmlTable, HtmlTableCell, Page, PageSection, Tone},
@@ -32,6 +33,8 @@ pub(super) async fn add(
         page.sections.extend(details.map(PageSection::half));
         page.sections
             .push(credentials(visit, account).await?.half());
+        page.sections
+            .extend(providers::links_section(visit, subject).await?);
     }
     if !allowed.logins {
         return Ok(());

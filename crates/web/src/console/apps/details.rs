@@ -176,6 +176,7 @@ const TOKENS: &[Field] = &[
 
 const ACCESS: &[Field] = &[
     text("client_key", ALL, "Public keys", ""),
+    text("workload", ALL, "Workloads", ""),
     flag(
         "needs_second_factor",
         AUDIENCES,

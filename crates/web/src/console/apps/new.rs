@@ -4,7 +4,8 @@ use http::StatusCode;
 use quorid_directory::{
     API_ADDRESS, API_SCOPE, APP_ADDRESS, AttributeEdit, AttributeNumber, AttributeValue, CALLS_API,
     CLIENT_KEY, DirectoryObject, EditAction, GRANTS, OPENS_APP, ObjectId, ObjectKind,
-    ObjectSelector, PUBLIC_CLIENT, REDIRECT_URI, SAML_ENTITY, SIGNING_ALGORITHM, grant_value,
+    ObjectSelector, PUBLIC_CLIENT, REDIRECT_URI, SAML_ENTITY, SIGNING_ALGORITHM, WORKLOAD,
+    grant_value,
 };
 use quorid_oidc::JwtSigningAlgorithm;
 use quorid_presets::SsoAppPreset;
@@ -95,7 +96,13 @@ const MACHINE: Form = Form {
     lead: "A machine is a program that calls APIs in its own name, without a person.",
     submit: "Create machine",
     url: Url::NewMachine,
-    attributes: &["app_name", "login_name", "calls_api", "client_key"],
+    attributes: &[
+        "app_name",
+        "login_name",
+        "calls_api",
+        "client_key",
+        "workload",
+    ],
     required: (CALLS_API, "A machine needs at least one API to call."),
     groups: [
         "groups",
@@ -274,6 +281,7 @@ async fn write(visit: &Visit, kind: Kind) -> Result<Reply, Refusal> {
     let named = ObjectSelector::AccountId(app.id);
     let needs_secret = app.text(PUBLIC_CLIENT) != "true"
         && app.values(CLIENT_KEY).is_empty()
+        && app.values(WORKLOAD).is_empty()
         && !saml::is_used_by(&app);
     match finish(visit, &app, groups, addresses).await {
         Err(error) => {

@@ -13,7 +13,8 @@ use crate::{
 
 /// Attributes that only apps with SAML have, and those that mean nothing for them.
 const ONLY_SAML: [&str; 3] = ["saml_entity", "saml_attribute", "saml_key"];
-const ONLY_OAUTH: [&str; 8] = [
+const ONLY_OAUTH: [&str; 9] = [
+    "workload",
     "client_alias",
     "public_client",
     "allows_registration",

@@ -1,0 +1,82 @@
+//! Tests of `quorid provider`, and of machines that are workloads.
+
+use std::fs;
+
+use serde_json::json;
+
+use super::BILLING;
+use crate::directory::CliTestCluster;
+
+/// The preset `github` has no discovery, so nobody needs to answer at this address.
+const GITHUB: &str = "provider add github --issuer http://127.0.0.1:9 --client-id id";
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_provider_keeps_the_settings_that_a_later_command_leaves_out() {
+    let (directory, folder) = (
+        CliTestCluster::with_groups().await,
+        tempfile::tempdir().expect("a folder"),
+    );
+    let secret = folder.path().join("secret");
+    fs::write(&secret, "\u{feff}s3cret\r\n").expect("written");
+    let added = directory.printed(&format!(
+        "{GITHUB} --secret-file {} --organisation Acme",
+        secret.display()
+    ));
+    assert!(
+        added.contains("/login/callback/github") && !added.contains("s3cret"),
+        "{added}"
+    );
+
+    let changed = directory.object("provider add github --domain example.org --create-accounts");
+    assert_eq!(
+        changed["admits"],
+        json!(["email_domain=example.org", "organisation=acme"])
+    );
+    assert_eq!(
+        (&changed["state"], &changed["creates"]),
+        (&json!("active"), &json!(true))
+    );
+    assert_eq!(directory.object("provider list")["id"], changed["id"]);
+
+    let history = directory.printed("history github");
+    directory.printed("provider add github");
+    assert_eq!(directory.printed("history github"), history);
+
+    directory.printed("provider remove github");
+    assert_eq!(directory.errors("provider show github").0, Some(3));
+    directory.printed("restore github");
+    assert_eq!(
+        directory.object("provider show github")["state"],
+        "no_secret"
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_mistake_names_its_cause_and_changes_nothing() {
+    let directory = CliTestCluster::with_groups().await;
+    directory.printed(BILLING);
+    let revision = directory.revision();
+    for (command, cause) in [
+        ("provider add google", "/login/callback/google"),
+        (
+            "provider add entra --tenant common --client-id id",
+            "one tenant",
+        ),
+        ("provider add acme --tenant common", "only Entra ID"),
+        ("provider add ci --issuer http://ci.example.org", "https://"),
+        (GITHUB, "secret is missing"),
+        ("provider unlink github ana", "has no link"),
+        (
+            "app add reports --calls billing --workload ci:repo:shop",
+            "no provider `ci`",
+        ),
+        (
+            "app add reports --calls billing --workload ci",
+            "a provider and a subject",
+        ),
+    ] {
+        let (_, errors) = directory.errors(command);
+        assert!(errors.contains(cause), "{command}: {errors}");
+    }
+    assert_eq!(directory.revision(), revision);
+}

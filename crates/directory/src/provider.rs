@@ -1,0 +1,128 @@
+//! Other providers, by which people log in and workloads prove their identity.
+//!
+//! A provider is a service account with a `provider_issuer`. A server verifies its tokens, and proposes a [`Step`] with the
+//! provider's secret as the principal. The rules decide which account that opens.
+//!
+//! **Invariant:** only a [`Link`] leads from a provider to an account. No step compares names or mail addresses.
+
+mod link;
+mod rules;
+
+use crate::command::ObjectSelector;
+use crate::edit::AttributeEdit;
+use crate::id::ObjectId;
+use crate::object::{DirectoryObject, ObjectKind};
+use crate::schema::{FOLLOWS_CLAIM, PROVIDER_ISSUER};
+use crate::token::{NewTokenSpec, TokenId};
+
+pub(crate) use link::has_usable_link;
+pub use link::{Link, has_link, links};
+pub(crate) use rules::{check_following, check_linked};
+
+/// A change that concerns a provider or a link.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[expect(
+    clippy::large_enum_variant,
+    reason = "an operation has the step in a box"
+)]
+pub enum Step {
+    /// An operator replaces the directory's client secret at a provider.
+    SetSecret {
+        /// The provider's service account.
+        provider: ObjectId,
+        /// Random id of the token that stores the secret.
+        token: TokenId,
+        /// The secret, encrypted with the cluster secret.
+        secret: Vec<u8>,
+    },
+    /// A person links the own account, in a fresh session or by a password link.
+    Link(Link),
+    /// A provider links the account that a SCIM client has created.
+    Adopt {
+        /// The new link.
+        link: Link,
+        /// Value of the claim in `provider_links_by`.
+        external_id: String,
+    },
+    /// A provider creates a person with a link.
+    Create {
+        /// The new link.
+        link: Link,
+        /// Random id of the account.
+        id: ObjectId,
+        /// Names and mail address.
+        edits: Vec<AttributeEdit>,
+    },
+    /// A provider adds a person to a group that follows its claims, or removes them.
+    Follow {
+        /// The person's link.
+        link: Link,
+        /// The group.
+        group: ObjectId,
+        /// Whether the person has a claim of the group.
+        is_member: bool,
+    },
+    /// A provider begins a session without a second factor of this directory.
+    LogIn {
+        /// The person's link.
+        link: Link,
+        /// The person.
+        account: ObjectId,
+        /// The new session.
+        session: NewTokenSpec,
+        /// Whether the provider has reported a second factor that is in its `provider_trusted_amr`.
+        is_trusted: bool,
+    },
+    /// A person or the help desk removes a link, which ends the person's other sessions.
+    Unlink {
+        /// The person.
+        account: ObjectSelector,
+        /// The provider, which may have been deleted.
+        provider: ObjectId,
+    },
+}
+
+/// Reason why a [`Step`] is rejected.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+pub enum Refusal {
+    /// The provider is disabled or deleted, or has another issuer or secret by now.
+    #[error("the provider is disabled, or was changed during the login")]
+    ProviderOff,
+    /// No account has the link.
+    #[error("no account is linked to this account at the provider")]
+    NotLinked,
+    /// The account is disabled, expired or not valid yet.
+    #[error("the linked account is disabled, has expired or is not valid yet")]
+    AccountOff,
+    /// The account has a link to another account at the same provider.
+    #[error("the account is linked to another account at this provider; remove that link first")]
+    LinkedOtherwise,
+    /// The settings of the provider or the group do not allow the step.
+    #[error("the provider may not do this")]
+    NotAllowed,
+    /// The account or the group has a role, or leads to one.
+    #[error(
+        "an account with a role is linked only by its owner, and no provider changes a group with a role"
+    )]
+    Privileged,
+    /// The person would lock themselves out.
+    #[error("this link is the last way to log in; set a password or add a passkey first")]
+    LastWayIn,
+}
+
+/// Whether an object is a provider.
+pub fn is_provider(object: &DirectoryObject) -> bool {
+    object.kind == ObjectKind::Service && !object.values(PROVIDER_ISSUER).is_empty()
+}
+
+/// The claims of a provider that a group follows, each with its value.
+pub fn followed_claims<'a>(
+    group: &'a DirectoryObject,
+    provider: &'a DirectoryObject,
+) -> impl Iterator<Item = (&'a str, &'a str)> {
+    group.texts(FOLLOWS_CLAIM).filter_map(|it| {
+        it.strip_prefix(provider.login_name())?
+            .strip_prefix(':')?
+            .split_once('=')
+    })
+}

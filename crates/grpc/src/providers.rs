@@ -1,0 +1,158 @@
+//! gRPC service `quorid.v1.Providers`: other providers, and the links of persons to them.
+
+use quorid_api::proto::{
+    self, ListProviderLinksRequest, ListProviderLinksResponse, ListProvidersRequest,
+    ListProvidersResponse, ProviderSettings, RemoveProviderLinkRequest, SaveProviderRequest,
+    TestProviderRequest, TestProviderResponse, providers_server::Providers,
+};
+use quorid_service::{
+    AtRevision, ReadConsistency,
+    providers::{Error, Preset, Settings, ShownLink, Status},
+};
+use zeroize::Zeroizing;
+
+use super::{
+    RequestError,
+    call::{GrpcCall, GrpcResult, grpc_service},
+    convert,
+};
+
+grpc_service!(Providers {
+    list_providers(ListProvidersRequest) -> ListProvidersResponse;
+    save_provider(SaveProviderRequest) -> proto::Provider;
+    test_provider(TestProviderRequest) -> TestProviderResponse;
+    list_provider_links(ListProviderLinksRequest) -> ListProviderLinksResponse;
+    remove_provider_link(RemoveProviderLinkRequest) -> ListProviderLinksResponse;
+});
+
+impl GrpcCall<'_> {
+    async fn list_providers(
+        self,
+        request: ListProvidersRequest,
+    ) -> GrpcResult<ListProvidersResponse> {
+        let name = Some(request.name.as_str()).filter(|it| !it.is_empty());
+        let listed = self.service.providers().list(self.caller, name).await?;
+        Ok(listed.map(|all| ListProvidersResponse {
+            providers: all.into_iter().map(provider).collect(),
+        }))
+    }
+
+    async fn save_provider(self, request: SaveProviderRequest) -> GrpcResult<proto::Provider> {
+        let (secret, it) = (
+            Zeroizing::new(request.client_secret),
+            request.settings.unwrap_or_default(),
+        );
+        let preset = Preset::parse(&it.preset).or(it.preset.is_empty().then_some(Preset::Oidc));
+        let settings = Settings {
+            name: it.name,
+            label: it.label,
+            preset: preset.ok_or_else(|| {
+                RequestError::Message(
+                    "`preset` is none of google, entra, gitlab, github and oidc".to_owned(),
+                )
+            })?,
+            issuer: it.issuer,
+            client_id: it.client_id,
+            scopes: it.scopes,
+            admits: it.admits,
+            creates: it.creates,
+            links_by: it.links_by,
+            trusted_amr: it.trusted_amr,
+            keys: it.keys,
+        };
+        Ok(self
+            .service
+            .providers()
+            .save(self.caller, settings, &secret)
+            .await?
+            .map(provider))
+    }
+
+    async fn test_provider(self, request: TestProviderRequest) -> GrpcResult<TestProviderResponse> {
+        let error = match self
+            .service
+            .providers()
+            .test(self.caller, &request.name)
+            .await
+        {
+            Ok(()) => String::new(),
+            Err(error @ (Error::Protocol(_) | Error::Unreachable(_))) => error.to_string(),
+            Err(error) => return Err(error.into()),
+        };
+        Ok(AtRevision {
+            value: TestProviderResponse { error },
+            revision: self.service.revision(),
+        })
+    }
+
+    async fn list_provider_links(
+        self,
+        request: ListProviderLinksRequest,
+    ) -> GrpcResult<ListProviderLinksResponse> {
+        let (account, consistency) = (
+            convert::account_name(&request.account)?,
+            convert::consistency(request.read)?,
+        );
+        Ok(self
+            .service
+            .providers()
+            .links(self.caller, &account, consistency)
+            .await?
+            .map(links))
+    }
+
+    async fn remove_provider_link(
+        self,
+        request: RemoveProviderLinkRequest,
+    ) -> GrpcResult<ListProviderLinksResponse> {
+        let (account, providers) = (
+            convert::account_name(&request.account)?,
+            self.service.providers(),
+        );
+        let provider = request
+            .provider_id
+            .parse()
+            .map_err(|_| RequestError::Message("`provider_id` is no UUID".to_owned()))?;
+        providers.unlink(self.caller, &account, provider).await?;
+        Ok(providers
+            .links(self.caller, &account, ReadConsistency::Stale)
+            .await?
+            .map(links))
+    }
+}
+
+fn provider(status: Status) -> proto::Provider {
+    let it = status.settings;
+    proto::Provider {
+        id: status.id.to_string(),
+        settings: Some(ProviderSettings {
+            name: it.name,
+            label: it.label,
+            preset: it.preset.as_str().to_owned(),
+            issuer: it.issuer,
+            client_id: it.client_id,
+            scopes: it.scopes,
+            admits: it.admits,
+            creates: it.creates,
+            links_by: it.links_by,
+            trusted_amr: it.trusted_amr,
+            keys: it.keys,
+        }),
+        state: status.state.as_str().to_owned(),
+        explanation: status.state.explanation().to_owned(),
+        redirect_uri: status.redirect_uri,
+        links: status.links as u64,
+    }
+}
+
+fn links(links: Vec<ShownLink>) -> ListProviderLinksResponse {
+    let link = |it: ShownLink| proto::ProviderLink {
+        provider_id: it.provider.to_string(),
+        provider: it.provider_name,
+        label: it.label,
+        usable: it.is_usable,
+    };
+    ListProviderLinksResponse {
+        links: links.into_iter().map(link).collect(),
+    }
+}

@@ -1,0 +1,33 @@
+### Model-written translation. No native speaker has reviewed it.
+
+providers-continue = Weiter mit { $provider }
+providers-title = Verknüpfte Konten
+providers-lead = Mit einem verknüpften Konto können Sie sich ohne Passwort anmelden. Wenn Sie einen zweiten Faktor haben, kann er trotzdem abgefragt werden.
+providers-provider = Anbieter
+providers-account = Konto dort
+providers-none = Es gibt keinen Anbieter zum Verknüpfen.
+providers-linked = verknüpft
+providers-no-link = nicht verknüpft
+providers-unusable = funktioniert zurzeit nicht
+providers-removed = ein entfernter Anbieter
+providers-link = Verknüpfen
+providers-unlink = Trennen
+providers-done-linked = Das Konto ist verknüpft. Sie können sich ab jetzt damit anmelden.
+providers-done-unlinked = Die Verknüpfung wurde entfernt, und Ihre anderen Sitzungen sind beendet.
+providers-last-way = Das ist Ihre letzte Möglichkeit, sich anzumelden. Legen Sie zuerst ein Passwort fest oder fügen Sie einen Passkey hinzu.
+providers-back = Zurück
+providers-cause = Für Ihren Administrator
+providers-other-browser = Diese Anmeldung hat in einem anderen Browser begonnen oder zu lange gedauert. Melden Sie sich erneut an.
+providers-off = Dieser Anbieter kann hier zurzeit nicht benutzt werden. Melden Sie sich auf anderem Weg an.
+providers-unreachable = Der Anbieter antwortet nicht. Versuchen Sie es gleich noch einmal, oder melden Sie sich auf anderem Weg an.
+providers-denied = Die Anmeldung wurde beim Anbieter abgebrochen oder abgelehnt.
+providers-failed = Die Antwort des Anbieters wurde nicht angenommen. Versuchen Sie es erneut. Wenn das nicht hilft, wenden Sie sich an Ihren Administrator.
+providers-not-admitted = Dieses Konto beim Anbieter darf sich hier nicht anmelden. Benutzen Sie das Konto Ihrer Organisation.
+providers-not-linked = Kein Konto hier ist mit diesem verknüpft. Melden Sie sich auf anderem Weg an und verknüpfen Sie es auf der Seite Verknüpfte Konten, oder bitten Sie Ihren Administrator um eine Einladung.
+providers-name-taken = Ein Konto hier hat diesen Namen oder diese Mailadresse schon. Wenn es Ihres ist, melden Sie sich auf anderem Weg an und verknüpfen Sie beide auf der Seite Verknüpfte Konten. Wenn nicht, fragen Sie Ihren Administrator.
+providers-link-taken = Dieses Konto beim Anbieter ist mit einem anderen Konto hier verknüpft. Entfernen Sie zuerst diese Verknüpfung.
+providers-linked-otherwise = Ihr Konto ist mit einem anderen bei diesem Anbieter verknüpft. Benutzen Sie dieses, oder entfernen Sie zuerst seine Verknüpfung.
+providers-account-off = Ihr Konto hier kann sich zurzeit nicht anmelden. Fragen Sie Ihren Administrator.
+providers-unverified = Bestätigen Sie zuerst Ihre Mailadresse beim Anbieter, und versuchen Sie es dann erneut.
+providers-notice-linked = Ein Konto bei einem anderen Anbieter wurde mit Ihrem verknüpft
+providers-notice-unlinked = Ein verknüpftes Konto wurde von Ihrem getrennt

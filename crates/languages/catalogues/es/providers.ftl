@@ -1,0 +1,33 @@
+### Model-written translation. No native speaker has reviewed it.
+
+providers-continue = Continuar con { $provider }
+providers-title = Cuentas vinculadas
+providers-lead = Puede iniciar sesión con una cuenta vinculada en lugar de una contraseña. Si tiene un segundo factor, es posible que se le siga pidiendo.
+providers-provider = Proveedor
+providers-account = Cuenta en el proveedor
+providers-none = No hay ningún proveedor que vincular.
+providers-linked = vinculada
+providers-no-link = sin vincular
+providers-unusable = no funciona por ahora
+providers-removed = un proveedor eliminado
+providers-link = Vincular
+providers-unlink = Desvincular
+providers-done-linked = La cuenta está vinculada. Ya puede iniciar sesión con ella.
+providers-done-unlinked = Se eliminó el vínculo y se cerraron sus otras sesiones.
+providers-last-way = Es su última forma de iniciar sesión. Establezca antes una contraseña o añada una llave de acceso.
+providers-back = Volver
+providers-cause = Para su administrador
+providers-other-browser = Este inicio de sesión empezó en otro navegador o tardó demasiado. Inicie sesión de nuevo.
+providers-off = Este proveedor no se puede usar aquí por ahora. Inicie sesión de otra forma.
+providers-unreachable = El proveedor no responde. Inténtelo de nuevo en un momento o inicie sesión de otra forma.
+providers-denied = El inicio de sesión se canceló o se rechazó en el proveedor.
+providers-failed = No se aceptó la respuesta del proveedor. Inténtelo de nuevo. Si no funciona, avise a su administrador.
+providers-not-admitted = Esta cuenta del proveedor no puede iniciar sesión aquí. Use la cuenta de su organización.
+providers-not-linked = Ninguna cuenta de aquí está vinculada a esta. Inicie sesión de otra forma y vincúlela en la página Cuentas vinculadas, o pida una invitación a su administrador.
+providers-name-taken = Ya hay aquí una cuenta con este nombre o esta dirección de correo. Si es suya, inicie sesión de otra forma y vincule ambas en la página Cuentas vinculadas. Si no, consulte a su administrador.
+providers-link-taken = Esta cuenta del proveedor está vinculada a otra cuenta de aquí. Elimine antes ese vínculo.
+providers-linked-otherwise = Su cuenta está vinculada a otra de este proveedor. Use esa o elimine antes su vínculo.
+providers-account-off = Su cuenta de aquí no puede iniciar sesión por ahora. Consulte a su administrador.
+providers-unverified = Confirme antes su dirección de correo en el proveedor e inténtelo de nuevo.
+providers-notice-linked = Se vinculó a su cuenta una de otro proveedor
+providers-notice-unlinked = Se quitó de su cuenta una cuenta vinculada

@@ -1,0 +1,33 @@
+### Model-written translation. No native speaker has reviewed it.
+
+providers-continue = Continuer avec { $provider }
+providers-title = Comptes associés
+providers-lead = Vous pouvez vous connecter avec un compte associé au lieu d’un mot de passe. Si vous avez un second facteur, il peut tout de même vous être demandé.
+providers-provider = Fournisseur
+providers-account = Compte chez le fournisseur
+providers-none = Il n’y a aucun fournisseur à associer.
+providers-linked = associé
+providers-no-link = non associé
+providers-unusable = ne fonctionne pas actuellement
+providers-removed = un fournisseur supprimé
+providers-link = Associer
+providers-unlink = Dissocier
+providers-done-linked = Le compte est associé. Vous pouvez désormais vous connecter avec lui.
+providers-done-unlinked = L’association a été supprimée et vos autres sessions ont pris fin.
+providers-last-way = C’est votre dernier moyen de connexion. Définissez d’abord un mot de passe ou ajoutez une clé d’accès.
+providers-back = Retour
+providers-cause = Pour votre administrateur
+providers-other-browser = Cette connexion a commencé dans un autre navigateur ou a pris trop de temps. Reconnectez-vous.
+providers-off = Ce fournisseur ne peut pas être utilisé ici actuellement. Connectez-vous autrement.
+providers-unreachable = Le fournisseur ne répond pas. Réessayez dans un instant ou connectez-vous autrement.
+providers-denied = La connexion a été annulée ou refusée chez le fournisseur.
+providers-failed = La réponse du fournisseur n’a pas été acceptée. Réessayez. Si cela ne suffit pas, prévenez votre administrateur.
+providers-not-admitted = Ce compte du fournisseur ne peut pas se connecter ici. Utilisez le compte de votre organisation.
+providers-not-linked = Aucun compte ici n’est associé à celui-ci. Connectez-vous autrement et associez-le sur la page Comptes associés, ou demandez une invitation à votre administrateur.
+providers-name-taken = Un compte a déjà ce nom ou cette adresse e-mail ici. S’il est à vous, connectez-vous autrement et associez les deux sur la page Comptes associés. Sinon, adressez-vous à votre administrateur.
+providers-link-taken = Ce compte du fournisseur est associé à un autre compte ici. Supprimez d’abord cette association.
+providers-linked-otherwise = Votre compte est associé à un autre chez ce fournisseur. Utilisez celui-là ou supprimez d’abord son association.
+providers-account-off = Votre compte ici ne peut pas se connecter actuellement. Adressez-vous à votre administrateur.
+providers-unverified = Confirmez d’abord votre adresse e-mail chez le fournisseur, puis réessayez.
+providers-notice-linked = Un compte d’un autre fournisseur a été associé au vôtre
+providers-notice-unlinked = Un compte associé a été retiré du vôtre

@@ -1,0 +1,33 @@
+### Model-written translation. No native speaker has reviewed it.
+
+providers-continue = Continuar com { $provider }
+providers-title = Contas vinculadas
+providers-lead = Você pode fazer login com uma conta vinculada em vez de uma senha. Se tiver um segundo fator, ele ainda pode ser solicitado.
+providers-provider = Provedor
+providers-account = Conta no provedor
+providers-none = Não há nenhum provedor para vincular.
+providers-linked = vinculada
+providers-no-link = não vinculada
+providers-unusable = não funciona no momento
+providers-removed = um provedor removido
+providers-link = Vincular
+providers-unlink = Desvincular
+providers-done-linked = A conta está vinculada. Agora você pode fazer login com ela.
+providers-done-unlinked = O vínculo foi removido e suas outras sessões foram encerradas.
+providers-last-way = Esta é sua última forma de fazer login. Defina antes uma senha ou adicione uma chave de acesso.
+providers-back = Voltar
+providers-cause = Para seu administrador
+providers-other-browser = Este login começou em outro navegador ou demorou demais. Faça login de novo.
+providers-off = Este provedor não pode ser usado aqui no momento. Faça login de outra forma.
+providers-unreachable = O provedor não responde. Tente de novo em instantes ou faça login de outra forma.
+providers-denied = O login foi cancelado ou recusado no provedor.
+providers-failed = A resposta do provedor não foi aceita. Tente de novo. Se não resolver, avise seu administrador.
+providers-not-admitted = Esta conta do provedor não pode fazer login aqui. Use a conta da sua organização.
+providers-not-linked = Nenhuma conta daqui está vinculada a esta. Faça login de outra forma e vincule-a na página Contas vinculadas, ou peça um convite ao seu administrador.
+providers-name-taken = Já existe aqui uma conta com este nome ou endereço de e-mail. Se for sua, faça login de outra forma e vincule as duas na página Contas vinculadas. Se não, fale com seu administrador.
+providers-link-taken = Esta conta do provedor está vinculada a outra conta daqui. Remova esse vínculo primeiro.
+providers-linked-otherwise = Sua conta está vinculada a outra deste provedor. Use essa outra ou remova antes o vínculo dela.
+providers-account-off = Sua conta daqui não pode fazer login no momento. Fale com seu administrador.
+providers-unverified = Confirme antes seu endereço de e-mail no provedor e tente de novo.
+providers-notice-linked = Uma conta de outro provedor foi vinculada à sua
+providers-notice-unlinked = Uma conta vinculada foi removida da sua

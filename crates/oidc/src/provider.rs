@@ -1,0 +1,113 @@
+//! Quorid as the client of another provider: the messages of a login there, and the verification of its tokens.
+//!
+//! 1. [`Metadata`] and [`KeySet`] describe the provider.
+//! 2. [`Login::authorization_url`] sends the browser there, and [`Login::code`] reads what it brings back.
+//! 3. [`Login::token_request`] redeems the code, and [`Login::verify`] checks the ID token.
+//! 4. [`Identity`] has the person's claims. GitHub has no ID token, so [`github`] makes them from its API.
+
+#[cfg(any(test, feature = "fuzzing"))]
+pub(crate) mod fuzzing;
+pub mod github;
+mod identity;
+mod keys;
+mod login;
+mod metadata;
+mod settings;
+#[cfg(test)]
+mod tests;
+mod token;
+
+use serde_json::{Map, Value};
+use zeroize::Zeroizing;
+
+pub use self::{
+    identity::Identity,
+    keys::KeySet,
+    login::{Login, Tokens},
+    metadata::Metadata,
+    settings::{Preset, Settings},
+    token::WorkloadToken,
+};
+
+/// The members of a JSON object.
+pub type Claims = Map<String, Value>;
+
+/// Longest text of a provider that a message quotes, in characters.
+const QUOTED_CHARS_MAX: usize = 200;
+
+/// Reason why a provider's answer is refused. The messages tell an operator what to change, and have no secret.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum Error {
+    /// No known key verifies the token. The provider may have a new one.
+    #[error("no key of the provider has signed the token; check its issuer, or its stored keys")]
+    UnknownKey,
+    /// The token endpoint does not accept the code, perhaps because another server has redeemed it.
+    #[error(
+        "the provider has refused the code{0}; check the redirect URI that it has for this site"
+    )]
+    CodeRefused(String),
+    /// The person has declined the login, or the provider does not let them use this site.
+    #[error("the provider answered access_denied{0}")]
+    Denied(String),
+    /// The person lacks a claim of `provider_admits`.
+    #[error("{0}")]
+    NotAdmitted(String),
+    /// A document, a token or a setting is wrong.
+    #[error("{0}")]
+    Invalid(String),
+}
+
+/// A request to a provider. It is a POST if it has a form.
+pub struct Request {
+    /// Absolute URL.
+    pub url: String,
+    /// Value of the header `Accept`.
+    pub accept: &'static str,
+    /// Value of the header `Authorization`.
+    pub authorization: Option<Zeroizing<String>>,
+    /// URL-encoded body.
+    pub form: Option<Zeroizing<String>>,
+}
+
+impl Request {
+    /// Creates a request for a public document.
+    pub fn get(url: impl Into<String>) -> Self {
+        Self {
+            url: url.into(),
+            accept: "application/json",
+            authorization: None,
+            form: None,
+        }
+    }
+
+    /// Creates a request for a key set. Kubernetes does not serve one as plain JSON.
+    pub fn keys(url: &str) -> Self {
+        Self {
+            accept: "application/json, application/jwk-set+json",
+            ..Self::get(url)
+        }
+    }
+}
+
+fn invalid<T>(why: impl Into<String>) -> Result<T, Error> {
+    Err(Error::Invalid(why.into()))
+}
+
+/// Reads a JSON object. `what` names it in the error.
+fn object(json: &[u8], what: &str) -> Result<Claims, Error> {
+    serde_json::from_slice(json).or_else(|_| invalid(format!("{what} is no JSON object")))
+}
+
+fn text<'a>(claims: &'a Claims, name: &str) -> &'a str {
+    claims.get(name).and_then(Value::as_str).unwrap_or_default()
+}
+
+/// Shortens a provider's text for a message, and keeps it on one line.
+fn quoted(text: &str) -> String {
+    let shown: String = text
+        .chars()
+        .filter(|it| !it.is_control() && *it != '`')
+        .take(QUOTED_CHARS_MAX)
+        .collect();
+    format!("`{shown}`")
+}

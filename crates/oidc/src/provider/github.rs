@@ -1,0 +1,83 @@
+//! GitHub, which has OAuth but no ID tokens. Its API gives the claims.
+
+use serde_json::{Value, json};
+
+use super::{Claims, Error, Metadata, Preset, Request, Settings, Tokens, invalid, object, text};
+
+/// Most entries on a page of the API. Only the first page is read.
+const PAGE_MAX: usize = 100;
+
+/// The endpoints, which no document names.
+pub fn metadata(settings: &Settings) -> Metadata {
+    Metadata {
+        authorization: format!("{}/login/oauth/authorize", settings.base()),
+        token: format!("{}/login/oauth/access_token", settings.base()),
+        posts_secret: true,
+        ..Metadata::default()
+    }
+}
+
+/// The requests for the user, their addresses and, with the scope `read:org`, their organisations.
+pub fn requests(settings: &Settings, tokens: &Tokens) -> Vec<Request> {
+    let api = if settings.base() == Preset::Github.issuer() {
+        "https://api.github.com".to_owned()
+    } else {
+        format!("{}/api/v3", settings.base())
+    };
+    let mut paths = vec![
+        "user".to_owned(),
+        format!("user/emails?per_page={PAGE_MAX}"),
+    ];
+    paths.extend(
+        settings
+            .all_scopes()
+            .contains(&"read:org")
+            .then(|| format!("user/orgs?per_page={PAGE_MAX}")),
+    );
+    paths
+        .iter()
+        .map(|path| tokens.request(format!("{api}/{path}")))
+        .collect()
+}
+
+/// Makes claims of the answers to [`requests`]. The subject is the numeric id, because a login name passes to others.
+pub fn claims(settings: &Settings, answers: &[Vec<u8>]) -> Result<Claims, Error> {
+    let [user, addresses, organisations @ ..] = answers else {
+        return invalid("GitHub has not answered");
+    };
+    let user = object(user, "GitHub's user")?;
+    let Some(id) = user.get("id").and_then(Value::as_u64) else {
+        return invalid("GitHub's user has no numeric id");
+    };
+    let list = |json: &[u8]| {
+        serde_json::from_slice::<Vec<Claims>>(json)
+            .or_else(|_| invalid("GitHub has answered with no list"))
+    };
+    let mut addresses = list(addresses)?;
+    let is = |address: &Claims, flag| address.get(flag) == Some(&Value::Bool(true));
+    // People often have their address at work beside a private primary one.
+    let is_admitted = |address: &Claims| {
+        let domain = text(address, "email")
+            .split_once('@')
+            .map(|(_, domain)| settings.preset.domain(domain));
+        domain.is_some_and(|it| settings.admits.contains(&it))
+    };
+    addresses.sort_by_key(|it| (!is(it, "verified"), !is_admitted(it), !is(it, "primary")));
+    let mut claims = Claims::from_iter([
+        ("iss".to_owned(), json!(settings.issuer)),
+        ("sub".to_owned(), json!(id.to_string())),
+        ("preferred_username".to_owned(), json!(text(&user, "login"))),
+        ("name".to_owned(), json!(text(&user, "name"))),
+    ]);
+    if let Some(address) = addresses.first() {
+        claims.insert("email".to_owned(), json!(text(address, "email")));
+        claims.insert("email_verified".to_owned(), json!(is(address, "verified")));
+    }
+    if let Some(organisations) = organisations.first() {
+        let names = list(organisations)?
+            .into_iter()
+            .map(|it| text(&it, "login").to_ascii_lowercase());
+        claims.insert("organisation".to_owned(), names.collect());
+    }
+    Ok(claims)
+}

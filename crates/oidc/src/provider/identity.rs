@@ -1,0 +1,165 @@
+//! The person whom a provider has logged in.
+
+use std::collections::BTreeMap;
+
+use serde_json::Value;
+
+use super::{Claims, Error, Preset, Settings, invalid, quoted, text};
+
+/// Longest subject, in bytes (OpenID Connect Core 1.0, section 2).
+const SUBJECT_BYTES_MAX: usize = 255;
+/// Longest name of an object whose members are read. Each member repeats it.
+const PATH_BYTES_MAX: usize = 128;
+
+/// The verified claims of a person, as lists of texts.
+#[derive(Debug, Clone)]
+pub struct Identity {
+    /// The provider's lasting id of the person.
+    pub subject: String,
+    /// The mail address, if the provider has verified it.
+    pub mail: Option<String>,
+    /// Whether the provider says that it has not verified the address.
+    pub has_unverified_mail: bool,
+    /// Members of an object have names such as `realm_access.roles`.
+    claims: BTreeMap<String, Vec<String>>,
+}
+
+impl Identity {
+    /// Reads verified claims.
+    pub fn new(settings: &Settings, claims: &Claims) -> Result<Self, Error> {
+        let is_entra = settings.preset == Preset::Entra;
+        // The `sub` of Entra ID differs for each client, so a new registration would lose all links.
+        let subject = text(claims, if is_entra { "oid" } else { "sub" });
+        if subject.is_empty() || subject.len() > SUBJECT_BYTES_MAX {
+            return invalid("the token has no subject of 1 to 255 bytes");
+        }
+        if is_entra && settings.tenant() != Some(text(claims, "tid")) {
+            return invalid(format!(
+                "the token is from the tenant {}",
+                quoted(text(claims, "tid"))
+            ));
+        }
+        let mut flat = BTreeMap::new();
+        for (name, value) in claims {
+            flatten(name, value, &mut flat);
+        }
+        let verification = flat.get(if is_entra {
+            "xms_edov"
+        } else {
+            "email_verified"
+        });
+        let is_verified = verification.map(|it| *it == ["true"] || is_entra && *it == ["1"]);
+        let address = Some(text(claims, "email")).filter(|it| !it.is_empty());
+        let mail = address.filter(|_| is_verified == Some(true));
+        let domain = mail
+            .and_then(|it| it.split_once('@'))
+            .map(|(_, domain)| domain.to_ascii_lowercase());
+        flat.insert("email_domain".to_owned(), Vec::from_iter(domain));
+        flat.insert("email".to_owned(), Vec::from_iter(mail.map(str::to_owned)));
+        Ok(Self {
+            subject: subject.to_owned(),
+            mail: mail.map(str::to_owned),
+            has_unverified_mail: address.is_some() && is_verified == Some(false),
+            claims: flat,
+        })
+    }
+
+    /// The values of a claim; `None` if the provider has not sent it.
+    pub fn values(&self, claim: &str) -> Option<&[String]> {
+        self.claims.get(claim).map(Vec::as_slice)
+    }
+
+    /// The value of a claim that has exactly one; otherwise empty.
+    pub fn text(&self, claim: &str) -> &str {
+        match self.values(claim) {
+            Some([value]) => value,
+            Some(_) | None => "",
+        }
+    }
+
+    /// Whether a claim has this value.
+    pub fn has(&self, claim: &str, value: &str) -> bool {
+        self.values(claim)
+            .is_some_and(|all| all.iter().any(|it| it == value))
+    }
+
+    /// Each value with the name of its claim.
+    pub fn pairs(&self) -> impl Iterator<Item = (&str, &str)> {
+        self.claims
+            .iter()
+            .flat_map(|(name, values)| values.iter().map(move |it| (name.as_str(), it.as_str())))
+    }
+
+    /// The name by which the person knows the account at the provider; may be empty.
+    pub fn label(&self) -> &str {
+        let names = [
+            self.text("preferred_username"),
+            self.text("email"),
+            self.text("nickname"),
+        ];
+        names
+            .into_iter()
+            .find(|it| !it.is_empty())
+            .unwrap_or_default()
+    }
+
+    /// Checks that the person has one of the admitted values of each claim in `provider_admits`.
+    pub fn check_admitted(&self, settings: &Settings) -> Result<(), Error> {
+        let admitted = settings
+            .admits
+            .iter()
+            .map(|it| it.split_once('=').unwrap_or((it, "")));
+        let is_met = |claim| {
+            admitted
+                .clone()
+                .any(|(name, value)| name == claim && self.has(name, value))
+        };
+        let Some((claim, _)) = admitted.clone().find(|(claim, _)| !is_met(*claim)) else {
+            return Ok(());
+        };
+        Err(Error::NotAdmitted(match self.values(claim) {
+            None => {
+                format!("the provider has sent no claim `{claim}`, which provider_admits names")
+            }
+            Some([]) if ["email", "email_domain"].contains(&claim) => {
+                "the provider has sent no verified mail address, which provider_admits needs"
+                    .to_owned()
+            }
+            Some(values) => format!(
+                "the claim `{claim}` is {}, which is not in provider_admits",
+                quoted(&values.join(", "))
+            ),
+        }))
+    }
+
+    /// Whether the provider reports a second factor that an operator trusts.
+    pub fn is_trusted(&self, settings: &Settings) -> bool {
+        settings.trusted_amr.iter().any(|it| self.has("amr", it))
+    }
+}
+
+/// Adds the texts, numbers and booleans within a value. `null` is no value, and an empty list is one.
+fn flatten(name: &str, value: &Value, flat: &mut BTreeMap<String, Vec<String>>) {
+    let scalar = |value: &Value| match value {
+        Value::String(text) => Some(text.clone()),
+        Value::Bool(_) | Value::Number(_) => Some(value.to_string()),
+        Value::Null | Value::Array(_) | Value::Object(_) => None,
+    };
+    match value {
+        Value::Null => {}
+        Value::Object(members) if name.len() <= PATH_BYTES_MAX => {
+            for (member, value) in members {
+                flatten(&format!("{name}.{member}"), value, flat);
+            }
+        }
+        Value::Object(_) => {}
+        Value::Array(values) => flat
+            .entry(name.to_owned())
+            .or_default()
+            .extend(values.iter().filter_map(scalar)),
+        Value::String(_) | Value::Bool(_) | Value::Number(_) => flat
+            .entry(name.to_owned())
+            .or_default()
+            .extend(scalar(value)),
+    }
+}

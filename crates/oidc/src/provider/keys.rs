@@ -1,0 +1,143 @@
+//! The public keys of a provider (RFC 7517). Unlike Quorid's own, they have ids of any form, and more algorithms.
+
+use base64::{Engine as _, prelude::BASE64_URL_SAFE_NO_PAD};
+use ring::signature::{self, RsaPublicKeyComponents, UnparsedPublicKey, VerificationAlgorithm};
+use serde_json::Value;
+
+use super::{Claims, Error, invalid, object, quoted, text};
+use crate::jwt::Jwt;
+
+/// Most keys that are read. A token without a `kid` is tried with each.
+const KEYS_MAX: usize = 32;
+/// Without `none` and HMAC, whose key would be the client secret or a public key.
+const ALGORITHMS: [&str; 10] = [
+    "RS256", "RS384", "RS512", "PS256", "PS384", "PS512", "ES256", "ES384", "EdDSA", "Ed25519",
+];
+
+/// The keys that sign a provider's tokens.
+#[derive(Debug, Clone, Default)]
+pub struct KeySet(Vec<Key>);
+
+#[derive(Debug, Clone)]
+struct Key {
+    /// Empty if the key has none.
+    id: String,
+    /// The only algorithm of the key; empty if it names none.
+    algorithm: String,
+    material: Material,
+}
+
+#[derive(Debug, Clone)]
+enum Material {
+    Rsa(RsaPublicKeyComponents<Vec<u8>>),
+    P256(Vec<u8>),
+    P384(Vec<u8>),
+    Ed25519(Vec<u8>),
+}
+
+impl KeySet {
+    /// Reads a JSON Web Key Set. Keys of other types or uses are skipped.
+    pub fn parse(json: &[u8]) -> Result<Self, Error> {
+        let document = object(json, "the provider's key set")?;
+        let listed = document
+            .get("keys")
+            .and_then(Value::as_array)
+            .into_iter()
+            .flatten()
+            .filter_map(Value::as_object);
+        if listed.clone().any(|it| it.contains_key("d")) {
+            return invalid(
+                "the provider's key set has a private key; it may have only public ones",
+            );
+        }
+        let keys: Vec<_> = listed.filter_map(Key::parse).take(KEYS_MAX).collect();
+        if keys.is_empty() {
+            return invalid(
+                "the provider's key set has no signing key of RSA, P-256, P-384 or Ed25519",
+            );
+        }
+        Ok(Self(keys))
+    }
+
+    /// Verifies the signature of a token, and returns its claims.
+    pub(super) fn verify(&self, jwt: &Jwt<'_>) -> Result<Claims, Error> {
+        let algorithm = jwt.algorithm();
+        if !ALGORITHMS.contains(&algorithm) {
+            return invalid(format!(
+                "the token has the algorithm {}; let the provider sign with RS256 or ES256",
+                quoted(algorithm)
+            ));
+        }
+        let mut named = self
+            .0
+            .iter()
+            .filter(|key| key.id.is_empty() || jwt.key_id().is_none_or(|id| id == key.id));
+        if !named
+            .any(|key| jwt.passes(|message, signature| key.verifies(algorithm, message, signature)))
+        {
+            return Err(Error::UnknownKey);
+        }
+        jwt.claims()
+            .map_or_else(|| invalid("the claims of the token are no JSON object"), Ok)
+    }
+}
+
+impl Key {
+    fn parse(key: &Claims) -> Option<Self> {
+        let bytes = |name| {
+            BASE64_URL_SAFE_NO_PAD
+                .decode(text(key, name).trim_end_matches('='))
+                .ok()
+                .filter(|it| !it.is_empty())
+        };
+        // Some libraries write a zero for the sign.
+        let number = |name| Some(bytes(name)?.into_iter().skip_while(|it| *it == 0).collect());
+        // Others leave out the leading zeros of a coordinate.
+        let point = |width: usize| {
+            let (x, y) = (bytes("x")?, bytes("y")?);
+            let zeros = |of: &[u8]| Some(vec![0; width.checked_sub(of.len())?]);
+            Some([vec![4], zeros(&x)?, x, zeros(&y)?, y].concat())
+        };
+        let material = match (text(key, "kty"), text(key, "crv")) {
+            _ if !["", "sig"].contains(&text(key, "use")) => return None,
+            ("RSA", _) => Material::Rsa(RsaPublicKeyComponents {
+                n: number("n")?,
+                e: number("e")?,
+            }),
+            ("EC", "P-256") => Material::P256(point(32)?),
+            ("EC", "P-384") => Material::P384(point(48)?),
+            ("OKP", "Ed25519") => Material::Ed25519(bytes("x")?),
+            _ => return None,
+        };
+        Some(Self {
+            id: text(key, "kid").to_owned(),
+            algorithm: text(key, "alg").to_owned(),
+            material,
+        })
+    }
+
+    /// The token names the algorithm, but only one that fits the key counts.
+    fn verifies(&self, algorithm: &str, message: &[u8], signed: &[u8]) -> bool {
+        let by_rsa = |key: &RsaPublicKeyComponents<Vec<u8>>, padding| {
+            key.verify(padding, message, signed).is_ok()
+        };
+        let by_curve = |key: &[u8], curve: &'static dyn VerificationAlgorithm| {
+            UnparsedPublicKey::new(curve, key)
+                .verify(message, signed)
+                .is_ok()
+        };
+        match (&self.material, algorithm) {
+            _ if !self.algorithm.is_empty() && self.algorithm != algorithm => false,
+            (Material::Rsa(key), "RS256") => by_rsa(key, &signature::RSA_PKCS1_2048_8192_SHA256),
+            (Material::Rsa(key), "RS384") => by_rsa(key, &signature::RSA_PKCS1_2048_8192_SHA384),
+            (Material::Rsa(key), "RS512") => by_rsa(key, &signature::RSA_PKCS1_2048_8192_SHA512),
+            (Material::Rsa(key), "PS256") => by_rsa(key, &signature::RSA_PSS_2048_8192_SHA256),
+            (Material::Rsa(key), "PS384") => by_rsa(key, &signature::RSA_PSS_2048_8192_SHA384),
+            (Material::Rsa(key), "PS512") => by_rsa(key, &signature::RSA_PSS_2048_8192_SHA512),
+            (Material::P256(key), "ES256") => by_curve(key, &signature::ECDSA_P256_SHA256_FIXED),
+            (Material::P384(key), "ES384") => by_curve(key, &signature::ECDSA_P384_SHA384_FIXED),
+            (Material::Ed25519(key), "EdDSA" | "Ed25519") => by_curve(key, &signature::ED25519),
+            _ => false,
+        }
+    }
+}

@@ -1,0 +1,310 @@
+//! The authorization code flow at a provider, with PKCE (OpenID Connect Core 1.0, section 3.1; RFC 9700).
+
+use base64::{
+    Engine as _,
+    prelude::{BASE64_STANDARD, BASE64_URL_SAFE_NO_PAD},
+};
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+use sha2::{Digest as _, Sha256};
+use zeroize::Zeroizing;
+
+use super::{
+    Claims, Error, KeySet, Metadata, Preset, Request, Settings, invalid, object, quoted, text,
+    token,
+};
+use crate::jwt::{Jwt, audiences};
+
+/// Characters that are encoded in Basic credentials (RFC 6749, section 2.3.1). Some providers do not decode them, so as few
+/// as possible.
+const RESERVED: &AsciiSet = &NON_ALPHANUMERIC
+    .remove(b'-')
+    .remove(b'.')
+    .remove(b'_')
+    .remove(b'~');
+
+/// One attempt to log in at a provider. The browser carries it, encrypted.
+#[derive(Clone, Serialize, Deserialize)]
+pub struct Login {
+    /// Random text from which state, nonce and PKCE verifier derive.
+    seed: String,
+    began_ms: u64,
+    /// Whether the provider must ask for the person's credentials again.
+    pub is_fresh: bool,
+}
+
+/// The tokens for a code. They are discarded after the login.
+pub struct Tokens {
+    id: Zeroizing<String>,
+    access: Zeroizing<String>,
+}
+
+impl Login {
+    /// Begins an attempt.
+    pub fn new(random: [u8; 32], now_ms: u64, is_fresh: bool) -> Self {
+        Self {
+            seed: BASE64_URL_SAFE_NO_PAD.encode(random),
+            began_ms: now_ms,
+            is_fresh,
+        }
+    }
+
+    /// Time at which the attempt began, in ms since 1970.
+    pub fn began_ms(&self) -> u64 {
+        self.began_ms
+    }
+
+    /// The parameter `state`: 43 letters, digits, `-` and `_`.
+    pub fn state(&self) -> String {
+        self.derive("state")
+    }
+
+    pub(super) fn derive(&self, purpose: &str) -> String {
+        BASE64_URL_SAFE_NO_PAD.encode(
+            Sha256::new_with_prefix(purpose)
+                .chain_update(&self.seed)
+                .finalize(),
+        )
+    }
+
+    /// The URL to which the browser goes. `callback` is the redirect URI.
+    pub fn authorization_url(
+        &self,
+        settings: &Settings,
+        metadata: &Metadata,
+        callback: &str,
+    ) -> String {
+        let challenge = BASE64_URL_SAFE_NO_PAD.encode(Sha256::digest(self.derive("verifier")));
+        let mut query = form_urlencoded::Serializer::new(String::new());
+        query.extend_pairs([
+            ("response_type", "code"),
+            ("client_id", &settings.client_id),
+            ("redirect_uri", callback),
+            ("scope", &settings.all_scopes().join(" ")),
+            ("state", &self.state()),
+            ("nonce", &self.derive("nonce")),
+            ("code_challenge", &challenge),
+            ("code_challenge_method", "S256"),
+        ]);
+        if self.is_fresh {
+            query.append_pair(
+                "prompt",
+                if asks_again(settings) {
+                    "login"
+                } else {
+                    "select_account"
+                },
+            );
+        }
+        let separator = if metadata.authorization.contains('?') {
+            '&'
+        } else {
+            '?'
+        };
+        format!("{}{separator}{}", metadata.authorization, query.finish())
+    }
+
+    /// Reads the code in the query of the callback. The caller has found this attempt by the query's `state`.
+    pub fn code(
+        settings: &Settings,
+        metadata: &Metadata,
+        query: &[u8],
+    ) -> Result<Zeroizing<String>, Error> {
+        let mut response = Claims::new();
+        for (name, value) in form_urlencoded::parse(query) {
+            if response.insert(name.to_string(), value.into()).is_some() {
+                return invalid(format!(
+                    "the provider's response has the parameter {} twice",
+                    quoted(&name)
+                ));
+            }
+        }
+        let issuer = text(&response, "iss");
+        if response.contains_key("iss") && !settings.is_issuer(issuer) {
+            return invalid(format!(
+                "the response is from the issuer {}, not `{}`",
+                quoted(issuer),
+                settings.issuer
+            ));
+        }
+        match (text(&response, "error"), text(&response, "code")) {
+            ("", _) if metadata.names_issuer && issuer.is_empty() => {
+                invalid("the response lacks the parameter iss")
+            }
+            ("", "") => invalid("the provider's response has no code"),
+            ("", code) => Ok(Zeroizing::new(code.to_owned())),
+            ("access_denied", _) => Err(Error::Denied(description(&response))),
+            (error, _) => invalid(format!(
+                "the provider answered {}{}; compare its settings for this site with provider_client_id and provider_scope",
+                quoted(error),
+                description(&response)
+            )),
+        }
+    }
+
+    /// The request that redeems a code.
+    pub fn token_request(
+        &self,
+        settings: &Settings,
+        metadata: &Metadata,
+        callback: &str,
+        secret: &str,
+        code: &str,
+    ) -> Request {
+        let mut form = form_urlencoded::Serializer::new(String::new());
+        form.extend_pairs([
+            ("grant_type", "authorization_code"),
+            ("code", code),
+            ("redirect_uri", callback),
+            ("code_verifier", &self.derive("verifier")),
+        ]);
+        let mut authorization = None;
+        if metadata.posts_secret {
+            form.extend_pairs([
+                ("client_id", settings.client_id.as_str()),
+                ("client_secret", secret),
+            ]);
+        } else {
+            let [id, secret] =
+                [&settings.client_id, secret].map(|it| utf8_percent_encode(it, RESERVED));
+            let pair = Zeroizing::new(format!("{id}:{secret}"));
+            authorization = Some(Zeroizing::new(format!(
+                "Basic {}",
+                BASE64_STANDARD.encode(&*pair)
+            )));
+        }
+        Request {
+            authorization,
+            form: Some(Zeroizing::new(form.finish())),
+            ..Request::get(&metadata.token)
+        }
+    }
+
+    /// Verifies the ID token, and returns its claims (OpenID Connect Core 1.0, section 3.1.3.7).
+    pub fn verify(
+        &self,
+        settings: &Settings,
+        keys: &KeySet,
+        tokens: &Tokens,
+        now_ms: u64,
+    ) -> Result<Claims, Error> {
+        let Some(jwt) = Jwt::split(&tokens.id) else {
+            return invalid(
+                "the provider has sent no signed ID token; allow the scope openid there, and no encryption",
+            );
+        };
+        let claims = token::verify(
+            &jwt,
+            &["JWT", "JOSE", "id_token+jwt"],
+            settings,
+            keys,
+            now_ms,
+        )?;
+        let (audiences, client) = (audiences(&claims), settings.client_id.as_str());
+        let is_for_client = match claims.get("azp") {
+            Some(party) => party == client && audiences.iter().any(|it| it == client),
+            None => audiences == [client],
+        };
+        if !is_for_client {
+            return invalid(format!("the ID token is not for the client id `{client}`"));
+        }
+        if text(&claims, "nonce") != self.derive("nonce") {
+            return invalid("the ID token has the nonce of another login, or none");
+        }
+        let is_old = |time_s: f64| time_s + token::CLOCK_SKEW_S < self.began_ms as f64 / 1_000.0;
+        if self.is_fresh
+            && asks_again(settings)
+            && claims
+                .get("auth_time")
+                .and_then(Value::as_f64)
+                .is_some_and(is_old)
+        {
+            return invalid(
+                "a new login was needed, and the provider has ignored prompt=login; log out there first",
+            );
+        }
+        Ok(claims)
+    }
+}
+
+impl Tokens {
+    /// Reads the answer of the token endpoint. GitHub reports errors with the status 200.
+    pub fn parse(status: u16, json: &[u8]) -> Result<Self, Error> {
+        let answer = serde_json::from_slice(json).unwrap_or_default();
+        let secret = |name| Zeroizing::new(text(&answer, name).to_owned());
+        match (status, text(&answer, "error")) {
+            (_, "invalid_grant" | "bad_verification_code" | "invalid_code") => {
+                Err(Error::CodeRefused(description(&answer)))
+            }
+            (401, _)
+            | (_, "invalid_client" | "unauthorized_client" | "incorrect_client_credentials") => {
+                invalid(format!(
+                    "the provider has refused the client id or its secret{}; the secret may have expired",
+                    description(&answer)
+                ))
+            }
+            (200, "") => Ok(Self {
+                id: secret("id_token"),
+                access: secret("access_token"),
+            }),
+            (_, "") => invalid(format!(
+                "the provider's token endpoint answered with the status {status}"
+            )),
+            (_, error) => invalid(format!(
+                "the provider's token endpoint answered {}{}",
+                quoted(error),
+                description(&answer)
+            )),
+        }
+    }
+
+    /// The request for the claims that an ID token need not have; `None` if there is no endpoint for them.
+    pub fn userinfo_request(&self, metadata: &Metadata) -> Option<Request> {
+        (!metadata.userinfo.is_empty()).then(|| self.request(metadata.userinfo.clone()))
+    }
+
+    /// Adds the answer of the userinfo endpoint to the claims of the ID token, which win.
+    pub fn add_userinfo(claims: &mut Claims, json: &[u8]) -> Result<(), Error> {
+        let mut more = object(
+            json,
+            "the answer of the userinfo endpoint, which must not be signed,",
+        )?;
+        if more.get("sub") != claims.get("sub") {
+            return invalid(
+                "the userinfo endpoint answered for another subject than the ID token has",
+            );
+        }
+        // An address and its verification must come from the same source.
+        if !claims.contains_key("email") {
+            claims.remove("email_verified");
+        } else if more.get("email") != claims.get("email") {
+            more.remove("email_verified");
+        }
+        // Some providers let people add claims to their profile. Only the ID token says how they have logged in.
+        more.remove("amr");
+        for (name, value) in more {
+            claims.entry(name).or_insert(value);
+        }
+        Ok(())
+    }
+
+    pub(super) fn request(&self, url: String) -> Request {
+        Request {
+            authorization: Some(Zeroizing::new(format!("Bearer {}", *self.access))),
+            ..Request::get(url)
+        }
+    }
+}
+
+/// Google and GitHub cannot be asked for a new login.
+fn asks_again(settings: &Settings) -> bool {
+    !matches!(settings.preset, Preset::Google | Preset::Github)
+}
+
+fn description(response: &Claims) -> String {
+    match text(response, "error_description") {
+        "" => String::new(),
+        text => format!(" ({})", quoted(text)),
+    }
+}

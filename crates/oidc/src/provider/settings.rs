@@ -1,0 +1,288 @@
+//! The settings of a provider, and the presets for well-known ones.
+
+use core::net::IpAddr;
+
+use super::{Error, KeySet, invalid};
+
+/// Tenant of all personal Microsoft accounts.
+const CONSUMER_TENANT: &str = "9188040d-6c67-4c5b-b112-36a304b66dad";
+
+/// The differences of a provider from plain OpenID Connect.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum Preset {
+    /// Any provider of OpenID Connect.
+    #[default]
+    Oidc,
+    /// Google and Google Workspace.
+    Google,
+    /// One tenant of Microsoft Entra ID.
+    Entra,
+    /// GitLab, hosted or self-managed.
+    Gitlab,
+    /// GitHub and GitHub Enterprise Server.
+    Github,
+}
+
+impl Preset {
+    /// All presets.
+    pub const ALL: [Self; 5] = [
+        Self::Google,
+        Self::Entra,
+        Self::Gitlab,
+        Self::Github,
+        Self::Oidc,
+    ];
+
+    /// Name on the command line and in the API.
+    pub const fn as_str(self) -> &'static str {
+        match self {
+            Self::Oidc => "oidc",
+            Self::Google => "google",
+            Self::Entra => "entra",
+            Self::Gitlab => "gitlab",
+            Self::Github => "github",
+        }
+    }
+
+    /// The preset with this name.
+    pub fn parse(name: &str) -> Option<Self> {
+        Self::ALL.into_iter().find(|it| it.as_str() == name)
+    }
+
+    /// Name that people know, or nothing for [`Oidc`](Self::Oidc).
+    pub const fn label(self) -> &'static str {
+        match self {
+            Self::Oidc => "",
+            Self::Google => "Google",
+            Self::Entra => "Microsoft",
+            Self::Gitlab => "GitLab",
+            Self::Github => "GitHub",
+        }
+    }
+
+    /// The usual issuer; empty if there is none.
+    pub const fn issuer(self) -> &'static str {
+        match self {
+            Self::Oidc | Self::Entra => "",
+            Self::Google => "https://accounts.google.com",
+            Self::Gitlab => "https://gitlab.com",
+            Self::Github => "https://github.com",
+        }
+    }
+
+    /// The place at which an operator gets a client id and a secret.
+    pub const fn registration(self) -> &'static str {
+        match self {
+            Self::Oidc => {
+                "At the provider, register a confidential client for the authorization code flow."
+            }
+            Self::Google => {
+                "In the Google Cloud console, create an OAuth client of the type Web application."
+            }
+            Self::Entra => {
+                "In the Entra admin center, register an application for a single tenant, with the platform Web and a client \
+                 secret. New accounts get a mail address only with the optional claims email and xms_edov."
+            }
+            Self::Gitlab => {
+                "In GitLab, add a confidential application with the scopes openid, profile and email."
+            }
+            Self::Github => {
+                "In the developer settings of your GitHub organisation, register an OAuth app."
+            }
+        }
+    }
+
+    /// The value of `provider_admits` for a domain. Anybody can have a Google account with an address of any domain, so
+    /// only the claim `hd` counts there.
+    pub fn domain(self, domain: &str) -> String {
+        let claim = if self == Self::Google {
+            "hd"
+        } else {
+            "email_domain"
+        };
+        format!(
+            "{claim}={}",
+            domain.trim_start_matches('@').to_ascii_lowercase()
+        )
+    }
+
+    /// The value of `provider_admits` for an organisation of GitHub, or for a group of another provider.
+    pub fn organisation(self, name: &str) -> String {
+        if self == Self::Github {
+            format!("organisation={}", name.to_ascii_lowercase())
+        } else {
+            format!("groups={name}")
+        }
+    }
+
+    /// The issuer of a tenant of Entra ID.
+    pub fn tenant_issuer(tenant: &str) -> String {
+        format!(
+            "https://login.microsoftonline.com/{}/v2.0",
+            tenant.trim().to_ascii_lowercase()
+        )
+    }
+}
+
+/// All that an operator sets for a provider, except its secret.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Settings {
+    /// Login name of the provider's service account.
+    pub name: String,
+    /// Name on the login page.
+    pub label: String,
+    /// Differences from plain OpenID Connect.
+    pub preset: Preset,
+    /// The provider's issuer, exactly as in its tokens.
+    pub issuer: String,
+    /// Client id at the provider; empty if it is for workloads only.
+    pub client_id: String,
+    /// Scopes beside those for name and mail address.
+    pub scopes: Vec<String>,
+    /// `CLAIM=VALUE`. A person needs one of the values of each claim.
+    pub admits: Vec<String>,
+    /// Whether an admitted person without an account gets one.
+    pub creates: bool,
+    /// `CLAIM=CLIENT`: the claim equals the external id that this SCIM client has set. May be empty.
+    pub links_by: String,
+    /// Values of `amr` that count as a second factor.
+    pub trusted_amr: Vec<String>,
+    /// JSON Web Key Set that replaces discovery; empty to fetch the keys.
+    pub keys: String,
+}
+
+impl Settings {
+    /// Fills in what the preset implies.
+    pub fn complete(&mut self) {
+        if self.issuer.is_empty() {
+            self.preset.issuer().clone_into(&mut self.issuer);
+        }
+        if self.label.is_empty() {
+            self.preset.label().clone_into(&mut self.label);
+        }
+        if let Some(tenant) = self
+            .tenant()
+            .filter(|it| *it != CONSUMER_TENANT)
+            .map(str::to_owned)
+        {
+            self.admits.retain(|it| !it.starts_with("tid="));
+            self.admits.push(format!("tid={tenant}"));
+        }
+    }
+
+    /// Checks the settings against each other. Operators can also edit single attributes, so each use repeats this.
+    pub fn check(&self) -> Result<(), Error> {
+        if self.issuer.is_empty() && self.preset != Preset::Entra {
+            return invalid("the provider's issuer is missing");
+        }
+        if self.preset == Preset::Entra && self.tenant().is_none() {
+            return invalid(
+                "Entra ID needs the id of one tenant, which is a UUID; `common` and `organizations` would admit every tenant",
+            );
+        }
+        if !is_protected(&self.issuer) || self.issuer.contains('?') {
+            return invalid(
+                "the issuer must begin with https://, unless it is on this machine, and has no query",
+            );
+        }
+        if self.issuer.contains("/.well-known/") {
+            return invalid("the issuer is the address before /.well-known/");
+        }
+        if self.creates && self.admits.is_empty() {
+            return invalid(
+                "a provider that creates accounts needs a restriction: a domain, an organisation or another claim",
+            );
+        }
+        if self.preset == Preset::Google
+            && self.admits.iter().any(|it| it.starts_with("email_domain="))
+        {
+            return invalid(
+                "at Google, an address proves no membership of a domain; admit hd=DOMAIN instead",
+            );
+        }
+        if self.client_id.is_empty()
+            && (self.creates
+                || !self.links_by.is_empty()
+                || !self.admits.is_empty() && self.preset != Preset::Entra)
+        {
+            return invalid(
+                "nobody logs in without a client id; a workload is restricted by its subject",
+            );
+        }
+        if !self.keys.is_empty() {
+            if !self.client_id.is_empty() {
+                return invalid(
+                    "stored keys are for workloads; a provider with a client id publishes its own",
+                );
+            }
+            KeySet::parse(self.keys.as_bytes())?;
+        }
+        Ok(())
+    }
+
+    /// The tenant in the issuer of Entra ID.
+    pub(super) fn tenant(&self) -> Option<&str> {
+        let (_, tenant) = self.issuer.strip_suffix("/v2.0")?.rsplit_once('/')?;
+        let is_uuid = tenant.split('-').map(str::len).eq([8, 4, 4, 4, 12])
+            && tenant
+                .bytes()
+                .all(|it| it.is_ascii_hexdigit() || it == b'-');
+        (self.preset == Preset::Entra && is_uuid).then_some(tenant)
+    }
+
+    /// Whether a token or a response with this `iss` names the provider.
+    pub fn is_issuer(&self, claimed: &str) -> bool {
+        claimed == self.issuer
+            || match self.preset {
+                Preset::Google => self
+                    .issuer
+                    .split_once("://")
+                    .is_some_and(|(_, host)| host == claimed),
+                Preset::Github => claimed.strip_suffix("/login/oauth") == Some(self.base()),
+                Preset::Oidc | Preset::Entra | Preset::Gitlab => false,
+            }
+    }
+
+    /// The issuer without a slash at its end.
+    pub(super) fn base(&self) -> &str {
+        self.issuer.trim_end_matches('/')
+    }
+
+    /// All scopes that a login asks for.
+    pub(super) fn all_scopes(&self) -> Vec<&str> {
+        let mut scopes = vec!["openid", "profile", "email"];
+        if self.preset == Preset::Github {
+            scopes = vec!["user:email"];
+            let names_organisation = self.admits.iter().any(|it| it.starts_with("organisation="));
+            scopes.extend(names_organisation.then_some("read:org"));
+        }
+        for scope in &self.scopes {
+            if !scopes.contains(&scope.as_str()) {
+                scopes.push(scope);
+            }
+        }
+        scopes
+    }
+}
+
+/// Whether others on the network cannot read or change a request to this URL.
+pub(super) fn is_protected(url: &str) -> bool {
+    let (scheme, rest) = url.split_once("://").unwrap_or_default();
+    let authority = rest.split(['/', '?']).next().unwrap_or_default();
+    let host = match authority.rsplit_once(':') {
+        Some((host, port)) if port.bytes().all(|it| it.is_ascii_digit()) => host,
+        Some(_) | None => authority,
+    };
+    let is_local = host == "localhost"
+        || host
+            .trim_matches(['[', ']'])
+            .parse()
+            .is_ok_and(|it: IpAddr| it.is_loopback());
+    let is_plain = url
+        .bytes()
+        .all(|it| it.is_ascii_graphic() && !b"#\\\"<>".contains(&it));
+    is_plain
+        && !host.is_empty()
+        && !authority.contains('@')
+        && (scheme == "https" || scheme == "http" && is_local)
+}

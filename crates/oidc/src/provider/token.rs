@@ -1,0 +1,114 @@
+//! The checks that all tokens of a provider get, and those for the token of a workload.
+
+use serde_json::Value;
+
+use super::{Claims, Error, KeySet, Settings, invalid, quoted, text};
+use crate::{
+    OidcIssuerUrl,
+    jwt::{Jwt, audiences},
+};
+
+/// Time by which the clocks of a provider and a server may differ, in seconds.
+pub(super) const CLOCK_SKEW_S: f64 = 60.0;
+/// Longest time until a workload's token expires, in seconds. It can be replayed, so a lasting one would be a secret. Entra
+/// ID gives managed identities a little more than a day.
+const WORKLOAD_LIFETIME_MAX_S: f64 = 25.0 * 60.0 * 60.0;
+
+/// Verifies type, signature, issuer and times of a token, and returns its claims. A token need not name its type.
+pub(super) fn verify(
+    jwt: &Jwt<'_>,
+    types: &[&str],
+    settings: &Settings,
+    keys: &KeySet,
+    now_ms: u64,
+) -> Result<Claims, Error> {
+    if let Some(typ) = jwt
+        .typ()
+        .filter(|typ| !types.iter().any(|it| it.eq_ignore_ascii_case(typ)))
+    {
+        return invalid(format!(
+            "the token has the type {}, which is for another purpose",
+            quoted(typ)
+        ));
+    }
+    let claims = keys.verify(jwt)?;
+    let issuer = text(&claims, "iss");
+    if !settings.is_issuer(issuer) {
+        return invalid(format!(
+            "the token has the issuer {}, not `{}`",
+            quoted(issuer),
+            settings.issuer
+        ));
+    }
+    let now_s = now_ms as f64 / 1_000.0;
+    let is_future = |time: &Value| time.as_f64().is_none_or(|it| it > now_s + CLOCK_SKEW_S);
+    if ["nbf", "iat"]
+        .iter()
+        .any(|name| claims.get(*name).is_some_and(is_future))
+    {
+        return invalid(
+            "the token is not valid yet; check the clocks of the provider and of the servers",
+        );
+    }
+    if expiry_s(&claims) + CLOCK_SKEW_S <= now_s {
+        return invalid(
+            "the token has expired, or has no exp; check the clocks of the provider and of the servers",
+        );
+    }
+    Ok(claims)
+}
+
+fn expiry_s(claims: &Claims) -> f64 {
+    claims
+        .get("exp")
+        .and_then(Value::as_f64)
+        .unwrap_or_default()
+}
+
+/// A provider's JWT that a workload presents instead of a client secret. Nothing in it is verified yet.
+pub struct WorkloadToken<'a> {
+    jwt: Jwt<'a>,
+    /// Its claim `iss`.
+    pub issuer: String,
+    /// Its claim `sub`.
+    pub subject: String,
+}
+
+impl<'a> WorkloadToken<'a> {
+    /// Reads a JWT whose issuer is a URL, and is not its subject.
+    pub(crate) fn parse(token: &'a str) -> Option<Self> {
+        let jwt = Jwt::split(token)?;
+        let claims = jwt.claims()?;
+        let [issuer, subject] = ["iss", "sub"].map(|it| text(&claims, it).to_owned());
+        (issuer != subject && issuer.contains("://")).then_some(Self {
+            jwt,
+            issuer,
+            subject,
+        })
+    }
+
+    /// Verifies the token. It may be used again: Kubernetes gives a pod the same one for most of its lifetime.
+    pub fn verify(
+        &self,
+        settings: &Settings,
+        keys: &KeySet,
+        own: &OidcIssuerUrl,
+        now_ms: u64,
+    ) -> Result<(), Error> {
+        let claims = verify(
+            &self.jwt,
+            &["JWT", "JOSE", "at+jwt"],
+            settings,
+            keys,
+            now_ms,
+        )?;
+        // Any other audience could replay the token here.
+        if audiences(&claims) != [own.as_str()] {
+            return invalid(format!("the only aud of the token must be {own}"));
+        }
+        if expiry_s(&claims) > now_ms as f64 / 1_000.0 + WORKLOAD_LIFETIME_MAX_S {
+            return invalid("the token must expire within a day");
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,81 @@
+//! Groups that follow the claims of a provider.
+
+use quorid_api::proto::{
+    AttributeEdit, UpdateGroupRequest, attribute_edit::Action, groups_client::GroupsClient,
+};
+use serde_json::{Value, json};
+use tonic::Status;
+
+use super::{LOGIN, Site, assert_is, person, with};
+use crate::{rights::join, sso::browser::between};
+
+async fn set(site: &Site, group: &str, attribute: &str, value: &str) -> Result<(), Status> {
+    let edit = AttributeEdit {
+        attribute: attribute.to_owned(),
+        action: Action::Replace.into(),
+        values: vec![value.to_owned()],
+    };
+    let request = UpdateGroupRequest {
+        name: join(group, "").name,
+        edits: vec![edit],
+        ..UpdateGroupRequest::default()
+    };
+    GroupsClient::new(site.operator.clone())
+        .update_group(request)
+        .await
+        .map(drop)
+}
+
+/// Logs ben in with this claim `groups`, and returns his groups here.
+async fn groups_after(site: &Site, claim: Value) -> String {
+    let mut browser = site.browser();
+    assert_is(
+        site.log_in_at(
+            &mut browser,
+            LOGIN,
+            &with(person("ben"), json!({ "groups": claim })),
+        )
+        .await,
+        "ben",
+    );
+    let (_, page) = browser.open("/console/account").await.page();
+    between(&page, "<dt>Groups</dt><dd><bdi>", "<").unwrap_or_default()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn members_follow_a_claim_and_a_missing_one_removes_nobody() {
+    let site = Site::start().await;
+    for (group, claim) in [
+        ("web", "acme:groups=Web"),
+        ("sales", "acme:department=Sales"),
+        ("foreign", "other:groups=Web"),
+    ] {
+        site.create_group(group, None, "ana").await;
+        set(&site, group, "follows_claim", claim)
+            .await
+            .expect("set");
+    }
+    assert_eq!(groups_after(&site, json!(["web"])).await, "sales");
+    assert_eq!(groups_after(&site, json!(["Web", "x"])).await, "sales, web");
+    site.create_group("local", None, "ben").await;
+    assert_eq!(groups_after(&site, Value::Null).await, "local, sales, web");
+    assert_eq!(groups_after(&site, json!([])).await, "local, sales");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn no_claim_gives_a_role() {
+    let site = Site::start().await;
+    site.create_group("admins", Some("operator"), "ana").await;
+    let refused = set(&site, "admins", "follows_claim", "acme:groups=admins")
+        .await
+        .expect_err("privileged");
+    assert!(refused.message().contains("has a role"), "{refused}");
+    site.create_group("later", None, "ana").await;
+    set(&site, "later", "follows_claim", "acme:groups=admins")
+        .await
+        .expect("set");
+    set(&site, "admins", "may_join", "later")
+        .await
+        .expect("set");
+    assert_eq!(groups_after(&site, json!(["admins"])).await, "");
+}

@@ -1,0 +1,186 @@
+//! Adding and changing providers, by the API and in the console.
+
+use quorid_api::proto::{
+    DeleteAccountRequest, ListProvidersRequest, ProviderSettings, SaveProviderRequest,
+    providers_client::ProvidersClient,
+};
+use tonic::Code;
+
+use super::{LOGIN, Mock, Site, SsoTestbed, assert_is, assert_page, mock, person};
+use crate::support::{accounts, with_login};
+
+#[tokio::test(flavor = "multi_thread")]
+async fn settings_that_cannot_work_are_refused_and_store_nothing() {
+    let site = Site {
+        testbed: SsoTestbed::start().await,
+        acme: Mock::start().await,
+    };
+    type Change = fn(&mut ProviderSettings);
+    let changes: [(Change, &str); 9] = [
+        (|it| it.issuer.push('/'), "use exactly its spelling"),
+        (
+            |it| it.issuer = "http://idp.example".to_owned(),
+            "must begin with https://",
+        ),
+        (
+            |it| it.issuer.push_str("/.well-known/openid-configuration"),
+            "the address before",
+        ),
+        (|it| it.admits.clear(), "needs a restriction"),
+        (
+            |it| it.admits = vec!["example.org".to_owned()],
+            "provider_admits: ",
+        ),
+        (|it| it.links_by = "email=okta".to_owned(), "never links"),
+        (|it| it.preset = "entra".to_owned(), "one tenant"),
+        (|it| it.name = "a/b".to_owned(), "the name of a provider"),
+        (|it| it.name = "ana".to_owned(), "already belongs"),
+    ];
+    for (change, cause) in changes {
+        let mut settings = site.settings();
+        change(&mut settings);
+        let refused = site.save(settings, mock::SECRET).await.expect_err(cause);
+        assert!(refused.message().contains(cause), "{cause}: {refused}");
+    }
+    assert!(
+        site.save(site.settings(), "")
+            .await
+            .expect_err("no secret")
+            .message()
+            .contains("secret is missing")
+    );
+    site.acme.state().is_down = true;
+    assert!(
+        site.save(site.settings(), mock::SECRET)
+            .await
+            .expect_err("down")
+            .message()
+            .contains("has failed")
+    );
+    assert_eq!(site.account("acme").await, None);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_user_manager_cannot_touch_a_provider() {
+    let site = Site::start().await;
+    site.create_group("managers", Some("user_manager"), "ana")
+        .await;
+    let channel = site.servers[0].connect_without_certificate().await;
+    let mut providers = ProvidersClient::new(channel.clone());
+    let save = SaveProviderRequest {
+        settings: Some(site.settings()),
+        client_secret: "other".to_owned(),
+    };
+    let delete = DeleteAccountRequest {
+        name: "accounts/login:acme".to_owned(),
+        ..DeleteAccountRequest::default()
+    };
+    let codes = [
+        providers
+            .save_provider(with_login("ana:sesame", save))
+            .await
+            .err(),
+        providers
+            .list_providers(with_login("ana:sesame", ListProvidersRequest::default()))
+            .await
+            .err(),
+        accounts(&channel)
+            .delete_account(with_login("ana:sesame", delete))
+            .await
+            .err(),
+    ];
+    assert_eq!(
+        codes.map(|it| it.map(|it| it.code())),
+        [Some(Code::PermissionDenied); 3]
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_operator_adds_tests_and_removes_a_provider_in_the_console() {
+    let site = Site {
+        testbed: SsoTestbed::start().await,
+        acme: Mock::start().await,
+    };
+    site.create_group("admins", Some("operator"), "ana").await;
+    let (mut audit, mut browser) = (site.servers[0].audit(), site.browser());
+    let (_, list) = browser.log_in("/console/providers", "ana").await.page();
+    let form = assert_page(
+        browser.click(&list, "OpenID Connect").await,
+        200,
+        "https://id.example.org/login/callback/NAME",
+    );
+    let fields = |password, admits| {
+        [
+            ("name", "acme"),
+            ("label", "Acme"),
+            ("issuer", &*site.acme.issuer),
+            ("client_id", mock::CLIENT_ID),
+            ("secret", mock::SECRET),
+            ("admits", admits),
+            ("creates", "yes"),
+            ("password", password),
+        ]
+    };
+    assert_page(
+        browser
+            .press(&form, "Add the provider", &fields("wrong", "a=b"))
+            .await,
+        403,
+        "",
+    );
+    let again = assert_page(
+        browser
+            .press(&form, "Add the provider", &fields("sesame", ""))
+            .await,
+        422,
+        "needs a restriction",
+    );
+    assert!(again.contains(mock::CLIENT_ID) && !again.contains("s3cret"));
+    let added = browser
+        .press(
+            &form,
+            "Add the provider",
+            &fields("sesame", "email_domain=example.org\r\n"),
+        )
+        .await;
+    let page = assert_page(added, 200, "The provider was saved");
+    assert_page(
+        browser.press(&page, "Test", &[]).await,
+        200,
+        "has read the provider",
+    );
+    assert_is(site.log_in(&person("ben")).await, "ben");
+
+    let ben = site.account("ben").await.expect("created").id;
+    let account = assert_page(
+        browser.open(&format!("/console/accounts/{ben}")).await,
+        200,
+        "Linked accounts",
+    );
+    let (_, changes) = browser.open("/console/changes").await.page();
+    let lines = audit.until(|it| it["action"] == "provider_login").await;
+    assert!(!format!("{page}{changes}{lines:?}").contains("s3cret"));
+    assert!(
+        !browser
+            .press(&account, "Unlink", &[])
+            .await
+            .page()
+            .1
+            .contains("Linked accounts")
+    );
+
+    assert_page(
+        browser.press(&page, "Remove the provider", &[]).await,
+        200,
+        "The provider was removed",
+    );
+    assert!(
+        !site
+            .browser()
+            .open(LOGIN)
+            .await
+            .page()
+            .1
+            .contains("Continue with")
+    );
+}

@@ -1,0 +1,128 @@
+//! Logins in which a provider replaces the password. It replaces the second factor only if an operator trusts it.
+
+use quorid_directory::{
+    DirectoryObject, ObjectView as _, Operation, Principal, Revision, TokenId, has_second_factor,
+    provider::{Link, Step},
+};
+use zeroize::Zeroizing;
+
+use super::{
+    BrowserStateAtLogin, Factors, NewBrowserSession, PasswordLoginOutcome, SecondFactorError,
+    login::FirstStep,
+    sealed::{SecondFactorStep, SecondFactorStepState},
+};
+use crate::{Caller, LoginWay, ServiceError};
+
+/// A provider's word for a person.
+pub(crate) struct Vouched {
+    /// Id of the provider's secret.
+    pub(crate) secret: TokenId,
+    pub(crate) link: Link,
+    /// Whether it has reported a second factor that an operator trusts.
+    pub(crate) is_trusted: bool,
+    /// Whether no earlier second factor counts.
+    pub(crate) is_fresh: bool,
+}
+
+impl Factors<'_> {
+    /// Begins a session, unless the account has a second factor that nothing replaces.
+    pub(crate) async fn begin_by_provider(
+        self,
+        caller: &Caller,
+        person: &DirectoryObject,
+        Vouched {
+            secret,
+            link,
+            is_trusted,
+            is_fresh,
+        }: Vouched,
+        browser: &BrowserStateAtLogin,
+    ) -> Result<PasswordLoginOutcome, SecondFactorError> {
+        let (account, principal) = (
+            person.id,
+            Principal::Token {
+                id: secret,
+                account: link.provider,
+            },
+        );
+        if has_second_factor(person) && (is_fresh || !is_trusted) {
+            let Some(proof) = self
+                .remembered_device(&account, &browser.devices)?
+                .filter(|_| !is_fresh)
+            else {
+                let data =
+                    Zeroizing::new([secret.as_bytes(), link.to_string().as_bytes()].concat());
+                let state = SecondFactorStepState {
+                    account: Some(account),
+                    revision: Revision(0),
+                    data,
+                };
+                return Ok(PasswordLoginOutcome::SecondFactorNeeded(
+                    self.seal_step(SecondFactorStep::ProviderVerified, &state)?,
+                ));
+            };
+            let first = FirstStep {
+                account,
+                principal,
+                link: Some(link),
+            };
+            let session = self.conclude(caller, first, (LoginWay::Provider, Ok(proof)), browser);
+            return Ok(PasswordLoginOutcome::LoggedIn(session.await?));
+        }
+        let (session, token) = self.new_session_token(&account, browser)?;
+        let operation = Operation::Provider(Box::new(Step::LogIn {
+            link,
+            account,
+            session,
+            is_trusted,
+        }));
+        self.service
+            .propose_any(caller, principal, None, operation)
+            .await?;
+        self.service
+            .logins()
+            .succeeded(caller, account, LoginWay::Provider);
+        Ok(PasswordLoginOutcome::LoggedIn(NewBrowserSession {
+            account,
+            token,
+            stay_ms: None,
+            device: None,
+        }))
+    }
+
+    /// Returns the person whom a provider has verified, if the link still opens that account.
+    pub(super) fn verified_by_provider(
+        self,
+        state: &SecondFactorStepState,
+    ) -> Result<Option<(DirectoryObject, FirstStep)>, ServiceError> {
+        let parts = state
+            .data
+            .split_first_chunk()
+            .and_then(|(secret, link)| Some((*secret, Link::parse(str::from_utf8(link).ok()?)?)));
+        let (Some(account), Some((secret, link))) = (state.account, parts) else {
+            return Ok(None);
+        };
+        let view = self.service.node.read()?;
+        let is_linked = link.owner(&view)? == Some(account)
+            && link
+                .active_provider(&view, self.service.clock.now())?
+                .is_some();
+        let person = view
+            .object(&account)?
+            .filter(|it| is_linked && self.service.may_log_in(it) && has_second_factor(it));
+        let principal = Principal::Token {
+            id: TokenId::from_bytes(secret),
+            account: link.provider,
+        };
+        Ok(person.map(|it| {
+            (
+                it,
+                FirstStep {
+                    account,
+                    principal,
+                    link: Some(link),
+                },
+            )
+        }))
+    }
+}

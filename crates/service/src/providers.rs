@@ -1,0 +1,230 @@
+//! Other providers: their settings, logins by them, links to them, and their workloads.
+//!
+//! `quorid_oidc::provider` makes and verifies the messages, and the rules in `quorid_directory::provider` decide which
+//! account a verified person gets. Only this module decrypts a provider's secret.
+
+mod accounts;
+mod links;
+mod login;
+mod remote;
+mod settings;
+mod workloads;
+
+use std::sync::Arc;
+
+use quorid_directory::{
+    AccountToken, DirectoryObject, LoginName, ObjectSelector, ObjectView as _, Operation,
+    PROVIDER_ISSUER, Principal, Rejection, StateView as _, TokenPurpose,
+    provider::{Refusal, Step, is_provider},
+};
+pub use quorid_oidc::provider::{Error as ProtocolError, Preset, Settings};
+use quorid_state::ReadView;
+use quorid_storage::Fault;
+
+pub(crate) use self::remote::Remote;
+pub use self::{
+    links::ShownLink,
+    login::{Attempt, Departure, Intent, Outcome},
+    settings::{State, Status},
+};
+use crate::{Caller, DirectoryService, Issuer, SecondFactorError, ServiceError};
+
+/// Path at the issuer below which each provider has its redirect URI. With one for all, a provider could pass off
+/// another one's response as its own (RFC 9700, section 4.4).
+const CALLBACK_PATH: &str = "/login/callback";
+/// Most providers that are listed.
+const PROVIDERS_MAX: usize = 1_000;
+/// Purpose under which the secrets of providers are encrypted.
+const SECRET: &str = "provider secret";
+
+/// The service's operations for other providers.
+#[derive(Clone, Copy)]
+pub struct Providers<'a> {
+    service: &'a DirectoryService,
+}
+
+/// Reason why a request that concerns a provider has failed.
+#[derive(Debug, thiserror::Error)]
+pub enum Error {
+    /// No provider has the name, or it takes no logins.
+    #[error("there is no such provider, or it is disabled")]
+    Unknown,
+    /// A setting, or an answer of the provider, is refused.
+    #[error(transparent)]
+    Protocol(#[from] ProtocolError),
+    /// A request to the provider has failed.
+    #[error("{0}")]
+    Unreachable(String),
+    /// The rules refuse the link or the account.
+    #[error(transparent)]
+    Refused(Refusal),
+    /// Another account has the name or the address of a new one.
+    #[error("another account has the {0}; its owner logs in in another way, and links it")]
+    NameTaken(String),
+    /// The account at the provider is linked to another person.
+    #[error("this account at the provider is linked to another account")]
+    LinkTaken,
+    /// The provider has not verified the address of a person who would get an account.
+    #[error("the provider has not verified the mail address, so no account is created")]
+    Unverified,
+    /// Single sign-on is not ready, or the request failed for another reason that is not specific to providers.
+    #[error(transparent)]
+    Failed(SecondFactorError),
+}
+
+impl From<ServiceError> for Error {
+    fn from(error: ServiceError) -> Self {
+        if let ServiceError::Rejected {
+            rejection: Rejection::Provider(why),
+            ..
+        } = error
+        {
+            return Self::Refused(why);
+        }
+        Self::Failed(error.into())
+    }
+}
+
+impl From<SecondFactorError> for Error {
+    fn from(error: SecondFactorError) -> Self {
+        if let SecondFactorError::Failed(error) = error {
+            return error.into();
+        }
+        Self::Failed(error)
+    }
+}
+
+impl From<Fault> for Error {
+    fn from(fault: Fault) -> Self {
+        Self::Failed(fault.into())
+    }
+}
+
+/// A provider that the login page offers.
+#[derive(Debug)]
+pub struct Offer {
+    /// Login name of the provider.
+    pub name: String,
+    /// Name that people see.
+    pub label: String,
+}
+
+/// A provider as it is stored.
+struct Provider {
+    account: DirectoryObject,
+    settings: Settings,
+    /// The token with its encrypted secret.
+    secret: Option<AccountToken>,
+}
+
+impl Provider {
+    fn read(view: &ReadView, account: DirectoryObject) -> Result<Self, Fault> {
+        let secret = view
+            .tokens_of(&account.id)?
+            .into_iter()
+            .find(|it| it.purpose == TokenPurpose::ProviderSecret);
+        Ok(Self {
+            settings: settings::of(&account),
+            account,
+            secret,
+        })
+    }
+
+    fn find(view: &ReadView, name: &str) -> Result<Option<Self>, Fault> {
+        let Ok(name) = LoginName::parse(name) else {
+            return Ok(None);
+        };
+        let account = view
+            .find(&ObjectSelector::LoginName(name))?
+            .ok()
+            .filter(is_provider);
+        account.map(|it| Self::read(view, it)).transpose()
+    }
+
+    /// All providers, in the order in which they were added.
+    fn all(view: &ReadView) -> Result<Vec<Self>, Fault> {
+        let mut ids = view.holders_with_prefix(PROVIDER_ISSUER, "", PROVIDERS_MAX)?;
+        ids.sort_unstable();
+        let accounts = ids.iter().filter_map(|id| view.object(id).transpose());
+        accounts.map(|it| Self::read(view, it?)).collect()
+    }
+
+    fn label(&self) -> &str {
+        match self.settings.label.as_str() {
+            "" => &self.settings.name,
+            label => label,
+        }
+    }
+
+    fn secret(&self) -> Result<&AccountToken, Error> {
+        self.secret.as_ref().ok_or(Error::Unknown)
+    }
+
+    /// The principal of the commands for which the provider vouches.
+    fn principal(&self) -> Result<Principal, Error> {
+        Ok(Principal::Token {
+            id: self.secret()?.id,
+            account: self.account.id,
+        })
+    }
+}
+
+impl DirectoryService {
+    /// Returns the operations for other providers.
+    #[must_use]
+    pub fn providers(&self) -> Providers<'_> {
+        Providers { service: self }
+    }
+}
+
+impl Providers<'_> {
+    /// The providers by which people can log in, by this server's own state.
+    pub fn offers(self) -> Result<Vec<Offer>, ServiceError> {
+        let all = Provider::all(&self.service.node.read()?)?;
+        let active = all.iter().filter(|it| self.state(it) == State::Active);
+        Ok(active
+            .map(|it| Offer {
+                name: it.settings.name.clone(),
+                label: it.label().to_owned(),
+            })
+            .collect())
+    }
+
+    /// The URI that the provider with this name must have as Quorid's redirect URI.
+    pub fn redirect_uri(self, name: &str) -> Result<String, Error> {
+        Ok(redirect_uri(self.issuer()?.issuer.as_str(), name))
+    }
+
+    fn issuer(self) -> Result<Arc<Issuer>, Error> {
+        match self.service.factors().issuer() {
+            Err(SecondFactorError::NotSetUp) => {
+                invalid("providers need single sign-on; set that up first, with: quorid sso init")
+            }
+            other => Ok(other?),
+        }
+    }
+
+    async fn propose(
+        self,
+        caller: &Caller,
+        principal: Principal,
+        step: Step,
+    ) -> Result<(), ServiceError> {
+        let operation = Operation::Provider(Box::new(step));
+        self.service.check_growth(caller, None, &operation).await?;
+        self.service
+            .propose_any(caller, principal, None, operation)
+            .await?;
+        Ok(())
+    }
+}
+
+/// The redirect URI of a provider, at a site with this issuer.
+#[must_use]
+pub fn redirect_uri(issuer: &str, provider: &str) -> String {
+    format!("{issuer}{CALLBACK_PATH}/{provider}")
+}
+
+fn invalid<T>(why: impl Into<String>) -> Result<T, Error> {
+    Err(ProtocolError::Invalid(why.into()).into())
+}

@@ -1,0 +1,249 @@
+//! Finds or creates the account of a person whom a provider has verified, and lets its groups follow the claims.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use quorid_directory::{
+    AttributeEdit, AttributeSyntax, AttributeValue, DirectoryObject, FAMILY_NAME, FOLLOWS_CLAIM,
+    GIVEN_NAME, LOGIN_NAME, MAIL, OauthSyntax, ObjectId, ObjectView as _, PROVIDER_LINK, Principal,
+    REAL_NAME, Rejection, Schema, SearchKey, is_privileged,
+    provider::{Link, Refusal, Step, followed_claims},
+};
+use quorid_oidc::provider::Identity;
+use quorid_state::ReadView;
+use quorid_storage::Fault;
+
+use super::{Error, Provider, Providers, Settings, invalid};
+use crate::{Caller, LoginFailure, LoginWay, ServiceError};
+
+impl Providers<'_> {
+    /// Refuses a person who lacks a claim of `provider_admits`, also one with a link.
+    pub(super) fn admit(
+        self,
+        caller: &Caller,
+        provider: &Provider,
+        identity: &Identity,
+        link: &Link,
+    ) -> Result<(), Error> {
+        let admitted = identity.check_admitted(&provider.settings);
+        if admitted.is_err() {
+            let owner = link.owner(&self.service.node.read()?)?;
+            self.service.logins().failed(
+                caller,
+                owner,
+                LoginWay::Provider,
+                LoginFailure::NotAdmitted,
+            );
+        }
+        Ok(admitted?)
+    }
+
+    /// Returns the active account with this link. Links or creates one if there is none, and the provider may.
+    pub(super) async fn account(
+        self,
+        caller: &Caller,
+        provider: &Provider,
+        identity: &Identity,
+        link: &Link,
+    ) -> Result<DirectoryObject, Error> {
+        if link.owner(&self.service.node.read()?)?.is_none() {
+            match self.adopt(caller, provider, identity, link).await {
+                Err(Error::Refused(Refusal::NotLinked)) if provider.settings.creates => {
+                    let (id, edits) = (
+                        self.service.new_object_id(),
+                        new_person(&provider.settings, identity)?,
+                    );
+                    self.propose_link(
+                        caller,
+                        provider.principal()?,
+                        Step::Create {
+                            link: link.clone(),
+                            id,
+                            edits,
+                        },
+                    )
+                    .await?;
+                }
+                adopted => adopted?,
+            }
+        }
+        let view = self.service.node.read()?;
+        let owner = link
+            .owner(&view)?
+            .ok_or(Error::Refused(Refusal::NotLinked))?;
+        let account = view
+            .object(&owner)?
+            .ok_or(Error::Refused(Refusal::AccountOff))?;
+        if let Some(bar) = account.bar(self.service.clock.now()) {
+            self.service
+                .logins()
+                .failed(caller, Some(owner), LoginWay::Provider, bar.into());
+            return Err(Error::Refused(Refusal::AccountOff));
+        }
+        Ok(account)
+    }
+
+    async fn adopt(
+        self,
+        caller: &Caller,
+        provider: &Provider,
+        identity: &Identity,
+        link: &Link,
+    ) -> Result<(), Error> {
+        let claim = provider
+            .settings
+            .links_by
+            .split_once('=')
+            .map(|(claim, _)| claim);
+        let Some(claim) = claim else {
+            return Err(Error::Refused(Refusal::NotLinked));
+        };
+        match identity.text(claim) {
+            "" => invalid(format!(
+                "the provider has sent no claim `{claim}`, which provider_links_by names"
+            )),
+            id => {
+                let step = Step::Adopt {
+                    link: link.clone(),
+                    external_id: id.to_owned(),
+                };
+                self.propose_link(caller, provider.principal()?, step).await
+            }
+        }
+    }
+
+    /// Proposes a step that makes a link. The error does not say who has a taken value.
+    pub(super) async fn propose_link(
+        self,
+        caller: &Caller,
+        principal: Principal,
+        step: Step,
+    ) -> Result<(), Error> {
+        match self.propose(caller, principal, step).await {
+            Err(ServiceError::Rejected {
+                rejection:
+                    Rejection::ValueTaken {
+                        attribute, value, ..
+                    },
+                ..
+            }) => Err(if attribute.number == PROVIDER_LINK {
+                Error::LinkTaken
+            } else {
+                Error::NameTaken(format!("{attribute} `{value}`"))
+            }),
+            other => Ok(other?),
+        }
+    }
+
+    /// Makes the changes of groups before the session begins. The history has each as a change by the provider.
+    pub(super) async fn follow_claims(
+        self,
+        caller: &Caller,
+        provider: &Provider,
+        identity: &Identity,
+        link: &Link,
+        account: &DirectoryObject,
+    ) -> Result<(), Error> {
+        let changes = membership_changes(
+            &self.service.node.read()?,
+            &provider.account,
+            identity,
+            &account.id,
+        )?;
+        for (group, is_member) in changes {
+            self.propose(
+                caller,
+                provider.principal()?,
+                Step::Follow {
+                    link: link.clone(),
+                    group,
+                    is_member,
+                },
+            )
+            .await?;
+        }
+        Ok(())
+    }
+}
+
+/// The groups that a person must join or leave. A missing claim removes nobody: Entra ID leaves out a long list of groups.
+fn membership_changes(
+    view: &ReadView,
+    provider: &DirectoryObject,
+    identity: &Identity,
+    person: &ObjectId,
+) -> Result<BTreeMap<ObjectId, bool>, Fault> {
+    let present = BTreeSet::from_iter(view.groups_of(person)?);
+    let mut candidates = present.clone();
+    for (claim, value) in identity.pairs() {
+        let followed = AttributeValue::Text(format!("{}:{claim}={value}", provider.login_name()));
+        if AttributeSyntax::Oauth(OauthSyntax::ProviderClaim).accepts(&followed) {
+            candidates.extend(view.indexed(&SearchKey::of(FOLLOWS_CLAIM, &followed))?);
+        }
+    }
+    let mut changes = BTreeMap::new();
+    for id in candidates {
+        let Some(group) = view.object(&id)? else {
+            continue;
+        };
+        let followed: Vec<_> = followed_claims(&group, provider).collect();
+        let belongs = followed
+            .iter()
+            .any(|(claim, value)| identity.has(claim, value));
+        let is_known = belongs
+            || !followed.is_empty()
+                && followed
+                    .iter()
+                    .all(|(claim, _)| identity.values(claim).is_some());
+        if is_known && belongs != present.contains(&id) && !is_privileged(view, &id)? {
+            changes.insert(id, belongs);
+        }
+    }
+    Ok(changes)
+}
+
+/// The attributes of a new account. Invalid values are left out, so that they keep nobody out.
+fn new_person(settings: &Settings, identity: &Identity) -> Result<Vec<AttributeEdit>, Error> {
+    if identity.has_unverified_mail {
+        return Err(Error::Unverified);
+    }
+    let mail = identity.mail.as_deref().unwrap_or_default();
+    // An organisation gives out the addresses of its domain, but people often choose their user names.
+    let has_domain = settings
+        .admits
+        .iter()
+        .any(|it| it.starts_with("hd=") || it.starts_with("email_domain="));
+    let names = [
+        if has_domain { mail } else { "" },
+        identity.text("preferred_username"),
+        identity.text("nickname"),
+        mail,
+    ];
+    let names = names.map(|it| it.split('@').next().unwrap_or_default());
+    let first = |attribute, texts: &[&str]| {
+        let syntax = Schema::builtin().by_number(attribute)?.syntax;
+        Some(AttributeEdit::set(
+            attribute,
+            texts.iter().find_map(|it| syntax.parse(it).ok())?,
+        ))
+    };
+    let Some(login_name) = first(LOGIN_NAME, &names) else {
+        return invalid(
+            "the provider has sent neither a preferred_username nor a verified mail address that makes a login name",
+        );
+    };
+    let (given, family) = (identity.text("given_name"), identity.text("family_name"));
+    let whole = format!("{given} {family}");
+    let others = [
+        first(
+            REAL_NAME,
+            &[&[identity.text("name"), &whole][..], &names].concat(),
+        ),
+        first(GIVEN_NAME, &[given]),
+        first(FAMILY_NAME, &[family]),
+        first(MAIL, &[mail]),
+    ];
+    Ok([login_name]
+        .into_iter()
+        .chain(others.into_iter().flatten())
+        .collect())
+}

@@ -1,0 +1,85 @@
+//! Lists and removes the links of a person.
+
+use quorid_directory::{
+    APP_NAME, Action, DirectoryObject, ObjectId, ObjectSelector, ObjectView as _,
+    provider::{Step, links},
+};
+
+use super::Providers;
+use crate::{AtRevision, Caller, ReadConsistency, ServiceError};
+
+/// A link, with the names that people know.
+#[derive(Debug)]
+pub struct ShownLink {
+    /// Id of the provider.
+    pub provider: ObjectId,
+    /// Login name of the provider; empty if it is deleted.
+    pub provider_name: String,
+    /// Name of the provider on the login page; empty if it is deleted.
+    pub provider_label: String,
+    /// Name of the account at the provider when the link was made; may be empty.
+    pub label: String,
+    /// Whether the provider is enabled, and still has the link's issuer.
+    pub is_usable: bool,
+}
+
+impl Providers<'_> {
+    /// Lists the links of an account, for its owner and for clients with a role.
+    pub async fn links(
+        self,
+        caller: &Caller,
+        named: &ObjectSelector,
+        consistency: ReadConsistency,
+    ) -> Result<AtRevision<Vec<ShownLink>>, ServiceError> {
+        let account = self
+            .service
+            .factors()
+            .readable_account(caller, named, consistency)
+            .await?;
+        let (view, now) = (self.service.node.read()?, self.service.clock.now());
+        let mut shown = Vec::new();
+        for link in links(&account) {
+            let provider = view.object(&link.provider)?;
+            let name = provider.as_ref().map_or("", DirectoryObject::login_name);
+            let label = provider
+                .as_ref()
+                .map(|it| it.text(APP_NAME))
+                .filter(|it| !it.is_empty());
+            shown.push(ShownLink {
+                provider: link.provider,
+                provider_name: name.to_owned(),
+                provider_label: label.unwrap_or(name).to_owned(),
+                is_usable: link.active_provider(&view, now)?.is_some(),
+                label: link.label,
+            });
+        }
+        AtRevision::read_from(&view, shown)
+    }
+
+    /// Removes the link of an account to a provider, and ends the account's other sessions. Succeeds if there is no link.
+    pub async fn unlink(
+        self,
+        caller: &Caller,
+        named: &ObjectSelector,
+        provider: ObjectId,
+    ) -> Result<(), ServiceError> {
+        let account = self
+            .service
+            .factors()
+            .readable_account(caller, named, ReadConsistency::Linearizable)
+            .await?;
+        let principal = self
+            .service
+            .authorize(caller, Action::ChangeFactors(&account), "removing a link")
+            .await?;
+        self.propose(
+            caller,
+            principal,
+            Step::Unlink {
+                account: ObjectSelector::AccountId(account.id),
+                provider,
+            },
+        )
+        .await
+    }
+}

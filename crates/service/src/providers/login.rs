@@ -1,0 +1,251 @@
+//! A login at a provider: the way there, and the way back. The browser carries the attempt, so any server continues it.
+
+use quorid_directory::{
+    ObjectId, Principal, TokenId,
+    provider::{Link, Step},
+};
+use quorid_oidc::provider::{Identity, Login, Tokens, github};
+use serde::{Deserialize, Serialize};
+
+use super::{Error, Preset, ProtocolError, Provider, Providers, SECRET, State, invalid};
+use crate::{
+    BrowserStateAtLogin, Caller, PasswordLoginOutcome, PasswordResetLinkAccount, SessionUser,
+    factors::Vouched,
+};
+
+/// Purpose under which attempts are encrypted.
+const ATTEMPT: &str = "provider login";
+
+/// The reason why a person goes to a provider.
+#[derive(Clone, Copy)]
+pub enum Intent<'a> {
+    /// A login. If it must be fresh, the provider is told to ask again, and no earlier second factor counts.
+    LogIn {
+        /// Whether an earlier login must not count.
+        is_fresh: bool,
+    },
+    /// The person links the account of this session.
+    Link(&'a SessionUser),
+    /// The person links the account of this password link, and logs in.
+    Accept(&'a PasswordResetLinkAccount),
+}
+
+/// A login that has gone to a provider.
+#[derive(Clone, Serialize, Deserialize)]
+pub struct Attempt {
+    provider: [u8; 16],
+    login: Login,
+    /// Token and account that authorize a new link.
+    linker: Option<([u8; 8], [u8; 16])>,
+    logs_in: bool,
+    is_repeated: bool,
+    /// URL path at which the browser continues.
+    pub next: String,
+}
+
+impl Attempt {
+    /// Time that a person has at the provider, in ms.
+    pub const LIFETIME_MS: u64 = 30 * 60 * 1_000;
+
+    /// Whether no earlier second factor counts.
+    #[must_use]
+    pub fn is_fresh(&self) -> bool {
+        self.login.is_fresh
+    }
+}
+
+/// The way to a provider.
+pub struct Departure {
+    /// URL of the provider's login.
+    pub url: String,
+    /// The parameter `state`, which the provider sends back.
+    pub state: String,
+    /// The encrypted [`Attempt`], which the browser keeps.
+    pub attempt: String,
+}
+
+/// The result of a return from a provider.
+pub enum Outcome {
+    /// The code is spent, perhaps by a server that then lost the leader. The browser goes to the provider once more.
+    Repeat(Departure),
+    /// The account of the browser's session has the link.
+    Linked,
+    /// The provider has replaced the password.
+    Verified(PasswordLoginOutcome),
+}
+
+impl Providers<'_> {
+    /// Begins a login at the provider with this name.
+    pub async fn begin(
+        self,
+        caller: &Caller,
+        name: &str,
+        intent: Intent<'_>,
+        next: &str,
+    ) -> Result<Departure, Error> {
+        let provider = self.active(caller, name).await?;
+        let (linker, is_fresh) = match intent {
+            Intent::LogIn { is_fresh } => (None, is_fresh),
+            // People choose the account to link, instead of linking whichever one the browser has open.
+            Intent::Link(user) => (Some((user.session, user.account.id)), true),
+            Intent::Accept(link) => (Some((link.id, link.account.id)), false),
+        };
+        let attempt = Attempt {
+            provider: *provider.account.id.as_bytes(),
+            login: self.new_login(is_fresh),
+            linker: linker.map(|(token, account)| (*token.as_bytes(), *account.as_bytes())),
+            logs_in: !matches!(intent, Intent::Link(_)),
+            is_repeated: false,
+            next: next.to_owned(),
+        };
+        self.depart(&provider, &attempt).await
+    }
+
+    /// Decrypts the attempt with this `state`; `None` if the text is another one, or too old.
+    #[must_use]
+    pub fn attempt(self, sealed: &str, state: &str) -> Option<Attempt> {
+        let attempt: Attempt =
+            serde_json::from_slice(&self.issuer().ok()?.secret.open(ATTEMPT, sealed)?).ok()?;
+        let is_recent = self.service.clock.now().0
+            < attempt
+                .login
+                .began_ms()
+                .saturating_add(Attempt::LIFETIME_MS);
+        (is_recent && attempt.login.state() == state).then_some(attempt)
+    }
+
+    /// Completes an attempt. `name` is the provider in the path of the callback, and `query` its query.
+    pub async fn finish(
+        self,
+        caller: &Caller,
+        (name, query): (&str, &[u8]),
+        attempt: &Attempt,
+        browser: &BrowserStateAtLogin,
+    ) -> Result<Outcome, Error> {
+        let provider = self.active(caller, name).await?;
+        if attempt.provider != *provider.account.id.as_bytes() {
+            return invalid("the login began at another provider than this redirect URI is for");
+        }
+        let identity = match self.identify(&provider, &attempt.login, query).await {
+            Err(Error::Protocol(ProtocolError::CodeRefused(_))) if !attempt.is_repeated => {
+                let again = Attempt {
+                    login: self.new_login(attempt.is_fresh()),
+                    is_repeated: true,
+                    ..attempt.clone()
+                };
+                return self.depart(&provider, &again).await.map(Outcome::Repeat);
+            }
+            identity => identity?,
+        };
+        let link = Link::new(&provider.account, &identity.subject, identity.label());
+        self.admit(caller, &provider, &identity, &link)?;
+        if let Some((token, account)) = attempt.linker {
+            let (id, account) = (TokenId::from_bytes(token), ObjectId::from_bytes(account));
+            // An earlier callback may have made the link, and used up a password link.
+            if link.owner(&self.service.node.read()?)? != Some(account) {
+                self.propose_link(
+                    caller,
+                    Principal::Token { id, account },
+                    Step::Link(link.clone()),
+                )
+                .await?;
+            }
+        }
+        let account = self.account(caller, &provider, &identity, &link).await?;
+        self.follow_claims(caller, &provider, &identity, &link, &account)
+            .await?;
+        if !attempt.logs_in {
+            return Ok(Outcome::Linked);
+        }
+        let vouched = Vouched {
+            secret: provider.secret()?.id,
+            link,
+            is_trusted: identity.is_trusted(&provider.settings),
+            is_fresh: attempt.is_fresh(),
+        };
+        let outcome = self
+            .service
+            .factors()
+            .begin_by_provider(caller, &account, vouched, browser);
+        Ok(Outcome::Verified(outcome.await?))
+    }
+
+    /// Finds a provider that takes logins, in the newest state. So a code is not spent while there is no leader.
+    async fn active(self, caller: &Caller, name: &str) -> Result<Provider, Error> {
+        self.service.read_barrier(caller).await?;
+        let view = self.service.node.read()?;
+        let provider = Provider::find(&view, name)?.filter(|it| self.state(it) == State::Active);
+        provider.ok_or(Error::Unknown)
+    }
+
+    fn new_login(self, is_fresh: bool) -> Login {
+        Login::new(
+            self.service.random_bytes(),
+            self.service.clock.now().0,
+            is_fresh,
+        )
+    }
+
+    async fn depart(self, provider: &Provider, attempt: &Attempt) -> Result<Departure, Error> {
+        let (settings, documents) = (&provider.settings, self.documents(provider).await?);
+        let json = serde_json::to_vec(attempt).expect("an attempt has texts as names");
+        Ok(Departure {
+            url: attempt.login.authorization_url(
+                settings,
+                &documents.metadata,
+                &self.redirect_uri(&settings.name)?,
+            ),
+            state: attempt.login.state(),
+            attempt: self
+                .issuer()?
+                .secret
+                .seal(ATTEMPT, self.service.random_bytes(), &json),
+        })
+    }
+
+    /// Redeems the code in a callback, and verifies whose it is.
+    async fn identify(
+        self,
+        provider: &Provider,
+        login: &Login,
+        query: &[u8],
+    ) -> Result<Identity, Error> {
+        let (settings, remote) = (&provider.settings, &self.service.providers);
+        let metadata = &self.documents(provider).await?.metadata;
+        let code = Login::code(settings, metadata, query)?;
+        let encrypted = provider
+            .secret()?
+            .credential
+            .as_ref()
+            .ok_or(Error::Unknown)?;
+        let secret = self.issuer()?.decrypt(SECRET, &encrypted.verifier);
+        let Some(secret) = secret.as_ref().and_then(|it| std::str::from_utf8(it).ok()) else {
+            return invalid("no key of this cluster decrypts the provider's secret; set it again");
+        };
+        let request = login.token_request(
+            settings,
+            metadata,
+            &self.redirect_uri(&settings.name)?,
+            secret,
+            &code,
+        );
+        let (status, answer) = remote.send(request).await?;
+        let tokens = Tokens::parse(status, &answer)?;
+        let mut claims = if settings.preset == Preset::Github {
+            let mut answers = Vec::new();
+            for request in github::requests(settings, &tokens) {
+                answers.push(remote.get(request).await?);
+            }
+            github::claims(settings, &answers)?
+        } else {
+            self.with_keys(provider, |keys| {
+                login.verify(settings, keys, &tokens, self.service.clock.now().0)
+            })
+            .await?
+        };
+        if let Some(request) = tokens.userinfo_request(metadata) {
+            Tokens::add_userinfo(&mut claims, &remote.get(request).await?)?;
+        }
+        Ok(Identity::new(settings, &claims)?)
+    }
+}

@@ -1,0 +1,214 @@
+//! Requests to providers, and this server's copies of their documents.
+//!
+//! Anybody can begin a login or present a token, so the times below bound how often that makes a server call a provider.
+
+use std::{collections::HashMap, sync::Arc, time::Duration};
+
+use http::{Method, header};
+use parking_lot::Mutex;
+use quorid_directory::{ObjectId, Revision, Time};
+use quorid_oidc::provider::{KeySet, Metadata, Request, github};
+use quorid_runtime::http_client::Client;
+use zeroize::Zeroizing;
+
+use super::{Error, Preset, ProtocolError, Provider, Providers, Settings};
+use crate::keyed_lock::KeyedLock;
+
+/// Time limit of each request. A person waits for it.
+const TIMEOUT: Duration = Duration::from_secs(10);
+/// Age from which documents are fetched again, so that a withdrawn key stops working, in ms.
+const REFRESH_MS: u64 = 60 * 60 * 1_000;
+/// Age up to which documents are used while the provider does not answer, in ms.
+const STALE_MAX_MS: u64 = 24 * 60 * 60 * 1_000;
+/// Pause between two fetches for unknown keys, and between two attempts to refresh, in ms.
+const REFETCH_PAUSE_MS: u64 = 60 * 1_000;
+/// Time for which a failure is the answer while there are no documents, in ms.
+const FAILURE_MS: u64 = 5 * 1_000;
+
+/// The HTTP client, and the documents that it has fetched.
+pub(crate) struct Remote {
+    client: Client,
+    cache: Mutex<HashMap<ObjectId, Cached>>,
+    fetching: KeyedLock<ObjectId>,
+}
+
+/// The endpoints and keys of a provider.
+#[derive(Default)]
+pub(super) struct Documents {
+    pub(super) metadata: Metadata,
+    pub(super) keys: KeySet,
+}
+
+/// The results of the fetches for one version of a provider's settings.
+#[derive(Clone, Default)]
+struct Cached {
+    version: Revision,
+    documents: Option<(Arc<Documents>, Time)>,
+    failure: Option<(String, Time)>,
+    /// Time of the last fetch for an unknown key.
+    refetched: Option<Time>,
+}
+
+impl Cached {
+    /// The result to use; `None` if a fetch is due.
+    fn result(&self, now: Time) -> Option<Result<Arc<Documents>, Error>> {
+        let failure = |within_ms| {
+            self.failure
+                .as_ref()
+                .filter(|(_, at)| now < at.after(within_ms))
+        };
+        let age_max_ms = if failure(REFETCH_PAUSE_MS).is_some() {
+            STALE_MAX_MS
+        } else {
+            REFRESH_MS
+        };
+        match &self.documents {
+            Some((documents, at)) if now < at.after(age_max_ms) => Some(Ok(Arc::clone(documents))),
+            Some(_) | None => {
+                failure(FAILURE_MS).map(|(why, _)| Err(Error::Unreachable(why.clone())))
+            }
+        }
+    }
+}
+
+impl Remote {
+    pub(crate) fn new(client: Client) -> Self {
+        Self {
+            client: client.with_timeout(TIMEOUT),
+            cache: Mutex::default(),
+            fetching: KeyedLock::default(),
+        }
+    }
+
+    /// Fetches a provider's documents, and keeps no copy.
+    pub(super) async fn fetch(&self, settings: &Settings) -> Result<Documents, Error> {
+        if settings.preset == Preset::Github {
+            return Ok(Documents {
+                metadata: github::metadata(settings),
+                ..Documents::default()
+            });
+        }
+        if !settings.keys.is_empty() {
+            return Ok(Documents {
+                keys: KeySet::parse(settings.keys.as_bytes())?,
+                ..Documents::default()
+            });
+        }
+        let metadata = Metadata::parse(settings, &self.get(Metadata::request(settings)).await?)?;
+        let keys = KeySet::parse(&self.get(Request::keys(&metadata.keys)).await?)?;
+        Ok(Documents { metadata, keys })
+    }
+
+    /// Sends a request that must succeed, and returns the body.
+    pub(super) async fn get(&self, request: Request) -> Result<Vec<u8>, Error> {
+        let url = request.url.clone();
+        match self.send(request).await? {
+            (200, body) => Ok(body.to_vec()),
+            (status, _) => Err(Error::Unreachable(format!(
+                "{url} answered with the status {status}"
+            ))),
+        }
+    }
+
+    /// Sends a request, and returns status and body.
+    pub(super) async fn send(&self, request: Request) -> Result<(u16, Zeroizing<Vec<u8>>), Error> {
+        // GitHub refuses requests without a user agent.
+        let mut head = http::Request::get(&request.url)
+            .header(header::ACCEPT, request.accept)
+            .header(header::USER_AGENT, "Quorid");
+        if let Some(authorization) = &request.authorization {
+            head = head.header(header::AUTHORIZATION, authorization.as_str());
+        }
+        if request.form.is_some() {
+            head = head
+                .method(Method::POST)
+                .header(header::CONTENT_TYPE, "application/x-www-form-urlencoded");
+        }
+        let body = request.form.as_deref().cloned().unwrap_or_default();
+        let answer = self.client.session().send(head, body.into()).await;
+        let answer = answer.and_then(|it| Ok((it.status.as_u16(), Zeroizing::new(it.body?))));
+        answer.map_err(|why| {
+            Error::Unreachable(format!("the request to {} has failed: {why}", request.url))
+        })
+    }
+
+    fn cached(&self, provider: &Provider) -> Cached {
+        let version = provider.account.version;
+        let cached = self
+            .cache
+            .lock()
+            .get(&provider.account.id)
+            .filter(|it| it.version == version)
+            .cloned();
+        cached.unwrap_or(Cached {
+            version,
+            ..Cached::default()
+        })
+    }
+}
+
+impl Providers<'_> {
+    /// Returns a provider's documents, and fetches them if that is due.
+    pub(super) async fn documents(self, provider: &Provider) -> Result<Arc<Documents>, Error> {
+        let remote = &self.service.providers;
+        let known = || remote.cached(provider).result(self.service.clock.now());
+        if let Some(result) = known() {
+            return result;
+        }
+        let entry = remote.fetching.entry(provider.account.id);
+        let _turn = entry.acquire().await;
+        match known() {
+            Some(result) => result,
+            None => self.refresh(provider, remote.cached(provider)).await,
+        }
+    }
+
+    /// Verifies a token with the provider's keys, and again with its newest ones if none of them fits.
+    pub(super) async fn with_keys<T>(
+        self,
+        provider: &Provider,
+        verify: impl Fn(&KeySet) -> Result<T, ProtocolError>,
+    ) -> Result<T, Error> {
+        match verify(&self.documents(provider).await?.keys) {
+            Err(ProtocolError::UnknownKey) => {}
+            result => return Ok(result?),
+        }
+        let (remote, id) = (&self.service.providers, provider.account.id);
+        let entry = remote.fetching.entry(id);
+        let _turn = entry.acquire().await;
+        let (mut cached, now) = (remote.cached(provider), self.service.clock.now());
+        let documents = if cached
+            .refetched
+            .is_some_and(|at| now < at.after(REFETCH_PAUSE_MS))
+        {
+            cached.documents.ok_or(ProtocolError::UnknownKey)?.0
+        } else {
+            // This is stored first, because the client can end the request during the fetch.
+            cached.refetched = Some(now);
+            remote.cache.lock().insert(id, cached.clone());
+            self.refresh(provider, cached).await?
+        };
+        Ok(verify(&documents.keys)?)
+    }
+
+    async fn refresh(
+        self,
+        provider: &Provider,
+        mut cached: Cached,
+    ) -> Result<Arc<Documents>, Error> {
+        let remote = &self.service.providers;
+        let fetched = remote.fetch(&provider.settings).await.map(Arc::new);
+        let now = self.service.clock.now();
+        match &fetched {
+            Ok(documents) => {
+                (cached.documents, cached.failure) = (Some((Arc::clone(documents), now)), None)
+            }
+            Err(why) => cached.failure = Some((why.to_string(), now)),
+        }
+        remote
+            .cache
+            .lock()
+            .insert(provider.account.id, cached.clone());
+        cached.result(now).unwrap_or(fetched)
+    }
+}

@@ -1,0 +1,289 @@
+//! The operations of operators: listing, saving and testing providers.
+
+use quorid_directory::{
+    APP_NAME, AttributeEdit, AttributeNumber, DirectoryObject, EditAction, LOGIN_NAME, ObjectId,
+    ObjectKind, ObjectSelector, PROVIDER_ADMITS, PROVIDER_CLIENT_ID, PROVIDER_CREATES,
+    PROVIDER_ISSUER, PROVIDER_KEYS, PROVIDER_LINK, PROVIDER_LINKS_BY, PROVIDER_PRESET,
+    PROVIDER_SCOPE, PROVIDER_TRUSTED_AMR, Schema,
+    provider::{Link, Step},
+};
+
+use super::{Error, Preset, Provider, Providers, SECRET, Settings, invalid};
+use crate::{AtRevision, Caller, ChangeRequest, CreateRequest};
+
+const MANAGING: &str = "managing providers";
+const SECRET_BYTES_MAX: usize = 2_048;
+
+/// Whether a provider is in use.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum State {
+    /// The login page offers it, and its workloads get tokens.
+    Active,
+    /// It has no client id, so only its workloads use it.
+    WorkloadsOnly,
+    /// It has a client id, but no secret yet.
+    NoSecret,
+    /// Its service account is disabled or has expired.
+    Disabled,
+    /// Its attributes contradict each other, for this reason.
+    Invalid(String),
+}
+
+impl State {
+    /// Name in the API and on the command line.
+    #[must_use]
+    pub const fn as_str(&self) -> &'static str {
+        match self {
+            Self::Active => "active",
+            Self::WorkloadsOnly => "workloads_only",
+            Self::NoSecret => "no_secret",
+            Self::Disabled => "disabled",
+            Self::Invalid(_) => "invalid",
+        }
+    }
+
+    /// Text for operators.
+    #[must_use]
+    pub fn explanation(&self) -> &str {
+        match self {
+            Self::Active => "the login page offers it",
+            Self::WorkloadsOnly => "it has no client id, so only workloads use it",
+            Self::NoSecret => "nobody logs in before it has a client secret",
+            Self::Disabled => "no person and no workload gets in by it",
+            Self::Invalid(why) => why,
+        }
+    }
+}
+
+/// A provider, as operators see it.
+#[derive(Debug)]
+pub struct Status {
+    /// Id of its service account.
+    pub id: ObjectId,
+    /// Its settings.
+    pub settings: Settings,
+    /// Whether it is in use.
+    pub state: State,
+    /// The redirect URI to register there.
+    pub redirect_uri: String,
+    /// Number of linked accounts, deleted ones included, up to [`LINKS_MAX`](Self::LINKS_MAX).
+    pub links: usize,
+}
+
+impl Status {
+    /// Number of links at which counting stops.
+    pub const LINKS_MAX: usize = 10_000;
+}
+
+impl Providers<'_> {
+    /// Lists all providers, or the one with this name.
+    pub async fn list(
+        self,
+        caller: &Caller,
+        name: Option<&str>,
+    ) -> Result<AtRevision<Vec<Status>>, Error> {
+        self.service.operator(caller, MANAGING).await?;
+        self.service.read_barrier(caller).await?;
+        let view = self.service.node.read()?;
+        let providers = match name {
+            Some(name) => Vec::from_iter(Provider::find(&view, name)?),
+            None => Provider::all(&view)?,
+        };
+        let statuses = providers
+            .into_iter()
+            .map(|it| self.status(it))
+            .collect::<Result<_, _>>()?;
+        Ok(AtRevision::read_from(&view, statuses)?)
+    }
+
+    /// Adds a provider, or replaces all settings of the one with this name. An empty `secret` keeps the stored one. A new
+    /// issuer must answer before anything is stored.
+    pub async fn save(
+        self,
+        caller: &Caller,
+        mut settings: Settings,
+        secret: &str,
+    ) -> Result<AtRevision<Status>, Error> {
+        let service = self.service;
+        let operator = service.operator(caller, MANAGING).await?;
+        let sso = self.issuer()?;
+        settings.complete();
+        let edits = edits(&settings)?;
+        settings.check()?;
+        service.read_barrier(caller).await?;
+        let stored = Provider::find(&service.node.read()?, &settings.name)?;
+        let has_secret = stored.as_ref().is_some_and(|it| it.secret.is_some());
+        check_secret(&settings, secret, has_secret)?;
+        let place = |it: &Settings| {
+            (
+                it.issuer.clone(),
+                it.preset,
+                it.client_id.is_empty(),
+                it.keys.is_empty(),
+            )
+        };
+        if stored
+            .as_ref()
+            .is_none_or(|it| place(&it.settings) != place(&settings))
+        {
+            service.providers.fetch(&settings).await?;
+        }
+        let saved = match stored {
+            Some(stored) => {
+                service
+                    .modify(
+                        caller,
+                        ChangeRequest::new(ObjectSelector::AccountId(stored.account.id), edits),
+                    )
+                    .await?
+            }
+            None => {
+                service
+                    .create(caller, CreateRequest::new(ObjectKind::Service, edits))
+                    .await?
+            }
+        };
+        if !secret.is_empty() {
+            let step = Step::SetSecret {
+                provider: saved.value.object.id,
+                token: service.new_token().0,
+                secret: sso
+                    .secret
+                    .wrap(SECRET, service.random_bytes(), secret.as_bytes()),
+            };
+            self.propose(caller, operator, step).await?;
+        }
+        let view = service.node.read()?;
+        let provider = Provider::find(&view, &settings.name)?.ok_or(Error::Unknown)?;
+        Ok(AtRevision::read_from(&view, self.status(provider)?)?)
+    }
+
+    /// Checks a provider's settings, and fetches its discovery document and its keys from this server.
+    pub async fn test(self, caller: &Caller, name: &str) -> Result<(), Error> {
+        let listed = self.list(caller, Some(name)).await?.value;
+        let settings = &listed.first().ok_or(Error::Unknown)?.settings;
+        settings.check()?;
+        self.service.providers.fetch(settings).await.map(drop)
+    }
+
+    pub(super) fn state(self, provider: &Provider) -> State {
+        if !self.service.may_log_in(&provider.account) {
+            State::Disabled
+        } else if let Err(why) = provider.settings.check() {
+            State::Invalid(why.to_string())
+        } else if provider.settings.client_id.is_empty() {
+            State::WorkloadsOnly
+        } else if provider.secret.is_none() {
+            State::NoSecret
+        } else {
+            State::Active
+        }
+    }
+
+    fn status(self, provider: Provider) -> Result<Status, Error> {
+        let prefix = Link::prefix(&provider.account);
+        Ok(Status {
+            id: provider.account.id,
+            state: self.state(&provider),
+            redirect_uri: self
+                .redirect_uri(&provider.settings.name)
+                .unwrap_or_default(),
+            links: self
+                .service
+                .node
+                .read()?
+                .holders_with_prefix(PROVIDER_LINK, &prefix, Status::LINKS_MAX)?
+                .len(),
+            settings: provider.settings,
+        })
+    }
+}
+
+/// The error does not contain the secret.
+fn check_secret(settings: &Settings, secret: &str, is_stored: bool) -> Result<(), Error> {
+    match (settings.client_id.is_empty(), secret.is_empty()) {
+        (false, true) if !is_stored => invalid("the client secret is missing"),
+        (true, false) => invalid("a client secret needs its client id"),
+        _ if secret.len() > SECRET_BYTES_MAX
+            || !secret.bytes().all(|it| it == b' ' || it.is_ascii_graphic()) =>
+        {
+            invalid("the client secret must be one line of up to 2,048 ASCII characters")
+        }
+        _ => Ok(()),
+    }
+}
+
+/// Reads the settings in the attributes of a provider.
+pub(super) fn of(account: &DirectoryObject) -> Settings {
+    let text = |attribute| account.text(attribute).to_owned();
+    let list = |attribute| account.texts(attribute).map(str::to_owned).collect();
+    Settings {
+        name: text(LOGIN_NAME),
+        label: text(APP_NAME),
+        preset: Preset::parse(account.text(PROVIDER_PRESET)).unwrap_or_default(),
+        issuer: text(PROVIDER_ISSUER),
+        client_id: text(PROVIDER_CLIENT_ID),
+        scopes: list(PROVIDER_SCOPE),
+        admits: list(PROVIDER_ADMITS),
+        creates: account.text(PROVIDER_CREATES) == "true",
+        links_by: text(PROVIDER_LINKS_BY),
+        trusted_amr: list(PROVIDER_TRUSTED_AMR),
+        keys: text(PROVIDER_KEYS),
+    }
+}
+
+/// The edits that store all settings.
+fn edits(settings: &Settings) -> Result<Vec<AttributeEdit>, Error> {
+    // The name is a segment of the redirect URI.
+    let name = &settings.name;
+    if !name.starts_with(|it: char| it.is_ascii_alphanumeric())
+        || !name
+            .bytes()
+            .all(|it| it.is_ascii_alphanumeric() || b"._-".contains(&it))
+    {
+        return invalid(
+            "the name of a provider begins with a letter or a digit, and may also have `.`, `_` and `-`",
+        );
+    }
+    let one = |text: &str| Vec::from_iter((!text.is_empty()).then(|| text.to_owned()));
+    [
+        (LOGIN_NAME, one(name)),
+        (APP_NAME, one(&settings.label)),
+        (
+            PROVIDER_PRESET,
+            one(if settings.preset == Preset::Oidc {
+                ""
+            } else {
+                settings.preset.as_str()
+            }),
+        ),
+        (PROVIDER_ISSUER, one(&settings.issuer)),
+        (PROVIDER_CLIENT_ID, one(&settings.client_id)),
+        (PROVIDER_SCOPE, settings.scopes.clone()),
+        (PROVIDER_ADMITS, settings.admits.clone()),
+        (
+            PROVIDER_CREATES,
+            one(if settings.creates { "true" } else { "" }),
+        ),
+        (PROVIDER_LINKS_BY, one(&settings.links_by)),
+        (PROVIDER_TRUSTED_AMR, settings.trusted_amr.clone()),
+        (PROVIDER_KEYS, one(&settings.keys.replace('\r', ""))),
+    ]
+    .into_iter()
+    .map(|(attribute, texts)| edit(attribute, &texts))
+    .collect()
+}
+
+fn edit(attribute: AttributeNumber, texts: &[String]) -> Result<AttributeEdit, Error> {
+    let row = Schema::builtin()
+        .by_number(attribute)
+        .expect("the attribute is built in");
+    let values: Result<Vec<_>, _> = texts.iter().map(|it| row.syntax.parse(it)).collect();
+    let values = values.or_else(|why| invalid(format!("{}: {why}", row.name)))?;
+    let action = if values.is_empty() {
+        EditAction::Clear
+    } else {
+        EditAction::Replace(values)
+    };
+    Ok(AttributeEdit { attribute, action })
+}

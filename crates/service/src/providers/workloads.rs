@@ -1,0 +1,95 @@
+//! Workloads: machines that present a provider's token instead of a client secret.
+
+use data_encoding::HEXLOWER;
+use quorid_directory::{DirectoryObject, WORKLOAD};
+use quorid_oidc::{OauthError, OauthErrorCode, provider::WorkloadToken};
+use quorid_state::ReadView;
+use quorid_storage::Fault;
+use sha2::{Digest as _, Sha256};
+
+use super::{Error, Provider, Providers, State};
+use crate::{GrantError, Issuer};
+
+/// A value of a service's attribute `workload`, with its provider.
+struct Workload<'a> {
+    provider: Provider,
+    subject: &'a str,
+}
+
+impl Workload<'_> {
+    /// Id by which access tokens name this credential. It changes with the provider's issuer, which ends them.
+    fn id(&self) -> String {
+        let named = format!(
+            "{} {} {}",
+            self.provider.account.id, self.provider.settings.issuer, self.subject
+        );
+        format!("workload-{}", HEXLOWER.encode(&Sha256::digest(named)[..12]))
+    }
+}
+
+impl Providers<'_> {
+    /// Verifies the token of a workload. Returns the id of the credential.
+    pub(crate) async fn verify_workload(
+        self,
+        sso: &Issuer,
+        service: &DirectoryObject,
+        token: &WorkloadToken<'_>,
+    ) -> Result<String, GrantError> {
+        let mut refusal = OauthError::new(
+            OauthErrorCode::InvalidClient,
+            "The client has no workload with the iss and the sub of this token, or its provider is disabled.",
+        );
+        let workloads = self.workloads(&self.service.node.read()?, service)?;
+        // Clusters of Kubernetes can have the same issuer and different keys.
+        for workload in workloads {
+            let settings = &workload.provider.settings;
+            if workload.subject != token.subject || !settings.is_issuer(&token.issuer) {
+                continue;
+            }
+            let verify =
+                |keys: &_| token.verify(settings, keys, &sso.issuer, self.service.clock.now().0);
+            let Err(why) = self.with_keys(&workload.provider, verify).await else {
+                return Ok(workload.id());
+            };
+            let is_temporary = matches!(why, Error::Unreachable(_));
+            let code = if is_temporary {
+                OauthErrorCode::TemporarilyUnavailable
+            } else {
+                OauthErrorCode::InvalidClient
+            };
+            refusal = OauthError::new(
+                code,
+                &format!("The token of the workload is refused: {why}."),
+            );
+        }
+        Err(refusal.into())
+    }
+
+    /// Whether a service still has the workload with this id.
+    pub(crate) fn has_workload(
+        self,
+        view: &ReadView,
+        service: &DirectoryObject,
+        id: &str,
+    ) -> Result<bool, Fault> {
+        Ok(self
+            .workloads(view, service)?
+            .iter()
+            .any(|it| it.id() == id))
+    }
+
+    /// The workloads of a service whose providers are in use.
+    fn workloads<'a>(
+        self,
+        view: &ReadView,
+        service: &'a DirectoryObject,
+    ) -> Result<Vec<Workload<'a>>, Fault> {
+        let mut workloads = Vec::new();
+        for (name, subject) in service.texts(WORKLOAD).filter_map(|it| it.split_once(':')) {
+            let provider = Provider::find(view, name)?
+                .filter(|it| !matches!(self.state(it), State::Disabled | State::Invalid(_)));
+            workloads.extend(provider.map(|provider| Workload { provider, subject }));
+        }
+        Ok(workloads)
+    }
+}

@@ -1,0 +1,66 @@
+//! Encodes and decodes the commands that concern providers. Links are attributes and secrets are tokens, so there is no table.
+
+use quorid_directory::{
+    FactorCredential,
+    provider::{Link, Refusal, Step},
+};
+use quorid_storage::Fault;
+
+use super::{
+    codec::{ProtobufFieldCodec, load, stored, stored_oneof},
+    field::missing,
+    proto,
+};
+
+stored_oneof! {
+    Step as provider_step::Step, required as "provider.step" {
+        SetSecret { provider, token, secret } => SetSecret(proto::ProviderSecret { provider, token, secret }),
+        Link(link) => Link(link),
+        Adopt { link, external_id } => Adopt(proto::ProviderAdoption { link, external_id }),
+        Create { link, id, edits } => Create(proto::ProviderCreation { link, id, edits }),
+        Follow { link, group, is_member } => Follow(proto::ProviderMembership { link, group, is_member }),
+        Unlink { account, provider } => Unlink(proto::Unlink { account, provider }),
+    }
+    store {
+        Self::LogIn { link, account, session, is_trusted } => Stored::LogIn(proto::ProviderLogin {
+            link: link.store(),
+            account: account.store(),
+            session: Some(session.store()),
+            is_trusted: *is_trusted,
+        }),
+    }
+    load {
+        Stored::LogIn(it) => Self::LogIn {
+            link: load(it.link)?,
+            account: load(it.account)?,
+            session: load(it.session.ok_or_else(|| missing("provider.session"))?)?,
+            is_trusted: it.is_trusted,
+        },
+    }
+}
+
+stored_oneof! {
+    Refusal as provider_refusal::Reason, required as "rejection.provider" {
+        ProviderOff => ProviderOff(proto::Nothing {}),
+        NotLinked => NotLinked(proto::Nothing {}),
+        AccountOff => AccountOff(proto::Nothing {}),
+        LinkedOtherwise => LinkedOtherwise(proto::Nothing {}),
+        NotAllowed => NotAllowed(proto::Nothing {}),
+        Privileged => Privileged(proto::Nothing {}),
+        LastWayIn => LastWayIn(proto::Nothing {}),
+    }
+}
+
+stored! {
+    Link as String: |it| it.to_string(), |field| Self::parse(&field).ok_or_else(|| missing("provider.link"));
+    Refusal as proto::ProviderRefusal: |it| proto::ProviderRefusal { reason: it.store() }, |field| load(field.reason);
+    Box<Step> as proto::ProviderStep:
+        |it| proto::ProviderStep { step: (**it).store() },
+        |field| {
+            let step = load(field.step)?;
+            if matches!(&step, Step::SetSecret { secret, .. } if secret.len() > FactorCredential::VERIFIER_BYTES_MAX) {
+                return Err(Fault::new("reading a provider's secret", "it is too long"));
+            }
+            Ok(Box::new(step))
+        };
+}

@@ -1,0 +1,332 @@
+//! The pages *Providers*, on which operators add, change and remove them, and the links on the page of an account.
+
+mod form;
+
+use http::StatusCode;
+use quorid_directory::{ObjectKind, ObjectSelector, Role};
+use quorid_service::{
+    DeleteRequest, ReadConsistency, SecondFactorError, ServiceError,
+    providers::{Error, Preset, Settings, State, Status},
+};
+
+use super::{
+    Reply, confirmation, for_operators_only, not_found_page,
+    objects::{self, Subject},
+    visit::Visit,
+};
+use crate::{
+    html::{
+        page::{
+            Badge, ButtonForm, HtmlTable, HtmlTableCell, Page, PageForm, PageLink, PageSection,
+            Tone,
+        },
+        problem,
+    },
+    url::{Object, Url},
+};
+
+/// A page about providers, with its forms.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum ProviderRoute {
+    List,
+    New,
+    One,
+}
+
+pub(super) async fn route(
+    visit: &Visit,
+    route: ProviderRoute,
+    name: &str,
+) -> Result<Reply, ServiceError> {
+    if !visit.has(Role::Operator) {
+        return Ok(Reply::Page(for_operators_only(Page::new("Providers"))));
+    }
+    let answer = match route {
+        ProviderRoute::List => list(visit).await.map(Reply::Page),
+        ProviderRoute::New => new(visit).await,
+        ProviderRoute::One => one(visit, name).await,
+    };
+    match answer {
+        Ok(reply) => Ok(reply),
+        Err(Error::Failed(SecondFactorError::Failed(error))) => Err(error),
+        Err(error) => Ok(refuse(
+            Page::new("Providers").link("Back", Url::Providers),
+            &error,
+        )),
+    }
+}
+
+fn refuse(page: Page, error: &Error) -> Reply {
+    Reply::Page(
+        if let Error::Failed(SecondFactorError::Failed(error)) = error {
+            page.error(problem::status(error), problem::text(error))
+        } else {
+            page.error(
+                StatusCode::UNPROCESSABLE_ENTITY,
+                problem::sentence(&error.to_string()),
+            )
+        },
+    )
+}
+
+async fn list(visit: &Visit) -> Result<Page, Error> {
+    let providers = visit
+        .service()
+        .providers()
+        .list(&visit.caller, None)
+        .await?
+        .value;
+    let rows = providers.iter().map(|it| {
+        vec![
+            HtmlTableCell::link(&it.settings.name, Url::Provider(&it.settings.name).into()),
+            HtmlTableCell::text(&it.settings.issuer),
+            HtmlTableCell::badge(badge(&it.state)),
+            HtmlTableCell::text(links(it)),
+        ]
+    });
+    let table = HtmlTable::new(
+        &["Name", "Issuer", "State", "Linked accounts"],
+        "There is no provider yet.",
+        rows,
+    );
+    let choices = Preset::ALL.map(|it| {
+        PageLink::new(
+            form::title(it),
+            Url::NewProvider.with_query(format!("preset={}", it.as_str())),
+        )
+    });
+    Ok(Page::new("Providers")
+        .lead("People log in with their accounts at a provider, and workloads with its tokens.")
+        .with_success(if visit.query.get("done") == "removed" {
+            "The provider was removed. For a while, you can restore it on the page Deleted."
+        } else {
+            ""
+        })
+        .section(PageSection::default().table(table))
+        .section(PageSection {
+            choices: choices.into(),
+            ..PageSection::new("Add a provider")
+        }))
+}
+
+fn badge(state: &State) -> Badge {
+    let tone = match state {
+        State::Active | State::WorkloadsOnly => Tone::Good,
+        State::NoSecret | State::Disabled => Tone::Warning,
+        State::Invalid(_) => Tone::Bad,
+    };
+    tone.badge(state.as_str().replace('_', " "))
+}
+
+fn links(status: &Status) -> String {
+    format!(
+        "{}{}",
+        status.links,
+        if status.links == Status::LINKS_MAX {
+            " or more"
+        } else {
+            ""
+        }
+    )
+}
+
+async fn new(visit: &Visit) -> Result<Reply, Error> {
+    let providers = visit.service().providers();
+    let Some(preset) = Preset::parse(
+        visit
+            .form
+            .find("preset")
+            .unwrap_or(visit.query.get("preset")),
+    ) else {
+        return Ok(Reply::To(Url::Providers.into()));
+    };
+    let settings = if visit.is_form() {
+        form::read(visit, preset, visit.form.get("name"))
+    } else {
+        form::defaults(preset)
+    };
+    let name = if settings.name.is_empty() {
+        "NAME"
+    } else {
+        &settings.name
+    };
+    let first = PageSection::new("At the provider")
+        .lead(format!(
+            "{} The redirect URI ends with the name that you choose below.",
+            preset.registration()
+        ))
+        .setting("Redirect URI", providers.redirect_uri(name)?);
+    let page = Page::new(format!("New provider: {}", form::title(preset)))
+        .link("Cancel", Url::Providers)
+        .section(first)
+        .section(PageSection::new("Settings").form(form::of(visit, &settings, true)));
+    if !visit.is_form() {
+        return Ok(Reply::Page(page));
+    }
+    if !providers
+        .list(&visit.caller, Some(&settings.name))
+        .await?
+        .value
+        .is_empty()
+    {
+        return Ok(Reply::Page(page.error(
+            StatusCode::CONFLICT,
+            "A provider has this name already. Choose another one.",
+        )));
+    }
+    Ok(save(visit, settings)
+        .await
+        .unwrap_or_else(|error| refuse(page, &error)))
+}
+
+async fn save(visit: &Visit, settings: Settings) -> Result<Reply, Error> {
+    let (caller, secret) = (
+        confirmation::caller(visit)?,
+        visit.form.get("secret").trim(),
+    );
+    let saved = visit
+        .service()
+        .providers()
+        .save(&caller, settings, secret)
+        .await?;
+    Ok(Reply::To(
+        Url::Provider(&saved.value.settings.name).done("saved"),
+    ))
+}
+
+async fn one(visit: &Visit, name: &str) -> Result<Reply, Error> {
+    let (service, caller) = (visit.service(), &visit.caller);
+    let Some(status) = service
+        .providers()
+        .list(caller, Some(name))
+        .await?
+        .value
+        .pop()
+    else {
+        return Ok(Reply::Page(not_found_page(visit)));
+    };
+    let mut shown = status.settings.clone();
+    let done = match visit.form.get("do") {
+        "save" => {
+            shown = form::read(visit, shown.preset, name);
+            save(visit, shown.clone()).await
+        }
+        "test" => service
+            .providers()
+            .test(caller, name)
+            .await
+            .map(|()| Reply::To(Url::Provider(name).done("tested"))),
+        "remove" => {
+            let target = ObjectSelector::AccountId(status.id);
+            service
+                .delete(
+                    caller,
+                    DeleteRequest {
+                        target,
+                        expected_version: None,
+                        current_password: None,
+                        request: None,
+                    },
+                )
+                .await?;
+            Ok(Reply::To(Url::Providers.done("removed")))
+        }
+        _ => Ok(Reply::Page(page(visit, &status, &shown))),
+    };
+    Ok(done.unwrap_or_else(|error| refuse(page(visit, &status, &shown), &error)))
+}
+
+/// Creates the page of a provider. Its form has `shown`, which are the entered settings after an error.
+fn page(visit: &Visit, status: &Status, shown: &Settings) -> Page {
+    let (name, action) = (&status.settings.name, |action: &str| {
+        vec![("do", action.to_owned())]
+    });
+    let to = Url::Provider(name).to_string();
+    let mut facts =
+        PageSection::default().fact("State", problem::sentence(status.state.explanation()));
+    if status.state != State::WorkloadsOnly {
+        facts = facts
+            .setting("Redirect URI", &status.redirect_uri)
+            .fact("Linked accounts", links(status));
+    }
+    let removal = PageSection::new("Remove")
+        .lead("People without another way to log in are then locked out, and its workloads get no tokens. Sessions go on.")
+        .form(PageForm { to: to.clone(), hidden: action("remove"), submit: "Remove the provider", is_danger: true, ..PageForm::default() });
+    let mut page = Page::new(name)
+        .with_success(match visit.query.get("done") {
+            "saved" => "The provider was saved.",
+            "tested" => "This server has read the provider's endpoints and keys. Only a login tests the client secret.",
+            _ => "",
+        })
+        .link("Service account", Url::Object(Object::Account(status.id)))
+        .section(facts)
+        .section(PageSection::new("Settings").form(form::of(visit, shown, false)))
+        .section(removal);
+    page.badges.push(badge(&status.state));
+    page.buttons.push(ButtonForm {
+        name: "Test",
+        about: String::new(),
+        to,
+        hidden: action("test"),
+    });
+    page
+}
+
+/// Creates the section with the links of a person, if there are any.
+pub(super) async fn links_section(
+    visit: &Visit,
+    subject: &Subject,
+) -> Result<Option<PageSection>, ServiceError> {
+    let named = ObjectSelector::AccountId(subject.object.id);
+    let links = visit
+        .service()
+        .providers()
+        .links(&visit.caller, &named, ReadConsistency::Stale)
+        .await?
+        .value;
+    let rows = links.iter().map(|link| {
+        let name = if link.provider_name.is_empty() {
+            "a removed provider"
+        } else {
+            &link.provider_name
+        };
+        let button = subject.allowed.factors.then(|| ButtonForm {
+            name: "Unlink",
+            about: name.to_owned(),
+            to: Url::LinksOf(subject.object.id).into(),
+            hidden: vec![("provider", link.provider.to_string())],
+        });
+        let state = if link.is_usable {
+            Tone::Good.badge("usable")
+        } else {
+            Tone::Warning.badge("not usable")
+        };
+        vec![
+            HtmlTableCell::text(name),
+            HtmlTableCell::text(&link.label),
+            HtmlTableCell::badge(state),
+            HtmlTableCell::button(button),
+        ]
+    });
+    let table = HtmlTable::new(&["Provider", "Account there", "State", "Action"], "", rows);
+    let section = PageSection::new("Linked accounts")
+        .lead("A new password leaves these as they are. Unlinking ends all sessions.");
+    Ok((!links.is_empty()).then(|| section.table(table)))
+}
+
+/// Removes a link of another person.
+pub(super) async fn unlink(visit: &Visit, named: &ObjectSelector) -> Result<Reply, ServiceError> {
+    let account = Subject::read(visit, named).await?.object;
+    let Ok(provider) = visit.form.get("provider").parse() else {
+        return Ok(Reply::Page(not_found_page(visit)));
+    };
+    visit
+        .service()
+        .providers()
+        .unlink(&visit.caller, named, provider)
+        .await?;
+    Ok(Reply::To(format!(
+        "{}?done=saved",
+        objects::path(ObjectKind::Person, account.id)
+    )))
+}

@@ -1,0 +1,129 @@
+//! The endpoints of a login by another provider: the way there, and the redirect URI.
+
+use http::StatusCode;
+use quorid_languages::Language;
+use quorid_service::providers::{Attempt, Error, Intent, Outcome};
+
+use super::{SsoHttpRequest, pages::BrowserReply};
+use crate::{
+    html::{
+        forms::FormValues,
+        page::{Page, PageSection},
+    },
+    login::{self, AGAIN, LoginFormOutcome, LoginForms, providers, session},
+    url::{CONSOLE, Url},
+};
+
+/// The provider's name, which ends the path.
+fn name(request: &SsoHttpRequest) -> &str {
+    request.uri.path().rsplit('/').next().unwrap_or_default()
+}
+
+pub(super) async fn begin(request: &SsoHttpRequest) -> BrowserReply {
+    let query = FormValues::parse(&request.parameters);
+    let (next, is_fresh) = (
+        login::within(query.get("next")),
+        query.find(AGAIN).is_some(),
+    );
+    let client = (&request.caller, &request.headers);
+    match providers::depart(
+        &request.web,
+        client,
+        name(request),
+        Intent::LogIn { is_fresh },
+        next,
+    )
+    .await
+    {
+        Ok((url, cookies)) => BrowserReply::To(url).with_cookies(cookies),
+        Err(error) => BrowserReply::Page(providers::failure(request.language(None), &error, next)),
+    }
+}
+
+pub(super) async fn callback(request: &SsoHttpRequest) -> BrowserReply {
+    let web = &*request.web;
+    let Some((attempt, no_cookie)) =
+        providers::attempt(web, &request.headers, &request.parameter("state"))
+    else {
+        web.metrics.provider_login("refused");
+        return BrowserReply::Page(unknown_attempt(request));
+    };
+    let mut way_on = FormValues::default();
+    way_on.put("next", &attempt.next);
+    let language = web.choose_language(&web.ui_locales(&way_on), None, &request.headers);
+    let error = match finish(request, language, &attempt).await {
+        Ok(reply) => return reply.with_cookies([no_cookie]),
+        Err(error) => error,
+    };
+    providers::report(web, &request.caller, name(request), &error);
+    let page = providers::failure(language, &error, &attempt.next);
+    // While there is no leader, the attempt stays, so that reloading the page completes it.
+    let is_over = page.status != StatusCode::SERVICE_UNAVAILABLE;
+    BrowserReply::Page(page).with_cookies(is_over.then_some(no_cookie))
+}
+
+async fn finish(
+    request: &SsoHttpRequest,
+    language: Language,
+    attempt: &Attempt,
+) -> Result<BrowserReply, Error> {
+    let (web, caller) = (&*request.web, &request.caller);
+    let mut forms = LoginForms::of_console(web, language, &attempt.next);
+    if !forms.next.starts_with(CONSOLE) {
+        forms.to = Url::Login;
+    }
+    if attempt.is_fresh() {
+        forms = forms.again();
+    }
+    let browser = forms.browser(&request.headers);
+    let outcome = web.service.providers().finish(
+        caller,
+        (name(request), &request.parameters),
+        attempt,
+        &browser,
+    );
+    let reply = match outcome.await? {
+        Outcome::Repeat(departure) => {
+            let cookie = providers::cookie(&departure);
+            return Ok(BrowserReply::To(departure.url).with_cookies([cookie]));
+        }
+        Outcome::Linked => BrowserReply::Next(Url::OwnLinks.done("linked")),
+        Outcome::Verified(outcome) => {
+            match forms.after_first_step(caller, &browser, outcome).await? {
+                LoginFormOutcome::Page(page) => BrowserReply::Page(*page),
+                LoginFormOutcome::LoggedIn(new) => {
+                    // The way back from a password link is used up.
+                    let used = session::return_path(&request.headers)
+                        .map(|_| session::return_cookie(None));
+                    BrowserReply::LoggedIn {
+                        session: new,
+                        next: forms.next,
+                    }
+                    .with_cookies(used)
+                }
+            }
+        }
+    };
+    web.metrics.provider_login("ok");
+    Ok(reply)
+}
+
+/// Creates the page for a callback without its cookie. It shows nothing of the query, which anybody can have written.
+fn unknown_attempt(request: &SsoHttpRequest) -> Page {
+    let language = request.language(None);
+    let cause = format!(
+        "No cookie of this browser has the state of the answer. A login must begin at {}, in the same browser, and end within 30 minutes.",
+        request.sso.issuer
+    );
+    let page = Page::translated(language, "problem-title-login")
+        .error(
+            StatusCode::BAD_REQUEST,
+            language.text("providers-other-browser"),
+        )
+        .section(PageSection::default().fact(language.text("providers-cause"), cause));
+    if request.web.console {
+        page.link(language.text("link-log-in"), Url::ConsoleLogin)
+    } else {
+        page
+    }
+}
