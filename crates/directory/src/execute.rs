@@ -24,7 +24,7 @@ use crate::model::{ChangeMetadata, Revision, StoredHash, Time};
 use crate::numbers::{advance_counter, next_number};
 use crate::object::{DirectoryObject, ObjectKind, time_value};
 use crate::planted::{PlantedBug, is_planted};
-use crate::provider::check_following;
+use crate::provider;
 use crate::recorded::{
     DirectoryWideChange, DirectoryWideHistoryRecord, HistoryRecord, SettingDiff,
 };
@@ -613,6 +613,7 @@ fn edit<V: StateView>(
     if level >= FeatureLevel::SPELLINGS {
         respell_removals(view.schema(), object, &mut edits);
     }
+    let former_name = object.text(LOGIN_NAME).to_owned();
     let edited = object.edit(view.schema(), level, &edits, next);
     edited.map_err(|(attribute, violation)| {
         ExecutionError::Rejected(Rejection::SchemaViolation {
@@ -620,7 +621,7 @@ fn edit<V: StateView>(
             violation,
         })
     })?;
-    check_following(view, object, &edits)?;
+    provider::check_edits(view, &former_name, object, &edits)?;
     check_limit(DirectoryLimit::ObjectBytes, object.attribute_bytes())
 }
 

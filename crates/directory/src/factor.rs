@@ -141,19 +141,37 @@ pub enum LoginMethod {
     /// The person used only a passkey, which verified them by a PIN or a fingerprint.
     Passkey,
     /// The person only logged in at a provider.
-    Provider,
+    Provider(ProviderLogin),
     /// The person logged in at a provider, in a browser in which they had used a second factor earlier.
     ProviderOnRememberedDevice,
     /// The person logged in at a provider, and gave this second factor.
     ProviderAnd(SecondFactorKind),
-    /// The person logged in at a provider with a second factor of that provider, which an operator trusts.
-    TrustedProvider,
+}
+
+/// The facts that a provider has reported about a login.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct ProviderLogin {
+    /// Whether the person has just proved their identity there. Otherwise an old session may have sufficed.
+    pub is_fresh: bool,
+    /// Whether the person used a second factor there that is in the provider's `provider_trusted_amr`.
+    pub is_trusted: bool,
 }
 
 impl LoginMethod {
     /// Whether the login satisfies a requirement for a second factor.
     pub fn is_multi_factor(self) -> bool {
-        !matches!(self, Self::Password | Self::Provider)
+        self.is_trusted() || !matches!(self, Self::Password | Self::Provider(_))
+    }
+
+    /// Whether a provider's second factor has replaced that of this directory.
+    pub fn is_trusted(self) -> bool {
+        matches!(self, Self::Provider(it) if it.is_trusted)
+    }
+
+    /// Whether the person may have proved nothing at this login, because a provider remembered them. It is never fresh.
+    pub fn is_silent(self) -> bool {
+        self == Self::ProviderOnRememberedDevice
+            || matches!(self, Self::Provider(it) if !it.is_fresh)
     }
 
     /// Whether the person used a second factor of this directory at this very login.
@@ -176,10 +194,7 @@ impl LoginMethod {
     pub fn is_by_provider(self) -> bool {
         matches!(
             self,
-            Self::Provider
-                | Self::ProviderOnRememberedDevice
-                | Self::ProviderAnd(_)
-                | Self::TrustedProvider
+            Self::Provider(_) | Self::ProviderOnRememberedDevice | Self::ProviderAnd(_)
         )
     }
 }

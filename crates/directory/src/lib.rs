@@ -90,7 +90,7 @@ pub use event::{
     CommandOutcome, CommandReply, Effect, ObjectChangeKind, ObjectChangeSummary, StateChangeEvent,
 };
 pub use factor::{
-    FactorCredential, FirstPasskey, LoginMethod, LoginRequirement, NewSecondFactor,
+    FactorCredential, FirstPasskey, LoginMethod, LoginRequirement, NewSecondFactor, ProviderLogin,
     SecondFactorKind, SecondFactorLogin, SecondFactorProof, check_factor_change,
     has_confirmed_factor, has_credential, has_second_factor, is_newcomer,
 };

@@ -200,6 +200,9 @@ pub enum SchemaViolation {
     /// A provider's claim would decide who has a role.
     #[error("the group has a role or leads to one, so no provider may change its members")]
     PrivilegedGroup,
+    /// Groups and workloads that name the provider would silently lose it.
+    #[error("a provider keeps its name, which its redirect URI, groups and workloads have")]
+    ProviderRenamed,
 }
 
 /// State of an account that prevents all its logins.

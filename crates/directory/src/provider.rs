@@ -10,6 +10,7 @@ mod rules;
 
 use crate::command::ObjectSelector;
 use crate::edit::AttributeEdit;
+use crate::factor::ProviderLogin;
 use crate::id::ObjectId;
 use crate::object::{DirectoryObject, ObjectKind};
 use crate::schema::{FOLLOWS_CLAIM, PROVIDER_ISSUER};
@@ -17,7 +18,7 @@ use crate::token::{NewTokenSpec, TokenId};
 
 pub(crate) use link::has_usable_link;
 pub use link::{Link, has_link, links};
-pub(crate) use rules::{check_following, check_linked};
+pub(crate) use rules::{check_edits, check_linked};
 
 /// A change that concerns a provider or a link.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -70,8 +71,8 @@ pub enum Step {
         account: ObjectId,
         /// The new session.
         session: NewTokenSpec,
-        /// Whether the provider has reported a second factor that is in its `provider_trusted_amr`.
-        is_trusted: bool,
+        /// The provider's report.
+        login: ProviderLogin,
     },
     /// A person or the help desk removes a link, which ends the person's other sessions.
     Unlink {
@@ -102,7 +103,7 @@ pub enum Refusal {
     NotAllowed,
     /// The account or the group has a role, or leads to one.
     #[error(
-        "an account with a role is linked only by its owner, and no provider changes a group with a role"
+        "an account with a role is linked only by its owner, and no provider adds to a group with a role"
     )]
     Privileged,
     /// The person would lock themselves out.

@@ -256,7 +256,8 @@ impl Factors<'_> {
         let view = self.service.node.read()?;
         let fresh_ms = view.setting(DirectorySetting::FreshLogin)?;
         let is_fresh = self.service.clock.now() < user.logged_in.after(fresh_ms)
-            && !user.login.is_remembered();
+            && !user.login.is_remembered()
+            && !user.login.is_silent();
         let app = view.object(&app.id)?;
         for (requirement, is_met) in [
             (LoginRequirement::FreshLogin, is_fresh),

@@ -1,7 +1,7 @@
 //! Encodes and decodes second factors, for the table of tokens and for commands.
 
 use quorid_directory::{
-    FactorCredential, FirstPasskey, LoginMethod, NewSecondFactor, SecondFactorKind,
+    FactorCredential, FirstPasskey, LoginMethod, NewSecondFactor, ProviderLogin, SecondFactorKind,
     SecondFactorLogin, SecondFactorProof, TokenPurpose,
 };
 use quorid_storage::{Fault, IntoStorageFault as _};
@@ -24,17 +24,27 @@ impl ProtobufFieldCodec<i32> for LoginMethod {
             Self::PasswordAnd(Totp) => proto::LoginMethod::PasswordAndTotp,
             Self::PasswordAnd(RecoveryCode) => proto::LoginMethod::PasswordAndRecoveryCode,
             Self::Passkey => proto::LoginMethod::Passkey,
-            Self::Provider => proto::LoginMethod::Provider,
+            Self::Provider(it) => match (it.is_fresh, it.is_trusted) {
+                (false, false) => proto::LoginMethod::Provider,
+                (false, true) => proto::LoginMethod::TrustedProvider,
+                (true, false) => proto::LoginMethod::FreshProvider,
+                (true, true) => proto::LoginMethod::FreshTrustedProvider,
+            },
             Self::ProviderOnRememberedDevice => proto::LoginMethod::ProviderOnRememberedDevice,
             Self::ProviderAnd(Passkey) => proto::LoginMethod::ProviderAndPasskey,
             Self::ProviderAnd(Totp) => proto::LoginMethod::ProviderAndTotp,
             Self::ProviderAnd(RecoveryCode) => proto::LoginMethod::ProviderAndRecoveryCode,
-            Self::TrustedProvider => proto::LoginMethod::TrustedProvider,
         })
     }
 
     fn load(number: i32) -> Result<Self, Fault> {
         use SecondFactorKind::{Passkey, RecoveryCode, Totp};
+        let by_provider = |is_fresh, is_trusted| {
+            Self::Provider(ProviderLogin {
+                is_fresh,
+                is_trusted,
+            })
+        };
         let method = proto::LoginMethod::try_from(number).or_fault(READING)?;
         Ok(match method {
             proto::LoginMethod::Password => Self::Password,
@@ -43,12 +53,14 @@ impl ProtobufFieldCodec<i32> for LoginMethod {
             proto::LoginMethod::PasswordAndTotp => Self::PasswordAnd(Totp),
             proto::LoginMethod::PasswordAndRecoveryCode => Self::PasswordAnd(RecoveryCode),
             proto::LoginMethod::Passkey => Self::Passkey,
-            proto::LoginMethod::Provider => Self::Provider,
+            proto::LoginMethod::Provider => by_provider(false, false),
+            proto::LoginMethod::TrustedProvider => by_provider(false, true),
+            proto::LoginMethod::FreshProvider => by_provider(true, false),
+            proto::LoginMethod::FreshTrustedProvider => by_provider(true, true),
             proto::LoginMethod::ProviderOnRememberedDevice => Self::ProviderOnRememberedDevice,
             proto::LoginMethod::ProviderAndPasskey => Self::ProviderAnd(Passkey),
             proto::LoginMethod::ProviderAndTotp => Self::ProviderAnd(Totp),
             proto::LoginMethod::ProviderAndRecoveryCode => Self::ProviderAnd(RecoveryCode),
-            proto::LoginMethod::TrustedProvider => Self::TrustedProvider,
         })
     }
 }

@@ -1,7 +1,7 @@
 //! Encodes and decodes the commands that concern providers. Links are attributes and secrets are tokens, so there is no table.
 
 use quorid_directory::{
-    FactorCredential,
+    FactorCredential, ProviderLogin,
     provider::{Link, Refusal, Step},
 };
 use quorid_storage::Fault;
@@ -22,11 +22,12 @@ stored_oneof! {
         Unlink { account, provider } => Unlink(proto::Unlink { account, provider }),
     }
     store {
-        Self::LogIn { link, account, session, is_trusted } => Stored::LogIn(proto::ProviderLogin {
+        Self::LogIn { link, account, session, login } => Stored::LogIn(proto::ProviderLogin {
             link: link.store(),
             account: account.store(),
             session: Some(session.store()),
-            is_trusted: *is_trusted,
+            is_trusted: login.is_trusted,
+            is_fresh: login.is_fresh,
         }),
     }
     load {
@@ -34,7 +35,7 @@ stored_oneof! {
             link: load(it.link)?,
             account: load(it.account)?,
             session: load(it.session.ok_or_else(|| missing("provider.session"))?)?,
-            is_trusted: it.is_trusted,
+            login: ProviderLogin { is_fresh: it.is_fresh, is_trusted: it.is_trusted },
         },
     }
 }

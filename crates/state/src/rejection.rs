@@ -68,6 +68,7 @@ stored_oneof! {
         ClaimForStaff => ClaimForStaff(proto::Nothing {}),
         NoSuchGroup => NoSuchGroup(proto::Nothing {}),
         PrivilegedGroup => PrivilegedGroup(proto::Nothing {}),
+        ProviderRenamed => ProviderRenamed(proto::Nothing {}),
     }
 }
 

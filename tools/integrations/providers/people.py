@@ -20,10 +20,10 @@ CALLBACK = "https://wiki.example.org/callback"
 class Visit:
     """A new browser that has opened the app, and has logged in at the provider."""
 
-    def __init__(self, upstream: Upstream, person: str) -> None:
+    def __init__(self, upstream: Upstream, person: str, **options: str) -> None:
         self.browser: Browser = upstream.browser()
         request = {"client_id": f"wiki-{upstream.name}", "redirect_uri": CALLBACK, "response_type": "code"}
-        query = urlencode({**request, "scope": "openid"})
+        query = urlencode({**request, "scope": "openid", **options})
         page = self.browser.open(f"{upstream.cluster.issuer}/oauth2/authorize?{query}")
         button = re.search(rf'href="([^"]+)"><bdi>Continue with {upstream.name}<', page.text)
         assert button, page
@@ -92,6 +92,8 @@ def test(cluster: Cluster, upstream: Upstream) -> None:
         visit.assert_refused(cause)
         cluster.run("enable", disabled)
     assert Visit(upstream, "member").enters()
+    fresh = Visit(upstream, "member", max_age="600")
+    assert fresh.enters(), fresh.browser.page
 
     assert name in follow("quorid provider links")
     follow("quorid provider unlink")

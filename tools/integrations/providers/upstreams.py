@@ -161,16 +161,16 @@ class Glewlwyd(Upstream):
         send("POST", "mod/plugin/", {"module": "oidc", "name": "partner", "parameters": parameters})
         app = {"client_id": self.client_id, "client_secret": self.secret, "redirect_uri": [self.redirect_uri]}
         send("POST", "client/", {**server.app, **app})
-        self.sessions: dict[str, str] = {}
+        self.server = server
         for person, (_, group) in PEOPLE.items():
             name = self.login_name(person)
             user = {"username": name, "password": PASSWORD, "name": REAL_NAME, "email": self.mail(person)}
             send("POST", "user/", {**user, "scope": ["openid"], "groups": [group], "verified": "yes"})
-            self.sessions[person] = server.log_in(name, PASSWORD)
-            server.send("PUT", f"auth/grant/{self.client_id}", {"scope": "openid"}, self.sessions[person])
+            server.send("PUT", f"auth/grant/{self.client_id}", {"scope": "openid"}, server.log_in(name, PASSWORD))
 
     def log_in(self, browser: Browser, person: str, request: Navigation) -> Navigation:
         # Its login page is a script too, which ends with this request.
         browser.show(request.url, "")
-        answer = browser.fetch(f"{request.url}&g_continue", headers={"Cookie": self.sessions[person]})
+        session = self.server.log_in(self.login_name(person), PASSWORD)
+        answer = browser.fetch(f"{request.url}&g_continue", headers={"Cookie": session})
         return Navigation(answer.headers["Location"], source=browser.page)

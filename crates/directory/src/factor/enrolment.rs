@@ -30,7 +30,7 @@ pub fn check_factor_change(
     (logged_in, method): (Time, LoginMethod),
     now: Time,
 ) -> Result<(), Rejection> {
-    let is_recent = now < logged_in.after(CHANGE_WITHIN_MS);
+    let is_recent = now < logged_in.after(CHANGE_WITHIN_MS) && !method.is_silent();
     match is_recent && (method.used_factor() || !has_second_factor(account)) {
         true => Ok(()),
         false => Err(Rejection::FreshLoginNeeded {

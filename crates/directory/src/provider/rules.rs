@@ -9,8 +9,8 @@ use crate::execute::{
     create, find, reject,
 };
 use crate::factor::{
-    FactorCredential, LoginMethod, check_own_change, end_other_logins, has_credential, has_passkey,
-    has_second_factor,
+    FactorCredential, LoginMethod, ProviderLogin, check_own_change, end_other_logins,
+    has_credential, has_passkey, has_second_factor,
 };
 use crate::id::ObjectId;
 use crate::model::{Revision, Time};
@@ -50,8 +50,8 @@ impl<V: StateView> OperationExecution<'_, V> {
                 link,
                 account,
                 session,
-                is_trusted,
-            } => self.log_in_by_link(link, *account, session, *is_trusted),
+                login,
+            } => self.log_in_by_link(link, *account, session, *login),
             Step::Unlink { account, provider } => self.unlink(account, *provider),
         }
     }
@@ -178,7 +178,10 @@ impl<V: StateView> OperationExecution<'_, V> {
             followed_claims(&group, &provider).next().is_some(),
             Refusal::NotAllowed,
         )?;
-        require(!is_privileged(view, &group.id)?, Refusal::Privileged)?;
+        require(
+            !is_member || !is_privileged(view, &group.id)?,
+            Refusal::Privileged,
+        )?;
         let mut members = GroupMemberEdits::default();
         let list = if is_member {
             &mut members.add
@@ -198,7 +201,7 @@ impl<V: StateView> OperationExecution<'_, V> {
         link: &Link,
         id: ObjectId,
         session: &NewTokenSpec,
-        is_trusted: bool,
+        mut login: ProviderLogin,
     ) -> RuleResult<V> {
         let (provider, account) = check_linked(self.view, self.stamp.time, self.principal, link)?;
         require(account.id == id, Refusal::NotLinked)?;
@@ -206,13 +209,11 @@ impl<V: StateView> OperationExecution<'_, V> {
             session.purpose == TokenPurpose::Session,
             Refusal::NotAllowed,
         )?;
-        let method = if is_trusted && !provider.values(PROVIDER_TRUSTED_AMR).is_empty() {
-            LoginMethod::TrustedProvider
-        } else if has_second_factor(&account) {
+        login.is_trusted &= !provider.values(PROVIDER_TRUSTED_AMR).is_empty();
+        if has_second_factor(&account) && !login.is_trusted {
             return reject(Rejection::SecondFactorNeeded { account: id });
-        } else {
-            LoginMethod::Provider
-        };
+        }
+        let method = LoginMethod::Provider(login);
         let events = new_token_events(self.view, &self.stamp, &account, session, method)?;
         Ok(self.directory_result(None, events))
     }
@@ -289,21 +290,28 @@ pub(crate) fn check_linked<V: ObjectView>(
     Ok((provider, account.ok_or(refused(Refusal::AccountOff))?))
 }
 
-/// Refuses edits that let a privileged group follow a claim. One that becomes privileged later stops following.
-pub(crate) fn check_following<V: ObjectView>(
+/// Refuses edits that let a privileged group follow a claim, or that rename a provider. `former_name` is empty for a new
+/// object.
+pub(crate) fn check_edits<V: ObjectView>(
     view: &V,
-    group: &DirectoryObject,
+    former_name: &str,
+    object: &DirectoryObject,
     edits: &[AttributeEdit],
 ) -> Checked<(), V> {
     let follows = edits.iter().any(|it| it.attribute == FOLLOWS_CLAIM)
-        && !group.values(FOLLOWS_CLAIM).is_empty();
-    if follows && (!group.values(ROLE).is_empty() || is_privileged(view, &group.id)?) {
-        return reject(Rejection::SchemaViolation {
-            attribute: view.schema().name(FOLLOWS_CLAIM),
-            violation: SchemaViolation::PrivilegedGroup,
-        });
-    }
-    Ok(())
+        && !object.values(FOLLOWS_CLAIM).is_empty();
+    let (attribute, violation) =
+        if follows && (!object.values(ROLE).is_empty() || is_privileged(view, &object.id)?) {
+            (FOLLOWS_CLAIM, SchemaViolation::PrivilegedGroup)
+        } else if is_provider(object) && !["", object.login_name()].contains(&former_name) {
+            (LOGIN_NAME, SchemaViolation::ProviderRenamed)
+        } else {
+            return Ok(());
+        };
+    reject(Rejection::SchemaViolation {
+        attribute: view.schema().name(attribute),
+        violation,
+    })
 }
 
 fn replace_links(links: impl IntoIterator<Item = Link>) -> AttributeEdit {

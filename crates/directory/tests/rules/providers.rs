@@ -59,7 +59,7 @@ fn log_in(log: &Log) -> Step {
         link: link(log, "ben"),
         account: account_id(BEN),
         session: token(SESSION, TokenPurpose::Session),
-        is_trusted: false,
+        login: quorid_directory::ProviderLogin::default(),
     }
 }
 

@@ -69,6 +69,12 @@ impl Identity {
         self.claims.get(claim).map(Vec::as_slice)
     }
 
+    /// Whether the provider has left out a claim because it is too long, as Entra ID does with many groups.
+    pub fn withholds(&self, claim: &str) -> bool {
+        self.values(&format!("_claim_names.{claim}")).is_some()
+            || claim == "groups" && self.has("hasgroups", "true")
+    }
+
     /// The value of a claim that has exactly one; otherwise empty.
     pub fn text(&self, claim: &str) -> &str {
         match self.values(claim) {

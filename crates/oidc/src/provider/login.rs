@@ -6,13 +6,12 @@ use base64::{
 };
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
 use sha2::{Digest as _, Sha256};
 use zeroize::Zeroizing;
 
 use super::{
-    Claims, Error, KeySet, Metadata, Preset, Request, Settings, invalid, object, quoted, text,
-    token,
+    Claims, Error, Identity, KeySet, Metadata, Preset, Request, Settings, invalid, object, quoted,
+    text, token,
 };
 use crate::jwt::{Jwt, audiences};
 
@@ -87,15 +86,11 @@ impl Login {
             ("code_challenge", &challenge),
             ("code_challenge_method", "S256"),
         ]);
-        if self.is_fresh {
-            query.append_pair(
-                "prompt",
-                if asks_again(settings) {
-                    "login"
-                } else {
-                    "select_account"
-                },
-            );
+        if self.is_fresh && asks_again(settings) {
+            // With `max_age`, the provider must send `auth_time`. Vault refuses 0.
+            query.extend_pairs([("prompt", "login"), ("max_age", "60")]);
+        } else if self.is_fresh {
+            query.append_pair("prompt", "select_account");
         }
         let separator = if metadata.authorization.contains('?') {
             '&'
@@ -212,19 +207,16 @@ impl Login {
         if text(&claims, "nonce") != self.derive("nonce") {
             return invalid("the ID token has the nonce of another login, or none");
         }
-        let is_old = |time_s: f64| time_s + token::CLOCK_SKEW_S < self.began_ms as f64 / 1_000.0;
-        if self.is_fresh
-            && asks_again(settings)
-            && claims
-                .get("auth_time")
-                .and_then(Value::as_f64)
-                .is_some_and(is_old)
-        {
-            return invalid(
-                "a new login was needed, and the provider has ignored prompt=login; log out there first",
-            );
-        }
         Ok(claims)
+    }
+
+    /// Whether the person has proved their identity since this attempt began. Having asked for that must suffice where it
+    /// cannot be known: at Google and GitHub, and with the `auth_time` 0 of Glewlwyd.
+    pub fn was_fresh(&self, settings: &Settings, identity: &Identity) -> bool {
+        let time = identity.text("auth_time");
+        let is_recent =
+            |time_s: f64| time_s + token::CLOCK_SKEW_S >= self.began_ms as f64 / 1_000.0;
+        self.is_fresh && (!asks_again(settings) || time == "0") || time.parse().is_ok_and(is_recent)
     }
 }
 
@@ -282,7 +274,11 @@ impl Tokens {
             more.remove("email_verified");
         }
         // Some providers let people add claims to their profile. Only the ID token says how they have logged in.
-        more.remove("amr");
+        let is_nested = |name: &str| {
+            name.split_once('.')
+                .is_some_and(|(outer, _)| claims.contains_key(outer))
+        };
+        more.retain(|name, _| !["amr", "auth_time"].contains(&name.as_str()) && !is_nested(name));
         for (name, value) in more {
             claims.entry(name).or_insert(value);
         }

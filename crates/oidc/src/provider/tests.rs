@@ -76,7 +76,6 @@ fn an_id_token_is_for_this_issuer_client_login_and_time() {
         (json!({"exp": NOW_S - 60}), "expired"),
         (json!({"exp": null}), "expired"),
         (json!({"nbf": NOW_S + 61}), "not valid yet"),
-        (json!({"auth_time": NOW_S - 61}), "ignored prompt=login"),
     ] {
         let error = verify(&keys(), &signed(&changes)).unwrap_err();
         assert!(error.contains(cause), "{changes}: {error}");

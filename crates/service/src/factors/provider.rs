@@ -1,7 +1,8 @@
 //! Logins in which a provider replaces the password. It replaces the second factor only if an operator trusts it.
 
 use quorid_directory::{
-    DirectoryObject, ObjectView as _, Operation, Principal, Revision, TokenId, has_second_factor,
+    DirectoryObject, ObjectView as _, Operation, Principal, ProviderLogin, Revision, TokenId,
+    has_second_factor,
     provider::{Link, Step},
 };
 use zeroize::Zeroizing;
@@ -18,8 +19,7 @@ pub(crate) struct Vouched {
     /// Id of the provider's secret.
     pub(crate) secret: TokenId,
     pub(crate) link: Link,
-    /// Whether it has reported a second factor that an operator trusts.
-    pub(crate) is_trusted: bool,
+    pub(crate) login: ProviderLogin,
     /// Whether no earlier second factor counts.
     pub(crate) is_fresh: bool,
 }
@@ -33,7 +33,7 @@ impl Factors<'_> {
         Vouched {
             secret,
             link,
-            is_trusted,
+            login,
             is_fresh,
         }: Vouched,
         browser: &BrowserStateAtLogin,
@@ -45,7 +45,7 @@ impl Factors<'_> {
                 account: link.provider,
             },
         );
-        if has_second_factor(person) && (is_fresh || !is_trusted) {
+        if has_second_factor(person) && (is_fresh || !login.is_trusted) {
             let Some(proof) = self
                 .remembered_device(&account, &browser.devices)?
                 .filter(|_| !is_fresh)
@@ -74,7 +74,7 @@ impl Factors<'_> {
             link,
             account,
             session,
-            is_trusted,
+            login,
         }));
         self.service
             .propose_any(caller, principal, None, operation)

@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use quorid_directory::{
     AttributeEdit, AttributeSyntax, AttributeValue, DirectoryObject, FAMILY_NAME, FOLLOWS_CLAIM,
-    GIVEN_NAME, LOGIN_NAME, MAIL, OauthSyntax, ObjectId, ObjectView as _, PROVIDER_LINK, Principal,
-    REAL_NAME, Rejection, Schema, SearchKey, is_privileged,
+    GIVEN_NAME, LOGIN_NAME, LoginName, MAIL, OauthSyntax, ObjectId, ObjectView as _, PROVIDER_LINK,
+    Principal, REAL_NAME, Rejection, Schema, SearchKey, is_privileged,
     provider::{Link, Refusal, Step, followed_claims},
 };
 use quorid_oidc::provider::Identity;
@@ -14,6 +14,18 @@ use quorid_storage::Fault;
 
 use super::{Error, Provider, Providers, Settings, invalid};
 use crate::{Caller, LoginFailure, LoginWay, ServiceError};
+
+/// Names that hosts and apps take for their own privileged accounts.
+const SYSTEM_NAMES: [&str; 8] = [
+    "admin",
+    "administrator",
+    "daemon",
+    "git",
+    "nobody",
+    "postgres",
+    "root",
+    "system",
+];
 
 impl Providers<'_> {
     /// Refuses a person who lacks a claim of `provider_admits`, also one with a link.
@@ -165,7 +177,7 @@ impl Providers<'_> {
     }
 }
 
-/// The groups that a person must join or leave. A missing claim removes nobody: Entra ID leaves out a long list of groups.
+/// The groups that a person must join or leave. A missing claim counts as empty, because Keycloak sends no empty one.
 fn membership_changes(
     view: &ReadView,
     provider: &DirectoryObject,
@@ -190,11 +202,8 @@ fn membership_changes(
             .iter()
             .any(|(claim, value)| identity.has(claim, value));
         let is_known = belongs
-            || !followed.is_empty()
-                && followed
-                    .iter()
-                    .all(|(claim, _)| identity.values(claim).is_some());
-        if is_known && belongs != present.contains(&id) && !is_privileged(view, &id)? {
+            || !followed.is_empty() && followed.iter().all(|(claim, _)| !identity.withholds(claim));
+        if is_known && belongs != present.contains(&id) && !(belongs && is_privileged(view, &id)?) {
             changes.insert(id, belongs);
         }
     }
@@ -226,9 +235,14 @@ fn new_person(settings: &Settings, identity: &Identity) -> Result<Vec<AttributeE
             texts.iter().find_map(|it| syntax.parse(it).ok())?,
         ))
     };
-    let Some(login_name) = first(LOGIN_NAME, &names) else {
+    let is_free =
+        |name: &&str| !LoginName::parse(name).is_ok_and(|it| SYSTEM_NAMES.contains(&it.as_str()));
+    let Some(login_name) = first(
+        LOGIN_NAME,
+        &Vec::from_iter(names.into_iter().filter(is_free)),
+    ) else {
         return invalid(
-            "the provider has sent neither a preferred_username nor a verified mail address that makes a login name",
+            "the provider has sent neither a preferred_username nor a verified mail address that makes a login name for a person",
         );
     };
     let (given, family) = (identity.text("given_name"), identity.text("family_name"));

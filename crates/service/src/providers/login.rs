@@ -1,7 +1,7 @@
 //! A login at a provider: the way there, and the way back. The browser carries the attempt, so any server continues it.
 
 use quorid_directory::{
-    ObjectId, Principal, TokenId,
+    ObjectId, Principal, ProviderLogin, TokenId,
     provider::{Link, Step},
 };
 use quorid_oidc::provider::{Identity, Login, Tokens, github};
@@ -139,6 +139,15 @@ impl Providers<'_> {
         };
         let link = Link::new(&provider.account, &identity.subject, identity.label());
         self.admit(caller, &provider, &identity, &link)?;
+        let login = ProviderLogin {
+            is_fresh: attempt.login.was_fresh(&provider.settings, &identity),
+            is_trusted: identity.is_trusted(&provider.settings),
+        };
+        if attempt.logs_in && attempt.is_fresh() && !login.is_fresh {
+            return invalid(
+                "a new login was needed, and the provider has ignored prompt=login, or sent no auth_time; log out there first",
+            );
+        }
         if let Some((token, account)) = attempt.linker {
             let (id, account) = (TokenId::from_bytes(token), ObjectId::from_bytes(account));
             // An earlier callback may have made the link, and used up a password link.
@@ -160,7 +169,7 @@ impl Providers<'_> {
         let vouched = Vouched {
             secret: provider.secret()?.id,
             link,
-            is_trusted: identity.is_trusted(&provider.settings),
+            login,
             is_fresh: attempt.is_fresh(),
         };
         let outcome = self

@@ -112,7 +112,10 @@ impl Providers<'_> {
         settings.check()?;
         service.read_barrier(caller).await?;
         let stored = Provider::find(&service.node.read()?, &settings.name)?;
-        let has_secret = stored.as_ref().is_some_and(|it| it.secret.is_some());
+        // Another issuer must not get the secret of the former one.
+        let has_secret = stored
+            .as_ref()
+            .is_some_and(|it| it.secret.is_some() && it.settings.issuer == settings.issuer);
         check_secret(&settings, secret, has_secret)?;
         let place = |it: &Settings| {
             (

@@ -143,15 +143,13 @@ impl Sso<'_> {
             LoginMethod::PasswordAnd(SecondFactorKind::Passkey) => vec!["pwd", "hwk"],
             LoginMethod::Passkey => vec!["hwk", "user"],
             // RFC 8176 has no value for another provider. This is the one of Entra ID.
-            LoginMethod::Provider
-            | LoginMethod::ProviderOnRememberedDevice
-            | LoginMethod::TrustedProvider => vec!["fed"],
+            LoginMethod::Provider(_) | LoginMethod::ProviderOnRememberedDevice => vec!["fed"],
             LoginMethod::ProviderAnd(SecondFactorKind::Totp | SecondFactorKind::RecoveryCode) => {
                 vec!["fed", "otp"]
             }
             LoginMethod::ProviderAnd(SecondFactorKind::Passkey) => vec!["fed", "hwk"],
         };
-        if login == LoginMethod::TrustedProvider
+        if login.is_trusted()
             || login.is_multi_factor()
                 && matches!(
                     self.service

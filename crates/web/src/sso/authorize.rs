@@ -1,7 +1,7 @@
 //! Authorization endpoint: a browser comes from an app, and returns to it with a code or an error.
 
 use http::StatusCode;
-use quorid_directory::{LoginMethod, LoginRequirement, has_second_factor};
+use quorid_directory::{LoginRequirement, has_second_factor};
 use quorid_languages::Language;
 use quorid_oidc::{
     AuthorizationRequest, AuthorizationResponse, NonRedirectableError, OauthAuthorizationError,
@@ -198,6 +198,8 @@ pub(super) async fn accepted_visitor(
         pending.accepts_login(visitor.logged_in_ms(), request.now_ms())
     };
     let visitor = login::visitor(request).await?.filter(accepts);
+    // The login page must then ask the provider for a fresh login.
+    let was_silent = visitor.as_ref().is_some_and(|it| it.user.login.is_silent());
     let unmet = match &visitor {
         Some(visitor) => unmet_requirement(request, pending, app, visitor)?,
         None => None,
@@ -222,7 +224,7 @@ pub(super) async fn accepted_visitor(
             Err(fails(text))
         }
         Some(_) | None if is_silent => Err(fails("The person must log in.")),
-        Some(_) | None => Err(BrowserReply::To(login::path(request, pending, false))),
+        Some(_) | None => Err(BrowserReply::To(login::path(request, pending, was_silent))),
     })
 }
 
@@ -239,11 +241,13 @@ fn unmet_requirement(
     let Ok(api) = admit(request, app, pending.request.api.as_ref(), user)? else {
         return Ok(None);
     };
-    if pending.request.wants_fresh_second_factor() && user.login.is_remembered() {
+    if pending.request.wants_fresh_second_factor() && user.login.is_remembered()
+        || pending.request.wants_recent_login() && user.login.is_silent()
+    {
         return Ok(Some((LoginRequirement::FreshLogin, app.clone())));
     }
     let lacks_factor = pending.request.wants_second_factor()
-        && user.login != LoginMethod::TrustedProvider
+        && !user.login.is_trusted()
         && !(user.login.is_multi_factor()
             && service.factors().count_as_mfa(app, &user.account.id)?);
     let unmet = service.factors().unmet_login_requirement(app, user)?;

@@ -42,6 +42,15 @@ async fn a_provider_keeps_the_settings_that_a_later_command_leaves_out() {
     directory.printed("provider add github");
     assert_eq!(directory.printed("history github"), history);
 
+    assert!(
+        directory
+            .errors("modify github hub")
+            .1
+            .contains("keeps its name")
+    );
+    let moved = "provider add github --issuer http://127.0.0.1:7";
+    assert!(directory.errors(moved).1.contains("secret is missing"));
+
     directory.printed("provider remove github");
     assert_eq!(directory.errors("provider show github").0, Some(3));
     directory.printed("restore github");

@@ -160,7 +160,45 @@ async fn an_app_that_wants_a_new_login_gets_one_at_the_provider() {
         424,
         "ignored prompt=login",
     );
+    let unknown = with(person("ben"), json!({ "auth_time": null }));
+    assert_page(
+        site.log_in_at(&mut browser, &path, &unknown).await,
+        424,
+        "no auth_time",
+    );
     site.log_in_at(&mut browser, &path, &at(site.now_s()))
+        .await
+        .code();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_old_session_at_the_provider_gives_no_fresh_login() {
+    let site = Site::start().await;
+    let (mut browser, silent) = (
+        site.browser(),
+        with(person("ben"), json!({ "auth_time": null })),
+    );
+    let asking = site.gitea.authorization(&[("max_age", "3600")]);
+    assert_is(site.log_in_at(&mut browser, LOGIN, &silent).await, "ben");
+    for path in [&asking, "/console/password", "/console/factors/totp"] {
+        assert_eq!(
+            site.depart(&mut browser, path).await.app()["prompt"],
+            "login",
+            "{path}"
+        );
+    }
+    let usual = site.gitea.authorization(&[]);
+    browser.open(&usual).await.code();
+
+    site.create_group("careful", None, "ben").await;
+    super::groups::set(&site, "careful", "needs_fresh_login", "true")
+        .await
+        .expect("set");
+    assert_eq!(
+        site.depart(&mut browser, &usual).await.app()["prompt"],
+        "login"
+    );
+    site.log_in_at(&mut browser, &usual, &person("ben"))
         .await
         .code();
 }

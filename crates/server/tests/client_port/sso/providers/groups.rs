@@ -9,7 +9,12 @@ use tonic::Status;
 use super::{LOGIN, Site, assert_is, person, with};
 use crate::{rights::join, sso::browser::between};
 
-async fn set(site: &Site, group: &str, attribute: &str, value: &str) -> Result<(), Status> {
+pub(super) async fn set(
+    site: &Site,
+    group: &str,
+    attribute: &str,
+    value: &str,
+) -> Result<(), Status> {
     let edit = AttributeEdit {
         attribute: attribute.to_owned(),
         action: Action::Replace.into(),
@@ -28,14 +33,14 @@ async fn set(site: &Site, group: &str, attribute: &str, value: &str) -> Result<(
 
 /// Logs ben in with this claim `groups`, and returns his groups here.
 async fn groups_after(site: &Site, claim: Value) -> String {
+    groups_with(site, json!({ "groups": claim })).await
+}
+
+async fn groups_with(site: &Site, claims: Value) -> String {
     let mut browser = site.browser();
     assert_is(
-        site.log_in_at(
-            &mut browser,
-            LOGIN,
-            &with(person("ben"), json!({ "groups": claim })),
-        )
-        .await,
+        site.log_in_at(&mut browser, LOGIN, &with(person("ben"), claims))
+            .await,
         "ben",
     );
     let (_, page) = browser.open("/console/account").await.page();
@@ -43,7 +48,7 @@ async fn groups_after(site: &Site, claim: Value) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn members_follow_a_claim_and_a_missing_one_removes_nobody() {
+async fn members_follow_a_claim_unless_it_is_withheld() {
     let site = Site::start().await;
     for (group, claim) in [
         ("web", "acme:groups=Web"),
@@ -58,8 +63,9 @@ async fn members_follow_a_claim_and_a_missing_one_removes_nobody() {
     assert_eq!(groups_after(&site, json!(["web"])).await, "sales");
     assert_eq!(groups_after(&site, json!(["Web", "x"])).await, "sales, web");
     site.create_group("local", None, "ben").await;
-    assert_eq!(groups_after(&site, Value::Null).await, "local, sales, web");
-    assert_eq!(groups_after(&site, json!([])).await, "local, sales");
+    let withheld = json!({ "_claim_names": { "groups": "src1" } });
+    assert_eq!(groups_with(&site, withheld).await, "local, sales, web");
+    assert_eq!(groups_after(&site, Value::Null).await, "local, sales");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -74,8 +80,10 @@ async fn no_claim_gives_a_role() {
     set(&site, "later", "follows_claim", "acme:groups=admins")
         .await
         .expect("set");
+    assert_eq!(groups_after(&site, json!(["admins"])).await, "later");
     set(&site, "admins", "may_join", "later")
         .await
         .expect("set");
+    assert_eq!(groups_after(&site, json!([])).await, "");
     assert_eq!(groups_after(&site, json!(["admins"])).await, "");
 }

@@ -46,6 +46,11 @@ async fn an_equal_mail_address_or_name_never_links() {
             "log in in another way and link",
         );
     }
+    assert_page(
+        site.log_in(&person("Root")).await,
+        424,
+        "login name for a person",
+    );
     site.change(|it| it.creates = false).await;
     assert_page(site.log_in(&person("lima")).await, 403, NOT_LINKED);
     assert_eq!(

@@ -76,7 +76,7 @@ impl Mock {
             (&*request["client_id"], &*request["code_challenge_method"]),
             (CLIENT_ID, "S256")
         );
-        let usual = json!({ "iss": self.issuer, "aud": CLIENT_ID, "nonce": request["nonce"], "iat": now_s, "exp": now_s + 300 });
+        let usual = json!({ "iss": self.issuer, "aud": CLIENT_ID, "nonce": request["nonce"], "auth_time": now_s, "iat": now_s, "exp": now_s + 300 });
         let code = format!("code-{}", request["state"]);
         self.state().codes.insert(
             code.clone(),
