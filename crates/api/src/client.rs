@@ -232,20 +232,7 @@ impl Client {
 
     /// Creates an account and returns it with the id that the server assigned.
     pub async fn create_account(&self, account: NewAccount) -> Result<Account, Error> {
-        let request = CreateAccountRequest {
-            account: Some(Account {
-                login_name: account.login_name,
-                real_name: account.real_name,
-                kind: if account.service { "service" } else { "" }.to_owned(),
-                attributes: account.attributes,
-                ..Account::default()
-            }),
-            password: clear_text(account.password),
-            password_hash: clear_text(account.password_hash),
-            assign_posix_number: account.assign_posix_number,
-            request_id: request_id(account.request_id),
-        };
-        self.write(request).await
+        self.write(creation(account)).await
     }
 
     /// Changes an account and returns the account after the change.
@@ -514,6 +501,22 @@ fn authorization(credentials: &Credentials) -> HeaderValue {
     let mut value = HeaderValue::from_str(&value).expect("base64 is fit for a header");
     value.set_sensitive(true);
     value
+}
+
+pub(crate) fn creation(account: NewAccount) -> CreateAccountRequest {
+    CreateAccountRequest {
+        account: Some(Account {
+            login_name: account.login_name,
+            real_name: account.real_name,
+            kind: if account.service { "service" } else { "" }.to_owned(),
+            attributes: account.attributes,
+            ..Account::default()
+        }),
+        password: clear_text(account.password),
+        password_hash: clear_text(account.password_hash),
+        assign_posix_number: account.assign_posix_number,
+        request_id: request_id(account.request_id),
+    }
 }
 
 fn clear_text(password: Option<Password>) -> String {

@@ -60,6 +60,7 @@ mod fault_tolerance;
 #[cfg(feature = "fuzzing")]
 pub mod fuzzing;
 mod group;
+mod import;
 mod invitation;
 mod leader;
 mod login;

@@ -16,7 +16,7 @@ use crate::{
         cluster_client::ClusterClient as Cluster, deleted_client::DeletedClient as Deleted,
         deliveries_client::DeliveriesClient as Deliveries, exchange_request::Request as Asked,
         exchange_response::Answer, factors_client::FactorsClient as Factors,
-        groups_client::GroupsClient as Groups,
+        groups_client::GroupsClient as Groups, imports_client::ImportsClient as Imports,
         invitations_client::InvitationsClient as Invitations,
         logins_client::LoginsClient as Logins, mail_client::MailClient as Mail,
         providers_client::ProvidersClient as Providers,
@@ -346,6 +346,8 @@ rpcs! {
     Deliveries.get_receipt(GetReceiptRequest) -> proto::Receipt;
     Schema.list_attributes(ListAttributesRequest) -> proto::ListAttributesResponse;
     Schema.add_attribute(AddAttributeRequest) -> proto::AttributeDefinition;
+    Imports.import_credentials(ImportCredentialsRequest) -> proto::Account;
+    Imports.import_client_secret(ImportClientSecretRequest) -> ();
     Providers.list_providers(ListProvidersRequest) -> proto::ListProvidersResponse;
     Providers.save_provider(SaveProviderRequest) -> proto::Provider;
     Providers.test_provider(TestProviderRequest) -> proto::TestProviderResponse;
@@ -424,6 +426,7 @@ changes! {
     ChangeMembersRequest: ChangeMembers -> Group,
     AddTimedMembersRequest: AddTimedMembers -> Group,
     ControlReceiverRequest,
+    ImportCredentialsRequest,
     ResetFactorsRequest: ResetFactors -> FactorsReset,
     SendInvitationsRequest: SendInvitations -> Invitations,
     CancelInvitationsRequest: CancelInvitations -> Invitations,

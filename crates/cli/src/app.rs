@@ -4,8 +4,9 @@
 //! which only call APIs. The client id of each is its login name, or an alias.
 
 mod add;
-mod apply;
+pub(crate) mod apply;
 pub(crate) mod document;
+mod export;
 mod grants;
 mod icon;
 mod keys;
@@ -33,11 +34,14 @@ use super::{
 };
 use add::AddAppArgs;
 use apply::ApplyAppsArgs;
+pub(crate) use export::{Exporter, KEYED_ATTRIBUTES};
 use icon::IconArgs;
+pub(crate) use plan::Planned;
 use preview::PreviewArgs;
 use record::{AppGroups, SsoAppCliOutput, find};
 use secret::SecretArgs;
 use show::ShowAppArgs;
+pub(crate) use spec::AppSpec;
 
 const ADD_EXAMPLES: &str = "\
 Examples:

@@ -346,7 +346,7 @@ fn block(change: &Change) -> String {
     lines.join("\n")
 }
 
-fn by(change: &Change) -> String {
+pub(crate) fn by(change: &Change) -> String {
     let actor = author(&change.actor, &change.actor_login_name);
     match change.address.as_str() {
         "" => actor,

@@ -7,7 +7,7 @@ use std::{
     pin::pin,
 };
 
-use clap::Args;
+use clap::{Args, ValueEnum};
 use futures_util::StreamExt as _;
 use indicatif::ProgressBar;
 use quorid_api::Attribute;
@@ -15,7 +15,7 @@ use quorid_formats::{AccountFileFormat, is_read_only_attribute, with_text_mark};
 use serde::Serialize;
 
 use super::{
-    consistency::ConsistencyOptions, context::Context, destination::CliOutputDestination,
+    apply, consistency::ConsistencyOptions, context::Context, destination::CliOutputDestination,
     errors::CommandFailure, record::AccountCliOutput, schema, terminal::to_json,
 };
 use entries::LdifExporter;
@@ -27,16 +27,30 @@ Examples:
   quorid export --for-spreadsheet            no value is run as a formula
   quorid export --consistency stale          any server answers, not only the leader
   quorid export --out all.ldif --base dc=example,dc=org
+  quorid export --format toml > quorid.toml  the configuration, for `quorid apply`
 
 An LDIF export also contains the groups, and other LDAP servers can load it. Password hashes and second factors are not
 exported: only `quorid backup` saves them.";
+
+/// Format of an exported file.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+enum ExportFormat {
+    /// Comma-separated values by RFC 4180, with a header line
+    Csv,
+    /// One JSON object on each line
+    Jsonl,
+    /// Entries of an LDAP server by RFC 2849: accounts and groups
+    Ldif,
+    /// The configuration for `quorid apply`, without persons
+    Toml,
+}
 
 /// Options of the commands that export accounts or groups to a file.
 #[derive(Args, Debug)]
 pub(crate) struct ExportFileCliOptions {
     /// Format of the exported file [default: by the extension of --out; on standard output csv, for groups jsonl]
     #[arg(long, value_enum)]
-    format: Option<AccountFileFormat>,
+    format: Option<ExportFormat>,
     /// Write the export to this file, which is replaced when the export is complete, or to this device or pipe; `-` for
     /// standard output
     #[arg(long, value_name = "FILE")]
@@ -82,10 +96,26 @@ impl ExportFileCliOptions {
             return Err(CommandFailure::usage(why)
                 .hint(format!("--out {}, which spreadsheets open", csv.display())));
         }
-        Ok(self
-            .format
-            .or(out.and_then(AccountFileFormat::of))
-            .unwrap_or(usual))
+        Ok(match self.format {
+            Some(ExportFormat::Csv) => AccountFileFormat::Csv,
+            Some(ExportFormat::Jsonl) => AccountFileFormat::Jsonl,
+            Some(ExportFormat::Ldif) => AccountFileFormat::Ldif,
+            Some(ExportFormat::Toml) => {
+                return Err(CommandFailure::usage(
+                    "TOML has the whole configuration, not only groups",
+                )
+                .hint("quorid export --format toml"));
+            }
+            None => out.and_then(AccountFileFormat::of).unwrap_or(usual),
+        })
+    }
+
+    fn is_toml(&self) -> bool {
+        let extension = self.out.as_deref().and_then(Path::extension);
+        self.format
+            .map_or(extension.is_some_and(|it| it == "toml"), |it| {
+                it == ExportFormat::Toml
+            })
     }
 }
 
@@ -98,6 +128,12 @@ fn is_spreadsheet(file: &Path) -> bool {
 
 pub(crate) async fn run(args: ExportAccountsArgs, context: &Context) -> Result<(), CommandFailure> {
     let ExportAccountsArgs { file: args, base } = args;
+    if args.is_toml() {
+        let text = apply::export(context).await?;
+        let mut to = CliOutputDestination::open(args.out.as_deref(), true).await?;
+        to.add(text.as_bytes())?;
+        return to.finish().map(drop);
+    }
     let usual = if context.out.is_json() {
         AccountFileFormat::Jsonl
     } else {

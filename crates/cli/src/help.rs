@@ -20,7 +20,10 @@ const PARTS: &[(&str, &str)] = &[
         "History and deleted objects",
         "changes history logins revert restore purge free-name",
     ),
-    ("Import, export and backup", "import export migrate backup"),
+    (
+        "Import, export and backup",
+        "import export apply migrate backup",
+    ),
     ("The cluster", "cluster operator mail cert bench"),
     (
         "The server on this machine",

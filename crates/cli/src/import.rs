@@ -12,6 +12,7 @@ mod dry_run;
 pub mod fuzzing;
 mod groups;
 mod importer;
+pub(crate) mod keycloak;
 mod memberships;
 mod pace;
 mod references;
@@ -49,7 +50,7 @@ use super::{
 };
 use dry_run::DryRunCreatedObjects;
 use groups::GroupImporter;
-pub(crate) use groups::{ImportGroupsArgs, import_groups};
+pub(crate) use groups::{ImportGroupsArgs, change_members, import_groups};
 use importer::{AccountImporter, ImportLineOutcome, ObjectImportEffect};
 use memberships::ImportedMemberships;
 use references::DeferredReferences;
@@ -69,6 +70,7 @@ Examples:
   quorid import people.csv --update --dry-run
   quorid import people.csv --invite          mails an invitation to each person
   quorid import slapcat.ldif --ignore jpegPhoto
+  quorid import .htpasswd                    also Authelia's users, and JSON of Auth0 and Okta
   quorid export | quorid import - --servers other:7400 --ca other/ca.crt
 
 A CSV file begins with a header that names the columns: login_name, real_name and, optionally, password and
@@ -77,9 +79,11 @@ Commas, semicolons or tabs separate the columns. A JSON file has one object per 
 login_name, real_name, password and attributes. Files are UTF-8 or UTF-16.
 
 Special columns:
-  real_name                 if it is missing, the given and family name are used
+  real_name                 if it is missing, the given and family name, or the login name
   posix_number              the POSIX user id (UID), or auto for the next free one
   password_hash             argon2, bcrypt, yescrypt, pbkdf2, {SSHA} and the like
+  totp_seed                 seed of an authenticator app, in base32
+  former_subject            the claim sub at an earlier identity server
   groups                    names separated by semicolons; missing groups are created
   active, Enabled, Status   whether the account may log in
 

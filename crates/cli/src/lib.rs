@@ -4,6 +4,7 @@
 //! `errors.rs` converts into a message and an exit code.
 
 mod app;
+mod apply;
 mod assignment;
 mod backup;
 mod bench;
@@ -207,7 +208,10 @@ enum CliCommand {
     /// Writes all accounts to a CSV, JSON lines or LDIF file
     #[command(after_help = export::EXAMPLES)]
     Export(ClientArgs<export::ExportAccountsArgs>),
-    /// Copies accounts and groups from another LDAP server
+    /// Makes settings, groups and apps equal to a file
+    #[command(after_help = apply::EXAMPLES)]
+    Apply(ClientArgs<apply::ApplyArgs>),
+    /// Copies an LDAP server, or a realm of Keycloak
     #[command(subcommand)]
     Migrate(migrate::MigrateCliCommand),
     /// Writes the whole directory to a backup file, for `restore`
@@ -333,6 +337,13 @@ pub fn main() -> ExitCode {
         CliCommand::Migrate(migrate::MigrateCliCommand::Ldap(c)) => {
             client(outer, *c, migrate::ldap)
         }
+        CliCommand::Migrate(migrate::MigrateCliCommand::Keycloak(c)) => {
+            client(outer, *c, import::keycloak::run)
+        }
+        CliCommand::Apply(c) if c.args.schema => {
+            local(&outer, None, |out| out.line(apply::SCHEMA.trim_end()))
+        }
+        CliCommand::Apply(c) => client(outer, c, apply::run),
         CliCommand::Export(c) => client(outer, c, export::run),
         CliCommand::Bench(c) => client(outer, c, bench::run),
         CliCommand::Backup(command) => command.run(outer),

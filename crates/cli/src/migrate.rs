@@ -40,6 +40,9 @@ pub(crate) enum MigrateCliCommand {
     /// Copies the people and groups of an LDAP server to Quorid; may be repeated
     #[command(after_help = LDAP_EXAMPLES)]
     Ldap(Box<ClientArgs<LdapMigrationArgs>>),
+    /// Copies a realm from the files of `kc.sh export`; may be repeated
+    #[command(after_help = import::keycloak::EXAMPLES)]
+    Keycloak(Box<ClientArgs<import::keycloak::KeycloakArgs>>),
 }
 
 #[derive(Args, Debug)]

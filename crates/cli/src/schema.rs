@@ -8,7 +8,7 @@ use quorid_directory::{
     AttributeNumber, AttributeProperties, Definition, ReadAccess, Schema, WriteAccess,
 };
 use quorid_lab::table::{TextColumn, TextTable};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use super::{
     ClientArgs, builtin::Names, client, consistency::ConsistencyOptions, context::Context,
@@ -39,7 +39,10 @@ pub(crate) enum SchemaCliCommand {
     List(ClientArgs<ConsistencyOptions>),
 }
 
-#[derive(Args, Debug)]
+/// An attribute of the site.
+#[derive(Args, Debug, Deserialize, Serialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema), schemars(rename = "Attribute"))]
+#[serde(default, deny_unknown_fields)]
 pub(crate) struct AddAttributeArgs {
     /// Name of the new attribute: up to 63 of the characters a-z, 0-9 and _, beginning with a letter
     name: String,
@@ -67,10 +70,70 @@ pub(crate) struct AddAttributeArgs {
     read_by: String,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+impl Default for AddAttributeArgs {
+    fn default() -> Self {
+        Self {
+            name: String::new(),
+            syntax: "line".to_owned(),
+            multi: 1,
+            unique: false,
+            index: false,
+            of: vec![AttributeObjectKindOption::Accounts],
+            changed_by: "manager".to_owned(),
+            read_by: "everyone".to_owned(),
+        }
+    }
+}
+
+impl From<&AddAttributeArgs> for AttributeDefinition {
+    fn from(args: &AddAttributeArgs) -> Self {
+        Self {
+            kinds: args.of.iter().map(|it| it.kind().to_owned()).collect(),
+            name: args.name.clone(),
+            syntax: args.syntax.clone(),
+            values_max: args.multi,
+            unique: args.unique,
+            indexed: args.index,
+            changed_by: args.changed_by.clone(),
+            read_by: args.read_by.clone(),
+            ..Self::default()
+        }
+    }
+}
+
+impl From<AttributeDefinition> for AddAttributeArgs {
+    fn from(row: AttributeDefinition) -> Self {
+        let of = AttributeObjectKindOption::value_variants().iter().copied();
+        Self {
+            of: of
+                .filter(|of| row.kinds.iter().any(|it| it == of.kind()))
+                .collect(),
+            name: row.name,
+            syntax: row.syntax,
+            multi: row.values_max,
+            unique: row.unique,
+            index: row.indexed,
+            changed_by: row.changed_by,
+            read_by: row.read_by,
+        }
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum, Deserialize, Serialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema), schemars(inline))]
+#[serde(rename_all = "lowercase")]
 enum AttributeObjectKindOption {
     Accounts,
     Groups,
+}
+
+impl AttributeObjectKindOption {
+    fn kind(self) -> &'static str {
+        match self {
+            Self::Accounts => "account",
+            Self::Groups => "group",
+        }
+    }
 }
 
 impl SchemaCliCommand {
@@ -83,22 +146,8 @@ impl SchemaCliCommand {
 }
 
 async fn add(args: AddAttributeArgs, context: &Context) -> CommandResult {
-    let kinds = args.of.iter().map(|of| match of {
-        AttributeObjectKindOption::Accounts => "account".to_owned(),
-        AttributeObjectKindOption::Groups => "group".to_owned(),
-    });
     let new = NewAttribute {
-        attribute: AttributeDefinition {
-            kinds: kinds.collect(),
-            name: args.name,
-            syntax: args.syntax,
-            values_max: args.multi,
-            unique: args.unique,
-            indexed: args.index,
-            changed_by: args.changed_by,
-            read_by: args.read_by,
-            ..AttributeDefinition::default()
-        },
+        attribute: (&args).into(),
         request_id: None,
     };
     let added = context.client.add_attribute(new).await?;
@@ -194,7 +243,7 @@ pub(crate) async fn read_schema(context: &Context, read: Read) -> CommandResult<
         let number = AttributeNumber(row.number);
         let last = schema.rows().last().map(|row| row.number);
         // An attribute is left out of the schema if only a newer version of the program understands its definition.
-        if let Some(definition) = definition(row)
+        if let Ok(definition) = definition(row)
             && number.is_site_attribute()
             && last < Some(number)
         {
@@ -204,20 +253,22 @@ pub(crate) async fn read_schema(context: &Context, read: Read) -> CommandResult<
     Ok(Box::leak(Box::new(schema)))
 }
 
-fn definition(row: AttributeDefinition) -> Option<Definition> {
+/// Checks the definition of an attribute of the site.
+pub(crate) fn definition(row: AttributeDefinition) -> Result<Definition, String> {
     let has = |kind: &str| row.kinds.iter().any(|it| it == kind);
     let properties = AttributeProperties {
         accounts: has("account"),
         groups: has("group"),
         name: row.name,
         syntax: row.syntax,
-        values_max: usize::try_from(row.values_max).ok()?,
+        values_max: row.values_max as usize,
         unique: row.unique,
         indexed: row.indexed,
-        changed_by: WriteAccess::parse(&row.changed_by)?,
-        read_by: ReadAccess::parse(&row.read_by)?,
+        changed_by: WriteAccess::parse(&row.changed_by)
+            .ok_or("changed_by is owner, manager or operator")?,
+        read_by: ReadAccess::parse(&row.read_by).ok_or("read_by is everyone or staff")?,
     };
-    Definition::new(properties).ok()
+    Definition::new(properties).map_err(|why| why.to_string())
 }
 
 #[cfg(test)]
@@ -235,7 +286,7 @@ mod tests {
             read_by: "staff".to_owned(),
             ..AttributeDefinition::default()
         };
-        assert!(definition(row("operator")).is_some());
-        assert!(definition(row("server")).is_none());
+        assert!(definition(row("operator")).is_ok());
+        assert!(definition(row("server")).is_err());
     }
 }

@@ -5,8 +5,8 @@ use crate::edit::{AttributeEdit, EditAction};
 use crate::filter::WildcardTextPattern;
 use crate::object::{DirectoryObject, ObjectKind, SchemaViolation};
 use crate::schema::{
-    AttributeNumber, CLAIM, GROUP_FILTER, MAIL, ReadAccess, STAFF_CLAIM, SUBJECT, Schema,
-    SchemaAttribute,
+    AttributeNumber, CLAIM, FORMER_SUBJECT, GROUP_FILTER, MAIL, ReadAccess, STAFF_CLAIM, SUBJECT,
+    Schema, SchemaAttribute,
 };
 use crate::value::AttributeValue;
 
@@ -20,6 +20,8 @@ pub enum Subject {
     Mail,
     /// The login name.
     LoginName,
+    /// The `sub` at an earlier identity server, or else the id.
+    Former,
 }
 
 impl Subject {
@@ -28,6 +30,7 @@ impl Subject {
             "id" => Some(Self::Id),
             "mail" => Some(Self::Mail),
             "login_name" => Some(Self::LoginName),
+            "former_subject" => Some(Self::Former),
             _ => None,
         }
     }
@@ -47,7 +50,10 @@ impl Subject {
             Self::LoginName if account.kind == ObjectKind::Person => {
                 Some(account.login_name().to_owned())
             }
-            Self::Id | Self::Mail | Self::LoginName => Some(account.id.to_string()),
+            Self::Former if !account.values(FORMER_SUBJECT).is_empty() => {
+                Some(account.text(FORMER_SUBJECT).to_owned())
+            }
+            Self::Id | Self::Mail | Self::LoginName | Self::Former => Some(account.id.to_string()),
         }
     }
 }

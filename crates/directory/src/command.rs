@@ -10,7 +10,7 @@ use crate::definition::Definition;
 use crate::deleted::Tombstone;
 use crate::delivery::{ControlRequest, Report};
 use crate::edit::AttributeEdit;
-use crate::factor::{FirstPasskey, NewSecondFactor, SecondFactorLogin};
+use crate::factor::{FirstPasskey, Import, NewSecondFactor, SecondFactorLogin};
 use crate::id::{ObjectId, RequestId};
 use crate::level::FeatureLevel;
 use crate::model::{ChangeAuthor, ClientAddress, CommonName, Revision, StoredHash, Time};
@@ -232,6 +232,8 @@ pub enum Operation {
         /// Id of the token that stores the factor to remove. `None` removes all factors and ends the account's sessions.
         factor: Option<TokenId>,
     },
+    /// Gives a person the credentials of another identity server.
+    Import(Box<Import>),
     /// Changes a provider's secret or a link, or acts on a login by a provider.
     Provider(Box<provider::Step>),
     /// Raises the feature level of the directory: from then on, commands may use the features of that level.

@@ -7,6 +7,7 @@ use crate::deleted::remove_expired;
 use crate::delivery::follow_addresses;
 use crate::event::{CommandOutcome, CommandReply, Effect, ObjectChangeSummary, StateChangeEvent};
 use crate::execute::{ExecutionError, OperationExecution};
+use crate::factor::ImportedAccount;
 use crate::id::RequestEpoch;
 use crate::level::FeatureLevel;
 use crate::model::{ChangeMetadata, Revision, Time};
@@ -259,6 +260,13 @@ fn id_is_in_use<V: StateView>(view: &V, command: &Command) -> Result<bool, V::Er
             let device = login.device.iter().map(|token| token.id);
             let owner = login.link.as_ref().map_or(client, |_| Some(login.account));
             Ok(is_taken(&login.session, owner)? || has_any_token(view, device)?)
+        }
+        Operation::Import(import) => {
+            let factors = import.credentials.factors.iter().map(|it| it.id);
+            Ok(
+                matches!(&import.account, ImportedAccount::New { id, .. } if is_object(id)?)
+                    || has_any_token(view, factors)?,
+            )
         }
         Operation::Provider(step) => match &**step {
             Step::SetSecret { token, .. } => has_any_token(view, [*token]),

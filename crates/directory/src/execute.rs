@@ -260,6 +260,7 @@ impl<V: StateView> OperationExecution<'_, V> {
             Operation::AddFactors(factors) => self.add_factors(factors),
             Operation::AddFirstPasskey(first) => self.add_first_passkey(first),
             Operation::RemoveFactors { account, factor } => self.remove_factors(account, *factor),
+            Operation::Import(import) => self.import(import),
             Operation::Provider(step) => self.provider_step(step),
             Operation::RaiseLevel { to } => {
                 may(Action::Operate)?;
@@ -626,7 +627,7 @@ fn edit<V: StateView>(
 }
 
 /// The events that free or reserve the unique values that an object no longer has, and that assign its new ones.
-fn unique_value_events<V: StateView>(
+pub(crate) fn unique_value_events<V: StateView>(
     view: &V,
     before: Option<&DirectoryObject>,
     after: &DirectoryObject,

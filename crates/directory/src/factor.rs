@@ -6,6 +6,7 @@
 
 mod enrolment;
 mod first_passkey;
+mod import;
 mod login;
 mod requirements;
 
@@ -19,6 +20,7 @@ pub use enrolment::{check_factor_change, has_confirmed_factor};
 pub(crate) use enrolment::{check_own_change, end_other_logins};
 pub use first_passkey::{has_credential, is_newcomer};
 pub(crate) use first_passkey::{has_passkey, replaces_password};
+pub use import::{Import, ImportedAccount, ImportedCredentials};
 pub use requirements::{LoginRequirement, has_second_factor};
 
 /// Kind of a second factor.

@@ -19,7 +19,7 @@
 //! | 10 | a renamed account keeps its home directory; further formats of names and hashes; suspended memberships |
 //! | 11 | a long history is redacted in steps; a group with very many groups as members is not deleted |
 //! | 12 | settings for privacy and confirmations; the day of the last login; unused invitations are deleted |
-//! | 13 | staged changes of members; states of grants; unconfirmed second factors; marks of strangers; links end with an address; APIs and claims; passkeys instead of passwords; deadlines; deliveries; providers |
+//! | 13 | staged changes of members; states of grants; unconfirmed second factors; marks of strangers; links end with an address; APIs and claims; passkeys instead of passwords; deadlines; deliveries; providers; imported credentials |
 //!
 //! Every new field or operation of commands needs the next level. So does every change in the effect of an existing
 //! command.
@@ -135,6 +135,8 @@ impl FeatureLevel {
     pub const DELIVERIES: Self = Self(13);
     /// Feature level from which people and workloads can log in by other providers.
     pub const PROVIDERS: Self = Self(13);
+    /// Feature level from which operators import second factors, links and client secrets.
+    pub const IMPORTS: Self = Self(13);
     /// The highest feature level that this program version supports.
     pub const SUPPORTED: Self = Self(13);
 
@@ -261,6 +263,7 @@ impl Operation {
                 FeatureLevel::PASSKEY_ACCOUNTS.max(of_edits(&first.edits))
             }
             Operation::Provider(_) => FeatureLevel::PROVIDERS,
+            Operation::Import(_) => FeatureLevel::IMPORTS,
             Operation::LogIn(login) if login.link.is_some() => FeatureLevel::PROVIDERS,
             Operation::LogIn(login) if login.confirms => FeatureLevel::CONFIRMED_FACTORS,
             Operation::AddFactors(factors)
@@ -334,6 +337,9 @@ fn of_verifier(change: &HashChange) -> FeatureLevel {
 }
 
 fn of_hash(hash: &StoredHash) -> FeatureLevel {
+    if hash.as_str().starts_with("$pbkdf2-sha1$") {
+        return FeatureLevel::IMPORTS;
+    }
     let mut prefixes = FURTHER_HASH_PREFIXES.iter();
     match prefixes.any(|prefix| hash.as_str().starts_with(prefix)) {
         true => FeatureLevel::FURTHER_HASHES,

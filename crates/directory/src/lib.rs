@@ -90,9 +90,10 @@ pub use event::{
     CommandOutcome, CommandReply, Effect, ObjectChangeKind, ObjectChangeSummary, StateChangeEvent,
 };
 pub use factor::{
-    FactorCredential, FirstPasskey, LoginMethod, LoginRequirement, NewSecondFactor, ProviderLogin,
-    SecondFactorKind, SecondFactorLogin, SecondFactorProof, check_factor_change,
-    has_confirmed_factor, has_credential, has_second_factor, is_newcomer,
+    FactorCredential, FirstPasskey, Import, ImportedAccount, ImportedCredentials, LoginMethod,
+    LoginRequirement, NewSecondFactor, ProviderLogin, SecondFactorKind, SecondFactorLogin,
+    SecondFactorProof, check_factor_change, has_confirmed_factor, has_credential,
+    has_second_factor, is_newcomer,
 };
 pub use filter::{
     DerivedAttributeTextRule, InvalidSearchFilter, SearchFilter, WildcardTextPattern,
@@ -140,14 +141,14 @@ pub use schema::{
     ALLOWS_REGISTRATION, API_ADDRESS, API_SCOPE, APP_ADDRESS, APP_NAME, ASKS_CONSENT,
     AttributeLabel, AttributeNumber, CALLS_API, CLAIM, CLIENT_ALIAS, CLIENT_KEY,
     DEFAULT_HOME_PREFIX, DEPARTMENT, DESCRIPTION, DISABLED, EXTERNAL_ID, FAMILY_NAME,
-    FOLLOWS_CLAIM, GIVEN_NAME, GRANTS, GROUP_FILTER, GROUP_NAME, HOME, ID_TOKEN_LIFETIME, LOCALE,
-    LOGIN_NAME, LOGOUT_NOTICE_ADDRESS, LOGOUT_URI, MAIL, MAY_JOIN, OPENS_APP, PHONE, POSIX_NUMBER,
-    PROVIDER_ADMITS, PROVIDER_CLIENT_ID, PROVIDER_CREATES, PROVIDER_ISSUER, PROVIDER_KEYS,
-    PROVIDER_LINK, PROVIDER_LINKS_BY, PROVIDER_PRESET, PROVIDER_SCOPE, PROVIDER_TRUSTED_AMR,
-    PUBLIC_CLIENT, REAL_NAME, REDIRECT_URI, ROLE, ReadAccess, SAML_ATTRIBUTE, SAML_ENTITY,
-    SAML_KEY, SCIM_ADDRESS, SCIM_ADOPTS, SCIM_DELETES, SECOND_FACTORS, SIGNING_ALGORITHM,
-    STAFF_CLAIM, SUBJECT, Schema, SchemaAttribute, UnknownAttributeError, WEBHOOK_ADDRESS,
-    WORKLOAD, WriteAccess, ZONE,
+    FOLLOWS_CLAIM, FORMER_SUBJECT, GIVEN_NAME, GRANTS, GROUP_FILTER, GROUP_NAME, HOME,
+    ID_TOKEN_LIFETIME, LOCALE, LOGIN_NAME, LOGOUT_NOTICE_ADDRESS, LOGOUT_URI, MAIL, MANAGED_BY,
+    MAY_JOIN, MIGRATED_STATE, OPENS_APP, PHONE, POSIX_NUMBER, PROVIDER_ADMITS, PROVIDER_CLIENT_ID,
+    PROVIDER_CREATES, PROVIDER_ISSUER, PROVIDER_KEYS, PROVIDER_LINK, PROVIDER_LINKS_BY,
+    PROVIDER_PRESET, PROVIDER_SCOPE, PROVIDER_TRUSTED_AMR, PUBLIC_CLIENT, REAL_NAME, REDIRECT_URI,
+    ROLE, ReadAccess, SAML_ATTRIBUTE, SAML_ENTITY, SAML_KEY, SCIM_ADDRESS, SCIM_ADOPTS,
+    SCIM_DELETES, SECOND_FACTORS, SIGNING_ALGORITHM, STAFF_CLAIM, SUBJECT, Schema, SchemaAttribute,
+    UnknownAttributeError, WEBHOOK_ADDRESS, WORKLOAD, WriteAccess, ZONE,
 };
 pub use settings::{DirectorySetting, InvalidSettingChangeReason, SettingChange, SettingValueUnit};
 pub use spelling::aliases;

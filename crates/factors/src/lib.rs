@@ -18,8 +18,8 @@ mod typed;
 #[cfg(any(test, feature = "fuzzing"))]
 pub use passkey::fuzzing;
 pub use passkey::{
-    PasskeyAssertion, PasskeyChallenge, PasskeyError, PasskeyOwner, RegisteredPasskey,
-    RelyingParty, VerifiedPasskeyAssertion,
+    ImportedPasskey, PasskeyAssertion, PasskeyChallenge, PasskeyError, PasskeyOwner,
+    RegisteredPasskey, RelyingParty, VerifiedPasskeyAssertion,
 };
 pub use qr_code::QrCodeImage;
 pub use recovery_code::RecoveryCode;

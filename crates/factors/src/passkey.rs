@@ -8,6 +8,7 @@ mod cbor;
 mod error;
 #[cfg(any(test, feature = "fuzzing"))]
 pub mod fuzzing;
+mod imported;
 mod origin;
 mod public_key;
 mod response;
@@ -25,7 +26,7 @@ use self::{
     state::{PasskeyCeremonyKind, PasskeyCeremonyState},
     stored::StoredPasskey,
 };
-pub use self::{error::PasskeyError, response::PasskeyAssertion};
+pub use self::{error::PasskeyError, imported::ImportedPasskey, response::PasskeyAssertion};
 
 /// Time that the browser gives a person to use an authenticator. It is the default that section 15.1 recommends.
 const TIMEOUT_MS: u32 = 300_000;
@@ -193,8 +194,8 @@ impl RelyingParty {
             return Err(PasskeyError::AlreadyRegistered);
         }
         let passkey = StoredPasskey {
-            owner,
-            is_backup_eligible: data.is_backup_eligible(),
+            user_handle: owner.to_vec(),
+            is_backup_eligible: Some(data.is_backup_eligible()),
             // Whoever finds a security key without a PIN can give it one, so its later verification proves nothing.
             needs_password: !data.is_backup_eligible() && !data.is_user_verified(),
             id: response.id,
@@ -205,7 +206,7 @@ impl RelyingParty {
             id_digest,
             stored: passkey.encode(),
             sign_count: data.sign_count,
-            is_synced: passkey.is_backup_eligible,
+            is_synced: data.is_backup_eligible(),
         })
     }
 
@@ -263,7 +264,7 @@ impl RelyingParty {
         }
         // A security key without storage returns no user handle. It can only be a second factor.
         let needs_owner = is_passwordless || !assertion.user_handle.is_empty();
-        if needs_owner && assertion.user() != Some(passkey.owner) {
+        if needs_owner && assertion.user_handle != passkey.user_handle {
             return Err(PasskeyError::WrongOwner);
         }
         self.check_client_data(&assertion.client_data, "webauthn.get", &state)?;
@@ -277,7 +278,10 @@ impl RelyingParty {
         if !passkey.public_key.verifies(&message, &assertion.signature) {
             return Err(PasskeyError::WrongSignature);
         }
-        if data.is_backup_eligible() != passkey.is_backup_eligible {
+        if passkey
+            .is_backup_eligible
+            .is_some_and(|it| it != data.is_backup_eligible())
+        {
             return Err(PasskeyError::BackupEligibilityChanged);
         }
         Ok(VerifiedPasskeyAssertion {

@@ -24,16 +24,32 @@ const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC
 
 /// Secret that the server shares with an authenticator app. It is wiped on drop, and `Debug` hides it.
 #[derive(Clone)]
-pub struct TotpSeed(Zeroizing<[u8; 20]>);
+pub struct TotpSeed(Zeroizing<Vec<u8>>);
 
 impl TotpSeed {
-    /// Creates a seed from random or stored bytes.
+    /// Creates a seed from random bytes.
     pub fn new(bytes: [u8; 20]) -> Self {
-        Self(Zeroizing::new(bytes))
+        Self(Zeroizing::new(Zeroizing::new(bytes).to_vec()))
+    }
+
+    /// Reads a stored or imported seed; `None` unless it has 10 to 64 bytes, as those of other servers do.
+    pub fn from_bytes(bytes: &[u8]) -> Option<Self> {
+        (10..=64)
+            .contains(&bytes.len())
+            .then(|| Self(Zeroizing::new(bytes.to_vec())))
+    }
+
+    /// Reads a seed in base32, in any case, and with or without spaces and padding.
+    pub fn parse(text: &str) -> Option<Self> {
+        let letters = Zeroizing::new(text.replace([' ', '='], "").to_ascii_uppercase());
+        let mut lenient = BASE32_NOPAD.specification();
+        lenient.check_trailing_bits = false;
+        let bytes = lenient.encoding().ok()?.decode(letters.as_bytes()).ok()?;
+        Self::from_bytes(&Zeroizing::new(bytes))
     }
 
     /// The secret bytes of the seed, for the caller to encrypt and store.
-    pub fn expose(&self) -> &[u8; 20] {
+    pub fn expose(&self) -> &[u8] {
         &self.0
     }
 
@@ -77,13 +93,16 @@ impl TotpSeed {
     }
 
     fn code_of_step(&self, step: u64) -> String {
+        // The library wants 16 bytes. HMAC pads a short key with zeros anyway.
+        let mut key = Zeroizing::new([0; 64]);
+        key[..self.0.len()].copy_from_slice(&self.0);
         let totp = Builder::new()
             .with_algorithm(Algorithm::SHA1)
             .with_digits(DIGITS)
             .with_step_duration(STEP_S)
-            .with_secret(Secret::new_stack(*self.0))
+            .with_secret(Secret::from(key.to_vec()))
             .build()
-            .expect("160 bits and six digits are valid by RFC 6238");
+            .expect("512 bits and six digits are valid by RFC 6238");
         totp.generate(step * STEP_S).to_string()
     }
 

@@ -1,7 +1,10 @@
 //! Account that a line of an import file describes.
 
-use quorid_api::Attribute;
+use std::fmt;
+
+use quorid_api::{Attribute, proto::ImportedCredentials};
 use quorid_directory::{AttributeSyntax, LOGIN_NAME, REAL_NAME, Schema, SchemaAttribute};
+use quorid_factors::TotpSeed;
 use quorid_passwords::is_hash;
 use uuid::Uuid;
 
@@ -40,10 +43,43 @@ pub struct ParsedAccount {
     pub password_hash: Option<String>,
     /// Whether the import replaces the password of an account that already has one.
     pub replaces_password: bool,
+    /// Second factors and links. `None` leaves those of an existing account as they are.
+    pub credentials: Option<Credentials>,
+    /// Names of attributes that an existing account loses; `password` stands for its password.
+    pub cleared: Vec<String>,
     /// Names of groups that get the account as a member.
     pub groups: Vec<String>,
     /// For each invalid value that the account is imported without, a message that names it.
     pub left_out: Vec<String>,
+}
+
+/// Second factors and links of an imported person. `Debug` hides them.
+#[derive(Clone, Default, PartialEq)]
+pub struct Credentials {
+    /// The values, as the servers take them.
+    pub values: ImportedCredentials,
+    /// Whether they also go to an account that has a second factor.
+    pub replace: bool,
+}
+
+impl Credentials {
+    pub(super) fn of_seed(totp_seed: Vec<u8>) -> Self {
+        Self {
+            values: ImportedCredentials {
+                totp_seed,
+                ..ImportedCredentials::default()
+            },
+            replace: false,
+        }
+    }
+}
+
+impl Eq for Credentials {}
+
+impl fmt::Debug for Credentials {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Credentials(..)")
+    }
 }
 
 impl ParsedAccount {
@@ -146,6 +182,11 @@ impl ParsedAccount {
                     self.limit_logins("expires", expires);
                 }
             }
+            AccountField::TotpSeed => {
+                let seed = TotpSeed::parse(single(values)?.trim())
+                    .ok_or("totp_seed must have 10 to 64 bytes in base32")?;
+                self.credentials = Some(Credentials::of_seed(seed.expose().to_vec()));
+            }
             AccountField::PasswordHash => {
                 let hash = single(values)?.trim().to_owned();
                 if self.password_hash.replace(hash).is_some() {
@@ -238,9 +279,14 @@ impl ParsedAccount {
         self.service.unwrap_or_default()
     }
 
-    /// Real name with which the import creates the account. If the line of the file has none, the given name and family
-    /// name are joined.
-    pub fn new_real_name(&self) -> Option<String> {
+    /// Real name with which the import creates the account: the stated one, or else the login name.
+    pub fn new_real_name(&self) -> String {
+        self.stated_real_name()
+            .unwrap_or_else(|| self.login_name.clone())
+    }
+
+    /// Real name in the line of the file. If it has none, the given name and family name are joined.
+    pub fn stated_real_name(&self) -> Option<String> {
         let of = |name: &str| {
             let attribute = self.attributes.iter().find(|it| it.name == name)?;
             attribute.values.first().map(|value| value.trim())
@@ -256,7 +302,7 @@ impl ParsedAccount {
 }
 
 /// Message for a value that an account is imported without. A long value is shortened.
-pub fn left_out(attribute: &str, value: &str, why: impl std::fmt::Display) -> String {
+pub fn left_out(attribute: &str, value: &str, why: impl fmt::Display) -> String {
     let shown: String = value.chars().take(80).collect();
     format!("{attribute} `{shown}` was left out: {why}")
 }

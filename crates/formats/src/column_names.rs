@@ -5,12 +5,17 @@
 const OTHER_NAMES: [(&str, &[&str]); 12] = [
     (
         "login_name",
-        &["username", "samaccountname", "userprincipalname"],
+        &[
+            "username",
+            "samaccountname",
+            "userprincipalname",
+            "user.login",
+        ],
     ),
     ("real_name", &["displayname", "fullname"]),
-    ("given_name", &["firstname"]),
-    ("family_name", &["lastname", "surname"]),
-    ("mail", &["email", "emailaddress"]),
+    ("given_name", &["firstname", "user.firstname"]),
+    ("family_name", &["lastname", "surname", "user.lastname"]),
+    ("mail", &["email", "emailaddress", "user.email"]),
     ("phone", &["telephonenumber", "workphone", "officephone"]),
     ("title", &["jobtitle", "employeetitle"]),
     ("employee_number", &["employeeid"]),

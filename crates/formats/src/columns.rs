@@ -26,6 +26,8 @@ pub enum AccountField<'s> {
     Password,
     /// Password hash that another program computed.
     PasswordHash,
+    /// Seed of an authenticator app, in base32.
+    TotpSeed,
     /// Id of an existing account that the import updates.
     Id,
     /// Whether the account belongs to a person or a service.
@@ -42,9 +44,10 @@ pub enum AccountField<'s> {
 
 impl<'s> AccountField<'s> {
     /// Account fields that are not attributes of the schema.
-    const OTHERS: [Self; 8] = [
+    const OTHERS: [Self; 9] = [
         Self::Password,
         Self::PasswordHash,
+        Self::TotpSeed,
         Self::Id,
         Self::Kind,
         Self::Groups,
@@ -64,6 +67,7 @@ impl<'s> AccountField<'s> {
             Self::Attribute(attribute) => &attribute.name,
             Self::Password => "password",
             Self::PasswordHash => "password_hash",
+            Self::TotpSeed => "totp_seed",
             Self::Id => "id",
             Self::Kind => KIND,
             Self::Groups => "groups",
@@ -79,6 +83,7 @@ impl<'s> AccountField<'s> {
             Self::Attribute(attribute) => attribute.values_max == 1,
             Self::Password
             | Self::PasswordHash
+            | Self::TotpSeed
             | Self::Id
             | Self::Kind
             | Self::UserAccountControl
@@ -422,14 +427,21 @@ impl<'s> ImportLineParser for ImportColumnRules<'s> {
             }
         }
         if !unknown.is_empty() {
-            return Err(unknown_names("column", &unknown));
+            let advice = if is_there("user_id") && is_there("email_verified") {
+                AUTH0
+            } else {
+                ""
+            };
+            return Err(format!("{advice}{}", unknown_names("column", &unknown)));
         }
         let of = |name: &str| fields.iter().find(|(field, _)| field.name() == name);
         let login_name = of("login_name").map(|(_, index)| *index);
         if login_name.is_none() && of("id").is_none() {
             return Err(missing_column("login_name"));
         }
+        // An ignored column may have the names.
         if !self.update
+            && !self.ignored_others().is_empty()
             && !["real_name", "given_name", "family_name"]
                 .iter()
                 .any(|name| of(name).is_some())
@@ -445,6 +457,8 @@ impl<'s> ImportLineParser for ImportColumnRules<'s> {
     }
 }
 
+const AUTH0: &str =
+    "this looks like a CSV export of Auth0, whose JSON exports are read as they are; ";
 const HEADER: &str = "the first line must name the columns, as in login_name,real_name,password; \
                       --map reads columns of other names";
 

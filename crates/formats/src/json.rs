@@ -13,12 +13,13 @@ use serde_json::Value;
 use super::{
     account::ParsedAccount,
     columns::{AccountField, ImportColumnRules, unknown_names},
+    foreign,
     lines::InvalidImportLine,
 };
 
 /// Members of a JSON object in their order, including duplicate keys.
 #[derive(Debug)]
-pub(super) struct JsonObjectMembers(Vec<(String, Value)>);
+pub(super) struct JsonObjectMembers(pub(super) Vec<(String, Value)>);
 
 impl<'de> Deserialize<'de> for JsonObjectMembers {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
@@ -53,12 +54,14 @@ pub(super) fn parse(text: &[u8]) -> Result<JsonObjectMembers, serde_json::Error>
 
 /// Converts a JSON object in an import file to an account.
 pub(super) fn line(
-    members: JsonObjectMembers,
+    mut members: JsonObjectMembers,
     columns: &ImportColumnRules<'_>,
 ) -> Result<ParsedAccount, InvalidImportLine> {
+    let mut line = ParsedAccount::default();
+    let advice = foreign::rewrite(&mut members, columns, &mut line.left_out);
     let login_name = members.login_name(columns);
     let bad = |message: String| InvalidImportLine::invalid(&login_name, message);
-    let mut line = ParsedAccount::default();
+    let advice = advice.map_err(bad)?;
     let mut keys = BTreeSet::new();
     let mut given = BTreeSet::new();
     let mut unknown = Vec::new();
@@ -85,19 +88,16 @@ pub(super) fn line(
         }
     }
     if !unknown.is_empty() {
-        return Err(bad(unknown_names("key", &unknown)));
+        return Err(bad(format!("{advice}{}", unknown_names("key", &unknown))));
     }
     let line = line.whole().map_err(bad)?;
     if columns.update {
         return Ok(line);
     }
-    // Only JSON objects that lack the key for the login name or real name are refused here. Empty
-    // names are left for the server to refuse.
+    // Only JSON objects that lack the key for the login name are refused here. Empty names are
+    // left for the server to refuse.
     if line.login_name.is_empty() && !given.contains("login_name") {
         return Err(bad("`login_name` is missing".to_owned()));
-    }
-    if line.new_real_name().is_none() && !given.contains("real_name") {
-        return Err(bad("`real_name` is missing".to_owned()));
     }
     Ok(line)
 }

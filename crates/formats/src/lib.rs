@@ -1,5 +1,5 @@
-//! Reading and writing of files with accounts and groups, for import and export: CSV, JSON and LDIF. `quorid import`
-//! and the web console use the same parsers.
+//! Reading and writing of files with accounts and groups, for import and export: CSV, JSON and LDIF, and the files of other
+//! servers. `quorid import` and the web console use the same parsers.
 //!
 //! The parsers for import files need only the schema of the directory. An invalid line yields an error with its line
 //! number, and the parser continues with the next line.
@@ -13,8 +13,10 @@ pub mod columns;
 mod csv_reader;
 mod dialect;
 pub mod entries;
+mod foreign;
 pub mod groups;
 mod json;
+pub mod keycloak;
 pub mod ldap;
 pub mod ldif;
 pub mod lines;
@@ -28,6 +30,7 @@ use quorid_directory::{Schema, SchemaAttribute};
 use uuid::Uuid;
 
 pub use self::column_names::may_limit_logins;
+pub use self::foreign::without_hashes;
 use self::text::TextDecodingReader;
 pub use self::values::with_text_mark;
 

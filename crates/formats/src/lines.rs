@@ -15,7 +15,7 @@ use super::{
     entries::{
         ImportBlockStorage, ImportBlocksInMemory, LdifContent, LdifImportConverter, LdifRemainder,
     },
-    json,
+    foreign, json,
     ldif::{LdifReader, LdifRecord},
     text::{CARRIAGE_RETURNS, TextDecodingReader},
 };
@@ -229,12 +229,17 @@ impl<'s, R: BufRead> AccountImportFileReader<'s, R> {
 
     /// Opens an import file like [`open`](Self::open), but keeps the accounts of an LDIF file in `storage`.
     pub fn open_with_storage(
-        input: TextDecodingReader<R>,
+        mut input: TextDecodingReader<R>,
         format: AccountFileFormat,
         columns: ImportColumnRules<'s>,
         storage: Box<dyn ImportBlockStorage>,
     ) -> Result<Self, String> {
         match format {
+            // These files have no extension of their own, and so count as CSV.
+            AccountFileFormat::Csv if let Some(kind) = foreign::Kind::of(&mut input)? => {
+                let lines = kind.read(input, &columns)?.into_iter().map(Ok);
+                Ok(Self::with(FormatReader::Entries(Box::new(lines))))
+            }
             AccountFileFormat::Csv => Self::open_csv(input, &columns),
             AccountFileFormat::Jsonl => Self::open_json(input, columns),
             AccountFileFormat::Ldif => read_entries(input, columns, storage).map(Self::of),
@@ -249,7 +254,9 @@ impl<R: BufRead, C: ImportLineParser> ImportFileReader<R, C> {
         let (names, _) = read_header(&mut reader, columns)?;
         Ok(Self::with(FormatReader::Csv {
             reader,
-            header: columns.of_header(&names)?,
+            header: columns
+                .of_header(&names)
+                .map_err(|why| foreign::without_hashes(&why))?,
             names,
         }))
     }
@@ -264,6 +271,12 @@ impl<R: BufRead, C: ImportLineParser> ImportFileReader<R, C> {
         if let Some(JsonFileShape::Array { offset }) = JsonFileShape::of(ahead, is_array_key) {
             let reader = JsonArrayReader::open(input, offset, C::LIMIT.bytes).map_err(failed)?;
             return Ok(Self::with(FormatReader::Array { reader, columns }));
+        }
+        if foreign::is_realm(ahead) {
+            return Err(format!(
+                "{}it has too much before its users for an import",
+                foreign::KEYCLOAK
+            ));
         }
         match ahead.trim_ascii_start().split(|byte| *byte == b'\n').next() {
             Some([]) | None => return Err(EMPTY.to_owned()),
@@ -321,9 +334,12 @@ impl<R: BufRead, C: ImportLineParser> Iterator for ImportFileReader<R, C> {
 
 /// Returns the column names of a CSV file with accounts, each with its value in the first record.
 pub fn csv_columns(
-    input: TextDecodingReader<impl BufRead>,
+    mut input: TextDecodingReader<impl BufRead>,
     columns: &ImportColumnRules<'_>,
 ) -> Result<Vec<(String, String)>, String> {
+    if foreign::Kind::of(&mut input)?.is_some() {
+        return Ok(Vec::new());
+    }
     let mut reader = CsvReader::open(input, ACCOUNT_LINE).map_err(|error| error.to_string())?;
     let (names, following) = read_header(&mut reader, columns)?;
     let first = following
@@ -331,7 +347,7 @@ pub fn csv_columns(
         .unwrap_or_default();
     let text = |cell: Option<&Vec<u8>>| {
         cell.map_or_else(String::new, |it| {
-            String::from_utf8_lossy(it).trim().to_owned()
+            foreign::without_hashes(String::from_utf8_lossy(it).trim())
         })
     };
     Ok((0..names.len())

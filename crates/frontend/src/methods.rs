@@ -73,6 +73,7 @@ mod tests {
                 "quorid.v1.Deleted",
                 "quorid.v1.Deliveries",
                 "quorid.v1.Factors",
+                "quorid.v1.Imports",
                 "quorid.v1.Invitations",
                 "quorid.v1.Logins",
                 "quorid.v1.Mail",

@@ -168,6 +168,7 @@ fn receiver(status: Status) -> proto::Receiver {
         app: status.app,
         protocol: status.id.protocol.to_string(),
         address: status.address,
+        secret_fingerprint: status.secret_fingerprint,
         state: status.state.as_str().to_owned(),
         cursor: status.progress.cursor.0,
         lag_ms: status.lag_ms,

@@ -243,6 +243,15 @@ impl From<quorid_service::providers::Error> for CallError {
     }
 }
 
+impl From<quorid_service::ImportError> for CallError {
+    fn from(error: quorid_service::ImportError) -> Self {
+        match error {
+            quorid_service::ImportError::Invalid(why) => RequestError::Message(why).into(),
+            quorid_service::ImportError::Failed(error) => error.into(),
+        }
+    }
+}
+
 impl From<SsoUpdateError> for CallError {
     fn from(error: SsoUpdateError) -> Self {
         let message = error.to_string();

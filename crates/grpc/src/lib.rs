@@ -18,6 +18,7 @@ mod factors;
 pub mod fuzzing;
 mod groups;
 mod health;
+mod imports;
 mod invitations;
 mod logins;
 mod mail;
@@ -35,10 +36,10 @@ use quorid_api::proto::{
     account_invitations_server::AccountInvitationsServer, accounts_server::AccountsServer,
     changes_server::ChangesServer, cluster_server::ClusterServer, deleted_server::DeletedServer,
     deliveries_server::DeliveriesServer, factors_server::FactorsServer,
-    groups_server::GroupsServer, invitations_server::InvitationsServer,
-    logins_server::LoginsServer, mail_server::MailServer, providers_server::ProvidersServer,
-    requests_server::RequestsServer, schema_server::SchemaServer, sso_server::SsoServer,
-    tokens_server::TokensServer,
+    groups_server::GroupsServer, imports_server::ImportsServer,
+    invitations_server::InvitationsServer, logins_server::LoginsServer, mail_server::MailServer,
+    providers_server::ProvidersServer, requests_server::RequestsServer,
+    schema_server::SchemaServer, sso_server::SsoServer, tokens_server::TokensServer,
 };
 use quorid_directory::{Revision, SsoConfiguration};
 use quorid_frontend::{Frontend, caller_of, methods::DESCRIPTORS};
@@ -53,6 +54,7 @@ use tonic_reflection::server as reflection;
 pub use self::convert::{change as change_message, new_account};
 use self::errors::RequestError;
 pub use self::invitations::shared_mail;
+pub use self::providers::provider_settings;
 
 /// Maximum size in bytes of a gRPC message from a client.
 const MESSAGE_BYTES_MAX: usize = 64 * 1024;
@@ -87,6 +89,7 @@ pub fn router(frontend: &Arc<Frontend>) -> axum::Router {
         DeletedServer,
         DeliveriesServer,
         ProvidersServer,
+        ImportsServer,
         ClusterServer,
         MailServer,
         InvitationsServer

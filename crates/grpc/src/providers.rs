@@ -121,25 +121,31 @@ impl GrpcCall<'_> {
     }
 }
 
+/// Converts the settings of a provider to their message.
+#[must_use]
+pub fn provider_settings(it: Settings) -> ProviderSettings {
+    ProviderSettings {
+        name: it.name,
+        label: it.label,
+        preset: it.preset.as_str().to_owned(),
+        issuer: it.issuer,
+        client_id: it.client_id,
+        scopes: it.scopes,
+        admits: it.admits,
+        creates: it.creates,
+        links_by: it.links_by,
+        trusted_amr: it.trusted_amr,
+        keys: it.keys,
+    }
+}
+
 fn provider(status: Status) -> proto::Provider {
-    let it = status.settings;
     proto::Provider {
         id: status.id.to_string(),
-        settings: Some(ProviderSettings {
-            name: it.name,
-            label: it.label,
-            preset: it.preset.as_str().to_owned(),
-            issuer: it.issuer,
-            client_id: it.client_id,
-            scopes: it.scopes,
-            admits: it.admits,
-            creates: it.creates,
-            links_by: it.links_by,
-            trusted_amr: it.trusted_amr,
-            keys: it.keys,
-        }),
+        settings: Some(provider_settings(status.settings)),
         state: status.state.as_str().to_owned(),
         explanation: status.state.explanation().to_owned(),
+        secret_fingerprint: status.secret_fingerprint,
         redirect_uri: status.redirect_uri,
         links: status.links as u64,
     }

@@ -55,7 +55,7 @@ pub enum UnsupportedHash {
     #[error(
         "this format of password hashes is not supported; supported are $argon2id$, \
          $argon2i$, $argon2d$, $2a$, $2b$ and $2y$ (bcrypt), $5$ and $6$ (sha-crypt), $y$ (yescrypt), \
-         $pbkdf2-sha256$, $pbkdf2-sha512$, {{PBKDF2-SHA256}}, {{PBKDF2-SHA512}}, $scrypt$, {{SSHA}}, \
+         $pbkdf2-sha1$, $pbkdf2-sha256$, $pbkdf2-sha512$, {{PBKDF2-SHA256}}, {{PBKDF2-SHA512}}, $scrypt$, {{SSHA}}, \
          {{SSHA256}}, {{SSHA512}}, {{SHA512}}, and those of Django, Drupal and WordPress"
     )]
     Unknown,
@@ -335,6 +335,7 @@ impl<'t> ParsedPasswordHash<'t> {
             return argon2(text);
         }
         for (prefix, function) in [
+            ("$pbkdf2-sha1$", ShaVariant::Sha1),
             ("$pbkdf2-sha256$", ShaVariant::Sha256),
             ("$pbkdf2-sha512$", ShaVariant::Sha512),
             ("{PBKDF2-SHA256}", ShaVariant::Sha256),

@@ -13,8 +13,9 @@ use std::collections::BTreeSet;
 
 use quorid_directory::{
     Action, AttributeEdit, ChangeAuthor, Command, DirectoryObject, Effect, GROUP_NAME,
-    GroupMemberEdits, HashChange, LOGIN_NAME, ObjectKind, ObjectSelector, ObjectView as _,
-    Operation, Principal, Rejection, Schema, TokenPurpose, TokenSelector, delivery::Control,
+    GroupMemberEdits, HashChange, ImportedAccount, ImportedCredentials, LOGIN_NAME, ObjectKind,
+    ObjectSelector, ObjectView as _, Operation, Principal, Rejection, Schema, TokenPurpose,
+    TokenSelector, delivery::Control,
 };
 use quorid_node::{MembershipError, ServerUnavailable};
 use quorid_runtime::{
@@ -464,6 +465,27 @@ fn operation_line(operation: &Operation, schema: &Schema, by: AuditLine) -> Audi
             match factor {
                 None => ("reset_factors", line),
                 Some(id) => ("remove_factor", removing(format!("factor {id}"), line)),
+            }
+        }
+        Operation::Import(import) => {
+            let ImportedCredentials { factors, links, .. } = &import.credentials;
+            let factors = factors
+                .iter()
+                .map(|it| format!("{} {}", it.kind.as_str(), it.id));
+            let added = Vec::from_iter(factors.chain(links.iter().map(|it| format!("link {it}"))));
+            let added = named_first(added.iter());
+            match &import.account {
+                ImportedAccount::New {
+                    edits, verifier, ..
+                } => {
+                    let mut line = adding(added, created(ObjectKind::Person, edits));
+                    line.attributes = attributes(edits);
+                    line.password = verifier.as_ref().map_or("", |_| "set");
+                    ("create", line)
+                }
+                ImportedAccount::Existing(account) => {
+                    ("import_credentials", adding(added, selector_line(account)))
+                }
             }
         }
         Operation::Provider(step) => providers::line(step),

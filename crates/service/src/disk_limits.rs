@@ -25,7 +25,7 @@ fn needs_disk_space(operation: &Operation) -> bool {
     let Operation::Change { edits, members, .. } = operation else {
         return matches!(
             operation,
-            Operation::Create { .. } | Operation::AddTimedMembers(_)
+            Operation::Create { .. } | Operation::AddTimedMembers(_) | Operation::Import(_)
         );
     };
     let adds_members = members.as_ref().is_some_and(|it| !it.add.is_empty());

@@ -6,6 +6,7 @@
 mod confirmation;
 mod enrolment;
 mod first_passkey;
+mod import;
 mod login;
 mod provider;
 mod sealed;
@@ -23,6 +24,7 @@ use tracing::info;
 pub(crate) use self::provider::Vouched;
 pub use self::{
     enrolment::{RecoveryCodeTexts, TotpEnrolment},
+    import::{ForeignCredentials, ImportError, ImportTarget},
     login::{
         BrowserStateAtLogin, NewBrowserSession, PasskeyPrompt, PasswordLoginOutcome,
         SecondFactorAnswer, SecondFactorPrompt,

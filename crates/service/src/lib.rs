@@ -44,6 +44,7 @@ mod recent_logins;
 mod rehash;
 mod requests;
 mod schema;
+mod secret_fingerprint;
 mod sessions;
 mod sso;
 mod staged_members;
@@ -59,6 +60,7 @@ use parking_lot::Mutex;
 use quorid_directory::Time;
 use quorid_node::RaftNode;
 
+pub use self::secret_fingerprint::secret_fingerprint;
 pub use self::{
     account_invitations::{
         AccountInvitations, InvitationCounts, InvitationList, InvitationMail, InvitationOutcome,
@@ -75,9 +77,10 @@ pub use self::{
     deleted::{ReservedLoginName, VisibleTombstone},
     error::ServiceError,
     factors::{
-        AccountSecondFactors, BrowserStateAtLogin, Factors, NewBrowserSession, PasskeyPrompt,
-        PasswordLoginOutcome, RecoveryCodeTexts, SecondFactorAnswer, SecondFactorError,
-        SecondFactorPrompt, SecondFactorReset, TotpEnrolment,
+        AccountSecondFactors, BrowserStateAtLogin, Factors, ForeignCredentials, ImportError,
+        ImportTarget, NewBrowserSession, PasskeyPrompt, PasswordLoginOutcome, RecoveryCodeTexts,
+        SecondFactorAnswer, SecondFactorError, SecondFactorPrompt, SecondFactorReset,
+        TotpEnrolment,
     },
     forgotten_passwords::PasswordResetLinkMail,
     groups::GroupMember,

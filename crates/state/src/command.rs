@@ -123,6 +123,7 @@ stored_oneof! {
         AddFactors(factors) => AddFactors(proto::AddFactors { factors }),
         AddFirstPasskey(first) => AddFirstPasskey(first),
         RemoveFactors { account, factor } => RemoveFactors(proto::RemoveFactors { account, factor }),
+        Import(import) => Import(import),
         Provider(step) => Provider(step),
         RaiseLevel { to } => RaiseLevel(proto::RaiseLevel { to }),
     }

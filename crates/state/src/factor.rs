@@ -1,13 +1,14 @@
 //! Encodes and decodes second factors, for the table of tokens and for commands.
 
 use quorid_directory::{
-    FactorCredential, FirstPasskey, LoginMethod, NewSecondFactor, ProviderLogin, SecondFactorKind,
-    SecondFactorLogin, SecondFactorProof, TokenPurpose,
+    FactorCredential, FirstPasskey, Import, ImportedAccount, ImportedCredentials, LoginMethod,
+    NewSecondFactor, ProviderLogin, SecondFactorKind, SecondFactorLogin, SecondFactorProof,
+    TokenPurpose,
 };
 use quorid_storage::{Fault, IntoStorageFault as _};
 
 use super::{
-    codec::{ProtobufFieldCodec, load, stored, stored_struct},
+    codec::{ProtobufFieldCodec, load, stored, stored_oneof, stored_struct},
     field::missing,
     proto,
 };
@@ -162,6 +163,35 @@ impl ProtobufFieldCodec<proto::FirstPasskey> for Box<FirstPasskey> {
                     .session
                     .ok_or_else(|| missing("first_passkey.session"))?,
             )?,
+        }))
+    }
+}
+
+stored_oneof! {
+    ImportedAccount as import::Account, required as "import.account" {
+        New { id, edits, verifier } => New(proto::ImportedPerson { id, edits, verifier }),
+        Existing(account) => Existing(account),
+    }
+}
+
+impl ProtobufFieldCodec<proto::Import> for Box<Import> {
+    fn store(&self) -> proto::Import {
+        proto::Import {
+            account: self.account.store(),
+            factors: self.credentials.factors.store(),
+            links: self.credentials.links.store(),
+            unlinked: self.credentials.unlinked.store(),
+        }
+    }
+
+    fn load(message: proto::Import) -> Result<Self, Fault> {
+        Ok(Box::new(Import {
+            account: load(message.account)?,
+            credentials: ImportedCredentials {
+                factors: load(message.factors)?,
+                links: load(message.links)?,
+                unlinked: load(message.unlinked)?,
+            },
         }))
     }
 }

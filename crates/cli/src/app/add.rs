@@ -1,12 +1,10 @@
 //! `quorid app add`: registers one app, and prints its settings.
 
-use std::collections::BTreeSet;
-
 use clap::Args;
 use quorid_api::Read;
 
 use super::{
-    plan::{ExistingAppUpdateMode, SsoAppChangePlan},
+    plan::{ExistingAppUpdateMode, Planned, SsoAppChangePlan},
     record::AppGroups,
     settings::SsoAppSettingsOutput,
     snippet::Issuer,
@@ -32,9 +30,12 @@ pub(super) async fn run(args: AddAppArgs, context: &Context) -> CommandResult {
     let issuer = Issuer::read(context).await?;
     let access = AppGroups::read(context, Read::Linearizable).await?;
     let spec = spec.check()?;
-    let apis = BTreeSet::from_iter(spec.api_name());
+    let planned = Planned {
+        apis: spec.api_name().into_iter().collect(),
+        ..Planned::default()
+    };
     let mode = ExistingAppUpdateMode::Add;
-    let plan = SsoAppChangePlan::new(spec, mode, &access, &apis, context).await?;
+    let plan = SsoAppChangePlan::new(spec, mode, &access, &planned, context).await?;
     if dry_run {
         return plan.validate(context).await?.show(&plan, context);
     }

@@ -1,28 +1,22 @@
-//! `quorid app apply`: registers and changes the apps of a file.
+//! Registers and changes the apps of a file, for `quorid app apply` and `quorid apply`.
 
-use std::{
-    collections::BTreeSet,
-    fs::File,
-    io,
-    path::{Path, PathBuf},
-};
+use std::{collections::BTreeSet, path::PathBuf};
 
 use clap::Args;
 use quorid_api::Read;
-use quorid_formats::text::read_text;
-use serde::Deserialize;
 use serde_json::json;
 
 use super::{
-    plan::{ExistingAppUpdateMode, SsoAppChangePlan},
+    plan::{ExistingAppUpdateMode, Planned, SsoAppChangeOutcome, SsoAppChangePlan},
     record::{API_ADDRESS, AppGroups, CLIENT_ALIAS},
     settings::SsoAppSettingsOutput,
     snippet::Issuer,
     spec::{AppSpec, ValidatedAppSpec},
 };
 use crate::{
+    apply::{Document, Entry},
     context::Context,
-    errors::{Cause, CommandFailure, CommandResult, IntoCommandFailure as _},
+    errors::{Cause, CommandFailure, CommandResult},
     terminal::escape,
 };
 
@@ -35,115 +29,162 @@ pub(crate) struct ApplyAppsArgs {
     dry_run: bool,
 }
 
-/// Content of the file for `quorid app apply`. The lists and tables of each listed app replace
-/// the stored ones; omitted properties stay unchanged.
-#[derive(Debug, Deserialize)]
-#[serde(deny_unknown_fields)]
-struct AppsFile {
-    app: Vec<AppSpec>,
+/// The planned changes of a file's apps. APIs come first.
+pub(crate) struct Plans(Vec<(String, SsoAppChangePlan)>);
+
+/// The difference between an app and its entry.
+pub(crate) struct AppDifference {
+    pub(crate) is_new: bool,
+    /// Names of the properties that differ.
+    pub(crate) fields: Vec<String>,
+    /// Ids of the groups that differ in what they give in the app.
+    pub(crate) groups: Vec<String>,
 }
 
 pub(super) async fn run(args: ApplyAppsArgs, context: &Context) -> CommandResult {
-    let mut apps = parse(&read(&args.file)?)?;
-    let directory = args.file.parent().unwrap_or(Path::new(""));
-    for app in &mut apps {
-        let files = app.keys.iter_mut().flatten().chain(&mut app.document_file);
-        for file in files.chain(&mut app.metadata) {
-            *file = directory.join(&file);
-        }
+    let apps = Document::read(&args.file)?.into_apps()?;
+    Issuer::read(context).await?;
+    let plans = Plans::new(&apps, Planned::default(), context).await?;
+    if !args.dry_run {
+        return plans
+            .run(context, &|settings| show(settings, context))
+            .await;
     }
-    let issuer = Issuer::read(context).await?;
-    let plans = plan(apps, context).await?;
     let mut failed = BTreeSet::new();
-    if args.dry_run {
-        for plan in &plans {
-            let done = async { plan.validate(context).await?.show(plan, context) };
-            settle(plan, done.await, &mut failed, context)?;
-        }
-    } else {
-        execute(&plans, &issuer, &mut failed, context).await?;
+    for plan in plans.iter() {
+        let done = async { plan.validate(context).await?.show(plan, context) };
+        settle(plan, done.await, &mut failed, context)?;
     }
-    match failed.len() {
-        0 => context.out.flush(),
-        failed => Err(CommandFailure::partly_done(
-            Cause::LinesRejected,
-            format!("{failed} of {} apps failed", plans.len()),
-        )
-        .hint("the same command again; it continues where it stopped")),
-    }
+    plans.conclude(&failed, context)
 }
 
-/// Checks all apps of the file before any of them is changed. APIs come first in the result.
-async fn plan(apps: Vec<AppSpec>, context: &Context) -> CommandResult<Vec<SsoAppChangePlan>> {
-    let of_app = |name: &str, failure: CommandFailure| failure.after(&format!("app `{name}`"));
-    let mut specs = Vec::new();
-    for app in apps {
-        let name = app.name.clone();
-        specs.push(app.check().map_err(|it| of_app(&name, it))?);
+impl Plans {
+    /// Checks all apps of the file before any of them is changed.
+    pub(crate) async fn new(
+        apps: &[Entry<AppSpec>],
+        mut planned: Planned,
+        context: &Context,
+    ) -> CommandResult<Self> {
+        let mut specs = Vec::new();
+        for Entry { place, value } in apps {
+            specs.push((place, value.clone().check().map_err(|it| it.after(place))?));
+        }
+        check_unique(&specs)?;
+        specs.sort_by_key(|(_, spec)| spec.api_name().is_none());
+        planned
+            .apis
+            .extend(specs.iter().filter_map(|(_, spec)| spec.api_name()));
+        let access = AppGroups::read(context, Read::Linearizable).await?;
+        let mut plans = Vec::new();
+        for (place, spec) in specs {
+            let plan = SsoAppChangePlan::new(
+                spec,
+                ExistingAppUpdateMode::Replace,
+                &access,
+                &planned,
+                context,
+            )
+            .await;
+            plans.push((place.clone(), plan.map_err(|it| it.after(place))?));
+        }
+        Ok(Self(plans))
     }
-    check_unique(&specs)?;
-    specs.sort_by_key(|spec| spec.api_name().is_none());
-    let apis = specs
-        .iter()
-        .filter_map(ValidatedAppSpec::api_name)
-        .collect();
-    let access = AppGroups::read(context, Read::Linearizable).await?;
-    let mut plans = Vec::new();
-    for spec in specs {
-        let (name, mode) = (spec.name.clone(), ExistingAppUpdateMode::Replace);
-        let plan = SsoAppChangePlan::new(spec, mode, &access, &apis, context).await;
-        plans.push(plan.map_err(|it| of_app(&name, it))?);
+
+    fn iter(&self) -> impl Iterator<Item = &SsoAppChangePlan> {
+        self.0.iter().map(|(_, plan)| plan)
     }
-    Ok(plans)
+
+    /// The difference of the app with this name, if it has one.
+    pub(crate) fn difference(&self, name: &str) -> Option<AppDifference> {
+        let plan = self
+            .iter()
+            .find(|it| it.spec.name.eq_ignore_ascii_case(name))?;
+        let (is_new, fields) = match plan.outcome() {
+            SsoAppChangeOutcome::Created => (true, Vec::new()),
+            SsoAppChangeOutcome::Changed(fields) => (false, fields),
+            SsoAppChangeOutcome::Unchanged => return None,
+        };
+        Some(AppDifference {
+            is_new,
+            fields,
+            groups: plan.changed_groups(),
+        })
+    }
+
+    /// Lets the servers validate every app.
+    pub(crate) async fn validate(&self, context: &Context) -> CommandResult {
+        for (place, plan) in &self.0 {
+            plan.validate(context).await.map_err(|it| it.after(place))?;
+        }
+        Ok(())
+    }
+
+    /// Makes the changes. `done` gets the name of each app, and its client secret if one was generated.
+    pub(crate) async fn execute(
+        &self,
+        context: &Context,
+        done: &dyn Fn(&str, &str) -> CommandResult,
+    ) -> CommandResult {
+        self.run(context, &|it| done(&it.name, &it.client_secret))
+            .await
+    }
+
+    /// Prepares all apps before it finishes any. So apps may call each other in any order, also in a circle, and none can
+    /// call an API whose groups are not set yet.
+    async fn run(
+        &self,
+        context: &Context,
+        show: &dyn Fn(&SsoAppSettingsOutput) -> CommandResult,
+    ) -> CommandResult {
+        let (issuer, mut failed) = (Issuer::read(context).await?, BTreeSet::new());
+        let mut prepared = Vec::new();
+        for plan in self.iter() {
+            match plan.prepare(context).await {
+                Ok(account) => prepared.push((plan, account)),
+                Err(failure) => settle(plan, Err(failure), &mut failed, context)?,
+            }
+        }
+        let access = AppGroups::read(context, Read::Linearizable).await?;
+        for (plan, account) in prepared {
+            let done = async {
+                let mut calls = plan.spec.calls.iter().flatten();
+                if let Some(api) = calls.find(|api| failed.contains(api.as_str())) {
+                    let why = format!("it calls the API `{api}`, which has failed");
+                    return Err(CommandFailure::input(why));
+                }
+                let app = plan.finish(account, context).await?;
+                show(&SsoAppSettingsOutput::new(&issuer, plan, &access, app))
+            };
+            let result = done.await;
+            settle(plan, result, &mut failed, context)?;
+        }
+        self.conclude(&failed, context)
+    }
+
+    fn conclude(&self, failed: &BTreeSet<&str>, context: &Context) -> CommandResult {
+        match failed.len() {
+            0 => context.out.flush(),
+            failed => Err(CommandFailure::partly_done(
+                Cause::LinesRejected,
+                format!("{failed} of {} apps failed", self.0.len()),
+            )
+            .hint("the same command again; it continues where it stopped")),
+        }
+    }
 }
 
 /// The servers validate each app alone, so they would not notice this in a dry run.
-fn check_unique(specs: &[ValidatedAppSpec]) -> CommandResult {
+fn check_unique(specs: &[(&String, ValidatedAppSpec)]) -> CommandResult {
     for (attribute, what) in [(API_ADDRESS, "API address"), (CLIENT_ALIAS, "client id")] {
         let mut seen = BTreeSet::new();
-        let mut values = specs.iter().flat_map(|spec| {
+        for (place, spec) in specs {
             let name = (attribute == CLIENT_ALIAS).then_some(&spec.name);
-            BTreeSet::from_iter(spec.values(attribute).iter().chain(name))
-        });
-        if let Some(twice) = values.find(|value| !seen.insert(*value)) {
-            let why = format!("the {what} `{twice}` appears twice in the file");
-            return Err(CommandFailure::input(why));
-        }
-    }
-    Ok(())
-}
-
-/// Prepares all apps before it finishes any. So apps may call each other in any order, also in a circle, and none can
-/// call an API whose groups are not set yet.
-async fn execute<'a>(
-    plans: &'a [SsoAppChangePlan],
-    issuer: &Issuer,
-    failed: &mut BTreeSet<&'a str>,
-    context: &Context,
-) -> CommandResult {
-    let mut prepared = Vec::new();
-    for plan in plans {
-        match plan.prepare(context).await {
-            Ok(account) => prepared.push((plan, account)),
-            Err(failure) => settle(plan, Err(failure), failed, context)?,
-        }
-    }
-    let access = AppGroups::read(context, Read::Linearizable).await?;
-    for (plan, account) in prepared {
-        let done = async {
-            let mut calls = plan.spec.calls.iter().flatten();
-            if let Some(api) = calls.find(|api| failed.contains(api.as_str())) {
-                let why = format!("it calls the API `{api}`, which has failed");
-                return Err(CommandFailure::input(why));
+            let values = BTreeSet::from_iter(spec.values(attribute).iter().chain(name));
+            if let Some(twice) = values.into_iter().find(|value| !seen.insert(*value)) {
+                let why = format!("the {what} `{twice}` appears twice in the file");
+                return Err(CommandFailure::input(why).after(place));
             }
-            let app = plan.finish(account, context).await?;
-            show(
-                &SsoAppSettingsOutput::new(issuer, plan, &access, app),
-                context,
-            )
-        };
-        let result = done.await;
-        settle(plan, result, failed, context)?;
+        }
     }
     Ok(())
 }
@@ -188,74 +229,4 @@ fn report(name: &str, failure: &CommandFailure, context: &Context) -> CommandRes
         .out
         .warn(&format!("app `{name}`: {}", failure.message));
     Ok(())
-}
-
-fn read(path: &Path) -> CommandResult<String> {
-    let doing = format!("cannot read `{}`", path.display());
-    let read = match path.as_os_str() == "-" {
-        true => read_text(io::stdin()),
-        false => File::open(path).and_then(read_text),
-    };
-    read.or_failure(CommandFailure::input, doing)
-}
-
-/// Parses a file with apps. JSON begins with a brace, TOML never does.
-fn parse(text: &str) -> CommandResult<Vec<AppSpec>> {
-    let file: AppsFile = match text.trim_start().starts_with('{') {
-        true => serde_json::from_str(text).or_failure(CommandFailure::input, "invalid JSON")?,
-        false => toml::from_str(text).or_failure(CommandFailure::input, "invalid TOML")?,
-    };
-    let mut names = BTreeSet::new();
-    match file
-        .app
-        .iter()
-        .find(|app| !names.insert(app.name.to_ascii_lowercase()))
-    {
-        Some(twice) => {
-            let why = format!("the app `{}` appears twice in the file", twice.name);
-            Err(CommandFailure::input(why))
-        }
-        None => Ok(file.app),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn toml_and_json_describe_the_same_apps() {
-        let toml =
-            "[[app]]\nname = \"gitea\"\nurl = \"https://git.example.org\"\ngroups = [\"dev\"]\n";
-        let json =
-            r#" {"app": [{"name": "gitea", "url": "https://git.example.org", "groups": ["dev"]}]}"#;
-        let apps = parse(toml).expect("valid");
-        assert_eq!(apps, parse(json).expect("valid"));
-        assert_eq!(apps[0].groups, Some(vec!["dev".to_owned()]));
-        assert_eq!(apps[0].public, None);
-    }
-
-    #[test]
-    fn unknown_keys_missing_names_and_repeated_apps_are_refused() {
-        for (text, part) in [
-            (
-                "[[app]]\nname = \"a\"\nredirect_uri = \"https://a.example\"\n",
-                "redirect_uri",
-            ),
-            ("[[app]]\nurl = \"https://a.example\"\n", "name"),
-            ("[[app]]\nname = \"a\"\n[[app]]\nname = \"a\"\n", "twice"),
-            ("[[app]]\nname = \"a\"\n[[app]]\nname = \"A\"\n", "twice"),
-            ("[[app]]\nname = \"a\"\nscopes = [\"read\"]\n", "map"),
-            ("{\"app\": {}}", "JSON"),
-            ("name,url\n", "TOML"),
-            ("", "app"),
-        ] {
-            let failure = parse(text).expect_err("refused");
-            assert!(
-                failure.message.contains(part),
-                "{text}: {}",
-                failure.message
-            );
-        }
-    }
 }

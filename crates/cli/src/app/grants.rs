@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use quorid_api::{Account, Group};
 use quorid_directory::grant_value;
-use serde::{Deserialize, Deserializer, Serialize};
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::record::{API_SCOPE, AppGroups, GRANTS, REDIRECT_URI, values};
 use crate::record::{self, Fields};
@@ -47,6 +47,14 @@ impl Grant {
         Ok(table.map(|table| table.into_iter().map(grant).collect()))
     }
 
+    /// The reverse of [`table`](Self::table).
+    pub(super) fn write_table<S: Serializer>(
+        grants: &Option<Vec<Self>>,
+        file: S,
+    ) -> Result<S::Ok, S::Error> {
+        file.collect_map(grants.iter().flatten().map(|it| (&it.name, &it.groups)))
+    }
+
     fn to_text(&self) -> String {
         match self.groups.as_slice() {
             [] => format!("{}, granted by no group", self.name),
@@ -59,7 +67,7 @@ impl Grant {
 #[derive(Debug, Serialize)]
 pub(super) struct Grants {
     pub(super) api_scopes: Vec<Grant>,
-    roles: Vec<Grant>,
+    pub(super) roles: Vec<Grant>,
 }
 
 impl Grants {

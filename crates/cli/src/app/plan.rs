@@ -17,8 +17,8 @@ use quorid_api::{
 use super::{
     document::redirect_hosts,
     record::{
-        self, API_ADDRESS, API_SCOPE, AppGroups, CALLS_API, CLIENT_KEY, ENABLING, PUBLIC_CLIENT,
-        REDIRECT_URI, SAML_KEY, WORKLOAD, account_name, values,
+        self, API_ADDRESS, API_SCOPE, AppGroups, CALLS_API, CLAIM, CLIENT_KEY, ENABLING,
+        PUBLIC_CLIENT, REDIRECT_URI, SAML_KEY, STAFF_CLAIM, WORKLOAD, account_name, values,
     },
     saml, secret,
     spec::{ValidatedAppSpec, distinct},
@@ -41,6 +41,16 @@ pub(super) enum ExistingAppUpdateMode {
     Replace,
 }
 
+/// The names of things that do not exist yet, and that the same command creates.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Planned {
+    pub(crate) apis: BTreeSet<String>,
+    /// In lower case.
+    pub(crate) groups: BTreeSet<String>,
+    pub(crate) providers: BTreeSet<String>,
+    pub(crate) attributes: BTreeSet<String>,
+}
+
 /// Validated changes of the directory that register or change a single sign-on app.
 #[derive(Debug)]
 pub(super) struct SsoAppChangePlan {
@@ -51,8 +61,8 @@ pub(super) struct SsoAppChangePlan {
     edits: Vec<AttributeEdit>,
     names: Names,
     group_changes: GroupChanges,
-    /// Called APIs that the same command registers.
-    planned_calls: Vec<String>,
+    /// Called APIs that the same command registers, and claims of attributes that it adds.
+    planned_values: Vec<String>,
     pub(super) kind: Kind,
     /// Hosts of the redirect URIs, if the app has a metadata document.
     pub(super) redirect_hosts: Vec<String>,
@@ -92,13 +102,12 @@ pub(super) struct SsoAppRegistrationResult {
 }
 
 impl SsoAppChangePlan {
-    /// Plans the changes for an app by comparing it with the directory. Changes nothing. `planned_apis` are the names
-    /// of the APIs that the same command registers.
+    /// Plans the changes for an app by comparing it with the directory. Changes nothing.
     pub(super) async fn new(
         mut spec: ValidatedAppSpec,
         mode: ExistingAppUpdateMode,
         access: &AppGroups,
-        planned_apis: &BTreeSet<String>,
+        planned: &Planned,
         context: &Context,
     ) -> CommandResult<Self> {
         let client = &context.client;
@@ -111,7 +120,16 @@ impl SsoAppChangePlan {
         }
         let account = &present.clone().unwrap_or_default();
         let stored = Stored { account, mode };
-        let planned_calls = resolve_calls(&mut spec, planned_apis, &names, client).await?;
+        let mut planned_values = resolve_calls(&mut spec, &planned.apis, &names, client).await?;
+        let claims = spec.values(CLAIM).iter().chain(spec.values(STAFF_CLAIM));
+        planned_values.extend(
+            claims
+                .filter(|it| {
+                    it.split_once('=')
+                        .is_some_and(|(_, name)| planned.attributes.contains(name))
+                })
+                .cloned(),
+        );
         stored.load(&mut spec).await?;
         stored.add_defaults(&mut spec);
         stored.check(&spec)?;
@@ -122,6 +140,7 @@ impl SsoAppChangePlan {
             .values(WORKLOAD)
             .iter()
             .filter_map(|it| it.split_once(':'))
+            .filter(|(name, _)| !planned.providers.contains(*name))
         {
             crate::provider::find(name, context).await?;
         }
@@ -138,13 +157,13 @@ impl SsoAppChangePlan {
         let hosts = spec.document.as_ref();
         Ok(Self {
             redirect_hosts: hosts.map_or_else(Vec::new, |_| redirect_hosts(&redirect_uris)),
-            group_changes: GroupChanges::new(&spec, stored, access, client).await?,
+            group_changes: GroupChanges::new(&spec, stored, access, planned, client).await?,
             edits: stored.edits(&spec),
             spec,
             mode,
             present,
             names,
-            planned_calls,
+            planned_values,
             kind,
         })
     }
@@ -157,9 +176,10 @@ impl SsoAppChangePlan {
     /// Asks the servers to validate the planned changes of the app, without making them. Prints the plan's warnings.
     pub(super) async fn validate(&self, context: &Context) -> CommandResult<SsoAppChangeOutcome> {
         let client = context.client(true);
-        // The servers would refuse a reference to an API that does not exist yet.
+        // The servers would refuse a reference to something that does not exist yet.
         let is_planned = |attribute: &str, value: &String| {
-            attribute == CALLS_API && self.planned_calls.contains(value)
+            [CALLS_API, CLAIM, STAFF_CLAIM].contains(&attribute)
+                && self.planned_values.contains(value)
         };
         if let Some(account) = &self.present {
             let mut edits = self.edits.clone();
@@ -301,7 +321,12 @@ impl SsoAppChangePlan {
         Ok(account)
     }
 
-    fn outcome(&self) -> SsoAppChangeOutcome {
+    /// Ids of the groups that change.
+    pub(super) fn changed_groups(&self) -> Vec<String> {
+        self.group_changes.ids().cloned().collect()
+    }
+
+    pub(super) fn outcome(&self) -> SsoAppChangeOutcome {
         if self.present.is_none() {
             return SsoAppChangeOutcome::Created;
         }

@@ -23,7 +23,7 @@ const SCOPES: &str = "openid profile email groups";
 /// Settings of an app, as the commands print them.
 #[derive(Debug, Serialize)]
 pub(super) struct SsoAppSettingsOutput {
-    name: String,
+    pub(super) name: String,
     /// Effect of the command on the app: `created`, `changed` or `unchanged`.
     outcome: &'static str,
     /// Names of the changed properties of an app that existed already.

@@ -7,7 +7,7 @@ use std::{collections::HashSet, path::PathBuf};
 use clap::{ArgAction, Args, builder::PossibleValuesParser};
 use quorid_directory::AttributeSyntax;
 use quorid_presets::{PRESETS, SAML_PRESETS, SsoAppPreset, is_plain_name, plain_address};
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 
 use super::{
     document::Source,
@@ -18,7 +18,10 @@ use super::{
     },
     saml,
 };
-use crate::errors::{CommandFailure, CommandResult};
+use crate::{
+    apply::Attributes,
+    errors::{CommandFailure, CommandResult},
+};
 pub(super) use tokens::claim_name;
 
 const APIS: &str = "APIs and machines";
@@ -27,11 +30,16 @@ const CLIENT_IDS: &str = "Client ids";
 const SAML: &str = "SAML";
 
 /// Requested properties of a single sign-on app, from options or from a file. Omitted properties stay unchanged.
-#[derive(Args, Clone, Debug, Default, PartialEq, Eq, Deserialize)]
+#[derive(Args, Clone, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
+#[cfg_attr(
+    test,
+    derive(schemars::JsonSchema),
+    schemars(rename = "App", description = "An app, an API or a machine.")
+)]
 #[serde(deny_unknown_fields)]
-pub(super) struct AppSpec {
+pub(crate) struct AppSpec {
     /// Name of the app, which becomes its client id
-    pub(super) name: String,
+    pub(crate) name: String,
     /// Use the redirect URIs and settings of this known program [default: the preset with the app's name, if any]
     #[arg(long, hide_possible_values = false, value_parser = preset_names())]
     pub(super) preset: Option<String>,
@@ -40,12 +48,12 @@ pub(super) struct AppSpec {
     pub(super) url: Option<String>,
     /// Address to which the browser returns after a login to the app; may be given more than once
     #[arg(long = "redirect-uri", value_name = "URI")]
-    #[serde(default)]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(super) redirect_uris: Vec<String>,
     /// Address to which the browser returns after a logout from the app; may be given more than
     /// once
     #[arg(long = "logout-uri", value_name = "URI")]
-    #[serde(default)]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(super) logout_uris: Vec<String>,
     /// Address at which the servers notify the app that a user's session has ended (back-channel logout)
     #[arg(long = "logout-notice", value_name = "URL")]
@@ -73,7 +81,16 @@ pub(super) struct AppSpec {
     pub(super) api: Option<String>,
     /// Scope of the API, and a group that grants it to its members; may be given more than once
     #[arg(long = "scope", value_name = "NAME[=GROUP]", value_parser = Grant::parse_scope, help_heading = APIS)]
-    #[serde(default, deserialize_with = "Grant::table")]
+    #[serde(
+        default,
+        deserialize_with = "Grant::table",
+        serialize_with = "Grant::write_table",
+        skip_serializing_if = "Option::is_none"
+    )]
+    #[cfg_attr(
+        test,
+        schemars(with = "Option<std::collections::BTreeMap<String, Vec<String>>>")
+    )]
     pub(super) scopes: Option<Vec<Grant>>,
     /// Name of an API for which the app or machine may get tokens; may be given more than once
     #[arg(long, value_name = "API", help_heading = APIS)]
@@ -87,20 +104,47 @@ pub(super) struct AppSpec {
     pub(super) workloads: Option<Vec<String>>,
     /// Value of the claim `roles` for the members of a group; may be given more than once
     #[arg(long = "role", value_name = "NAME=GROUP", value_parser = Grant::parse_role, help_heading = CLAIMS)]
-    #[serde(default, deserialize_with = "Grant::table")]
+    #[serde(
+        default,
+        deserialize_with = "Grant::table",
+        serialize_with = "Grant::write_table",
+        skip_serializing_if = "Option::is_none"
+    )]
+    #[cfg_attr(
+        test,
+        schemars(with = "Option<std::collections::BTreeMap<String, Vec<String>>>")
+    )]
     pub(super) roles: Option<Vec<Grant>>,
     /// Claim with the value of an attribute; may be given more than once
     #[arg(long = "claim", value_name = "NAME=ATTRIBUTE", help_heading = CLAIMS)]
-    #[serde(default, deserialize_with = "tokens::claim_table")]
+    #[serde(
+        default,
+        deserialize_with = "tokens::claim_table",
+        serialize_with = "tokens::write_claim_table",
+        skip_serializing_if = "Option::is_none"
+    )]
+    #[cfg_attr(
+        test,
+        schemars(with = "Option<std::collections::BTreeMap<String, String>>")
+    )]
     pub(super) claims: Option<Vec<String>>,
     /// The same for an attribute that otherwise only staff read
     #[arg(long = "staff-claim", value_name = "NAME=ATTRIBUTE", help_heading = CLAIMS)]
-    #[serde(default, deserialize_with = "tokens::claim_table")]
+    #[serde(
+        default,
+        deserialize_with = "tokens::claim_table",
+        serialize_with = "tokens::write_claim_table",
+        skip_serializing_if = "Option::is_none"
+    )]
+    #[cfg_attr(
+        test,
+        schemars(with = "Option<std::collections::BTreeMap<String, String>>")
+    )]
     pub(super) staff_claims: Option<Vec<String>>,
     /// Send only the groups whose names match, such as 'git-*'; may be given more than once [default: all]
     #[arg(long, value_name = "PATTERN", help_heading = CLAIMS)]
     pub(super) group_filter: Option<Vec<String>>,
-    /// Value of the claim `sub`: id, mail or login_name [default: id]
+    /// Value of the claim `sub`: id, mail, login_name or former_subject [default: id]
     #[arg(long, value_name = "ATTRIBUTE", help_heading = CLAIMS)]
     pub(super) subject: Option<String>,
     /// Further client id, such as one that a program has built in; may be given more than once
@@ -130,6 +174,13 @@ pub(super) struct AppSpec {
     /// Your account at the service of a preset for SAML, such as the number of an AWS account
     #[arg(long, value_name = "NAME", help_heading = SAML)]
     pub(super) tenant: Option<String>,
+    /// File with the client secret, of at least 32 random characters. Without one, a secret is generated
+    #[arg(skip)]
+    pub(crate) secret_file: Option<PathBuf>,
+    /// Further attributes, such as needs_second_factor
+    #[arg(skip)]
+    #[serde(default, skip_serializing_if = "Attributes::is_empty")]
+    pub(crate) attributes: Attributes,
 }
 
 pub(super) fn preset_names() -> PossibleValuesParser {
@@ -159,6 +210,28 @@ pub(super) struct ValidatedAppSpec {
 }
 
 impl AppSpec {
+    /// The files that the properties name.
+    pub(crate) fn files(&mut self) -> impl Iterator<Item = &mut PathBuf> {
+        let single = [
+            &mut self.document_file,
+            &mut self.metadata,
+            &mut self.secret_file,
+        ];
+        self.keys
+            .iter_mut()
+            .flatten()
+            .chain(single.into_iter().flatten())
+    }
+
+    /// The names of the groups that the properties name.
+    pub(crate) fn group_names(&self) -> impl Iterator<Item = &String> {
+        let grants = self.scopes.iter().chain(&self.roles).flatten();
+        self.groups
+            .iter()
+            .flatten()
+            .chain(grants.flat_map(|it| &it.groups))
+    }
+
     /// Validates the requested properties of the app and adds those from its preset.
     pub(super) fn check(mut self) -> CommandResult<ValidatedAppSpec> {
         let name = login_name(&self.name)?;
@@ -167,6 +240,7 @@ impl AppSpec {
         let token_attributes = self.token_attributes(&name)?;
         let url = self.url.as_deref().map(address).transpose()?;
         let preset = match self.preset.as_deref() {
+            Some("") => None,
             Some(preset) => {
                 Some(SsoAppPreset::named(preset).ok_or_else(|| unknown_preset(preset))?)
             }

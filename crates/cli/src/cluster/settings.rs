@@ -70,29 +70,33 @@ pub(super) async fn run(args: SettingsArgs, context: &Context) -> CommandResult 
 fn changes(args: SettingsArgs, known: &[Setting]) -> CommandResult<Vec<SettingChange>> {
     let mut changes = Vec::new();
     for (name, text) in args.set {
-        let found = known.iter().find(|setting| setting.name == name);
-        let setting = found.ok_or_else(|| unknown(&name, known))?;
-        let (value, example) = match setting.unit.as_str() {
-            "ms" => (milliseconds(&text), "a duration such as 30d, 12h or 0s"),
-            "bytes" => (text.parse().ok(), "a whole number of bytes"),
-            "categories" => {
-                let parsed = text.parse::<VisibleAttributes>();
-                (Some(parsed.or_failure(CommandFailure::usage, &name)?.0), "")
-            }
-            _ => (text.parse().ok(), "a whole number"),
-        };
-        let value = value.ok_or_else(|| {
-            let text = escape(&text);
-            CommandFailure::usage(format!(
-                "`{text}` is not a valid value of {name}: give {example}"
-            ))
-        })?;
-        let value = Some(value);
+        let value = Some(parse(&name, &text, known)?);
         changes.push(SettingChange { name, value });
     }
     let resets = args.reset.into_iter();
     changes.extend(resets.map(|name| SettingChange { name, value: None }));
     Ok(changes)
+}
+
+/// Parses the value of one setting.
+pub(crate) fn parse(name: &str, text: &str, known: &[Setting]) -> CommandResult<u64> {
+    let found = known.iter().find(|setting| setting.name == name);
+    let setting = found.ok_or_else(|| unknown(name, known))?;
+    let (value, example) = match setting.unit.as_str() {
+        "ms" => (milliseconds(text), "a duration such as 30d, 12h or 0s"),
+        "bytes" => (text.parse().ok(), "a whole number of bytes"),
+        "categories" => {
+            let parsed = text.parse::<VisibleAttributes>();
+            (Some(parsed.or_failure(CommandFailure::usage, name)?.0), "")
+        }
+        _ => (text.parse().ok(), "a whole number"),
+    };
+    value.ok_or_else(|| {
+        let text = escape(text);
+        CommandFailure::usage(format!(
+            "`{text}` is not a valid value of {name}: give {example}"
+        ))
+    })
 }
 
 fn unknown(name: &str, known: &[Setting]) -> CommandFailure {
@@ -113,7 +117,7 @@ fn milliseconds(text: &str) -> Option<u64> {
     u64::try_from(span.as_millis()).ok()
 }
 
-fn shown(setting: &Setting, value: u64) -> String {
+pub(crate) fn shown(setting: &Setting, value: u64) -> String {
     match setting.unit.as_str() {
         "ms" => span(value),
         "categories" => VisibleAttributes(value).to_string(),

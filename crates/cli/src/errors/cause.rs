@@ -82,6 +82,8 @@ causes! {
     Servers = "SERVERS",
     /// A check failed: in the tour of `quorid demo`, or of a data directory.
     CheckFailed = "CHECK_FAILED",
+    /// `quorid apply --check` has found a difference.
+    Differs = "DIFFERS",
     /// `quorid salvage` could not bring back all changes.
     NotSalvaged = "NOT_SALVAGED",
     /// The app has no receiver of deliveries.

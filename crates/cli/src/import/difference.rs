@@ -30,17 +30,25 @@ impl AccountDiff {
         let edits = edits.map(|it| AttributeEdit::replace(&it.name, it.values.clone()));
         let assigns = line.assign_posix_number && !has_posix_number(account);
         let assigned = assigns.then(|| AttributeEdit::assign(POSIX_NUMBER_NAME));
-        let factors = schema.by_number(SECOND_FACTORS).map(|row| &*row.name);
-        let has_passkey = account
-            .attributes
+        let is_there = |name: &&String| account.attributes.iter().any(|it| it.name == **name);
+        let cleared = line
+            .cleared
             .iter()
-            .any(|it| Some(it.name.as_str()) == factors);
+            .filter(is_there)
+            .map(|it| AttributeEdit::clear(it));
         let password = match (&line.password, &line.password_hash) {
-            _ if (account.has_password || has_passkey) && !line.replaces_password => {
+            _ if (account.has_password || has_factor(schema, account))
+                && !line.replaces_password =>
+            {
                 PasswordChange::Keep
             }
             (Some(password), _) => PasswordChange::Set(Password::from(password.as_str())),
             (None, Some(hash)) => PasswordChange::SetHash(Password::from(hash.as_str())),
+            (None, None)
+                if account.has_password && line.cleared.iter().any(|it| it == "password") =>
+            {
+                PasswordChange::Remove
+            }
             (None, None) => PasswordChange::Keep,
         };
         Self {
@@ -53,7 +61,7 @@ impl AccountDiff {
                 .clone()
                 .or_else(|| derived_real_name(account, line))
                 .filter(|name| !is_real_name(account, name)),
-            edits: edits.chain(assigned).collect(),
+            edits: edits.chain(assigned).chain(cleared).collect(),
             password,
         }
     }
@@ -86,7 +94,6 @@ impl AccountDiff {
 /// Whether an existing account has the real name, the kind and the attributes that the line of the import file would
 /// give to a new account. References, which an import sets last, may be missing.
 pub(super) fn is_as_new(schema: &Schema, account: &Account, line: &ParsedAccount) -> bool {
-    let real_name = line.new_real_name();
     let same_kind = line.is_new_service() == (account.kind == SERVICE);
     same_kind
         && is(
@@ -94,11 +101,16 @@ pub(super) fn is_as_new(schema: &Schema, account: &Account, line: &ParsedAccount
             &line.login_name,
             &account.login_name,
         )
-        && real_name.is_some_and(|name| is_real_name(account, &name))
+        && is_real_name(account, &line.new_real_name())
         && line.attributes.iter().all(|asked| {
             has(schema, account, asked) || is_missing_reference(schema, account, asked)
         })
         && (!line.assign_posix_number || has_posix_number(account))
+}
+
+pub(super) fn has_factor(schema: &Schema, account: &Account) -> bool {
+    let factors = schema.name(SECOND_FACTORS).name;
+    account.attributes.iter().any(|it| it.name == factors)
 }
 
 pub(super) fn is_reference(schema: &Schema, attribute: &Attribute) -> bool {

@@ -6,8 +6,8 @@ use std::{collections::HashSet, path::PathBuf, pin::pin};
 use clap::Args;
 use futures_util::{StreamExt as _, stream};
 use quorid_api::{
-    AccountName, Attribute, AttributeEdit, Client, Error, Group, GroupName, MemberChanges,
-    MemberName, NewGroup, Read, Reason, UpdateGroup,
+    AccountName, Attribute, AttributeEdit, ChangeMembers, Client, Error, Group, GroupName,
+    MemberChanges, MemberName, NewGroup, Read, Reason, UpdateGroup,
 };
 use quorid_directory::Schema;
 use quorid_formats::{
@@ -472,6 +472,29 @@ fn change_of(line: &ParsedGroup, etag: Option<String>, edits: Vec<AttributeEdit>
         edits,
         request_id: None,
     }
+}
+
+/// Adds and removes any number of members, in as many requests as their names need.
+pub(crate) async fn change_members(
+    client: &Client,
+    group: &str,
+    members: MemberChanges,
+) -> Result<(), Error> {
+    for MemberChanges { add, remove } in parts(members, NAMES_BYTES_MAX) {
+        if !add.is_empty() || !remove.is_empty() {
+            let group = GroupName::meant_by(group);
+            client
+                .change_members(ChangeMembers {
+                    group,
+                    etag: None,
+                    add,
+                    remove,
+                    request_id: None,
+                })
+                .await?;
+        }
+    }
+    Ok(())
 }
 
 /// Splits changes of a group's members into batches with at most `bytes_max` bytes of names, but at

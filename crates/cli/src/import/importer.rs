@@ -18,7 +18,7 @@ use uuid::Uuid;
 
 use super::{
     bad_line::RejectedLineWithReason,
-    difference::{AccountDiff, is_as_new, is_missing_reference, is_reference},
+    difference::{AccountDiff, has_factor, is_as_new, is_missing_reference, is_reference},
     dry_run::content_hash,
     pace::PasswordRequestLimit,
 };
@@ -37,6 +37,14 @@ pub(super) enum ImportLineOutcome {
     Rejected(RejectedLineWithReason),
     /// Importing the line failed in a way that stops the whole import.
     Stopped(CommandFailure),
+}
+
+impl ImportLineOutcome {
+    /// Any failure that concerns more than one line stops the import, because other lines would fail too.
+    fn of_failure(login_name: String, failure: CommandFailure) -> Self {
+        RejectedLineWithReason::of_failure(login_name, failure)
+            .map_or_else(Self::Stopped, Self::Rejected)
+    }
 }
 
 /// An account or a group after its import, or after a dry run as it would be if it were imported.
@@ -118,11 +126,29 @@ impl AccountImporter {
     pub(super) async fn import(&self, mut line: ParsedAccount) -> ImportLineOutcome {
         match self.import_account(&mut line).await {
             Ok((object, references)) => ImportLineOutcome::Done(object, Box::new(line), references),
-            // Any failure that concerns more than this line stops the import, because other lines would fail too.
-            Err(failure) => match RejectedLineWithReason::of_failure(line.login_name, failure) {
-                Ok(rejected) => ImportLineOutcome::Rejected(rejected),
-                Err(failure) => ImportLineOutcome::Stopped(failure),
-            },
+            Err(failure) => ImportLineOutcome::of_failure(line.login_name, failure),
+        }
+    }
+
+    /// Like [`import`](Self::import) with `update`, for a line that has an id exactly if its account exists. So a new one
+    /// needs no lookup, and never changes an account that has its name.
+    pub(super) async fn import_known(&self, line: ParsedAccount) -> ImportLineOutcome {
+        if line.id.is_some() {
+            return self.import(line).await;
+        }
+        match self.send_new(&line).await {
+            Ok(account) => {
+                let object = ObjectImportResult {
+                    effect: ObjectImportEffect::Created,
+                    name: account.login_name,
+                    fields: fields_of_new(&line),
+                    attributes: Vec::new(),
+                    content: 0,
+                    warnings: account.warnings,
+                };
+                ImportLineOutcome::Done(object, Box::new(line), Vec::new())
+            }
+            Err(error) => ImportLineOutcome::of_failure(line.login_name, error.into()),
         }
     }
 
@@ -218,6 +244,21 @@ impl AccountImporter {
         }
     }
 
+    /// Creates the account of a line, together with its second factors and links.
+    async fn send_new(&self, line: &ParsedAccount) -> Result<Account, Error> {
+        let new = new_account(line);
+        match &line.credentials {
+            Some(it) => {
+                self.paced(
+                    line,
+                    self.client.create_with_credentials(new, it.values.clone()),
+                )
+                .await
+            }
+            None => self.paced(line, self.client.create_account(new)).await,
+        }
+    }
+
     async fn create(&self, line: &ParsedAccount) -> Result<AccountImportResult, CommandFailure> {
         if self.last_existed.load(Ordering::Relaxed) {
             let name = AccountName::Login(line.login_name.clone());
@@ -228,10 +269,7 @@ impl AccountImporter {
             }
             self.last_existed.store(false, Ordering::Relaxed);
         }
-        let rejected = match self
-            .paced(line, self.client.create_account(new_account(line)))
-            .await
-        {
+        let rejected = match self.send_new(line).await {
             Ok(account) => return Ok((ObjectImportEffect::Created, fields_of_new(line), account)),
             Err(Error::Rejected(rejected)) if rejected.reason == Reason::LoginNameTaken => rejected,
             Err(error) => return Err(error.into()),
@@ -264,11 +302,34 @@ impl AccountImporter {
                 Some(account) if self.kind_differs(&account, line) => {
                     return Err(other_kind(&account));
                 }
-                Some(account) => {
+                Some(mut account) => {
                     let difference = AccountDiff::of(self.schema, &account, line);
-                    let fields = difference.fields();
-                    if fields.is_empty() {
-                        return Ok((ObjectImportEffect::Unchanged, fields, account));
+                    let mut fields = difference.fields();
+                    let is_same = fields.is_empty();
+                    // Factors come first, so that a new password never works without them.
+                    if let Some(credentials) = line
+                        .credentials
+                        .as_ref()
+                        .filter(|it| it.replace || !has_factor(self.schema, &account))
+                    {
+                        fields.push("credentials".to_owned());
+                        if !self.client.is_dry_run() {
+                            account = self
+                                .client
+                                .import_credentials(
+                                    &AccountName::meant_by(&account.id),
+                                    credentials.values.clone(),
+                                )
+                                .await?;
+                        }
+                    }
+                    if is_same {
+                        let effect = if fields.is_empty() {
+                            ObjectImportEffect::Unchanged
+                        } else {
+                            ObjectImportEffect::Updated
+                        };
+                        return Ok((effect, fields, account));
                     }
                     let changed = self.client.update_account(difference.change(&account));
                     (
@@ -279,9 +340,7 @@ impl AccountImporter {
                 }
                 None => {
                     check_new_account(line)?;
-                    let created = self
-                        .paced(line, self.client.create_account(new_account(line)))
-                        .await;
+                    let created = self.send_new(line).await;
                     (created, ObjectImportEffect::Created, fields_of_new(line))
                 }
             };
@@ -384,15 +443,16 @@ fn check_new_account(line: &ParsedAccount) -> Result<(), CommandFailure> {
         let why = "the line has neither an id nor a login_name";
         return Err(CommandFailure::check_failed(Cause::InvalidLine, why));
     }
-    let why = match (line.id, line.new_real_name()) {
+    let why = match (line.id, line.stated_real_name()) {
         (Some(id), _) if line.login_name.is_empty() => {
             format!("there is no account {id}, and the line has no login_name to make one")
         }
-        (_, None) => format!(
+        // Without a name and a password, the line is more likely a change with a mistyped login name.
+        (_, None) if line.password.is_none() && line.password_hash.is_none() => format!(
             "there is no account with the login name `{}`, and the line has no real_name to make one",
             line.login_name
         ),
-        (_, Some(_)) => return Ok(()),
+        (_, _) => return Ok(()),
     };
     Err(CommandFailure::check_failed(
         Cause::Reason(Reason::AccountNotFound),
@@ -436,14 +496,15 @@ fn fields_of_new(line: &ParsedAccount) -> Vec<String> {
     let names = ["login_name", "real_name"].into_iter().chain(attributes);
     let names = names
         .chain(number)
-        .chain(has_password.then_some("password"));
+        .chain(has_password.then_some("password"))
+        .chain(line.credentials.as_ref().map(|_| "credentials"));
     names.map(str::to_owned).collect()
 }
 
 fn new_account(line: &ParsedAccount) -> NewAccount {
     NewAccount {
         login_name: line.login_name.clone(),
-        real_name: line.new_real_name().unwrap_or_default(),
+        real_name: line.new_real_name(),
         service: line.is_new_service(),
         attributes: line.attributes.clone(),
         assign_posix_number: line.assign_posix_number,

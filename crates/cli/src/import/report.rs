@@ -4,7 +4,7 @@ use std::{fmt, io::Write as _, time::Instant};
 
 use indicatif::{ProgressBar, ProgressStyle};
 use quorid_api::AccountName;
-use quorid_formats::entries::IgnoredLdifItemCounts;
+use quorid_formats::{entries::IgnoredLdifItemCounts, without_hashes};
 use serde::Serialize;
 use serde_json::{Value, json};
 
@@ -94,6 +94,8 @@ pub(super) struct ImportProgressReporter {
     /// run.
     ledger: Option<DryRunCreatedObjects>,
     last_line: u64,
+    /// End of each message about a line, which names its file if the source has several.
+    pub(super) place: String,
     /// Output for the rejected lines of the import. None for standard error.
     file: Option<CliOutputDestination>,
 }
@@ -124,6 +126,7 @@ impl ImportProgressReporter {
             only_groups: false,
             ledger,
             last_line: 0,
+            place: String::new(),
             file,
         })
     }
@@ -185,6 +188,11 @@ impl ImportProgressReporter {
             false => planned_text(self.unit, position.line, &object),
         };
         self.progress.suspend(|| self.show(&text))
+    }
+
+    /// Counts a line that needs no request.
+    pub(super) fn unchanged(&mut self, position: FilePosition) {
+        self.count(position, ObjectImportEffect::Unchanged);
     }
 
     fn count(&mut self, position: FilePosition, effect: ObjectImportEffect) {
@@ -250,6 +258,12 @@ impl ImportProgressReporter {
         position: FilePosition,
         line: &RejectedLineWithReason,
     ) -> Result<(), CommandFailure> {
+        // With shifted columns, any value may be a hash.
+        let line = &RejectedLineWithReason {
+            login_name: without_hashes(&line.login_name),
+            cause: line.cause.clone(),
+            message: without_hashes(&line.message) + &self.place,
+        };
         if let Some(file) = &mut self.file {
             return file.add(&csv_line(&[
                 position.line.to_string().as_str(),

@@ -100,6 +100,14 @@ impl CliTestCluster {
         serde_json::from_str(&json).expect("JSON")
     }
 
+    /// Names of all groups of an account, sorted.
+    pub(crate) fn groups_of(&self, login_name: &str) -> Vec<String> {
+        let groups = self.lookup(login_name)["groups"].take();
+        let mut groups: Vec<String> = serde_json::from_value(groups).expect("names");
+        groups.sort();
+        groups
+    }
+
     /// Deletes an account and then erases it, so that it cannot be restored.
     pub(crate) fn erase(&self, login_name: &str) {
         self.succeed(&["delete", login_name]);

@@ -7,6 +7,7 @@ use crate::account_invitation::InvitationStep;
 use crate::definition::AttributeProperties;
 use crate::delivery::Control;
 use crate::edit::{AttributeEdit, EditAction};
+use crate::factor::ImportedAccount;
 use crate::model::Revision;
 use crate::provider::Step;
 use crate::revocation::{HolderName, HolderRevocation};
@@ -200,6 +201,21 @@ impl Command {
                 }
             }
             Operation::ReportDeliveries(it) => hash.tag(45).number(it.after.0),
+            Operation::Import(import) => {
+                match &import.account {
+                    ImportedAccount::New {
+                        edits, verifier, ..
+                    } => hash.tag(47).edits(edits).flag(verifier.is_some()),
+                    ImportedAccount::Existing(account) => hash.tag(48).selector(account),
+                };
+                hash.each(&import.credentials.factors, |hash, it| {
+                    hash.bytes(it.digest.as_bytes())
+                })
+                .each(&import.credentials.links, |hash, it| hash.text(&it.key()))
+                .each(&import.credentials.unlinked, |hash, it| {
+                    hash.bytes(it.as_bytes())
+                })
+            }
             Operation::Provider(step) => hash.tag(46).provider_step(step),
             Operation::RaiseLevel { to } => hash.tag(12).bytes(to.0.to_be_bytes()),
         };

@@ -275,7 +275,7 @@ impl<'v, V: StateView> Scope<'v, V> {
     fn user_name(&self, person: &DirectoryObject) -> String {
         match Subject::chosen_by(self.app) {
             Subject::Mail => Subject::Mail.of(person).unwrap_or_default(),
-            Subject::Id | Subject::LoginName => person.login_name().to_owned(),
+            Subject::Id | Subject::LoginName | Subject::Former => person.login_name().to_owned(),
         }
     }
 

@@ -245,7 +245,7 @@ fn is_lasting(kind: SecondFactorKind) -> bool {
     kind != SecondFactorKind::RecoveryCode
 }
 
-fn lasting_kinds<'a>(
+pub(super) fn lasting_kinds<'a>(
     tokens: impl IntoIterator<Item = &'a AccountToken>,
 ) -> BTreeSet<SecondFactorKind> {
     let kinds = tokens.into_iter().filter_map(AccountToken::second_factor);
@@ -291,7 +291,7 @@ impl SecondFactorChanges {
 }
 
 /// Describes added or removed factors for the history. One entry stands for all recovery codes.
-fn history(factors: &[AccountToken], created: bool) -> Vec<TokenEffect> {
+pub(super) fn history(factors: &[AccountToken], created: bool) -> Vec<TokenEffect> {
     let lasts = |token: &&AccountToken| token.second_factor().is_some_and(is_lasting);
     let recovery_code = factors.iter().find(|token| !lasts(token));
     let listed = factors.iter().filter(lasts).chain(recovery_code);

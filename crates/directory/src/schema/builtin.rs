@@ -152,6 +152,12 @@ pub const PROVIDER_LINK: AttributeNumber = AttributeNumber(68);
 pub const FOLLOWS_CLAIM: AttributeNumber = AttributeNumber(69);
 /// Number of the attribute for the subjects at providers whose tokens replace a service's client secret.
 pub const WORKLOAD: AttributeNumber = AttributeNumber(70);
+/// Number of the attribute for the `sub` that a person had at an earlier identity server.
+pub const FORMER_SUBJECT: AttributeNumber = AttributeNumber(71);
+/// Number of the attribute for the file or the migration that owns an object.
+pub const MANAGED_BY: AttributeNumber = AttributeNumber(72);
+/// Number of the attribute by which a migration notices what has changed at its source.
+pub const MIGRATED_STATE: AttributeNumber = AttributeNumber(73);
 
 /// The built-in attributes, in the order of their numbers.
 pub(super) fn rows() -> Vec<SchemaAttribute> {
@@ -429,7 +435,26 @@ pub(super) fn rows() -> Vec<SchemaAttribute> {
             ..of_providers(69, "follows_claim", Oauth(OauthSyntax::ProviderClaim), 16)
         },
         of_providers(70, "workload", Oauth(OauthSyntax::Workload), 16),
+        SchemaAttribute {
+            unique: true,
+            ..of_imports(71, "former_subject", 255)
+        },
+        SchemaAttribute {
+            kinds: ObjectKind::ALL,
+            ..of_imports(72, "managed_by", 128)
+        },
+        of_imports(73, "migrated_state", 64),
     ]
+}
+
+/// An attribute that says where an object comes from. Only staff read it.
+fn of_imports(number: u32, name: &'static str, bytes_max: usize) -> SchemaAttribute {
+    SchemaAttribute {
+        kinds: ObjectKind::PERSONS,
+        level: FeatureLevel::IMPORTS,
+        read_by: ReadAccess::Staff,
+        ..operators(number, name, AttributeSyntax::Line { bytes_max })
+    }
 }
 
 /// An attribute that decides who gets in by a provider. Only staff read it.

@@ -165,7 +165,10 @@ impl OauthSyntax {
                 Ok(text.to_owned())
             }
             Self::Subject => {
-                shape(Subject::parse(text).is_some(), "id, mail or login_name")?;
+                shape(
+                    Subject::parse(text).is_some(),
+                    "id, mail, login_name or former_subject",
+                )?;
                 Ok(text.to_owned())
             }
             Self::ClientId => {

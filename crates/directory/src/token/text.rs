@@ -8,6 +8,7 @@ use sha2::{Digest as _, Sha256};
 use zeroize::Zeroizing;
 
 use super::{TokenId, TokenSecretDigest};
+use crate::id::ObjectId;
 
 const PREFIX: &str = "quorid_";
 const SECRET_BYTES: usize = 32;
@@ -61,6 +62,32 @@ pub struct PresentedToken {
 }
 
 impl PresentedToken {
+    /// Shortest client secret that an operator may choose. Its digest is fast to compute, so it must be hard to guess.
+    pub const CHOSEN_CHARS_MIN: usize = 32;
+
+    /// Whether an operator may choose this text as a client secret.
+    pub fn can_be_chosen(secret: &str) -> bool {
+        (Self::CHOSEN_CHARS_MIN..=512).contains(&secret.len())
+            && secret.bytes().all(|it| it.is_ascii_graphic())
+    }
+
+    /// The token that stores a client secret which an operator has chosen for an app. `None` if the text cannot be one.
+    pub fn chosen(app: &ObjectId, secret: &str) -> Option<Self> {
+        let derive = |purpose: &str| {
+            Sha256::new_with_prefix(purpose)
+                .chain_update(app.as_bytes())
+                .chain_update(secret)
+                .finalize()
+        };
+        Self::can_be_chosen(secret).then(|| {
+            let id = derive("chosen id");
+            Self {
+                id: TokenId::from_bytes(std::array::from_fn(|at| id[at])),
+                digest: TokenSecretDigest::from_bytes(derive("chosen secret").into()),
+            }
+        })
+    }
+
     /// Parses the text of a token. Returns `None` if it is incomplete or its checksum is wrong.
     pub fn parse(text: &str) -> Option<Self> {
         let (id, encoded) = text.strip_prefix(PREFIX)?.split_once('_')?;

@@ -54,6 +54,11 @@ impl PasskeyAssertion {
     pub fn user(&self) -> Option<[u8; 16]> {
         self.user_handle.as_slice().try_into().ok()
     }
+
+    /// The user handle as text. For an imported passkey, it is the person's id at the earlier server.
+    pub fn former_user(&self) -> Option<&str> {
+        str::from_utf8(&self.user_handle).ok()
+    }
 }
 
 /// The browser's response to a registration challenge.
@@ -71,13 +76,7 @@ impl RegistrationResponse {
         let authenticator_data = CborMap::decode(&object)
             .and_then(|[object]| Some(object.bytes(&Value::Text("authData".into()))?.to_vec()))
             .ok_or(PasskeyError::MalformedResponse("attestation object"))?;
-        // Unknown transports are kept, because browsers add new ones. The limits bound the size of the stored record.
-        let mut transports = fields.transports.unwrap_or_default();
-        transports.retain(|name| {
-            let is_allowed = |c: char| c.is_ascii_alphanumeric() || c == '-';
-            (1..=TRANSPORT_BYTES_MAX).contains(&name.len()) && name.chars().all(is_allowed)
-        });
-        transports.truncate(TRANSPORTS_MAX);
+        let transports = storable_transports(fields.transports.unwrap_or_default());
         Ok(Self {
             id,
             client_data: decode(&fields.client_data, "client data")?,
@@ -85,6 +84,16 @@ impl RegistrationResponse {
             transports,
         })
     }
+}
+
+/// Unknown transports are kept, because browsers add new ones. The limits bound the size of the stored record.
+pub(super) fn storable_transports(mut transports: Vec<String>) -> Vec<String> {
+    transports.retain(|name| {
+        let is_allowed = |c: char| c.is_ascii_alphanumeric() || c == '-';
+        (1..=TRANSPORT_BYTES_MAX).contains(&name.len()) && name.chars().all(is_allowed)
+    });
+    transports.truncate(TRANSPORTS_MAX);
+    transports
 }
 
 /// The browser's statement of what was requested, and by which page (WebAuthn, section 5.8.1).

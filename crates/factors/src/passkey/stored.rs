@@ -13,16 +13,19 @@
 //! | 1 | algorithm: 1 for ES256, 2 for Ed25519, 3 for RS256 |
 //! | field | ES256: uncompressed SEC 1 point. Ed25519: public key. RS256: big-endian modulus |
 //! | field | RS256 only: big-endian exponent |
+//!
+//! Version 2 is for imported passkeys. Its user handle is a field. The byte after it is 3, or 4 if the passkey is only a
+//! second factor: other servers do not export the backup eligibility.
 
 use super::{public_key::PasskeyPublicKey, read_array, read_field};
 
-const VERSION: u8 = 1;
 const RECORD_BYTES_MAX: usize = 4096;
 
 /// Decoded form of [`RegisteredPasskey::stored`](super::RegisteredPasskey::stored).
 pub(super) struct StoredPasskey {
-    pub(super) owner: [u8; 16],
-    pub(super) is_backup_eligible: bool,
+    pub(super) user_handle: Vec<u8>,
+    /// `None` for an imported passkey.
+    pub(super) is_backup_eligible: Option<bool>,
     /// Whether the passkey is only a second factor, and never replaces the password.
     pub(super) needs_password: bool,
     pub(super) id: Vec<u8>,
@@ -33,9 +36,16 @@ pub(super) struct StoredPasskey {
 
 impl StoredPasskey {
     pub(super) fn encode(&self) -> Vec<u8> {
-        let mut record = vec![VERSION];
-        record.extend(self.owner);
-        record.push(u8::from(self.is_backup_eligible) | u8::from(self.needs_password) << 1);
+        let mut record = Vec::new();
+        if let Some(is_backup_eligible) = self.is_backup_eligible {
+            record.push(1);
+            record.extend(&self.user_handle);
+            record.push(u8::from(is_backup_eligible) | u8::from(self.needs_password) << 1);
+        } else {
+            record.push(2);
+            write_field(&mut record, &self.user_handle);
+            record.push(3 + u8::from(self.needs_password));
+        }
         write_field(&mut record, &self.id);
         write_field(&mut record, self.transports.join(",").as_bytes());
         let (algorithm, parts): (u8, &[&[u8]]) = match &self.public_key {
@@ -56,14 +66,18 @@ impl StoredPasskey {
 
     pub(super) fn decode(mut record: &[u8]) -> Option<Self> {
         let rest = &mut record;
-        if read_array(rest)? != [VERSION] {
-            return None;
-        }
-        let owner = read_array(rest)?;
-        let (is_backup_eligible, needs_password) = match read_array(rest)? {
-            [0] => (false, false),
-            [1] => (true, false),
-            [2] => (false, true),
+        let [version] = read_array(rest)?;
+        let user_handle = if version == 1 {
+            rest.split_off(..16)?
+        } else {
+            read_field(rest)?
+        };
+        let (is_backup_eligible, needs_password) = match (version, read_array(rest)?) {
+            (1, [0]) => (Some(false), false),
+            (1, [1]) => (Some(true), false),
+            (1, [2]) => (Some(false), true),
+            (2, [3]) => (None, false),
+            (2, [4]) => (None, true),
             _ => return None,
         };
         let id = read_field(rest)?.to_vec();
@@ -78,7 +92,7 @@ impl StoredPasskey {
             _ => return None,
         };
         rest.is_empty().then(|| Self {
-            owner,
+            user_handle: user_handle.to_vec(),
             is_backup_eligible,
             needs_password,
             id,

@@ -7,7 +7,7 @@ use quorid_api::Attribute;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    account::ParsedAccount,
+    account::{Credentials, ParsedAccount},
     lines::{ImportReadError, InvalidImportLine, ParsedImportLine},
 };
 
@@ -114,6 +114,7 @@ struct EncodedAccount {
     password: Option<String>,
     password_hash: Option<String>,
     replaces_password: bool,
+    totp_seed: Option<Vec<u8>>,
     groups: Vec<String>,
     left_out: Vec<String>,
 }
@@ -149,6 +150,7 @@ impl From<ParsedAccount> for EncodedAccount {
         let attributes = it.attributes.into_iter();
         Self {
             id: it.id.map(uuid::Uuid::into_bytes),
+            totp_seed: it.credentials.map(|it| it.values.totp_seed),
             attributes: attributes.map(|it| (it.name, it.values)).collect(),
             login_name: it.login_name,
             real_name: it.real_name,
@@ -168,6 +170,8 @@ impl From<EncodedAccount> for ParsedAccount {
         let attributes = it.attributes.into_iter();
         Self {
             id: it.id.map(uuid::Uuid::from_bytes),
+            credentials: it.totp_seed.map(Credentials::of_seed),
+            cleared: Vec::new(),
             attributes: attributes
                 .map(|(name, values)| Attribute { name, values })
                 .collect(),
@@ -192,6 +196,8 @@ mod tests {
         let text = |field: &str| format!("{field} \"{number}\"");
         let account = ParsedAccount {
             id: Some(uuid::Uuid::from_u128(number.into())),
+            credentials: Some(Credentials::of_seed(vec![7; 20])),
+            cleared: Vec::new(),
             login_name: text("login"),
             real_name: Some(text("real")),
             service: Some(number.is_multiple_of(2)),

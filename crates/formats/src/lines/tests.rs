@@ -193,7 +193,6 @@ fn invalid_csv_header_is_refused() {
             "login_name,floor,real_name\n",
             "column not recognised: `floor`",
         ),
-        ("login_name\n", "`real_name` is missing"),
         ("real_name,password\n", "`login_name` is missing"),
         ("login_name,real_name,login_name\n", "twice"),
         ("login_name,\"real_name\n", "never closed"),
@@ -277,7 +276,7 @@ fn json_lines_of_an_export_are_read() {
 fn invalid_json_lines_are_reported_and_skipped() {
     let long = format!("{{\"login_name\":\"{}\"}}", "x".repeat(70_000));
     let text = format!(
-        "{{\"login_name\":\"ana\"}}\n{{\"login_name\":\"bo\",\"real_name\":\"Bo\",\"floor\":1}}\n\
+        "{{\"login_name\":\"ana\",\"real_name\":[\"A\",\"B\"]}}\n{{\"login_name\":\"bo\",\"real_name\":\"Bo\",\"floor\":1}}\n\
          {{\"login_name\":\"cy\"\n[]\nnonsense\n{long}\n{{\"login_name\":\"eve\",\"real_name\":\"Eve\"}}\n"
     );
     let lines = read(AccountFileFormat::Jsonl, text.as_bytes());
@@ -385,7 +384,7 @@ fn mapped_columns_and_keys_provide_their_fields() {
         .unwrap();
         let mut line = lines.next().unwrap().unwrap().content.unwrap();
         assert_eq!(line.login_name, "ana");
-        assert_eq!(line.new_real_name().as_deref(), Some("Ana Lima"));
+        assert_eq!(line.new_real_name(), "Ana Lima");
         line.attributes.sort_by(|a, b| a.name.cmp(&b.name));
         let attributes: Vec<_> = line
             .attributes

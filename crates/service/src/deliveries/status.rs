@@ -25,6 +25,8 @@ pub struct Status {
     pub app: String,
     /// The receiver's URL.
     pub address: String,
+    /// Fingerprint of its secret. Only [`Deliveries::list`] sets it.
+    pub secret_fingerprint: String,
     /// The app's `scim_adopts`.
     pub adopts: bool,
     /// The app's `scim_deletes`.
@@ -157,7 +159,14 @@ impl Deliveries<'_> {
             .iter()
             .filter(|it| app.is_none_or(|app| app == it.app.id))
         {
-            all.push(it.status(app.map_or(0, |_| FAILED_MAX))?);
+            let target = self.target(it)?.ok();
+            let secret = target.as_ref().and_then(|it| it.secrets.first());
+            all.push(Status {
+                secret_fingerprint: secret
+                    .map(|(it, _)| crate::secret_fingerprint(it.as_bytes()))
+                    .unwrap_or_default(),
+                ..it.status(app.map_or(0, |_| FAILED_MAX))?
+            });
         }
         all.sort_by(|a, b| a.app.cmp(&b.app));
         AtRevision::read_from(&view, all)
@@ -205,6 +214,7 @@ impl ReceiverView {
             id: receiver.id,
             app: self.app.login_name().to_owned(),
             address: self.app.text(receiver.id.protocol.address()).to_owned(),
+            secret_fingerprint: String::new(),
             adopts: self.app.text(SCIM_ADOPTS) == "true",
             deletes: self.app.text(SCIM_DELETES) == "true",
             state: self.stopped().or(first).unwrap_or(State::Current),

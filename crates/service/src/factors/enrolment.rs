@@ -5,7 +5,7 @@ use quorid_directory::{
     SecondFactorKind, StateView as _, TokenId, TokenLabel, TokenSecretDigest, check_factor_change,
     has_second_factor,
 };
-use quorid_factors::{PasskeyChallenge, PasskeyOwner, RecoveryCode, TotpSeed};
+use quorid_factors::{PasskeyChallenge, PasskeyOwner, RecoveryCode, RegisteredPasskey, TotpSeed};
 use zeroize::Zeroizing;
 
 use super::{
@@ -66,8 +66,7 @@ impl Factors<'_> {
 
     fn open_seed(self, user: &SessionUser, sealed: &str) -> Result<TotpSeed, SecondFactorError> {
         let seed = self.open_enrolment(SecondFactorStep::TotpEnrolment, user, sealed)?;
-        let seed = seed.as_slice().try_into();
-        Ok(TotpSeed::new(seed.or(Err(SecondFactorError::Expired))?))
+        TotpSeed::from_bytes(&seed).ok_or(SecondFactorError::Expired)
     }
 
     fn open_enrolment(
@@ -95,20 +94,24 @@ impl Factors<'_> {
         let seed = self.open_seed(user, sealed)?;
         let step = seed.matching_step(code, self.service.clock.now().0);
         let step = step.ok_or(SecondFactorError::WrongCode)?;
+        let mut factor = self.totp_factor(&seed)?;
+        factor.credential.next_step = step + 1;
+        factor.credential.is_unconfirmed = self.lacks_receipt(user, receipt)?;
+        self.add_factor(caller, user, Some(factor)).await
+    }
+
+    pub(super) fn totp_factor(self, seed: &TotpSeed) -> Result<NewSecondFactor, SecondFactorError> {
         let secret = &self.issuer()?.secret;
-        let factor = NewSecondFactor {
+        Ok(NewSecondFactor {
             id: TokenId::from_bytes(self.service.random_bytes()),
             kind: SecondFactorKind::Totp,
             label: TokenLabel::default(),
             digest: TokenSecretDigest::from_bytes(*secret.derive(TOTP_SEED, seed.expose())),
             credential: FactorCredential {
                 verifier: secret.wrap(TOTP_SEED, self.service.random_bytes(), seed.expose()),
-                next_step: step + 1,
-                is_unconfirmed: self.lacks_receipt(user, receipt)?,
                 ..FactorCredential::default()
             },
-        };
-        self.add_factor(caller, user, Some(factor)).await
+        })
     }
 
     /// Creates the request to a browser to make a passkey for the person. Also returns the address at which it works.
@@ -168,7 +171,17 @@ impl Factors<'_> {
     ) -> Result<NewSecondFactor, SecondFactorError> {
         let sso = self.issuer()?;
         let passkey = sso.relying_party()?.finish_registration(state, response)?;
-        Ok(NewSecondFactor {
+        let mut factor = self.passkey_factor(passkey, label);
+        factor.credential.is_unconfirmed = is_unconfirmed;
+        Ok(factor)
+    }
+
+    pub(super) fn passkey_factor(
+        self,
+        passkey: RegisteredPasskey,
+        label: TokenLabel,
+    ) -> NewSecondFactor {
+        NewSecondFactor {
             id: TokenId::from_bytes(self.service.random_bytes()),
             kind: SecondFactorKind::Passkey,
             label,
@@ -177,10 +190,9 @@ impl Factors<'_> {
                 verifier: passkey.stored,
                 sign_count: passkey.sign_count,
                 is_synced: passkey.is_synced,
-                is_unconfirmed,
                 ..FactorCredential::default()
             },
-        })
+        }
     }
 
     /// Whether a new factor must be marked as added without a password link.

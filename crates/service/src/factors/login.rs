@@ -13,6 +13,7 @@ use zeroize::Zeroizing;
 use super::{
     Factors, SecondFactorError,
     enrolment::TOTP_SEED,
+    import::passkey_owner,
     sealed::{SecondFactorStep, SecondFactorStepState},
 };
 use crate::{Caller, LoginWay, ReadConsistency, ServiceError};
@@ -334,12 +335,10 @@ impl Factors<'_> {
         browser: &BrowserStateAtLogin,
     ) -> Result<NewBrowserSession, SecondFactorError> {
         let assertion = PasskeyAssertion::parse(response)?;
-        let account = assertion.user().map(ObjectId::from_bytes);
-        let account = account.ok_or(SecondFactorError::UnknownPasskey)?;
         self.service.read_barrier(caller).await?;
-        let found = self.service.node.read()?.object(&account)?;
-        let found = found.filter(|it| it.kind.is_account());
+        let found = passkey_owner(&self.service.node.read()?, &assertion)?;
         let person = found.ok_or(SecondFactorError::UnknownPasskey)?;
+        let account = person.id;
         let (logins, way) = (self.service.logins(), LoginWay::Passkey);
         let bar = person.bar(self.service.clock.now());
         if let Some(bar) = bar.filter(|_| !self.service.may_log_in(&person)) {
@@ -429,7 +428,7 @@ impl Factors<'_> {
             return Err(ServiceError::rejected(locked, self.service.node.applied()).into());
         }
         let seed = self.issuer()?.decrypt(TOTP_SEED, encrypted);
-        let seed = seed.and_then(|seed| Some(TotpSeed::new(seed.as_slice().try_into().ok()?)));
+        let seed = seed.and_then(|seed| TotpSeed::from_bytes(&seed));
         let seed = seed.ok_or(SecondFactorError::SeedLost)?;
         if let Some(step) = seed.matching_step(code, now.0) {
             return Ok(proof(app, step));

@@ -66,6 +66,8 @@ pub struct Status {
     pub state: State,
     /// The redirect URI to register there.
     pub redirect_uri: String,
+    /// Fingerprint of its secret; empty if there is none, or if this server cannot decrypt it.
+    pub secret_fingerprint: String,
     /// Number of linked accounts, deleted ones included, up to [`LINKS_MAX`](Self::LINKS_MAX).
     pub links: usize,
 }
@@ -185,7 +187,15 @@ impl Providers<'_> {
 
     fn status(self, provider: Provider) -> Result<Status, Error> {
         let prefix = Link::prefix(&provider.account);
+        let encrypted = provider
+            .secret
+            .as_ref()
+            .and_then(|it| it.credential.as_ref());
+        let secret = encrypted.and_then(|it| self.issuer().ok()?.decrypt(SECRET, &it.verifier));
         Ok(Status {
+            secret_fingerprint: secret
+                .map(|it| crate::secret_fingerprint(&it))
+                .unwrap_or_default(),
             id: provider.account.id,
             state: self.state(&provider),
             redirect_uri: self
@@ -203,6 +213,12 @@ impl Providers<'_> {
 }
 
 /// The error does not contain the secret.
+/// Checks completed settings as far as that needs neither the directory nor the provider.
+pub fn check_settings(settings: &Settings) -> Result<(), Error> {
+    edits(settings)?;
+    Ok(settings.check()?)
+}
+
 fn check_secret(settings: &Settings, secret: &str, is_stored: bool) -> Result<(), Error> {
     match (settings.client_id.is_empty(), secret.is_empty()) {
         (false, true) if !is_stored => invalid("the client secret is missing"),

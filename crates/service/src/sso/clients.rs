@@ -102,15 +102,27 @@ impl Sso<'_> {
         let wrong = || GrantError::WrongSecret {
             app: app.login_name.clone(),
         };
-        let presented = PresentedToken::parse(secret).ok_or_else(wrong)?;
-        let good = self.service.valid_token(
-            &self.service.node.read()?,
-            &presented,
-            TokenPurpose::ClientSecret,
-        )?;
-        let Some(token) = good.filter(|it| it.account == app.id) else {
-            // OAuth has one error for every wrong client secret, whether or not its sender must wait.
-            Box::pin(self.service.refuse_token(caller, &presented)).await;
+        let find = |presented: Option<PresentedToken>| -> Result<_, ServiceError> {
+            let Some(presented) = presented else {
+                return Ok(None);
+            };
+            let good = self.service.valid_token(
+                &self.service.node.read()?,
+                &presented,
+                TokenPurpose::ClientSecret,
+            )?;
+            Ok(good.filter(|it| it.account == app.id))
+        };
+        let generated = PresentedToken::parse(secret);
+        let good = match find(generated)? {
+            None => find(PresentedToken::chosen(&app.id, secret))?,
+            found => found,
+        };
+        let Some(token) = good else {
+            if let Some(presented) = &generated {
+                // OAuth has one error for every wrong client secret, whether or not its sender must wait.
+                Box::pin(self.service.refuse_token(caller, presented)).await;
+            }
             return Err(wrong());
         };
         self.service.token_used(caller, &token, &app.account)?;

@@ -58,7 +58,7 @@ impl Sso<'_> {
         // A deleted account has no name or address any more. The app then goes by the session.
         let subject = match app.as_ref().map(Subject::chosen_by).unwrap_or_default() {
             Subject::Id => Some(notice.account.to_string()),
-            chosen @ (Subject::Mail | Subject::LoginName) => {
+            chosen @ (Subject::Mail | Subject::LoginName | Subject::Former) => {
                 view.object(&notice.account)?.and_then(|it| chosen.of(&it))
             }
         };

@@ -110,6 +110,7 @@ impl DirectoryModelFromCommittedLog {
             | Asks::ForgetLogoutNotices(_)
             | Asks::AddFactors(_)
             | Asks::AddFirstPasskey(_)
+            | Asks::Import(_)
             | Asks::Provider(_)
             | Asks::RemoveFactors { .. }
             | Asks::Lock { .. }

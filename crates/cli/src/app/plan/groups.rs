@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use quorid_api::{AttributeEdit, Client, Group, GroupName, Read, UpdateGroup};
 use quorid_directory::grant_value;
 
-use super::{ExistingAppUpdateMode, attributes::Stored};
+use super::{ExistingAppUpdateMode, Planned, attributes::Stored};
 use crate::{
     app::{
         record::{API_SCOPE, AppGroups, GRANTS, OPENS_APP, is_client, values},
@@ -42,14 +42,26 @@ impl GroupChanges {
         spec: &ValidatedAppSpec,
         stored: Stored<'_>,
         access: &AppGroups,
+        planned: &Planned,
         client: &Client,
     ) -> CommandResult<Self> {
         let grants = spec.scopes.iter().chain(&spec.roles).flatten();
         let names = spec.groups.iter().flatten();
         let mut named = NamedGroups::new();
         for name in BTreeSet::from_iter(names.chain(grants.flat_map(|it| &it.groups))) {
-            let selector = GroupName::meant_by(name);
-            named.insert(name, client.get_group(&selector, Read::Linearizable).await?);
+            let group = if planned.groups.contains(&name.to_ascii_lowercase()) {
+                // Requests take a name wherever they take an id.
+                Group {
+                    id: name.clone(),
+                    group_name: name.clone(),
+                    ..Group::default()
+                }
+            } else {
+                client
+                    .get_group(&GroupName::meant_by(name), Read::Linearizable)
+                    .await?
+            };
+            named.insert(name, group);
         }
         let mut changes = Self::default();
         changes.compare_access(spec, stored, access, &named);
@@ -128,6 +140,14 @@ impl GroupChanges {
         [groups.then_some("groups"), grants.then_some(GRANTS)]
             .into_iter()
             .flatten()
+    }
+
+    pub(super) fn ids(&self) -> impl Iterator<Item = &String> {
+        self.opened
+            .iter()
+            .chain(&self.closed)
+            .chain(self.granted.keys())
+            .chain(self.revoked.keys())
     }
 
     /// Takes scopes and roles from groups.

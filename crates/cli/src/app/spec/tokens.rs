@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use quorid_directory::{AttributeSyntax, OauthSyntax, Schema, grant_value};
-use serde::{Deserialize as _, Deserializer};
+use serde::{Deserialize as _, Deserializer, Serializer};
 
 use super::{AppSpec, distinct, valid};
 use crate::{
@@ -88,6 +88,14 @@ pub(super) fn claim_table<'de, D: Deserializer<'de>>(
     let table = Option::<BTreeMap<String, String>>::deserialize(file)?;
     let claim = |(name, attribute)| format!("{name}={attribute}");
     Ok(table.map(|table| table.into_iter().map(claim).collect()))
+}
+
+/// The reverse of [`claim_table`].
+pub(super) fn write_claim_table<S: Serializer>(
+    claims: &Option<Vec<String>>,
+    file: S,
+) -> Result<S::Ok, S::Error> {
+    file.collect_map(claims.iter().flatten().filter_map(|it| it.split_once('=')))
 }
 
 fn syntax_of(attribute: &str) -> AttributeSyntax {

@@ -30,7 +30,7 @@ impl CliTestCluster {
     }
 
     /// Logs in with the password and then with a code, in a new browser. The error is the page that refuses the code.
-    pub(super) async fn log_in_with_code(
+    pub(crate) async fn log_in_with_code(
         &self,
         login_name: &str,
         code: &str,

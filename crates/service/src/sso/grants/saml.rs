@@ -114,7 +114,7 @@ impl Sso<'_> {
             .next()
             .map(|_| now_ms + app.id_token_lifetime_ms);
         let format = match Subject::chosen_by(app_account) {
-            Subject::Id => NameFormat::Persistent,
+            Subject::Id | Subject::Former => NameFormat::Persistent,
             Subject::Mail => NameFormat::Mail,
             Subject::LoginName => NameFormat::Unspecified,
         };

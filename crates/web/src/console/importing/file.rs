@@ -83,6 +83,14 @@ impl UploadedImportFile {
                 }
             };
             let login_name = new.login_name.clone();
+            // The password must not work without its second factor.
+            if new.credentials.is_some() {
+                state.rejected.push(refused(
+                    login_name,
+                    "only the command quorid import takes totp_seed",
+                ));
+                continue;
+            }
             let links = ImportedAccountLink::take_all(schema, &mut new);
             let mut remarks = std::mem::take(&mut new.left_out);
             remarks.extend(new.warning().map(str::to_owned));
@@ -110,7 +118,7 @@ impl UploadedImportFile {
 fn request(line: ParsedAccount) -> CreateAccountRequest {
     CreateAccountRequest {
         account: Some(Account {
-            real_name: line.new_real_name().unwrap_or_default(),
+            real_name: line.new_real_name(),
             kind: match line.is_new_service() {
                 true => SERVICE,
                 false => PERSON,

@@ -129,7 +129,8 @@ pub(super) fn form(schema: &Schema, columns: &[ImportColumn]) -> PageForm {
             Some(label) => (AUTOMATIC, label.as_str()),
             None => ("", "choose"),
         };
-        let names = AccountField::all(schema).filter(|it| *it != AccountField::Id);
+        let names = AccountField::all(schema)
+            .filter(|it| ![AccountField::Id, AccountField::TotpSeed].contains(it));
         let names = names.map(|it| (it.name(), it.name()));
         HtmlFormField {
             input: FormInputType::choice([first, (IGNORED, "ignore")].into_iter().chain(names)),

@@ -1,0 +1,106 @@
+//! The files of other servers: htpasswd, Authelia's users, and the JSON objects of Auth0, Okta and Keycloak.
+//!
+//! Each account becomes a JSON object with the usual keys, so `--map` and `--ignore` work as for any other file.
+
+mod authelia;
+mod htpasswd;
+mod objects;
+
+use std::io::BufRead;
+
+use quorid_passwords::{given_hash, is_hash};
+use serde_json::Value;
+
+pub(super) use self::objects::{KEYCLOAK, is_realm, rewrite};
+use crate::{
+    columns::ImportColumnRules,
+    json::{self, JsonObjectMembers},
+    lines::{InvalidImportLine, ParsedImportLine},
+    text::{TextDecodingReader, read_text},
+};
+
+/// Length from which a word may be a hash, and not just the name of its scheme.
+const HASH_CHARS_MIN: usize = 24;
+
+/// A format that has no header.
+#[derive(Clone, Copy)]
+pub(super) enum Kind {
+    Htpasswd,
+    Authelia,
+}
+
+/// An account of such a file, with its line.
+type Entry = (u64, Result<JsonObjectMembers, InvalidImportLine>);
+
+impl Kind {
+    /// Detects the format by the first line with content.
+    pub(super) fn of(input: &mut TextDecodingReader<impl BufRead>) -> Result<Option<Self>, String> {
+        let ahead = input.ahead_until(|it| first_line(it).is_some_and(|it| it.ends_with(b"\n")));
+        let line = first_line(ahead.map_err(|error| error.to_string())?).unwrap_or_default();
+        let line = String::from_utf8_lossy(line);
+        let key = line.split('#').next().unwrap_or_default().trim();
+        Ok(if key.replace(['"', '\''], "") == "users:" {
+            Some(Self::Authelia)
+        } else {
+            htpasswd::is_entry(line.trim()).then_some(Self::Htpasswd)
+        })
+    }
+
+    /// Reads all accounts. People write these files by hand, so they are small.
+    pub(super) fn read(
+        self,
+        input: impl BufRead,
+        columns: &ImportColumnRules<'_>,
+    ) -> Result<Vec<ParsedImportLine>, String> {
+        let text = read_text(input).map_err(|error| error.to_string())?;
+        let entries = match self {
+            Self::Htpasswd => htpasswd::read(&text),
+            Self::Authelia => authelia::read(&text)?,
+        };
+        let count = entries.len();
+        let convert = |(index, (number, members)): (usize, Entry)| {
+            let mut content = members.and_then(|it| json::line(it, columns));
+            if let Ok(account) = &mut content
+                && let Some(Err(why)) = account.password_hash.as_deref().map(given_hash)
+            {
+                account.password_hash = None;
+                account.left_out.push(format!(
+                    "the password was left out, so invite this person: {why}"
+                ));
+            }
+            ParsedImportLine {
+                number,
+                bytes: (text.len() * (index + 1) / count) as u64,
+                content,
+            }
+        };
+        Ok(entries.into_iter().enumerate().map(convert).collect())
+    }
+}
+
+fn first_line(text: &[u8]) -> Option<&[u8]> {
+    let has_content = |line: &&[u8]| !matches!(line.trim_ascii(), [] | [b'#' | b'%', ..] | b"---");
+    text.split_inclusive(|it| *it == b'\n').find(has_content)
+}
+
+fn member(key: &str, value: impl Into<Value>) -> (String, Value) {
+    (key.to_owned(), value.into())
+}
+
+/// Hides the password hashes in a message that quotes a file.
+#[must_use]
+pub fn without_hashes(message: &str) -> String {
+    let is_end = |it: char| it.is_whitespace() || "`'\":;".contains(it);
+    let hide = |part: &str| {
+        let word = part.trim_end_matches(is_end);
+        // A comma separates the parameters of Argon2 into columns, and its salt and digest stand in the last one.
+        let has_digest = word.matches('$').count() >= 2
+            && word.rsplit('$').next().is_some_and(|it| it.len() >= 22);
+        if has_digest || word.len() >= HASH_CHARS_MIN && is_hash(word) {
+            format!("[a hash]{}", &part[word.len()..])
+        } else {
+            part.to_owned()
+        }
+    };
+    message.split_inclusive(is_end).map(hide).collect()
+}

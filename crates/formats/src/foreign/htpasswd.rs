@@ -1,0 +1,51 @@
+//! Files of `htpasswd`: a name and a hash on each line.
+
+use quorid_passwords::is_hash;
+
+use super::{Entry, member};
+use crate::{json::JsonObjectMembers, lines::InvalidImportLine};
+
+/// Whether a line has a name and a hash. One of DES has 13 characters, and names no scheme.
+pub(super) fn is_entry(line: &str) -> bool {
+    let is_des = |hash: &str| {
+        hash.len() == 13
+            && hash
+                .bytes()
+                .all(|it| it.is_ascii_alphanumeric() || b"./".contains(&it))
+    };
+    let mut fields = line.split(':');
+    fields
+        .next()
+        .is_some_and(|name| !name.contains([',', ';', '\t']))
+        && fields.next().is_some_and(|it| is_hash(it) || is_des(it))
+}
+
+pub(super) fn read(text: &str) -> Vec<Entry> {
+    let lines = (1..).zip(
+        text.split_terminator(if text.contains('\n') { '\n' } else { '\r' })
+            .map(str::trim),
+    );
+    let entries = lines.filter(|(_, line)| !line.is_empty() && !line.starts_with('#'));
+    entries
+        .map(|(number, line)| (number, entry(line)))
+        .collect()
+}
+
+fn entry(line: &str) -> Result<JsonObjectMembers, InvalidImportLine> {
+    match line.split(':').collect::<Vec<_>>()[..] {
+        // nginx allows a comment after the hash.
+        [name, hash] | [name, hash, _] => Ok(JsonObjectMembers(vec![
+            member("login_name", name),
+            member("password_hash", hash),
+        ])),
+        // `/etc/shadow` has further fields, of which one says when an account expires.
+        [name, _, ..] => Err(InvalidImportLine::invalid(
+            name,
+            "a line of htpasswd has only a name and a hash; convert this file to CSV",
+        )),
+        [] | [_] => Err(InvalidImportLine::invalid(
+            "",
+            "a line of htpasswd has a colon between name and hash",
+        )),
+    }
+}

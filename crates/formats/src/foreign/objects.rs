@@ -1,0 +1,154 @@
+//! The JSON objects in which Auth0, Okta and Keycloak export a user.
+
+use serde::Deserialize as _;
+use serde_json::{Map, Value};
+
+use super::member;
+use crate::{columns::ImportColumnRules, json::JsonObjectMembers, keycloak};
+
+/// Beginning of each message about a file of Keycloak.
+pub(crate) const KEYCLOAK: &str =
+    "this is an export of Keycloak, which `quorid migrate keycloak` reads whole; ";
+
+/// Keys that only describe Auth0's or Okta's own records.
+const BOOKKEEPING: &str = "_embedded _id _links _tmp_is_unique activated alt_id connection created created_at email_verified \
+    identifiers identities lastLogin lastUpdated last_ip last_login last_password_reset logins_count nickname passwordChanged \
+    password_set_date picture realmId statusChanged tenant transitioningToStatus type updated_at version";
+
+/// Whether a JSON text begins like a realm of Keycloak.
+pub(crate) fn is_realm(ahead: &[u8]) -> bool {
+    let text = String::from_utf8_lossy(ahead);
+    text.contains("\"realm\"") && text.contains("\"accessTokenLifespan\"")
+}
+
+/// Gives the object of another server the usual keys, unless the options name them. Returns the beginning of a message
+/// about unknown keys.
+pub(crate) fn rewrite(
+    JsonObjectMembers(members): &mut JsonObjectMembers,
+    columns: &ImportColumnRules<'_>,
+    left_out: &mut Vec<String>,
+) -> Result<&'static str, String> {
+    let has = |key: &str| members.iter().any(|(it, _)| it == key);
+    let convert = if has("login_name") {
+        return Ok("");
+    } else if has("username")
+        && (has("disableableCredentialTypes") || has("createdTimestamp") && has("credentials"))
+    {
+        return from_keycloak(members, columns, left_out).map(|()| KEYCLOAK);
+    } else if has("user_id") && (has("email_verified") || has("identities"))
+        || has("_id") && has("tenant")
+    {
+        from_auth0
+    } else if has("profile") && has("status") && has("id") {
+        from_okta
+    } else {
+        return Ok("");
+    };
+    let is_named = |key: &str| columns.ignores(key) || !columns.mapped(key).is_empty();
+    let (named, own): (Vec<_>, Vec<_>) = std::mem::take(members)
+        .into_iter()
+        .partition(|(key, _)| is_named(key));
+    let mut own: Map<_, _> = own.into_iter().collect();
+    let converted = convert(&mut own, left_out);
+    own.retain(|key, value| !value.is_null() && !BOOKKEEPING.split(' ').any(|it| it == key));
+    let is_mapped = |key: &str| {
+        named
+            .iter()
+            .any(|(it, _)| columns.mapped(it).iter().any(|it| it.name() == key))
+    };
+    let converted = Vec::from_iter(
+        converted
+            .into_iter()
+            .filter(|(key, value)| !value.is_null() && !is_mapped(key)),
+    );
+    *members = converted.into_iter().chain(named).chain(own).collect();
+    Ok("")
+}
+
+fn from_auth0(user: &mut Map<String, Value>, left_out: &mut Vec<String>) -> Vec<(String, Value)> {
+    let mut take = |key: &str| user.remove(key).filter(|it| !it.is_null());
+    let identifiers = take("identifiers").unwrap_or_default();
+    let listed = identifiers
+        .as_array()
+        .into_iter()
+        .flatten()
+        .find(|it| it["type"] == "email");
+    let mail = take("email").or(listed.map(|it| it["value"].clone()));
+    let is_verified = take("email_verified")
+        .or(listed.map(|it| it["verified"].clone()))
+        .is_some_and(|it| it == true);
+    if mail.is_some() && !is_verified {
+        left_out.push(
+            "the mail address was left out: Auth0 has not verified it; check the login name"
+                .to_owned(),
+        );
+    }
+    let factors = [take("multifactor"), take("mfa_factors")];
+    let has_factor = factors
+        .iter()
+        .flatten()
+        .any(|it| it.as_array().is_none_or(|all| !all.is_empty()));
+    if has_factor {
+        left_out.push("the second factors were left out, and the password, which would work alone; invite this person".to_owned());
+    }
+    let id = take("alt_id").or(take("_id").map(|it| it["$oid"].clone()));
+    let subject =
+        take("user_id").or(id.and_then(|it| Some(format!("auth0|{}", it.as_str()?).into())));
+    vec![
+        member("login_name", take("username").or(mail.clone())),
+        member("mail", mail.filter(|_| is_verified)),
+        member("real_name", take("name")),
+        member("phone", take("phone_number")),
+        member(
+            "password_hash",
+            take("passwordHash").filter(|_| !has_factor),
+        ),
+        member("former_subject", subject),
+    ]
+}
+
+fn from_okta(user: &mut Map<String, Value>, _: &mut Vec<String>) -> Vec<(String, Value)> {
+    // Okta exports no hashes.
+    user.remove("credentials");
+    if let Some(Value::Object(profile)) = user.remove("profile") {
+        for (key, value) in profile {
+            user.entry(key).or_insert(value);
+        }
+    }
+    let phones = ["primaryPhone", "mobilePhone"]
+        .into_iter()
+        .filter_map(|it| user.remove(it))
+        .filter(|it| !it.is_null());
+    vec![
+        member("phone", Vec::from_iter(phones)),
+        member("login_name", user.remove("login")),
+        member("former_subject", user.remove("id")),
+    ]
+}
+
+/// Takes only the password. A person with a second factor gets none, because it would then work alone.
+fn from_keycloak(
+    members: &mut Vec<(String, Value)>,
+    columns: &ImportColumnRules<'_>,
+    left_out: &mut Vec<String>,
+) -> Result<(), String> {
+    let user = keycloak::User::deserialize(Value::from_iter(members.clone()))
+        .map_err(|_| format!("{KEYCLOAK}this user is invalid"))?;
+    if !user.is_person() {
+        return Err(format!("{KEYCLOAK}this user stands for a client"));
+    }
+    if columns.ignores("credentials") {
+        return Ok(());
+    }
+    members.retain(|(key, _)| key != "credentials");
+    match user.password() {
+        Ok(None) => {}
+        Ok(Some(_)) if user.has_factor() => left_out.push(format!(
+            "{KEYCLOAK}the password was left out, with the second factors"
+        )),
+        Ok(Some(keycloak::Password::Hash(hash))) => members.push(member("password_hash", hash)),
+        Ok(Some(keycloak::Password::Clear(text))) => members.push(member("password", text)),
+        Err(why) => left_out.push(why),
+    }
+    Ok(())
+}

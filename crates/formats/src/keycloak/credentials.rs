@@ -1,0 +1,198 @@
+//! Passwords, authenticator apps and passkeys of a user. No message quotes a secret.
+
+use base64::{
+    Engine as _,
+    prelude::{BASE64_STANDARD_NO_PAD, BASE64_URL_SAFE_NO_PAD},
+};
+use quorid_api::proto::ImportedPasskey;
+use quorid_factors::TotpSeed;
+use quorid_passwords::given_hash;
+use serde::Deserialize;
+use serde_json::{Map, Value};
+
+use super::realm::{User, is_placeholder, text};
+
+/// A password of a user.
+pub enum Password {
+    /// A hash that the servers accept.
+    Hash(String),
+    /// The text, which only files that were written by hand have.
+    Clear(String),
+}
+
+/// One credential. Since Keycloak 8, its data is JSON within the texts `secretData` and `credentialData`.
+#[derive(Deserialize)]
+#[serde(from = "Map<String, Value>")]
+pub(super) struct Credential(Map<String, Value>);
+
+impl From<Map<String, Value>> for Credential {
+    fn from(mut all: Map<String, Value>) -> Self {
+        if let Some(value) = all.remove("value") {
+            all.insert("clearValue".to_owned(), value);
+        }
+        if let Some(value) = all.remove("hashedSaltedValue").filter(|it| !it.is_null()) {
+            all.insert("value".to_owned(), value);
+        }
+        for key in ["secretData", "credentialData"] {
+            all.extend(serde_json::from_str::<Map<_, _>>(text(&all, key)).unwrap_or_default());
+        }
+        Self(all)
+    }
+}
+
+impl Credential {
+    pub(super) fn kind(&self) -> &str {
+        self.text("type")
+    }
+
+    fn text(&self, key: &str) -> &str {
+        text(&self.0, key)
+    }
+
+    pub(super) fn number(&self, key: &str) -> u64 {
+        self.0.get(key).and_then(Value::as_u64).unwrap_or_default()
+    }
+
+    /// Decodes either alphabet of base64, with or without padding.
+    fn bytes(&self, key: &str) -> Vec<u8> {
+        let text = self.text(key).trim_end_matches('=');
+        BASE64_STANDARD_NO_PAD
+            .decode(text)
+            .or_else(|_| BASE64_URL_SAFE_NO_PAD.decode(text))
+            .unwrap_or_default()
+    }
+
+    pub(super) fn is_factor(&self) -> bool {
+        !["", "password", "password-history"].contains(&self.kind())
+    }
+
+    fn hash(&self) -> Result<String, String> {
+        let (mut hash, rounds) = (self.bytes("value"), self.number("hashIterations"));
+        let parameter = |name: &str| {
+            self.0
+                .get("additionalParameters")
+                .and_then(|it| it[name][0].as_str())
+                .unwrap_or_default()
+        };
+        let head = match self.text("algorithm") {
+            "bcrypt" => return Ok(self.text("value").to_owned()),
+            "argon2" => {
+                let version = if parameter("version") == "1.0" {
+                    16
+                } else {
+                    19
+                };
+                let [kind, memory, lanes] = ["type", "memory", "parallelism"].map(parameter);
+                format!("$argon2{kind}$v={version}$m={memory},t={rounds},p={lanes}")
+            }
+            name => {
+                let (function, bytes) = match name {
+                    "pbkdf2" => ("sha1", 20),
+                    "pbkdf2-sha256" => ("sha256", 32),
+                    "pbkdf2-sha512" => ("sha512", 64),
+                    _ => return Err(format!("its algorithm `{name}` is not supported")),
+                };
+                // Keycloak has derived 64 bytes with every function. Each further block repeats the work, and proves nothing more.
+                hash.truncate(bytes);
+                format!("$pbkdf2-{function}$i={rounds},l={}", hash.len())
+            }
+        };
+        let [salt, hash] = [self.bytes("salt"), hash].map(|it| BASE64_STANDARD_NO_PAD.encode(it));
+        Ok(format!("{head}${salt}${hash}"))
+    }
+
+    pub(super) fn seed(&self) -> Result<TotpSeed, &'static str> {
+        let is_usual = self.text("subType") != "hotp"
+            && ["HmacSHA1", ""].contains(&self.text("algorithm"))
+            && [6, 0].contains(&self.number("digits"))
+            && [30, 0].contains(&self.number("period"));
+        if !is_usual {
+            return Err("only codes of six digits, 30 s and SHA-1 are supported");
+        }
+        let value = [self.text("value"), self.text("clearValue")]
+            .into_iter()
+            .find(|it| !it.is_empty())
+            .unwrap_or_default();
+        if is_placeholder(value) {
+            return Err("the export does not have its seed");
+        }
+        let seed = if self.text("secretEncoding").eq_ignore_ascii_case("base32") {
+            TotpSeed::parse(value)
+        } else {
+            TotpSeed::from_bytes(value.as_bytes())
+        };
+        seed.ok_or("its seed has not 10 to 64 bytes")
+    }
+
+    /// The passkey of the user with this id, which is its user handle.
+    pub(super) fn passkey(&self, user: &str) -> Result<ImportedPasskey, String> {
+        let transports = self
+            .0
+            .get("transports")
+            .and_then(Value::as_array)
+            .into_iter()
+            .flatten();
+        let passkey = ImportedPasskey {
+            id: self.bytes("credentialId"),
+            public_key: self.bytes("credentialPublicKey"),
+            user_handle: user.as_bytes().to_vec(),
+            transports: transports
+                .filter_map(Value::as_str)
+                .map(str::to_owned)
+                .collect(),
+            sign_count: u32::try_from(self.number("counter")).unwrap_or_default(),
+            passwordless: self.kind() == "webauthn-passwordless",
+            label: self.text("userLabel").to_owned(),
+        };
+        let checked = quorid_factors::ImportedPasskey {
+            id: &passkey.id,
+            public_key: &passkey.public_key,
+            user_handle: &passkey.user_handle,
+            transports: &[],
+            sign_count: 0,
+            is_passwordless: false,
+        };
+        checked.register().map_err(|why| why.to_string())?;
+        Ok(passkey)
+    }
+}
+
+impl User {
+    /// The password. The error is a message that says why it is left out.
+    pub fn password(&self) -> Result<Option<Password>, String> {
+        let left_out =
+            |why: &str| format!("the password was left out, so invite this person: {why}");
+        let Some(credential) = self.credentials.iter().find(|it| it.kind() == "password") else {
+            return self.federation_link.as_ref().map_or(Ok(None), |_| {
+                Err(left_out(
+                    "it is in another directory; see `quorid migrate ldap`",
+                ))
+            });
+        };
+        // Somebody else knows a temporary password, and no login here would ask for a new one.
+        if self
+            .required_actions
+            .iter()
+            .any(|it| it == "UPDATE_PASSWORD")
+            || credential.0.get("temporary") == Some(&true.into())
+        {
+            return Err(left_out("it is temporary"));
+        }
+        if is_placeholder(credential.text("clearValue")) {
+            return Err(left_out("the export does not have it"));
+        }
+        if !credential.text("clearValue").is_empty() {
+            return Ok(Some(Password::Clear(
+                credential.text("clearValue").to_owned(),
+            )));
+        }
+        let hash = credential.hash().map_err(|why| left_out(&why))?;
+        given_hash(&hash).map_err(|why| left_out(&why.to_string()))?;
+        Ok(Some(Password::Hash(hash)))
+    }
+
+    /// Whether the user has a credential besides the password.
+    pub fn has_factor(&self) -> bool {
+        self.credentials.iter().any(Credential::is_factor)
+    }
+}

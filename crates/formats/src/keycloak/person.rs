@@ -1,0 +1,336 @@
+//! A user as an account, and what has changed of it since an earlier migration.
+
+use std::collections::BTreeMap;
+
+use quorid_api::{
+    Attribute,
+    proto::{ImportedCredentials, ImportedLink},
+};
+use quorid_directory::{
+    AttributeNumber, DirectoryLimit, FORMER_SUBJECT, MANAGED_BY, MIGRATED_STATE,
+};
+use serde_json::Value;
+use sha2::{Digest as _, Sha256};
+
+use super::{Password, Site, User};
+use crate::{
+    account::{Credentials, ParsedAccount},
+    columns::{AccountField, ImportColumnRules},
+};
+
+/// Attributes that a person loses here when Keycloak no longer has them.
+const MIRRORED: [&str; 3] = ["given_name", "family_name", "mail"];
+
+/// All that decides how users become accounts.
+pub struct PersonRules {
+    /// The translated realm.
+    pub site: Site,
+    /// The schema, and the options `--map` and `--ignore` for the attributes of users.
+    pub columns: ImportColumnRules<'static>,
+    /// Value of `managed_by`.
+    pub owner: String,
+    /// Whether addresses are taken that Keycloak has not verified.
+    pub trusts_addresses: bool,
+    /// Whether security keys, and whether passkeys without a password, work at the issuer's host.
+    pub passkeys_work: [bool; 2],
+    /// Names of the providers that exist here, by their aliases.
+    pub providers: BTreeMap<String, String>,
+}
+
+/// A user, translated.
+pub struct Person {
+    /// The user's id in Keycloak.
+    pub subject: String,
+    /// The account. Its `left_out` says what the person loses.
+    pub account: ParsedAccount,
+    /// Indexes into [`Site::groups`].
+    pub groups: Vec<usize>,
+    /// Whether the person had a second factor or had to add one, and has none here.
+    pub needs_factor: bool,
+    /// Names of the user's attributes that were not read.
+    pub unread: Vec<String>,
+    is_enabled: bool,
+    credentials: ImportedCredentials,
+}
+
+impl User {
+    /// Whether the user has a security key, and whether a passkey that replaces the password.
+    pub fn passkey_kinds(&self) -> [bool; 2] {
+        ["webauthn", "webauthn-passwordless"]
+            .map(|kind| self.credentials.iter().any(|it| it.kind() == kind))
+    }
+}
+
+impl PersonRules {
+    /// Translates a user. Fails if the realm lacks one of its groups.
+    pub fn person(&self, user: &User) -> Result<Person, String> {
+        let mut account = ParsedAccount {
+            login_name: user.username.clone(),
+            service: Some(false),
+            ..ParsedAccount::default()
+        };
+        let groups = self.site.memberships(user, &mut account.left_out)?;
+        let unread = self.put_attributes(user, &mut account);
+        account.real_name = Some(account.new_real_name());
+        match user.password() {
+            Ok(Some(Password::Hash(hash))) => account.password_hash = Some(hash),
+            Ok(Some(Password::Clear(text))) => account.password = Some(text),
+            Ok(None) => {}
+            Err(why) => account.left_out.push(why),
+        }
+        let credentials = self.credentials(user, &mut account.left_out);
+        let must = |action: &str| user.required_actions.iter().any(|it| it == action);
+        // Anybody may have registered such an account, and Keycloak has not let them in.
+        let is_held = user.enabled
+            && !user.email_verified
+            && !self.trusts_addresses
+            && (self.site.verifies_mail || must("VERIFY_EMAIL"));
+        account.left_out.extend(is_held.then(|| {
+            "the account is disabled: Keycloak waited for its address to be verified".to_owned()
+        }));
+        let wants_factor = user.has_factor() || must("CONFIGURE_TOTP") || must("webauthn-register");
+        Ok(Person {
+            subject: user.id.clone(),
+            needs_factor: wants_factor
+                && credentials.totp_seed.is_empty()
+                && credentials.passkeys.is_empty(),
+            is_enabled: user.enabled && !is_held,
+            account,
+            groups,
+            unread,
+            credentials,
+        })
+    }
+
+    /// Returns the names of the attributes that have no place here.
+    fn put_attributes(&self, user: &User, account: &mut ParsedAccount) -> Vec<String> {
+        let schema = self.columns.schema;
+        let mut put = |field, texts: Vec<String>| {
+            if let Err(why) = account.put(field, texts) {
+                account
+                    .left_out
+                    .push(format!("a value was left out: {why}"));
+            }
+        };
+        let is_verified = user.email_verified || self.trusts_addresses;
+        let mail = user.email.as_ref().filter(|it| !it.is_empty());
+        for (name, value) in MIRRORED.iter().zip([
+            user.first_name.as_ref(),
+            user.last_name.as_ref(),
+            mail.filter(|_| is_verified),
+        ]) {
+            put(
+                AccountField::Attribute(schema.by_name(name).expect("it is built in")),
+                Vec::from_iter(value.cloned()),
+            );
+        }
+        let mut unread = Vec::new();
+        for (name, value) in user
+            .attributes
+            .iter()
+            .filter(|(name, _)| !self.columns.ignores(name))
+        {
+            let texts = value
+                .as_array()
+                .map_or(std::slice::from_ref(value), Vec::as_slice)
+                .iter()
+                .filter_map(Value::as_str);
+            let texts = Vec::from_iter(texts.filter(|it| !it.is_empty()).map(str::to_owned));
+            let mut fields = self.columns.mapped(name);
+            // People edit their attributes in Keycloak, so only `--map` lets one decide anything here.
+            let row = schema
+                .by_name(if name == "phoneNumber" { "phone" } else { name })
+                .ok();
+            let is_harmless = [
+                "locale",
+                "phoneNumber",
+                "phone",
+                "title",
+                "department",
+                "description",
+            ]
+            .contains(&name.as_str());
+            fields.extend(
+                row.filter(|_| fields.is_empty() && is_harmless)
+                    .map(AccountField::Attribute),
+            );
+            if fields.is_empty() {
+                unread.push(name.clone());
+            }
+            fields
+                .into_iter()
+                .filter(|_| !texts.is_empty())
+                .for_each(|field| put(field, texts.clone()));
+        }
+        if mail.is_some() && !is_verified {
+            account.left_out.push(
+                "the mail address was left out: it is not verified; --trust-addresses takes it"
+                    .to_owned(),
+            );
+        }
+        unread
+    }
+
+    fn credentials(&self, user: &User, left_out: &mut Vec<String>) -> ImportedCredentials {
+        let mut taken = ImportedCredentials::default();
+        let mut factors = Vec::from_iter(user.credentials.iter().filter(|it| it.is_factor()));
+        factors.sort_by_key(|it| std::cmp::Reverse(it.number("createdDate")));
+        for factor in factors {
+            let (what, result) = match factor.kind() {
+                "otp" | "totp" if !taken.totp_seed.is_empty() => (
+                    "an authenticator app",
+                    Err("only the newest one is kept".to_owned()),
+                ),
+                "otp" | "totp" => (
+                    "an authenticator app",
+                    factor
+                        .seed()
+                        .map(|it| taken.totp_seed = it.expose().to_vec())
+                        .map_err(str::to_owned),
+                ),
+                kind @ ("webauthn" | "webauthn-passwordless") => (
+                    "a passkey",
+                    if !self.passkeys_work[usize::from(kind != "webauthn")] {
+                        Err("it works only at the host of Keycloak".to_owned())
+                    } else if taken.passkeys.len() == DirectoryLimit::Passkeys.max() {
+                        Err("the person has too many".to_owned())
+                    } else {
+                        factor.passkey(&user.id).map(|it| taken.passkeys.push(it))
+                    },
+                ),
+                other => (other, Err("it is not supported".to_owned())),
+            };
+            left_out.extend(
+                result
+                    .err()
+                    .map(|why| format!("loses a second factor, {what}: {why}")),
+            );
+        }
+        for link in &user.federated_identities {
+            match self.providers.get(&link.identity_provider) {
+                Some(provider) => taken.links.push(ImportedLink {
+                    provider: provider.clone(),
+                    subject: link.user_id.clone(),
+                    label: link.user_name.clone().unwrap_or_default(),
+                }),
+                None => left_out.push(format!(
+                    "the link to `{}` was left out, with that provider",
+                    link.identity_provider
+                )),
+            }
+        }
+        taken
+    }
+}
+
+impl Person {
+    /// The mail address, if the account gets one.
+    pub fn mail(&self) -> Option<&str> {
+        self.account
+            .attributes
+            .iter()
+            .find(|it| it.name == "mail")?
+            .values
+            .first()
+            .map(String::as_str)
+    }
+
+    /// Leaves out the mail address, because another account has it.
+    pub fn lose_mail(&mut self) {
+        self.account.attributes.retain(|it| it.name != "mail");
+        self.account
+            .left_out
+            .push("the mail address was left out: another account has it".to_owned());
+    }
+
+    /// Value of `migrated_state`: short digests of the names and attributes, of `enabled`, of the password, and of the
+    /// other credentials. A password in clear text is not in it, because the digest would help to guess it.
+    pub fn state(&self) -> String {
+        let (account, credentials) = (&self.account, &self.credentials);
+        let mut passkeys = Vec::from_iter(credentials.passkeys.iter().map(|it| &it.id));
+        let mut links = Vec::from_iter(
+            credentials
+                .links
+                .iter()
+                .map(|it| [&it.provider, &it.subject]),
+        );
+        passkeys.sort();
+        links.sort();
+        let attributes =
+            BTreeMap::from_iter(account.attributes.iter().map(|it| (&it.name, &it.values)));
+        let parts = [
+            serde_json::to_vec(&(&account.login_name, &account.real_name, attributes)),
+            serde_json::to_vec(&self.is_enabled),
+            serde_json::to_vec(&(&account.password_hash, account.password.is_some())),
+            serde_json::to_vec(&(&credentials.totp_seed, passkeys, links)),
+        ];
+        let digest = |part: serde_json::Result<Vec<u8>>| {
+            let digest = Sha256::digest(part.expect("texts and lists are JSON"));
+            format!(
+                "{:08x}",
+                u32::from_be_bytes([digest[0], digest[1], digest[2], digest[3]])
+            )
+        };
+        parts.map(digest).join(" ")
+    }
+
+    /// The line that creates the account, or that brings an existing one up to date. `stored` is that one's
+    /// `migrated_state`. A part that has not changed in Keycloak stays as it is, also if it was changed here.
+    pub fn into_line(self, rules: &PersonRules, stored: Option<&str>) -> ParsedAccount {
+        let state = self.state();
+        let (mut line, mut credentials) = (self.account, self.credentials);
+        let was_migrated = stored.is_some_and(|it| !it.is_empty());
+        let [profile, enabled, password, others] = [0, 1, 2, 3]
+            .map(|at| stored.and_then(|it| it.split(' ').nth(at)) != state.split(' ').nth(at));
+        if !profile {
+            (line.login_name, line.real_name, line.attributes) = Default::default();
+        } else if was_migrated {
+            let is_gone = |name: &&str| line.attributes.iter().all(|it| it.name != *name);
+            line.cleared = MIRRORED
+                .into_iter()
+                .filter(is_gone)
+                .map(str::to_owned)
+                .collect();
+        }
+        if enabled && !self.is_enabled {
+            line.limit_logins("disabled", "true".to_owned());
+        } else if enabled && was_migrated {
+            line.cleared.push("disabled".to_owned());
+        }
+        line.replaces_password = password && was_migrated;
+        if !password {
+            (line.password, line.password_hash) = (None, None);
+        } else if was_migrated && line.password.is_none() && line.password_hash.is_none() {
+            line.cleared.push("password".to_owned());
+        }
+        if others && was_migrated {
+            let unlinked = rules
+                .providers
+                .values()
+                .filter(|name| credentials.links.iter().all(|it| it.provider != **name));
+            let unlinked = Vec::from_iter(unlinked.map(|it| ImportedLink {
+                provider: it.clone(),
+                ..ImportedLink::default()
+            }));
+            credentials.links.extend(unlinked);
+        }
+        let is_needed = others && (was_migrated || credentials != ImportedCredentials::default());
+        line.credentials = is_needed.then_some(Credentials {
+            values: credentials,
+            replace: true,
+        });
+        let attribute = |(number, value): (AttributeNumber, String)| Attribute {
+            name: rules.columns.schema.name(number).name.into_owned(),
+            values: vec![value],
+        };
+        line.attributes.extend(
+            [
+                (FORMER_SUBJECT, self.subject),
+                (MANAGED_BY, rules.owner.clone()),
+                (MIGRATED_STATE, state),
+            ]
+            .map(attribute),
+        );
+        line
+    }
+}

@@ -1,0 +1,97 @@
+//! Identity providers of a realm.
+
+use quorid_api::proto::ProviderSettings;
+
+use super::{
+    Realm,
+    realm::{self, is_placeholder, text},
+    site::Names,
+};
+
+/// A provider whose subjects are those of Keycloak's links.
+pub struct Provider {
+    /// Its name in Keycloak.
+    pub alias: String,
+    /// Its settings. It creates no accounts.
+    pub settings: ProviderSettings,
+    /// Its client secret.
+    pub secret: String,
+}
+
+pub(super) fn translate(
+    realm: &Realm,
+    names: &mut Names<'_>,
+    notes: &mut Vec<String>,
+) -> Vec<Provider> {
+    let mut providers = Vec::new();
+    for provider in &realm.providers {
+        let alias = provider.alias.clone();
+        match settings(provider) {
+            Ok(settings) => {
+                let name = names.give(&alias, "provider");
+                notes.push(format!(
+                    "the provider `{name}` needs a further redirect URI there, which `quorid provider show {name}` prints; it creates no accounts yet"
+                ));
+                let secret = text(&provider.config, "clientSecret").to_owned();
+                providers.push(Provider {
+                    alias,
+                    settings: ProviderSettings { name, ..settings },
+                    secret,
+                });
+            }
+            Err(why) => notes.push(format!(
+                "the provider `{alias}` is left out, with its links: {why}"
+            )),
+        }
+    }
+    providers
+}
+
+fn settings(provider: &realm::Provider) -> Result<ProviderSettings, String> {
+    let config = |key| text(&provider.config, key);
+    if provider.enabled == Some(false) || provider.link_only {
+        return Err("nobody logs in by it".to_owned());
+    }
+    if provider
+        .post_broker_login_flow_alias
+        .as_ref()
+        .is_some_and(|it| !it.is_empty())
+    {
+        return Err("a flow decides who gets in by it".to_owned());
+    }
+    if config("clientSecret").is_empty() || is_placeholder(config("clientSecret")) {
+        return Err("the export does not have its secret".to_owned());
+    }
+    if config("filteredByClaim") == "true" {
+        return Err("it admits people by a pattern".to_owned());
+    }
+    let (preset, issuer) = match provider.provider_id.as_str() {
+        "oidc" | "keycloak-oidc" if config("issuer").is_empty() => {
+            return Err("it has no issuer".to_owned());
+        }
+        "oidc" | "keycloak-oidc" => ("oidc", config("issuer").to_owned()),
+        "microsoft" if config("tenantId").is_empty() => return Err("it has no tenant".to_owned()),
+        "microsoft" => (
+            "entra",
+            format!(
+                "https://login.microsoftonline.com/{}/v2.0",
+                config("tenantId")
+            ),
+        ),
+        "github" => ("github", config("baseUrl").trim_end_matches('/').to_owned()),
+        preset @ ("google" | "gitlab") => (preset, String::new()),
+        other => return Err(format!("the kind `{other}` is not supported")),
+    };
+    let domains = config("hostedDomain")
+        .split(',')
+        .map(str::trim)
+        .filter(|it| !["", "*"].contains(it));
+    Ok(ProviderSettings {
+        label: provider.display_name.clone().unwrap_or_default(),
+        preset: preset.to_owned(),
+        issuer,
+        client_id: config("clientId").to_owned(),
+        admits: domains.map(|it| format!("hd={it}")).collect(),
+        ..ProviderSettings::default()
+    })
+}

@@ -1,0 +1,184 @@
+//! The parts of Keycloak's JSON that a migration reads. They have no `Debug`, because they hold secrets.
+
+use std::collections::BTreeMap;
+
+use serde::{
+    Deserialize,
+    de::{IgnoredAny, MapAccess},
+};
+use serde_json::{Map, Value};
+
+use super::credentials::Credential;
+
+/// A realm without its users.
+#[derive(Default)]
+pub struct Realm {
+    /// Name of the realm.
+    pub name: String,
+    pub(super) groups: Vec<Group>,
+    pub(super) roles: Roles,
+    pub(super) clients: Vec<Client>,
+    pub(super) providers: Vec<Provider>,
+    /// Number of users whose data is in another directory.
+    pub(super) federated_users: usize,
+    /// All other members.
+    pub(super) rest: Map<String, Value>,
+}
+
+impl Realm {
+    /// Reads the value of one member.
+    pub(super) fn read<'de, A: MapAccess<'de>>(
+        &mut self,
+        key: String,
+        map: &mut A,
+    ) -> Result<(), A::Error> {
+        match key.as_str() {
+            "realm" => self.name = map.next_value()?,
+            "groups" => self.groups = map.next_value()?,
+            "roles" => self.roles = map.next_value()?,
+            "clients" => self.clients = map.next_value()?,
+            "identityProviders" => self.providers = map.next_value()?,
+            "federatedUsers" => self.federated_users = map.next_value::<Vec<IgnoredAny>>()?.len(),
+            _ => drop(self.rest.insert(key, map.next_value()?)),
+        }
+        Ok(())
+    }
+
+    /// Whether this is only the frame of a file with users.
+    pub fn is_frame(&self) -> bool {
+        self.rest.is_empty() && self.clients.is_empty() && self.groups.is_empty()
+    }
+
+    /// The RP ID of security keys or of passkeys; `None` if it was the host of Keycloak, which the export lacks.
+    pub fn relying_party(&self, is_passwordless: bool) -> Option<&str> {
+        let key = if is_passwordless {
+            "webAuthnPolicyPasswordlessRpId"
+        } else {
+            "webAuthnPolicyRpId"
+        };
+        Some(text(&self.rest, key)).filter(|it| !it.is_empty())
+    }
+
+    /// The elements of a member that is a list.
+    pub(super) fn list(&self, key: &str) -> impl Iterator<Item = &Value> {
+        self.rest
+            .get(key)
+            .and_then(Value::as_array)
+            .into_iter()
+            .flatten()
+    }
+}
+
+/// The text of a member; empty if there is none.
+pub(super) fn text<'a>(map: &'a Map<String, Value>, key: &str) -> &'a str {
+    map.get(key).and_then(Value::as_str).unwrap_or_default()
+}
+
+/// Whether a text only stands for a secret: asterisks, or a variable that Keycloak replaces when it imports the file.
+pub(super) fn is_placeholder(secret: &str) -> bool {
+    secret == "**********" || secret.starts_with("${") && secret.ends_with('}')
+}
+
+/// A user of a realm.
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct User {
+    /// The id, which was the claim `sub`. Only files that were written by hand lack it.
+    pub id: String,
+    /// The login name.
+    pub username: String,
+    pub(super) enabled: bool,
+    pub(super) first_name: Option<String>,
+    pub(super) last_name: Option<String>,
+    pub(super) email: Option<String>,
+    pub(super) email_verified: bool,
+    pub(super) attributes: Map<String, Value>,
+    pub(super) credentials: Vec<Credential>,
+    pub(super) required_actions: Vec<String>,
+    pub(super) federated_identities: Vec<Link>,
+    pub(super) federation_link: Option<String>,
+    pub(super) service_account_client_id: Option<String>,
+    pub(super) groups: Vec<String>,
+    pub(super) realm_roles: Vec<String>,
+    pub(super) client_roles: BTreeMap<String, Vec<String>>,
+}
+
+impl User {
+    /// Whether the user is no service account of a client.
+    pub fn is_person(&self) -> bool {
+        self.service_account_client_id.is_none()
+    }
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub(super) struct Link {
+    pub(super) identity_provider: String,
+    pub(super) user_id: String,
+    pub(super) user_name: Option<String>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub(super) struct Group {
+    pub(super) name: String,
+    pub(super) path: Option<String>,
+    pub(super) description: Option<String>,
+    pub(super) attributes: Map<String, Value>,
+    pub(super) realm_roles: Vec<String>,
+    pub(super) client_roles: BTreeMap<String, Vec<String>>,
+    pub(super) sub_groups: Vec<Group>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+pub(super) struct Roles {
+    pub(super) realm: Vec<Role>,
+    pub(super) client: BTreeMap<String, Vec<Role>>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+pub(super) struct Role {
+    pub(super) name: String,
+    pub(super) description: Option<String>,
+    pub(super) composites: Composites,
+}
+
+/// The roles that the holders of a role have too.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+pub(super) struct Composites {
+    pub(super) realm: Vec<String>,
+    pub(super) client: BTreeMap<String, Vec<String>>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub(super) struct Client {
+    pub(super) client_id: String,
+    pub(super) secret: String,
+    pub(super) redirect_uris: Vec<String>,
+    pub(super) attributes: Map<String, Value>,
+    #[serde(flatten)]
+    pub(super) rest: Map<String, Value>,
+}
+
+impl Client {
+    /// A boolean member, which has this value if it is absent.
+    pub(super) fn flag(&self, key: &str, usual: bool) -> bool {
+        self.rest.get(key).and_then(Value::as_bool).unwrap_or(usual)
+    }
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub(super) struct Provider {
+    pub(super) alias: String,
+    pub(super) display_name: Option<String>,
+    pub(super) provider_id: String,
+    pub(super) enabled: Option<bool>,
+    pub(super) link_only: bool,
+    pub(super) post_broker_login_flow_alias: Option<String>,
+    pub(super) config: Map<String, Value>,
+}

@@ -1,0 +1,95 @@
+//! gRPC service `quorid.v1.Imports`: credentials from another identity server.
+
+use quorid_api::proto::{
+    self, ImportClientSecretRequest, ImportCredentialsRequest, ImportedCredentials,
+    import_credentials_request::Person, imports_server::Imports,
+};
+use quorid_directory::TokenLabel;
+use quorid_factors::{ImportedPasskey, TotpSeed};
+use quorid_service::{ForeignCredentials, ImportTarget};
+use zeroize::Zeroizing;
+
+use super::{
+    RequestError,
+    call::{GrpcCall, GrpcResult, grpc_service},
+    convert,
+};
+
+grpc_service!(Imports {
+    import_credentials(ImportCredentialsRequest) -> proto::Account;
+    import_client_secret(ImportClientSecretRequest) -> ();
+});
+
+impl GrpcCall<'_> {
+    async fn import_credentials(
+        self,
+        request: ImportCredentialsRequest,
+    ) -> GrpcResult<proto::Account> {
+        let target = match request.person {
+            Some(Person::Account(name)) => ImportTarget::Existing(convert::account_name(&name)?),
+            Some(Person::Create(new)) => {
+                let given = new.account.iter().flat_map(|it| &it.attributes);
+                let schema = self.schema_with(given.map(|it| it.name.as_str())).await?;
+                ImportTarget::New(convert::new_account(&schema, new)?)
+            }
+            None => {
+                return Err(RequestError::Message("give `account` or `create`".to_owned()).into());
+            }
+        };
+        let credentials = credentials(request.credentials.unwrap_or_default())?;
+        let id = convert::request_id(&request.request_id)?;
+        let imported = self
+            .service
+            .factors()
+            .import(self.caller, target, credentials, id)
+            .await?;
+        Ok(imported.map(|shown| convert::account(&shown)))
+    }
+
+    async fn import_client_secret(self, request: ImportClientSecretRequest) -> GrpcResult<()> {
+        let (secret, app) = (
+            Zeroizing::new(request.secret),
+            convert::account_name(&request.account)?,
+        );
+        let label = TokenLabel::parse(&request.label)
+            .map_err(|why| RequestError::Message(format!("label: {why}")))?;
+        Ok(self
+            .service
+            .factors()
+            .import_client_secret(self.caller, &app, &secret, label)
+            .await?)
+    }
+}
+
+fn credentials(given: ImportedCredentials) -> Result<ForeignCredentials, RequestError> {
+    let bytes = Zeroizing::new(given.totp_seed);
+    let seed = TotpSeed::from_bytes(&bytes);
+    if seed.is_none() && !bytes.is_empty() {
+        return Err(RequestError::Message(
+            "totp_seed must have 10 to 64 bytes".to_owned(),
+        ));
+    }
+    let passkeys = given.passkeys.iter().map(|it| {
+        let passkey = ImportedPasskey {
+            id: &it.id,
+            public_key: &it.public_key,
+            user_handle: &it.user_handle,
+            transports: &it.transports,
+            sign_count: it.sign_count,
+            is_passwordless: it.passwordless,
+        };
+        let registered = passkey
+            .register()
+            .map_err(|why| RequestError::Message(format!("passkeys: {why}")))?;
+        Ok((registered, TokenLabel::parse(&it.label).unwrap_or_default()))
+    });
+    let links = given
+        .links
+        .into_iter()
+        .map(|it| Ok((convert::login_name(&it.provider)?, it.subject, it.label)));
+    Ok(ForeignCredentials {
+        seed,
+        passkeys: passkeys.collect::<Result<_, RequestError>>()?,
+        links: links.collect::<Result<_, RequestError>>()?,
+    })
+}

@@ -1,0 +1,222 @@
+//! Imports the credentials that people and apps had at another identity server.
+
+use quorid_directory::{
+    DirectoryObject, FORMER_SUBJECT, FeatureLevel, Import, ImportedAccount, ImportedCredentials,
+    LoginName, NewTokenSpec, ObjectId, ObjectKind, ObjectSelector, ObjectView as _, Operation,
+    PresentedToken, RequestId, TokenLabel, TokenPurpose, TokenScope,
+    provider::{Link, is_provider},
+};
+use quorid_factors::{PasskeyAssertion, RegisteredPasskey, TotpSeed};
+use quorid_state::ReadView;
+use quorid_storage::Fault;
+
+use super::{Factors, SecondFactorError};
+use crate::{AtRevision, Caller, CreateRequest, ServiceError, VisibleObject};
+
+const IMPORTING: &str = "importing credentials";
+const LINKS_MAX: usize = 16;
+
+/// The person who gets imported credentials.
+pub enum ImportTarget {
+    /// A person who is created with them.
+    New(CreateRequest),
+    /// A person who exists.
+    Existing(ObjectSelector),
+}
+
+/// Credentials as another server has exported them.
+pub struct ForeignCredentials {
+    /// Seed of an authenticator app.
+    pub seed: Option<TotpSeed>,
+    /// Passkeys with their labels.
+    pub passkeys: Vec<(RegisteredPasskey, TokenLabel)>,
+    /// Name of a provider, the person's subject there, and their name there. An empty subject removes the link.
+    pub links: Vec<(LoginName, String, String)>,
+}
+
+/// Reason why an import has failed.
+#[derive(Debug, thiserror::Error)]
+pub enum ImportError {
+    /// The request cannot work as it is. The text says what to change.
+    #[error("{0}")]
+    Invalid(String),
+    /// Any other reason.
+    #[error(transparent)]
+    Failed(#[from] ServiceError),
+}
+
+impl From<Fault> for ImportError {
+    fn from(fault: Fault) -> Self {
+        Self::Failed(fault.into())
+    }
+}
+
+impl From<SecondFactorError> for ImportError {
+    fn from(error: SecondFactorError) -> Self {
+        if let SecondFactorError::Failed(error) = error {
+            return error.into();
+        }
+        Self::Invalid(error.to_string())
+    }
+}
+
+impl Factors<'_> {
+    /// Gives a person second factors and links. Those factors replace the ones of earlier imports.
+    pub async fn import(
+        self,
+        caller: &Caller,
+        target: ImportTarget,
+        foreign: ForeignCredentials,
+        request: Option<RequestId>,
+    ) -> Result<AtRevision<VisibleObject>, ImportError> {
+        let service = self.service;
+        let operator = service.operator(caller, IMPORTING).await?;
+        service.check_before_proposal(caller, request).await?;
+        if !foreign.links.is_empty() {
+            service.read_barrier(caller).await?;
+        }
+        let credentials = self.convert(foreign)?;
+        let account = match target {
+            ImportTarget::Existing(selector) => ImportedAccount::Existing(selector),
+            ImportTarget::New(new) if new.kind != ObjectKind::Person => {
+                return Err(ImportError::Invalid(
+                    "only persons have second factors and links".to_owned(),
+                ));
+            }
+            ImportTarget::New(new) => ImportedAccount::New {
+                id: service.new_object_id(),
+                verifier: match new.password {
+                    Some(password) => Some(
+                        service
+                            .hash_new(caller, password, None, &new.edits)
+                            .await?
+                            .0,
+                    ),
+                    None => new.verifier,
+                },
+                edits: new.edits,
+            },
+        };
+        let operation = Operation::Import(Box::new(Import {
+            account,
+            credentials,
+        }));
+        service.check_growth(caller, request, &operation).await?;
+        Ok(service
+            .propose(caller, operator, request, operation)
+            .await?)
+    }
+
+    fn convert(self, foreign: ForeignCredentials) -> Result<ImportedCredentials, ImportError> {
+        let mut credentials = ImportedCredentials::default();
+        credentials
+            .factors
+            .extend(foreign.seed.map(|it| self.totp_factor(&it)).transpose()?);
+        for (passkey, label) in foreign.passkeys {
+            let factor = self.passkey_factor(passkey, label);
+            if credentials
+                .factors
+                .iter()
+                .all(|it| it.digest != factor.digest)
+            {
+                credentials.factors.push(factor);
+            }
+        }
+        let view = self.service.node.read()?;
+        for (name, subject, label) in foreign.links {
+            let provider = view
+                .find(&ObjectSelector::LoginName(name.clone()))?
+                .ok()
+                .filter(is_provider);
+            let provider = provider
+                .ok_or_else(|| ImportError::Invalid(format!("there is no provider `{name}`")))?;
+            if subject.is_empty() {
+                credentials.unlinked.push(provider.id);
+            } else if credentials.links.len() < LINKS_MAX
+                && credentials
+                    .links
+                    .iter()
+                    .all(|it| it.provider != provider.id)
+            {
+                credentials
+                    .links
+                    .push(Link::new(&provider, &subject, &label));
+            } else {
+                return Err(ImportError::Invalid(format!(
+                    "a person has one link to each of up to {LINKS_MAX} providers"
+                )));
+            }
+        }
+        Ok(credentials)
+    }
+
+    /// Gives an app a client secret that an operator has chosen. Succeeds if the app has it already.
+    pub async fn import_client_secret(
+        self,
+        caller: &Caller,
+        app: &ObjectSelector,
+        secret: &str,
+        label: TokenLabel,
+    ) -> Result<AtRevision<()>, ImportError> {
+        let service = self.service;
+        let operator = service.operator(caller, IMPORTING).await?;
+        service.read_barrier(caller).await?;
+        let operation = {
+            let view = service.node.read()?;
+            // An older server would store the secret, and then refuse it.
+            if view.level()? < FeatureLevel::IMPORTS {
+                return Err(ImportError::Invalid(format!(
+                    "chosen client secrets need feature level {}",
+                    FeatureLevel::IMPORTS
+                )));
+            }
+            let app = view
+                .find(app)?
+                .map_err(|why| ServiceError::rejected(why, service.revision()))?;
+            let Some(PresentedToken { id, digest }) = PresentedToken::chosen(&app.id, secret)
+            else {
+                let why = format!(
+                    "a client secret needs {} to 512 ASCII characters without spaces",
+                    PresentedToken::CHOSEN_CHARS_MIN
+                );
+                return Err(ImportError::Invalid(why));
+            };
+            if view.token(&id)?.is_some_and(|it| it.digest == digest) {
+                return Ok(AtRevision::read_from(&view, ())?);
+            }
+            Operation::CreateToken {
+                account: ObjectSelector::AccountId(app.id),
+                token: NewTokenSpec {
+                    id,
+                    digest,
+                    purpose: TokenPurpose::ClientSecret,
+                    scope: TokenScope::Read,
+                    label,
+                    lifetime_ms: None,
+                    grant: None,
+                    api: None,
+                },
+            }
+        };
+        Ok(service
+            .propose_any(caller, operator, None, operation)
+            .await?
+            .answer(()))
+    }
+}
+
+/// The account that a passkey names by its user handle: its id, or for an imported passkey its former subject.
+pub(super) fn passkey_owner(
+    view: &ReadView,
+    assertion: &PasskeyAssertion,
+) -> Result<Option<DirectoryObject>, Fault> {
+    let by_id = assertion
+        .user()
+        .map(|id| view.object(&ObjectId::from_bytes(id)))
+        .transpose()?
+        .flatten();
+    match (by_id, assertion.former_user()) {
+        (None, Some(subject)) => view.holder_of(FORMER_SUBJECT, subject),
+        (found, _) => Ok(found.filter(|it| it.kind.is_account())),
+    }
+}

@@ -1,0 +1,14 @@
+//! Fingerprints of the secrets that servers never return.
+
+use data_encoding::HEXLOWER;
+use sha2::{Digest as _, Sha256};
+
+/// A short digest by which an operator tells whether the servers have this secret of a provider or a receiver.
+#[must_use]
+pub fn secret_fingerprint(secret: &[u8]) -> String {
+    HEXLOWER.encode(
+        &Sha256::new_with_prefix("quorid fingerprint")
+            .chain_update(secret)
+            .finalize()[..6],
+    )
+}
