@@ -35,7 +35,8 @@ type Entry = (u64, Result<JsonObjectMembers, InvalidImportLine>);
 impl Kind {
     /// Detects the format by the first line with content.
     pub(super) fn of(input: &mut TextDecodingReader<impl BufRead>) -> Result<Option<Self>, String> {
-        let ahead = input.ahead_until(|it| first_line(it).is_some_and(|it| it.ends_with(b"\n")));
+        let ahead = input
+            .ahead_until(|it| first_line(it).is_some_and(|it| it.last().is_some_and(is_break)));
         let line = first_line(ahead.map_err(|error| error.to_string())?).unwrap_or_default();
         let line = String::from_utf8_lossy(line);
         let key = line.split('#').next().unwrap_or_default().trim();
@@ -80,7 +81,11 @@ impl Kind {
 
 fn first_line(text: &[u8]) -> Option<&[u8]> {
     let has_content = |line: &&[u8]| !matches!(line.trim_ascii(), [] | [b'#' | b'%', ..] | b"---");
-    text.split_inclusive(|it| *it == b'\n').find(has_content)
+    text.split_inclusive(is_break).find(has_content)
+}
+
+fn is_break(byte: &u8) -> bool {
+    b"\r\n".contains(byte)
 }
 
 fn member(key: &str, value: impl Into<Value>) -> (String, Value) {

@@ -30,6 +30,8 @@ async fn an_htpasswd_file_keeps_strong_hashes_and_no_message_prints_one() {
         ["ana", "ben", "cleo"].map(|it| directory.accepts_password(it)),
         [true, false, false]
     );
+    let (_, summary, _) = directory.import_text(".htpasswd", &text.replace('\n', ""), &[]);
+    assert_eq!(counts(&summary), [0, 0, 2, 2]);
     let (_, _, of_csv) = directory.import_text("no-header.csv", &format!("ana,{BCRYPT}\n"), &[]);
     for message in [errors, of_csv] {
         assert!(
