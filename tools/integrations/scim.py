@@ -34,6 +34,8 @@ EXPLAINED = {
     "scim2-tester: check_remove_attribute[User][active]": "who is not disabled is active",
     "scim2-tester: check_add_attribute[Group][urn:ietf:params:scim:schemas:extension:quorid:2.0:Group:opens_app]":
         "a value that is added to a list leaves the others there (RFC 7644, 3.5.2.1)",
+    **{f"scim2-tester: check_{verb}_attribute[Group][urn:ietf:params:scim:schemas:extension:quorid:2.0:Group:follows_claim]":
+        "its group has a role, and so must not follow a claim" for verb in ("add", "replace")},
     "scim-sanity: PATCH /Groups/{id} add member": "it adds somebody who does not exist",
 }
 
@@ -109,7 +111,14 @@ def tester(url, ca, _work):
         value = SAMPLES[name]() if name in SAMPLES else usual(context, path)
         return "work" if value == "other" else value
 
+    generate = filling.generate_random_value
+
+    def fill(context, path, **limits):
+        """Groups with all attributes have a role, and such a group must not follow a claim."""
+        return None if str(path).endswith(":follows_claim") else generate(context, path, **limits)
+
     filling.get_random_example_value = example
+    filling.generate_random_value = fill
     context = ssl.create_default_context(cafile=ca)
     with httpx2.Client(base_url=url, auth=(NAME, PASSWORD), verify=context, timeout=60) as client:
         testers = client.get("/Groups", params={"filter": 'displayName eq "Testers"'}).json()["Resources"][0]
