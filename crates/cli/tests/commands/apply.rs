@@ -235,8 +235,12 @@ async fn a_bad_file_changes_nothing_and_its_error_has_the_line() {
 async fn runs_that_are_killed_converge() {
     let (directory, file) = CliTestCluster::for_file().await;
     let mut kills = 0;
-    while directory.apply(&file, &["--check"]).0 != 0 {
+    loop {
+        // The count precedes the check, because a request of the killed run may still make the last change.
         let seen = directory.all_changes().lines().count();
+        if directory.apply(&file, &["--check"]).0 == 0 {
+            break;
+        }
         let mut follower =
             directory.operator(&["changes", "--since", "0", "--follow", "--output", "json"]);
         let mut follower = follower.stdout(Stdio::piped()).spawn().expect("started");
