@@ -137,6 +137,8 @@ impl FeatureLevel {
     pub const PROVIDERS: Self = Self(13);
     /// Feature level from which operators import second factors, links and client secrets.
     pub const IMPORTS: Self = Self(13);
+    /// Feature level from which a server's state may have new rows of indexes in a journal. Earlier versions would miss them.
+    pub const DEFERRED_ROWS: Self = Self(13);
     /// The highest feature level that this program version supports.
     pub const SUPPORTED: Self = Self(13);
 

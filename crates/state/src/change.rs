@@ -35,6 +35,7 @@ pub(super) const TABLE: StateTable = StateTable {
 /// one.
 pub(super) const MENTIONS: StateTable = StateTable {
     check_whole: check_mentions,
+    is_scattered: true,
     ..table(14, "mentions", check_mention)
 };
 

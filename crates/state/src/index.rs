@@ -18,6 +18,7 @@ use super::{
 /// of the value's key (2 bytes, big-endian), that key, and the object id (16 bytes). Value: empty.
 pub(super) const TABLE: StateTable = StateTable {
     check_whole,
+    is_scattered: true,
     ..table(5, "index", check_row)
 };
 

@@ -126,6 +126,7 @@ const fn table(number: u32, name: &'static str, check_row: SnapshotRowValidatorF
         number,
         name,
         shape: TableKeyValueTypes::BytesToBytes,
+        is_scattered: false,
         digested: TableDigestCoverage::Rows,
         check_row,
         check_whole: |_| Ok(()),

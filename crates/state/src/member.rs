@@ -41,6 +41,7 @@ pub(super) const TABLE: StateTable = table(7, "members", check_row);
 /// Memberships by member. Key: id of the member (16 bytes) and group id (16 bytes). Value: empty.
 pub(super) const GROUPS_OF: StateTable = StateTable {
     check_whole: check_sides,
+    is_scattered: true,
     ..table(8, "groups_of", check_group_of)
 };
 

@@ -39,6 +39,7 @@ pub(super) const TABLE: StateTable = StateTable {
     number: 1,
     name: "meta",
     shape: TableKeyValueTypes::TextToBytes,
+    is_scattered: false,
     digested: TableDigestCoverage::Numbers {
         always: &[
             CLOCK,

@@ -23,6 +23,7 @@ use super::{
 pub(super) const TABLE: StateTable = StateTable {
     shape: TableKeyValueTypes::BytesToId,
     check_whole,
+    is_scattered: true,
     ..table(4, "unique", check_row)
 };
 

@@ -87,6 +87,10 @@ pub(super) struct StateCacheUpdates {
 
 impl<'b, 't> StateWriteBatch<'b, 't> {
     pub(super) fn begin(batch: &'b mut TableWriteBatch<'t>, schema: Schema) -> Result<Self, Fault> {
+        let level = single_values::level(batch)?;
+        if level >= FeatureLevel::DEFERRED_ROWS {
+            batch.allow_deferring();
+        }
         Ok(Self {
             schema,
             schema_changed: false,
@@ -95,7 +99,7 @@ impl<'b, 't> StateWriteBatch<'b, 't> {
             clock: Time(batch.number(CLOCK)?),
             next_number: batch.number(NEXT_NUMBER)?,
             next_number_changed: false,
-            level: single_values::level(batch)?,
+            level,
             level_changed: false,
             oldest: VecDeque::new(),
             outcomes_ahead: OUTCOMES_AHEAD_MIN,

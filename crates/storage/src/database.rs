@@ -9,6 +9,7 @@ use super::{
     Fault, IntoStorageFault as _, RandomAccessStateFile, StateStoreOptions,
     checked_file::ChecksummedFile,
     damage::{DamageReporter, storage_error},
+    deferred::DeferredRows,
     table::{StateTableDefinitions, open_to_read, open_to_write},
     write_behind::WriteBehindFile,
 };
@@ -19,6 +20,8 @@ pub(super) struct StateDatabase {
     database: Database,
     /// The file below the checksums.
     pub(super) file: WriteBehindFile,
+    /// The deferred rows of the last commit. Locked during a commit that changes them.
+    pub(super) deferred: Mutex<DeferredRows>,
     disk_error: LastDiskError,
     pub(super) damage: DamageReporter,
 }
@@ -64,9 +67,11 @@ impl StateDatabase {
             .create_with_backend(backend)
             .or_fault("opening the state")?;
         create_tables(&database, tables)?;
+        let deferred = DeferredRows::load(&database.begin_read().or_fault("opening the state")?)?;
         Ok(Self {
             database,
             file,
+            deferred: Mutex::new(deferred),
             disk_error,
             damage,
         })

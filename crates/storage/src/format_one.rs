@@ -14,6 +14,7 @@ use redb::{Builder, Database};
 use super::{
     Fault, IntoStorageFault as _,
     database::RedbFileBackend,
+    deferred::RowMap,
     disk::{self, DataDirError, LOCK, LOG},
     inspect::CopyOnWriteStateFile,
     log::{LogPayload, RaftLogPosition},
@@ -54,7 +55,8 @@ impl FormatV1DataDirectory {
         check_version(path)?;
         let lock = lock(path)?;
         let state = open_state(path).map_err(unreadable(path, "read its state"))?;
-        let view = StateReadView::of(&state, tables).map_err(unreadable(path, "read its state"))?;
+        let view = StateReadView::with_deferred(&state, RowMap::default(), tables);
+        let view = view.map_err(unreadable(path, "read its state"))?;
         let applied = check_log(path, &view)?;
         Ok(Self {
             path: path.to_owned(),

@@ -10,6 +10,7 @@ mod checked_file;
 mod cluster_secrets;
 mod damage;
 mod database;
+mod deferred;
 mod disk;
 mod fault;
 mod format;

@@ -4,7 +4,8 @@ use redb::ReadableTableMetadata as _;
 
 use super::{
     Fault, IntoStorageFault as _, StateReadView, TableWriteBatch,
-    table::{self, OpenRedbTable, StateTable, StateTableDefinitions, for_any},
+    deferred::Row,
+    table::{self, OpenRedbTable, RowVisitor, StateTable, StateTableDefinitions, for_any},
 };
 
 /// Read access to the tables of the state.
@@ -69,6 +70,9 @@ macro_rules! read_opened {
                 key: &[u8],
                 read: impl FnOnce(&[u8]) -> Result<T, Fault>,
             ) -> Result<Option<T>, Fault> {
+                if table.is_scattered && let Some(value) = self.deferred().get((table.number, key)) {
+                    return read(value).map(Some);
+                }
                 for_any!(self.opened(table)?, opened => table::get(opened, table, key, read))
             }
 
@@ -78,16 +82,55 @@ macro_rules! read_opened {
                 after: Option<&[u8]>,
                 mut row: impl FnMut(&[u8], &[u8]) -> Result<bool, Fault>,
             ) -> Result<(), Fault> {
-                for_any!(self.opened(table)?, opened => table::scan(opened, table, after, &mut row))
+                self.scan_all(table, after, &mut row)
             }
 
             fn count(&self, table: &StateTable) -> Result<u64, Fault> {
-                for_any!(self.opened(table)?, opened => opened.len().or_fault(table.operation("counting")))
+                let stored = for_any!(self.opened(table)?, opened => opened.len());
+                let deferred = table.is_scattered.then(|| self.deferred().of_table(table.number, None).count());
+                Ok(stored.or_fault(table.operation("counting"))? + deferred.unwrap_or(0) as u64)
+            }
+        }
+
+        impl $Type {
+            fn scan_all(
+                &self,
+                table: &StateTable,
+                after: Option<&[u8]>,
+                row: &mut RowVisitor<'_>,
+            ) -> Result<(), Fault> {
+                let stored = |row: &mut RowVisitor<'_>| {
+                    for_any!(self.opened(table)?, opened => table::scan(opened, table, after, row))
+                };
+                if !table.is_scattered {
+                    return stored(row);
+                }
+                interleave(self.deferred().of_table(table.number, after), stored, row)
             }
         })*
     };
 }
 read_opened!(TableWriteBatch<'_>, StateReadView);
+
+/// Passes the deferred and the stored rows of a table to `row` in the order of their keys, until it returns false.
+fn interleave<'a>(
+    deferred: impl Iterator<Item = Row<'a>>,
+    scan_stored: impl FnOnce(&mut RowVisitor<'_>) -> Result<(), Fault>,
+    row: &mut RowVisitor<'_>,
+) -> Result<(), Fault> {
+    let (mut deferred, mut wants_more) = (deferred.peekable(), true);
+    scan_stored(&mut |key, value| {
+        while wants_more && let Some((earlier, value)) = deferred.next_if(|(it, _)| it.1 < key) {
+            wants_more = row(earlier.1, value)?;
+        }
+        wants_more = wants_more && row(key, value)?;
+        Ok(wants_more)
+    })?;
+    while wants_more && let Some((key, value)) = deferred.next() {
+        wants_more = row(key.1, value)?;
+    }
+    Ok(())
+}
 
 /// Index of a table in the list of the state's tables.
 pub(crate) fn table_index(tables: StateTableDefinitions, table: &StateTable) -> usize {

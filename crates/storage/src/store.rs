@@ -23,6 +23,7 @@ use super::{
     batch::TableWriteBatch,
     damage::{DamageReporter, StateChangesLostError},
     database::StateDatabase,
+    deferred::DeferredRows,
     disk::Disk,
     planted::{PlantedStorageBug, is_planted},
     position::{StatePosition, read_position},
@@ -47,7 +48,7 @@ const OPEN_BYTES_MAX: u64 = 1 << 20;
 /// Options of the state's database.
 #[derive(Debug, Clone)]
 pub struct StateStoreOptions {
-    /// Size of the database's page cache in bytes.
+    /// Size of the database's page cache in bytes. Deferred rows take up to half as much again.
     pub cache_bytes: usize,
     /// Total size of applied commands after which a checkpoint is due, in bytes.
     pub checkpoint_bytes: u64,
@@ -111,6 +112,7 @@ enum WriteTransactionStatus {
     /// Some batches are in a transaction of the state's database that is not committed yet.
     Open {
         transaction: Box<WriteTransaction>,
+        deferred: DeferredRows,
         batches: u32,
         bytes: u64,
     },
@@ -233,13 +235,14 @@ impl StateStore {
     ) -> Result<T, Fault> {
         let writing = self.writing.lock();
         let mut made = self.open_batches.lock();
-        let (transaction, batches, bytes) =
+        let (transaction, deferred, batches, bytes) =
             match std::mem::replace(&mut *made, WriteTransactionStatus::Lost(None)) {
                 WriteTransactionStatus::Open {
                     transaction,
+                    deferred,
                     batches,
                     bytes,
-                } => (transaction, batches, bytes),
+                } => (transaction, deferred, batches, bytes),
                 WriteTransactionStatus::Lost(cause) => {
                     return Err(lost(&mut made, "making a batch", cause));
                 }
@@ -250,15 +253,19 @@ impl StateStore {
                     drop(made);
                     let transaction = begin_batch(database)?;
                     made = self.open_batches.lock();
-                    (Box::new(transaction), 0, 0)
+                    (
+                        Box::new(transaction),
+                        database.deferred.lock().clone(),
+                        0,
+                        0,
+                    )
                 }
             };
-        let added = batch_of(&transaction, self.tables).and_then(|mut batch| {
+        let added = self.batch(&transaction, deferred).and_then(|mut batch| {
             let result = work(&mut batch)?;
-            batch.finish()?;
-            Ok((result, batch.bytes, batch.sums))
+            Ok((result, batch.finish()?, batch.bytes, batch.sums))
         });
-        let (result, added, sums) = match added {
+        let (result, deferred, added, sums) = match added {
             Ok(added) => added,
             Err(fault) => {
                 // The failed batch rolls back the whole transaction, including earlier uncommitted
@@ -273,11 +280,12 @@ impl StateStore {
         };
         *made = WriteTransactionStatus::Open {
             transaction,
+            deferred,
             batches: batches + 1,
             bytes: bytes + added,
         };
         if batches + 1 >= OPEN_BATCHES_MAX || bytes + added >= OPEN_BYTES_MAX {
-            commit(&mut made)?;
+            commit(&mut made, database)?;
         }
         self.sums.lock().extend(sums);
         drop(made);
@@ -290,9 +298,23 @@ impl StateStore {
         Ok(result)
     }
 
+    fn batch<'t>(
+        &self,
+        transaction: &'t WriteTransaction,
+        deferred: DeferredRows,
+    ) -> Result<TableWriteBatch<'t>, Fault> {
+        TableWriteBatch::resume(
+            transaction,
+            self.tables,
+            deferred,
+            self.options.cache_bytes / 2,
+        )
+    }
+
     /// Commits the open transaction, so that readers see all batches.
     fn commit_batches(&self) -> Result<(), Fault> {
-        commit(&mut self.open_batches.lock())
+        let mut open = self.open_batches.lock();
+        commit(&mut open, &self.database())
     }
 
     /// Writes all changes of the state so far to disk and returns their log position.
@@ -303,6 +325,7 @@ impl StateStore {
     /// Makes a checkpoint of all changes so far in memory. Waits for a batch that is being written, and blocks the next
     /// one until it returns.
     pub fn begin_checkpoint(&self) -> Result<PendingCheckpoint, Fault> {
+        self.write(|batch| batch.prepare_checkpoint())?;
         let database = self.database();
         let committed = database.file.defer(|| self.commit_checkpoint(&database));
         if committed.is_err() {
@@ -347,10 +370,7 @@ impl StateStore {
         // a crash need not read all tables.
         transaction.set_quick_repair(true);
         self.bytes.store(0, Ordering::Relaxed);
-        let durable = {
-            let state = batch_of(&transaction, self.tables)?;
-            read_position(&state)?
-        };
+        let durable = read_position(&self.batch(&transaction, DeferredRows::default())?)?;
         transaction.commit().or_fault("writing a checkpoint")?;
         self.forget_view();
         Ok(durable)
@@ -453,7 +473,7 @@ impl StateStore {
         self.disk.state_bytes()
     }
 
-    fn database(&self) -> Arc<StateDatabase> {
+    pub(super) fn database(&self) -> Arc<StateDatabase> {
         Arc::clone(&self.database.read())
     }
 }
@@ -466,24 +486,17 @@ fn begin_batch(database: &StateDatabase) -> Result<WriteTransaction, Fault> {
     Ok(transaction)
 }
 
-/// Begins a batch of changes. Its checksum over all rows continues from the stored one.
-fn batch_of(
-    transaction: &WriteTransaction,
-    tables: StateTableDefinitions,
-) -> Result<TableWriteBatch<'_>, Fault> {
-    let sum = row_sum::stored(&TableWriteBatch::of(
-        transaction,
-        tables,
-        StateRowHashSum::default(),
-    ))?;
-    Ok(TableWriteBatch::of(transaction, tables, sum))
-}
-
-fn commit(made: &mut WriteTransactionStatus) -> Result<(), Fault> {
+fn commit(made: &mut WriteTransactionStatus, database: &StateDatabase) -> Result<(), Fault> {
     match std::mem::replace(made, WriteTransactionStatus::Lost(None)) {
         WriteTransactionStatus::Committed => {}
-        WriteTransactionStatus::Open { transaction, .. } => {
-            transaction.commit().or_fault("committing a batch")?
+        WriteTransactionStatus::Open {
+            transaction,
+            deferred,
+            ..
+        } => {
+            let mut committed = database.deferred.lock();
+            transaction.commit().or_fault("committing a batch")?;
+            *committed = deferred;
         }
         WriteTransactionStatus::Lost(cause) => return Err(lost(made, "reading the state", cause)),
     }
@@ -524,4 +537,4 @@ fn open_or_make(
 }
 
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;

@@ -23,6 +23,9 @@ pub struct StateTable {
     pub name: &'static str,
     /// Types of the table's keys and values.
     pub shape: TableKeyValueTypes,
+    /// Whether new keys have random places in the table, so that its new rows are worth
+    /// [deferring](TableWriteBatch::allow_deferring).
+    pub is_scattered: bool,
     /// Which part of the table the digest of the state covers.
     pub digested: TableDigestCoverage,
     /// Rejects a row from a snapshot that no server would write. All tables with lower numbers are complete by then.
@@ -198,7 +201,7 @@ pub(crate) fn get<K: Key + Datum, V: Datum, T>(
 }
 
 /// A trait object, because a copy of [`scan`] for each caller and type of table makes the build much longer.
-type RowVisitor<'a> = dyn FnMut(&[u8], &[u8]) -> Result<bool, Fault> + 'a;
+pub(crate) type RowVisitor<'a> = dyn FnMut(&[u8], &[u8]) -> Result<bool, Fault> + 'a;
 
 /// Passes the table's rows after the key `after` to `row`, in order, until `row` returns false.
 pub(crate) fn scan<K: Key + Datum, V: Datum>(

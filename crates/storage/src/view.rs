@@ -7,6 +7,8 @@ use sha2::{Digest as _, Sha256};
 
 use super::{
     Fault, IntoStorageFault as _,
+    database::StateDatabase,
+    deferred::RowMap,
     log::RaftLogPosition,
     position::{StatePosition, read_applied, read_position},
     row_sum::{self, StateRowHashSum},
@@ -18,18 +20,37 @@ use super::{
 pub struct StateReadView {
     pub(super) tables: StateTableDefinitions,
     transaction: ReadTransaction,
+    deferred: RowMap,
     /// Open tables of this view, in the order of `tables`. A table is opened at its first use.
     opened: Vec<OnceLock<RedbReadTable>>,
 }
 
 impl StateReadView {
-    pub(super) fn of(database: &Database, tables: StateTableDefinitions) -> Result<Self, Fault> {
+    pub(super) fn of(
+        database: &StateDatabase,
+        tables: StateTableDefinitions,
+    ) -> Result<Self, Fault> {
+        // The lock keeps a commit from coming between the rows and the transaction.
+        let deferred = database.deferred.lock();
+        Self::with_deferred(database, deferred.map.clone(), tables)
+    }
+
+    pub(super) fn with_deferred(
+        database: &Database,
+        deferred: RowMap,
+        tables: StateTableDefinitions,
+    ) -> Result<Self, Fault> {
         let transaction = database.begin_read().or_fault("reading the state")?;
         Ok(Self {
             tables,
             transaction,
+            deferred,
             opened: tables.iter().map(|_| OnceLock::new()).collect(),
         })
+    }
+
+    pub(super) fn deferred(&self) -> &RowMap {
+        &self.deferred
     }
 
     /// Returns an open table of the view. A table is opened at its first use, because opening takes longer than reading

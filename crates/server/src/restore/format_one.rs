@@ -33,6 +33,7 @@ const META: StateTable = StateTable {
     number: 1,
     name: "meta",
     shape: TableKeyValueTypes::TextToBytes,
+    is_scattered: false,
     digested: TableDigestCoverage::Rows,
     check_row: |_, _, _| Ok(()),
     check_whole: |_| Ok(()),

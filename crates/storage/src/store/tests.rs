@@ -8,10 +8,11 @@ use crate::{
     rows::StateTableReader as _,
 };
 
-const SINGLE: StateTable = StateTable {
+pub(crate) const SINGLE: StateTable = StateTable {
     number: 1,
     name: "single_values",
     shape: TableKeyValueTypes::TextToBytes,
+    is_scattered: false,
     digested: TableDigestCoverage::Numbers {
         always: &[],
         once_set: &[],
@@ -19,7 +20,7 @@ const SINGLE: StateTable = StateTable {
     check_row: |_, _, _| Ok(()),
     check_whole: |_| Ok(()),
 };
-const ROWS: StateTable = StateTable {
+pub(crate) const ROWS: StateTable = StateTable {
     number: 2,
     name: "rows",
     shape: TableKeyValueTypes::BytesToBytes,

@@ -1,0 +1,228 @@
+//! New rows of tables with scattered keys wait in memory, and reach their tables in the order of the keys.
+//!
+//! A row with a random key changes a page of its own, which the next checkpoint writes whole. So such a row is only
+//! appended to a journal at first. A cursor sweeps over the waiting rows, and merges neighbours into a page together.
+//!
+//! **Invariant:** a key is either deferred or in its table, never both. Only new keys are deferred, so a scan skips no
+//! removed rows.
+//!
+//! **Invariant:** the journal changes in the same transaction as the tables. Every committed transaction therefore has
+//! what [`DeferredRows::load`] needs.
+
+mod row_map;
+
+use prost::Message as _;
+use redb::{
+    ReadTransaction, ReadableTable as _, Table, TableDefinition, TableError, WriteTransaction,
+};
+
+pub(crate) use self::row_map::{LEAF_BYTES, ROW_BYTES_MAX, Row, RowKey, RowMap};
+use super::{Fault, IntoStorageFault as _};
+
+/// Key: number of the record. Value: [`Record`]. The table exists only while rows are deferred. It is local to a server,
+/// so neither snapshots nor digests have it.
+const JOURNAL: TableDefinition<'_, u64, &[u8]> = TableDefinition::new("deferred");
+/// Size of the changes at which a record ends, in bytes. Small records fill the pages of the journal better.
+const RECORD_BYTES: usize = 512;
+
+const READING: &str = "reading the journal of deferred rows";
+const WRITING: &str = "writing the journal of deferred rows";
+
+/// The rows that are not in their tables yet. Cloning is cheap, and a clone does not see later changes.
+#[derive(Clone, Default)]
+pub(crate) struct DeferredRows {
+    pub(crate) map: RowMap,
+    cursor: Cursor,
+    /// Number of the journal's next record; 0 if there is no journal.
+    next_record: u64,
+}
+
+/// Key of the row that was merged last, and the number of its sweep.
+#[derive(Clone, PartialEq, prost::Message)]
+struct Cursor {
+    #[prost(uint64, tag = "1")]
+    sweep: u64,
+    #[prost(uint32, tag = "2")]
+    table: u32,
+    #[prost(bytes, tag = "3")]
+    key: Vec<u8>,
+}
+
+/// Changes of deferred rows. The cursor did not move between them.
+#[derive(Clone, PartialEq, prost::Message)]
+struct Record {
+    #[prost(message, required, tag = "1")]
+    cursor: Cursor,
+    #[prost(message, repeated, tag = "2")]
+    changes: Vec<Change>,
+}
+
+#[derive(Clone, PartialEq, prost::Message)]
+struct Change {
+    #[prost(uint32, tag = "1")]
+    table: u32,
+    #[prost(bytes, tag = "2")]
+    key: Vec<u8>,
+    /// `None` if the row was removed.
+    #[prost(bytes, optional, tag = "3")]
+    value: Option<Vec<u8>>,
+}
+
+impl Cursor {
+    fn key(&self) -> RowKey<'_> {
+        (self.table, &self.key)
+    }
+
+    /// Whether this cursor has merged a row that was deferred when the cursor was at `then`.
+    fn has_passed(&self, key: RowKey<'_>, then: &Self) -> bool {
+        let due_in_sweep = then.sweep + u64::from(key <= then.key());
+        (due_in_sweep, key) <= (self.sweep, self.key())
+    }
+}
+
+impl DeferredRows {
+    /// Reads the deferred rows of a state from its journal.
+    pub(crate) fn load(transaction: &ReadTransaction) -> Result<Self, Fault> {
+        let journal = match transaction.open_table(JOURNAL) {
+            Err(TableError::TableDoesNotExist(_)) => return Ok(Self::default()),
+            opened => opened.or_fault(READING)?,
+        };
+        let mut rows = Self::default();
+        if let Some((number, last)) = journal.last().or_fault(READING)? {
+            rows.cursor = decode(last.value())?.cursor;
+            rows.next_record = number.value() + 1;
+        }
+        for stored in journal.iter().or_fault(READING)? {
+            let record = decode(stored.or_fault(READING)?.1.value())?;
+            for change in &record.changes {
+                let key = (change.table, change.key.as_slice());
+                match &change.value {
+                    _ if rows.cursor.has_passed(key, &record.cursor) => {}
+                    Some(value) => rows.map.insert(key, value),
+                    None => rows.map.remove(key),
+                }
+            }
+        }
+        Ok(rows)
+    }
+}
+
+fn decode(record: &[u8]) -> Result<Record, Fault> {
+    Record::decode(record).or_fault(READING)
+}
+
+/// Changes the deferred rows and their journal within one batch.
+pub(crate) struct Writer<'t> {
+    transaction: &'t WriteTransaction,
+    pub(crate) rows: DeferredRows,
+    journal: Option<Table<'t, u64, &'static [u8]>>,
+    /// Changes that the journal lacks, and their size in bytes.
+    unwritten: (Vec<Change>, usize),
+    /// Whether the journal lacks the position of the cursor.
+    has_moved: bool,
+}
+
+impl<'t> Writer<'t> {
+    pub(crate) fn new(transaction: &'t WriteTransaction, rows: DeferredRows) -> Self {
+        Self {
+            transaction,
+            rows,
+            journal: None,
+            unwritten: (Vec::new(), 0),
+            has_moved: false,
+        }
+    }
+
+    /// Defers a row, or removes a deferred one if there is no value.
+    pub(crate) fn set(&mut self, key: RowKey<'_>, value: Option<&[u8]>) -> Result<(), Fault> {
+        match value {
+            Some(value) => self.rows.map.insert(key, value),
+            None => self.rows.map.remove(key),
+        }
+        let change = Change {
+            table: key.0,
+            key: key.1.to_vec(),
+            value: value.map(<[u8]>::to_vec),
+        };
+        let (changes, bytes) = &mut self.unwritten;
+        *bytes += change.encoded_len();
+        changes.push(change);
+        if *bytes >= RECORD_BYTES {
+            self.write_record()?;
+        }
+        Ok(())
+    }
+
+    /// Takes some rows that follow the cursor, at least one if any is deferred. The caller stores them in their tables.
+    pub(crate) fn take_next(&mut self) -> Result<RowMap, Fault> {
+        if !self.unwritten.0.is_empty() {
+            self.write_record()?;
+        }
+        let DeferredRows { map, cursor, .. } = &mut self.rows;
+        let mut taken = map.take_after(cursor.key());
+        if taken.is_empty() {
+            // No table has the number 0, so all rows follow this key.
+            taken = map.take_after((0, &[]));
+            cursor.sweep += u64::from(!taken.is_empty());
+        }
+        if let Some(((table, key), _)) = taken.iter().last() {
+            (cursor.table, cursor.key) = (table, key.to_vec());
+            self.has_moved = true;
+        }
+        Ok(taken)
+    }
+
+    /// Removes the records whose rows were all merged.
+    pub(crate) fn trim_journal(&mut self) -> Result<(), Fault> {
+        if self.rows.map.is_empty() {
+            (self.journal, self.unwritten, self.has_moved) = (None, (Vec::new(), 0), false);
+            if std::mem::take(&mut self.rows).next_record > 0 {
+                self.transaction.delete_table(JOURNAL).or_fault(WRITING)?;
+            }
+            return Ok(());
+        }
+        let now = self.rows.cursor.clone();
+        let journal = self.journal()?;
+        loop {
+            let first = journal.first().or_fault(READING)?;
+            let first = first.map(|(_, record)| decode(record.value()));
+            match first.transpose()? {
+                // The row with the key of a record's cursor is the last one to be merged.
+                Some(Record { cursor, .. }) if now.has_passed(cursor.key(), &cursor) => {}
+                Some(_) | None => return Ok(()),
+            }
+            journal.pop_first().or_fault(WRITING)?;
+        }
+    }
+
+    /// Writes to the journal what it lacks. A batch ends with this.
+    pub(crate) fn flush(&mut self) -> Result<(), Fault> {
+        if self.has_moved || !self.unwritten.0.is_empty() {
+            self.write_record()?;
+        }
+        Ok(())
+    }
+
+    fn write_record(&mut self) -> Result<(), Fault> {
+        let record = Record {
+            cursor: self.rows.cursor.clone(),
+            changes: std::mem::take(&mut self.unwritten).0,
+        };
+        let number = self.rows.next_record;
+        (self.rows.next_record, self.has_moved) = (number + 1, false);
+        let encoded = record.encode_to_vec();
+        let inserted = self.journal()?.insert(number, encoded.as_slice());
+        inserted.map(drop).or_fault(WRITING)
+    }
+
+    fn journal(&mut self) -> Result<&mut Table<'t, u64, &'static [u8]>, Fault> {
+        let journal = match self.journal.take() {
+            Some(open) => open,
+            None => self.transaction.open_table(JOURNAL).or_fault(WRITING)?,
+        };
+        Ok(self.journal.insert(journal))
+    }
+}
+
+#[cfg(test)]
+mod tests;

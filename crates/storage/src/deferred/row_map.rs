@@ -1,0 +1,253 @@
+//! An ordered map of rows whose clones share memory until one of them changes.
+//!
+//! Rows lie side by side in leaves. The persistent maps of libraries allocate each key, so half as many rows would fit.
+
+use std::{ops::Range, sync::Arc};
+
+/// Memory of one leaf, in bytes.
+pub(crate) const LEAF_BYTES: usize = 4096;
+/// Number of rows in a full leaf. They have 43 bytes on average then.
+const LEAF_ROWS: usize = 80;
+/// Size of the keys and values in a full leaf, in bytes.
+const CONTENT_BYTES: usize = LEAF_BYTES - LEAF_ROWS * size_of::<Slot>();
+/// Maximum size of a row's key and value, in bytes. Each half of a leaf has room for one more such row.
+pub(crate) const ROW_BYTES_MAX: usize = CONTENT_BYTES / 4;
+
+/// Number of a table, and a key in it.
+pub(crate) type RowKey<'a> = (u32, &'a [u8]);
+/// A key with its value.
+pub(crate) type Row<'a> = (RowKey<'a>, &'a [u8]);
+
+/// Rows of several tables in the order of their keys.
+#[derive(Clone, Default)]
+pub(crate) struct RowMap {
+    /// No leaf is empty.
+    leaves: Arc<Vec<Entry>>,
+}
+
+#[derive(Clone)]
+struct Entry {
+    /// The [`prefix`] of the leaf's first key. A search that read each leaf would spend its time on cache misses.
+    prefix: u128,
+    leaf: Arc<Leaf>,
+}
+
+struct Leaf {
+    /// Sorted by key.
+    slots: Vec<Slot>,
+    /// Keys and values in the order of their insertion. Those of removed rows stay until the leaf is full.
+    content: Vec<u8>,
+}
+
+/// A row's table, and the offsets of its key, its value and its end.
+#[derive(Clone, Copy)]
+struct Slot {
+    table: u16,
+    key: u16,
+    value: u16,
+    end: u16,
+}
+
+impl RowMap {
+    pub(crate) fn is_empty(&self) -> bool {
+        self.leaves.is_empty()
+    }
+
+    /// Memory of the map, in bytes.
+    pub(crate) fn bytes(&self) -> usize {
+        self.leaves.len() * LEAF_BYTES
+    }
+
+    pub(crate) fn get(&self, key: RowKey<'_>) -> Option<&[u8]> {
+        let leaf = &self.leaves.get(self.leaf_for(key))?.leaf;
+        Some(leaf.row(leaf.slots[leaf.find(key).ok()?]).1)
+    }
+
+    pub(crate) fn iter(&self) -> impl Iterator<Item = Row<'_>> {
+        self.leaves.iter().flat_map(|it| it.leaf.rows(0))
+    }
+
+    /// The rows of a table whose keys follow `after`, or all its rows.
+    pub(crate) fn of_table<'a>(
+        &'a self,
+        table: u32,
+        after: Option<&[u8]>,
+    ) -> impl Iterator<Item = Row<'a>> + use<'a> {
+        let start = (table, after.unwrap_or_default());
+        let mut leaves = self.leaves[self.leaf_for(start)..]
+            .iter()
+            .map(|it| &it.leaf);
+        let first = leaves.next().map(|leaf| match leaf.find(start) {
+            Ok(at) => leaf.rows(at + usize::from(after.is_some())),
+            Err(at) => leaf.rows(at),
+        });
+        let rows = first.into_iter().chain(leaves.map(|leaf| leaf.rows(0)));
+        rows.flatten().take_while(move |(key, _)| key.0 == table)
+    }
+
+    /// Inserts a row, or replaces the one with this key.
+    ///
+    /// # Panics
+    ///
+    /// If the row is larger than [`ROW_BYTES_MAX`].
+    pub(crate) fn insert(&mut self, key: RowKey<'_>, value: &[u8]) {
+        let bytes = key.1.len() + value.len();
+        assert!(bytes <= ROW_BYTES_MAX);
+        let mut index = self.leaf_for(key);
+        let Some(Entry { leaf, .. }) = self.leaves.get(index) else {
+            return self.replace(0..0, [Leaf::of([(key, value)])]);
+        };
+        if leaf.has_no_room_for(bytes) {
+            self.replace(index..index + 1, leaf.split());
+            index = self.leaf_for(key);
+        }
+        self.change(index, |leaf| {
+            let (found, slot) = (leaf.find(key), leaf.append((key, value)));
+            match found {
+                Ok(at) => leaf.slots[at] = slot,
+                Err(at) => leaf.slots.insert(at, slot),
+            }
+        });
+    }
+
+    pub(crate) fn remove(&mut self, key: RowKey<'_>) {
+        let index = self.leaf_for(key);
+        if let Some(Ok(at)) = self.leaves.get(index).map(|it| it.leaf.find(key)) {
+            self.change(index, |leaf| {
+                leaf.slots.remove(at);
+            });
+        }
+    }
+
+    /// Removes the first row after a key, with those that follow it in its leaf, and returns them.
+    pub(crate) fn take_after(&mut self, key: RowKey<'_>) -> Self {
+        let mut taken = Self::default();
+        let mut leaves = self.leaves.iter().enumerate().skip(self.leaf_for(key));
+        let next = leaves.find_map(|(index, Entry { leaf, .. })| {
+            let kept = leaf.slots.partition_point(|it| leaf.row(*it).0 <= key);
+            (kept < leaf.slots.len()).then(|| (index, kept, Leaf::of(leaf.rows(kept))))
+        });
+        if let Some((index, kept, rest)) = next {
+            taken.replace(0..0, [rest]);
+            self.change(index, |leaf| leaf.slots.truncate(kept));
+        }
+        taken
+    }
+
+    /// Index of the leaf that has a key or would get it; 0 if the map is empty.
+    fn leaf_for(&self, key: RowKey<'_>) -> usize {
+        let sought = prefix(key);
+        let before = self.leaves.partition_point(|it| {
+            it.prefix < sought || (it.prefix == sought && it.leaf.first_key() <= key)
+        });
+        before.saturating_sub(1)
+    }
+
+    fn change(&mut self, index: usize, change: impl FnOnce(&mut Leaf)) {
+        let leaves = Arc::make_mut(&mut self.leaves);
+        let entry = &mut leaves[index];
+        change(Arc::make_mut(&mut entry.leaf));
+        if entry.leaf.slots.is_empty() {
+            leaves.remove(index);
+        } else {
+            entry.prefix = prefix(entry.leaf.first_key());
+        }
+    }
+
+    fn replace(&mut self, old: Range<usize>, new: impl IntoIterator<Item = Leaf>) {
+        let new = new.into_iter().filter(|leaf| !leaf.slots.is_empty());
+        let entries = new.map(|leaf| Entry {
+            prefix: prefix(leaf.first_key()),
+            leaf: Arc::new(leaf),
+        });
+        Arc::make_mut(&mut self.leaves).splice(old, entries);
+    }
+}
+
+/// The table and the first bytes of a key as a number. A lower key never has a higher number.
+fn prefix((table, key): RowKey<'_>) -> u128 {
+    let (mut bytes, length) = ([0; 16], key.len().min(15));
+    bytes[0] = u8::try_from(table).expect("a state has few tables");
+    bytes[1..1 + length].copy_from_slice(&key[..length]);
+    u128::from_be_bytes(bytes)
+}
+
+impl Leaf {
+    fn empty() -> Self {
+        Self {
+            slots: Vec::with_capacity(LEAF_ROWS),
+            content: Vec::with_capacity(CONTENT_BYTES),
+        }
+    }
+
+    fn of<'a>(sorted: impl IntoIterator<Item = Row<'a>>) -> Self {
+        let mut leaf = Self::empty();
+        for row in sorted {
+            let slot = leaf.append(row);
+            leaf.slots.push(slot);
+        }
+        leaf
+    }
+
+    fn row(&self, slot: Slot) -> Row<'_> {
+        let [key, value, end] = [slot.key, slot.value, slot.end].map(usize::from);
+        let key = (slot.table.into(), &self.content[key..value]);
+        (key, &self.content[value..end])
+    }
+
+    fn rows(&self, from: usize) -> impl Iterator<Item = Row<'_>> {
+        self.slots[from..].iter().map(|slot| self.row(*slot))
+    }
+
+    fn first_key(&self) -> RowKey<'_> {
+        self.row(self.slots[0]).0
+    }
+
+    fn find(&self, key: RowKey<'_>) -> Result<usize, usize> {
+        self.slots.binary_search_by(|it| self.row(*it).0.cmp(&key))
+    }
+
+    fn has_no_room_for(&self, bytes: usize) -> bool {
+        self.slots.len() == LEAF_ROWS || self.content.len() + bytes > CONTENT_BYTES
+    }
+
+    /// Divides the rows between two new leaves. The second one is empty if the first has room for all.
+    fn split(&self) -> [Self; 2] {
+        let mut bytes = 0;
+        let in_first = self.slots.iter().take(LEAF_ROWS - 1).take_while(|slot| {
+            let is_in_first_half = bytes < CONTENT_BYTES / 2;
+            bytes += usize::from(slot.end - slot.key);
+            is_in_first_half
+        });
+        let at = match self.slots.len() {
+            // Many short rows are divided by their number, unless some long ones fill a half.
+            LEAF_ROWS if self.content.len() + ROW_BYTES_MAX <= CONTENT_BYTES => LEAF_ROWS / 2,
+            _ => in_first.count(),
+        };
+        [Self::of(self.rows(0).take(at)), Self::of(self.rows(at))]
+    }
+
+    fn append(&mut self, ((table, key), value): Row<'_>) -> Slot {
+        let offset = |content: &[u8]| u16::try_from(content.len()).expect("a leaf is small");
+        let key_at = offset(&self.content);
+        self.content.extend_from_slice(key);
+        let value_at = offset(&self.content);
+        self.content.extend_from_slice(value);
+        Slot {
+            table: u16::try_from(table).expect("a state has few tables"),
+            key: key_at,
+            value: value_at,
+            end: offset(&self.content),
+        }
+    }
+}
+
+/// A derived clone would have no spare capacity, and the next row would double its memory.
+impl Clone for Leaf {
+    fn clone(&self) -> Self {
+        let mut leaf = Self::empty();
+        leaf.slots.extend_from_slice(&self.slots);
+        leaf.content.extend_from_slice(&self.content);
+        leaf
+    }
+}

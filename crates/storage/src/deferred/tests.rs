@@ -1,0 +1,169 @@
+use std::{collections::BTreeMap, sync::Arc};
+
+use redb::ReadableDatabase as _;
+use tempfile::TempDir;
+
+use super::*;
+use crate::{
+    DataDirectory, StateReadView, StateStore, StateStoreOptions, StateTable, StateTableDefinitions,
+    StateTableReader,
+    store::tests::{ROWS, SINGLE},
+};
+
+const NAMES: StateTable = StateTable {
+    is_scattered: true,
+    ..ROWS
+};
+const OTHERS: StateTable = StateTable {
+    number: 3,
+    name: "others",
+    ..NAMES
+};
+const TABLES: StateTableDefinitions = &[&SINGLE, &NAMES, &OTHERS];
+const CACHE_BYTES: usize = 16 * LEAF_BYTES;
+
+type Model = BTreeMap<(u32, Vec<u8>), Vec<u8>>;
+
+fn open(folder: &TempDir) -> StateStore {
+    let disk = DataDirectory::open(&folder.path().join("data")).unwrap();
+    let options = StateStoreOptions {
+        cache_bytes: CACHE_BYTES,
+        ..StateStoreOptions::default()
+    };
+    StateStore::open(Arc::new(disk), TABLES, options).unwrap()
+}
+
+/// A number below `bound` that depends only on the calls before.
+fn draw(seed: &mut u64, bound: u64) -> u64 {
+    *seed = twox_hash::XxHash3_128::oneshot(&seed.to_be_bytes()) as u64;
+    *seed % bound
+}
+
+/// Inserts, replaces and removes some rows, with keys from empty to too long for deferring.
+fn change(store: &StateStore, model: &mut Model, seed: &mut u64, defers: bool) {
+    let written = store.write(|batch| {
+        if defers {
+            batch.allow_deferring();
+        }
+        for _ in 0..draw(seed, 40) {
+            let table = TABLES[1 + draw(seed, 2) as usize];
+            let number = draw(seed, 3000) as usize;
+            let repeats = if number.is_multiple_of(20) {
+                number / 10
+            } else {
+                1
+            };
+            let key = number.to_string().repeat(repeats).into_bytes();
+            if draw(seed, 3) == 0 {
+                batch.remove(table, &key)?;
+                model.remove(&(table.number, key));
+            } else {
+                let value = vec![*seed as u8; draw(seed, 30) as usize];
+                batch.insert(table, &key, &value)?;
+                assert_eq!(
+                    batch.get(table, &key, |it| Ok(it.to_vec()))?.unwrap(),
+                    value
+                );
+                model.insert((table.number, key), value);
+            }
+        }
+        Ok(())
+    });
+    written.unwrap();
+}
+
+fn assert_shows(view: &StateReadView, model: &Model) {
+    for table in &TABLES[1..] {
+        let all = model.iter().filter(|(key, _)| key.0 == table.number);
+        let all = Vec::from_iter(all.map(|(key, value)| (key.1.clone(), value.clone())));
+        let scan = |after: Option<&[u8]>, limit: usize| {
+            let mut rows = Vec::new();
+            let scanned = view.scan(table, after, |key, value| {
+                rows.push((key.to_vec(), value.to_vec()));
+                Ok(rows.len() < limit)
+            });
+            scanned.unwrap();
+            rows
+        };
+        assert_eq!(scan(None, usize::MAX), all);
+        assert_eq!(view.count(table).unwrap(), all.len() as u64);
+        for rows in all.windows(4).step_by(37) {
+            assert_eq!(scan(Some(&rows[0].0), 3), rows[1..]);
+        }
+    }
+    // This compares the rows with their stored checksum.
+    view.digest().unwrap();
+}
+
+#[test]
+fn deferred_rows_read_like_stored_ones_also_in_old_views_and_after_restarts() {
+    let (folder, mut model, mut seed) = (TempDir::new().unwrap(), Model::new(), 1);
+    let mut store = open(&folder);
+    let mut restarts_with_deferred_rows = 0;
+    for round in 0..60 {
+        let old = (store.view().unwrap(), model.clone());
+        for _ in 0..draw(&mut seed, 20) {
+            change(&store, &mut model, &mut seed, round % 10 != 9);
+        }
+        assert_shows(&store.view().unwrap(), &model);
+        assert_shows(&old.0, &old.1);
+        drop(old);
+        // Closing the database makes committed batches durable too.
+        if round % 2 == 0 {
+            store.checkpoint().unwrap();
+        }
+        if round % 3 == 0 {
+            drop(store);
+            store = open(&folder);
+            let view = store.view().unwrap();
+            restarts_with_deferred_rows += usize::from(!view.deferred().is_empty());
+            assert_shows(&view, &model);
+        }
+    }
+    assert!(restarts_with_deferred_rows > 15);
+}
+
+#[test]
+fn a_failed_batch_defers_nothing() {
+    let folder = TempDir::new().unwrap();
+    let store = open(&folder);
+    let failed = store.write(|batch| {
+        batch.allow_deferring();
+        batch.insert(&NAMES, b"never", b"row")?;
+        Err::<(), _>(Fault::new("testing", "it fails"))
+    });
+    assert!(failed.is_err());
+    store.checkpoint().unwrap();
+    assert_shows(&store.view().unwrap(), &Model::new());
+}
+
+/// Number of records in the journal; `None` if there is no journal.
+fn records(store: &StateStore) -> Option<u64> {
+    store.checkpoint().unwrap();
+    let reading = store.database().begin_read().unwrap();
+    let journal = reading.open_table(JOURNAL).ok()?;
+    Some(redb::ReadableTableMetadata::len(&journal).unwrap())
+}
+
+#[test]
+fn memory_and_journal_are_bounded_and_the_journal_exists_only_while_rows_are_deferred() {
+    let (folder, mut model, mut seed) = (TempDir::new().unwrap(), Model::new(), 2);
+    let store = open(&folder);
+    (0..20).for_each(|_| change(&store, &mut model, &mut seed, false));
+    assert_eq!(records(&store), None);
+    for number in 0..20_000_u32 {
+        let key = number.reverse_bits().to_be_bytes();
+        let written = store.write(|batch| {
+            batch.allow_deferring();
+            batch.insert(&NAMES, &key, &[0; 40])?;
+            assert!(batch.deferred().bytes() <= CACHE_BYTES / 2);
+            Ok(())
+        });
+        written.unwrap();
+        model.insert((NAMES.number, key.to_vec()), vec![0; 40]);
+    }
+    // Eight leaves have at most 640 rows, and a sweep takes twice as many.
+    assert!((100..1500).contains(&records(&store).unwrap()));
+    assert!((0..10).any(|_| records(&store).is_none()));
+    assert_shows(&store.view().unwrap(), &model);
+}
