@@ -79,6 +79,11 @@ impl Schema {
 
     /// The attribute with this number.
     pub fn by_number(&self, number: AttributeNumber) -> Option<&SchemaAttribute> {
+        // Most numbers have no gaps before them.
+        let guess = self.rows.get((number.0 as usize).wrapping_sub(1));
+        if let Some(row) = guess.filter(|row| row.number == number) {
+            return Some(row);
+        }
         let row = self.rows.binary_search_by_key(&number, |row| row.number);
         row.ok().map(|row| &self.rows[row])
     }

@@ -420,7 +420,11 @@ fn plain(
     // Refuse very long text before normalising it: Unicode form C never shortens a text to less
     // than a quarter.
     within(text, bytes_max.saturating_mul(4))?;
-    let text: String = text.nfc().collect();
+    let text: String = if text.is_ascii() {
+        text.to_owned()
+    } else {
+        text.nfc().collect()
+    };
     within(&text, bytes_max)?;
     all(&text, expected, fits)?;
     Ok(text)
