@@ -9,11 +9,12 @@
 mod jobs;
 mod queue;
 mod scheme;
+mod workspace;
 
 use std::{fmt, sync::Arc};
 
 use argon2::{
-    Algorithm, Argon2, Params, PasswordHash, PasswordHasher as _, Version,
+    Algorithm, Params, PasswordHash, Version,
     password_hash::{Output, SaltString},
 };
 use hmac::{Hmac, Mac as _};
@@ -28,7 +29,9 @@ use sha2::Sha256;
 use tokio::sync::Semaphore;
 use tracing::warn;
 
-use self::{jobs::Jobs, queue::PasswordHashQueue, scheme::ParsedPasswordHash};
+use self::{
+    jobs::Jobs, queue::PasswordHashQueue, scheme::ParsedPasswordHash, workspace::Workspace,
+};
 pub use self::{
     jobs::Scope,
     queue::PasswordHashPriority,
@@ -235,7 +238,8 @@ impl HashPool {
         let key = self.key(scope, "", &password);
         let params = self.params.clone();
         let salt = salt(self.entropy.as_ref());
-        let job = move || hash(&params, password.expose().as_bytes(), &salt);
+        let job =
+            move |workspace: &mut _| hash(&params, password.expose().as_bytes(), &salt, workspace);
         let hashed = self.on_pool(&self.hashes, key, asker, self.params.m_cost(), job);
         let hashed = part("password", hashed).await?;
         // A salt is used once. A check, in contrast, is kept: each retry repeats it on its way to a later hash.
@@ -265,13 +269,13 @@ impl HashPool {
         let key = self.key(scope, verifier.as_str(), &password);
         let fits = part(
             "password",
-            self.on_pool(&self.checks, key, asker, memory_kib, move || {
-                let fits = verify(password.expose().as_bytes(), &verifier)?;
+            self.on_pool(&self.checks, key, asker, memory_kib, move |workspace| {
+                let fits = verify(password.expose().as_bytes(), &verifier, workspace)?;
                 if foreign && !fits {
                     // Verifying a cheap imported hash is faster than verifying the dummy hash for
                     // an unknown account. So the dummy hash is verified too, or the duration would
                     // reveal that the account exists.
-                    verify(password.expose().as_bytes(), &nobody)?;
+                    verify(password.expose().as_bytes(), &nobody, workspace)?;
                 }
                 Ok::<_, Fault>(fits)
             }),
@@ -340,24 +344,28 @@ impl HashPool {
         key: jobs::Key,
         asker: PasswordHashPriority,
         memory_kib: u32,
-        job: impl FnOnce() -> Result<T, Fault> + Send + 'static,
+        job: impl FnOnce(&mut Workspace) -> Result<T, Fault> + Send + 'static,
     ) -> Result<T, PasswordHashingError> {
         if let Some(earlier) = jobs.get(&key) {
             return Ok(earlier.result().await?);
         }
         let turn = self.queue.turn(asker).await;
-        let turn = turn.map_err(|_| PasswordHashingError::Busy {
+        let mut turn = turn.map_err(|_| PasswordHashingError::Busy {
             queue: self.queue.waiting_max(),
         })?;
-        let memory = Arc::clone(&self.free_memory)
-            .acquire_many_owned(memory_kib.min(self.concurrent_kib_max));
+        let memory_kib = memory_kib.min(self.concurrent_kib_max);
+        if self.free_memory.available_permits() < memory_kib as usize {
+            // A job that waits for memory must hold none.
+            turn.workspace.free();
+        }
+        let memory = Arc::clone(&self.free_memory).acquire_many_owned(memory_kib);
         let memory = memory.await.expect("the semaphore is never closed");
         let (sender, started) = jobs.insert(key);
         // The hashing job owns its slot in the thread pool and its memory. If the client disconnects, they stay occupied
         // until the hash is complete.
         self.threads.run(Box::new(move || {
-            let result = job();
-            drop((turn, memory));
+            let result = job(&mut turn.workspace);
+            drop((memory, turn));
             sender.send_replace(Some(result));
         }));
         let result = started.result().await;
@@ -378,33 +386,45 @@ fn salt(entropy: &dyn RandomByteSource) -> SaltString {
     SaltString::encode_b64(&bytes).expect("16 bytes are a salt of valid length")
 }
 
-fn hash(params: &Params, password: &[u8], salt: &SaltString) -> Result<StoredHash, Fault> {
-    const DOING: &str = "hashing a password";
-    let argon2 = Argon2::new(Algorithm::Argon2id, Version::V0x13, params.clone());
-    let phc = argon2.hash_password(password, salt).or_fault(DOING)?;
-    StoredHash::parse(&phc.to_string()).or_fault(DOING)
+fn hash(
+    params: &Params,
+    password: &[u8],
+    salt: &SaltString,
+    workspace: &mut Workspace,
+) -> Result<StoredHash, Fault> {
+    let settings = (Algorithm::Argon2id, Version::V0x13, params);
+    let output = workspace.hash(settings, password, salt.as_salt());
+    stored_hash(params, salt, output.or_fault("hashing a password")?)
 }
 
 /// Creates a random password hash that matches no password, with these Argon2 parameters.
 fn random_hash(params: &Params, entropy: &dyn RandomByteSource) -> Result<StoredHash, Fault> {
-    const DOING: &str = "creating a random password hash";
     let mut output = [0; Params::DEFAULT_OUTPUT_LEN];
     entropy.fill(&mut output);
-    let salt = salt(entropy);
+    let output = Output::new(&output).or_fault("creating a random password hash")?;
+    stored_hash(params, &salt(entropy), output)
+}
+
+fn stored_hash(params: &Params, salt: &SaltString, output: Output) -> Result<StoredHash, Fault> {
+    const DOING: &str = "encoding a password hash";
     let phc = PasswordHash {
         algorithm: Algorithm::Argon2id.ident(),
         version: Some(Version::V0x13.into()),
         params: params.try_into().or_fault(DOING)?,
         salt: Some(salt.as_salt()),
-        hash: Some(Output::new(&output).or_fault(DOING)?),
+        hash: Some(output),
     };
     StoredHash::parse(&phc.to_string()).or_fault(DOING)
 }
 
-fn verify(password: &[u8], verifier: &StoredHash) -> Result<bool, Fault> {
+fn verify(
+    password: &[u8],
+    verifier: &StoredHash,
+    workspace: &mut Workspace,
+) -> Result<bool, Fault> {
     let scheme = ParsedPasswordHash::parse(verifier.as_str());
     let scheme = scheme.or_fault("using a stored password verifier")?;
-    Ok(scheme.verify(password))
+    Ok(scheme.verify(password, workspace))
 }
 
 fn within_bounds(params: &Params) -> Result<(), Fault> {
@@ -487,7 +507,13 @@ mod tests {
     async fn hashes_with_other_parameters_are_accepted_up_to_the_limits() {
         let passwords = cheap(1, 8);
         let other = Params::new(16, 2, 1, None).expect("valid");
-        let verifier = hash(&other, b"right", &salt(&ThreadRandom)).expect("hashed");
+        let verifier = hash(
+            &other,
+            b"right",
+            &salt(&ThreadRandom),
+            &mut Workspace::default(),
+        )
+        .expect("hashed");
         let check = |verifier| {
             passwords.verify(
                 password("right"),
@@ -512,7 +538,13 @@ mod tests {
         let passwords = cheap(2, 8);
         let check = |memory_kib| {
             let params = Params::new(memory_kib, 1, 1, None).expect("valid");
-            let verifier = hash(&params, b"right", &salt(&ThreadRandom)).expect("hashed");
+            let verifier = hash(
+                &params,
+                b"right",
+                &salt(&ThreadRandom),
+                &mut Workspace::default(),
+            )
+            .expect("hashed");
             Box::pin(passwords.verify(
                 password("right"),
                 Some(verifier),

@@ -17,6 +17,8 @@ use quorid_directory::ClientAddress;
 use quorid_runtime::source::SourceAddress;
 use tokio::sync::oneshot;
 
+use super::workspace::Workspace;
+
 /// Client that sent the password to be hashed. Determines the priority in the queue for password
 /// hashing.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -60,7 +62,11 @@ struct QueuedPasswordHashRequest {
 /// Permission to hash one password on the thread pool. Dropping it passes the slot to the next
 /// request in the queue.
 #[derive(Debug)]
-pub(super) struct PasswordHashingPermit(Arc<PasswordHashQueue>);
+pub(super) struct PasswordHashingPermit {
+    queue: Arc<PasswordHashQueue>,
+    /// Memory that the previous hash in this slot has left.
+    pub(super) workspace: Workspace,
+}
 
 /// Error for a refused login or password change: the queue for password hashing is full of requests
 /// with a higher priority.
@@ -113,7 +119,10 @@ impl PasswordHashQueue {
         let mut state = self.state.lock();
         if state.free > 0 {
             state.free -= 1;
-            return Ok(Admission::Turn(PasswordHashingPermit(Arc::clone(self))));
+            return Ok(Admission::Turn(PasswordHashingPermit {
+                queue: Arc::clone(self),
+                workspace: Workspace::default(),
+            }));
         }
         let place = (state.rank(asker), state.next);
         if state.waiting.len() >= self.waiting_max {
@@ -182,7 +191,7 @@ impl Drop for QueuedHashRequestGuard<'_> {
 impl Drop for PasswordHashingPermit {
     fn drop(&mut self) {
         let next = {
-            let mut state = self.0.state.lock();
+            let mut state = self.queue.state.lock();
             let next = state.waiting.pop_first();
             state.free += usize::from(next.is_none());
             next
@@ -190,7 +199,10 @@ impl Drop for PasswordHashingPermit {
         if let Some((_, next)) = next {
             // If the request that gets this hashing slot was just cancelled, `send` returns the
             // slot, and dropping the slot passes it to the next request.
-            drop(next.turn.send(Self(Arc::clone(&self.0))));
+            drop(next.turn.send(Self {
+                queue: Arc::clone(&self.queue),
+                workspace: std::mem::take(&mut self.workspace),
+            }));
         }
     }
 }

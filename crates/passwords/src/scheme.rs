@@ -8,9 +8,7 @@ mod django;
 mod phpass;
 mod recognize;
 
-use argon2::{
-    Algorithm, Argon2, Params, PasswordVerifier as _, Version, password_hash::PasswordHash,
-};
+use argon2::{Algorithm, Params, Version, password_hash::PasswordHash};
 use base64::{
     Engine as _, alphabet,
     engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig},
@@ -28,7 +26,7 @@ use zeroize::Zeroizing;
 
 use self::phpass::PhpassHash;
 pub use self::recognize::is_hash;
-use super::over_bounds;
+use super::{over_bounds, workspace::Workspace};
 
 /// Maximum cost parameter of an accepted bcrypt hash. The number of rounds is 2 to the power of the
 /// cost.
@@ -399,11 +397,21 @@ impl<'t> ParsedPasswordHash<'t> {
     }
 
     /// Returns true if the password matches this stored hash.
-    pub(super) fn verify(&self, password: &[u8]) -> bool {
+    pub(super) fn verify(&self, password: &[u8], workspace: &mut Workspace) -> bool {
+        if !matches!(self, Self::Argon2(_)) {
+            // Only the memory of this hash was reserved.
+            workspace.free();
+        }
         match self {
             Self::Argon2(argon2) => {
-                let (phc, _) = argon2.as_ref();
-                Argon2::default().verify_password(password, phc).is_ok()
+                let (phc, params) = argon2.as_ref();
+                let mut matches = || {
+                    let algorithm = Algorithm::try_from(phc.algorithm).ok()?;
+                    let version = Version::try_from(phc.version?).ok()?;
+                    let hash = workspace.hash((algorithm, version, params), password, phc.salt?);
+                    Some(hash.ok()? == phc.hash?)
+                };
+                matches() == Some(true)
             }
             Self::Bcrypt {
                 key,

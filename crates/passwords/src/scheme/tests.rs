@@ -113,7 +113,7 @@ const HASHES: &[(&str, &str)] = &[
 fn verify(password: &str, hash: &str) -> bool {
     let verifier = given_hash(hash).expect("a hash");
     let scheme = ParsedPasswordHash::parse(verifier.as_str()).expect("a hash");
-    scheme.verify(password.as_bytes())
+    scheme.verify(password.as_bytes(), &mut Workspace::default())
 }
 
 #[test]
