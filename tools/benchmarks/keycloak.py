@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Time and peak memory of `quorid migrate keycloak` for realms of several sizes.
 
-    keycloak.py PROGRAM [--people 100000 1000000] [--again]
+    keycloak.py PROGRAM [--people 100000 1000000] [--again] [--cache-bytes BYTES]
 
 The export is one file. Its people have random names and ids, a mail address, a password hash, one of 100 groups and a
 role; every fifth has an authenticator app. For each size, three servers run as `quorid demo` starts them.
@@ -35,6 +35,7 @@ def main() -> None:
     parser.add_argument("program", type=Path, metavar="PROGRAM", help="a build of quorid")
     parser.add_argument("--people", type=int, nargs="+", default=[100_000, 1_000_000], help="the sizes")
     parser.add_argument("--again", action="store_true", help="also measure a second run, which finds no change")
+    parser.add_argument("--cache-bytes", type=int, help="the servers' setting `cache_bytes` (its default)")
     arguments = parser.parse_args()
     # End the processes also if this one is asked to end.
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
@@ -45,6 +46,8 @@ def main() -> None:
             Processes(Path(name)) as processes,
             Cluster(arguments.program.resolve(), processes) as cluster,
         ):
+            if arguments.cache_bytes:
+                cluster.restart_with("cache_bytes", arguments.cache_bytes)
             cluster.run("sso", "init", cluster.issuer)
             export = Path(name) / "realm.json"
             write_realm(export, people)

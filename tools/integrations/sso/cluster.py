@@ -127,6 +127,13 @@ class Cluster:
         for process in [self._start(server) for server in self.ports]:
             self._wait_until_ready(process)
 
+    def restart_with(self, setting: str, value: int) -> None:
+        """Restarts all servers with a further setting."""
+        for server in self.ports:
+            config = self.directory / f"{server}.toml"
+            config.write_text(f"{setting} = {value}\n{config.read_text()}")
+        self.restart()
+
     def _kill(self, server: str) -> None:
         os.kill(self.pids[server], signal.SIGKILL)
         # For a few milliseconds, the system still accepts connections to it.

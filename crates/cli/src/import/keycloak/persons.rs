@@ -37,8 +37,11 @@ use crate::{
     interrupted,
 };
 
-/// Number of members that are added at a time, which bounds the memory for their names.
-const MEMBERS_MAX: usize = 10_000;
+/// Number of members in one request. Servers send no heartbeats while they apply it.
+const MEMBERS_MAX: usize = 1_000;
+/// Number of persons who get all their groups before the next ones. Their rows fit into a server's cache, whereas each
+/// group of a large realm would touch most pages of the state.
+const WINDOW_PERSONS: usize = 20_000;
 
 /// A person, ready to be sent.
 struct Item {
@@ -265,6 +268,7 @@ impl Memberships {
         let indexes: HashMap<&str, usize> = self.persons.iter().map(|it| &**it).zip(0..).collect();
         let member =
             |index: &usize| MemberName::Account(AccountName::meant_by(&self.persons[*index]));
+        let mut changes = Vec::new();
         for (index, group) in groups.iter().enumerate() {
             let wanted = self.members.remove(&index).unwrap_or_default();
             let mut present = Vec::new();
@@ -300,28 +304,28 @@ impl Memberships {
             if joining.is_empty() && leaving.is_empty() {
                 continue;
             }
-            for part in leaving.chunks(MEMBERS_MAX).filter(|_| !client.is_dry_run()) {
-                change_members(
-                    client,
-                    group,
-                    MemberChanges {
-                        remove: part.iter().map(member).collect(),
-                        add: Vec::new(),
-                    },
-                )
-                .await?;
+            changes.push((group, joining, leaving));
+        }
+        let starts = (0..self.persons.len()).step_by(WINDOW_PERSONS);
+        for start in starts.filter(|_| !client.is_dry_run()) {
+            let parts = |persons: &[usize]| {
+                let [from, to] = [start, start + WINDOW_PERSONS]
+                    .map(|bound| persons.partition_point(|it| *it < bound));
+                let parts = persons[from..to].chunks(MEMBERS_MAX);
+                Vec::from_iter(parts.map(|part| Vec::from_iter(part.iter().map(member))))
+            };
+            for (group, joining, leaving) in &changes {
+                for remove in parts(leaving) {
+                    let add = Vec::new();
+                    change_members(client, group, MemberChanges { add, remove }).await?;
+                }
+                for add in parts(joining) {
+                    let remove = Vec::new();
+                    change_members(client, group, MemberChanges { add, remove }).await?;
+                }
             }
-            for part in joining.chunks(MEMBERS_MAX).filter(|_| !client.is_dry_run()) {
-                change_members(
-                    client,
-                    group,
-                    MemberChanges {
-                        add: part.iter().map(member).collect(),
-                        remove: Vec::new(),
-                    },
-                )
-                .await?;
-            }
+        }
+        for (group, joining, leaving) in changes {
             let object = ObjectImportResult {
                 effect: ObjectImportEffect::Updated,
                 name: format!("{GROUP}{group}"),
