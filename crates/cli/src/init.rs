@@ -60,7 +60,8 @@ pub(crate) struct InitClusterArgs {
     /// Who may look up and create accounts: with `open` anyone, with `closed` only operators and users who log in
     #[arg(long, value_enum, default_value_t)]
     access: AccessMode,
-    /// Raft time-outs for servers at one site (lan), in several regions (wan), or on overloaded machines (busy)
+    /// Raft time-outs for round trips between servers of up to 30 ms (lan), 150 ms (busy) or 375 ms (wan); busy also suits
+    /// overloaded machines
     #[arg(long, value_enum, default_value = "lan")]
     timing: RaftTimingPreset,
     /// Language of pages and mails for people who ask for none that Quorid has [default: en]

@@ -21,20 +21,43 @@ pub struct Timing {
     pub election_max_ms: u64,
 }
 
+impl Timing {
+    /// Returns the first preset that suits a round-trip time, if these time-outs do not. If none does, returns the
+    /// longest one, unless these are as long.
+    pub(super) fn advice(self, round_trip_ms: u64) -> Option<RaftTimingPreset> {
+        use RaftTimingPreset::{Busy, Lan, Wan};
+        // The Raft engine ignores the answer to a heartbeat once the next one is due.
+        let suits = |it: Self| 4 * round_trip_ms <= 3 * it.heartbeat_ms;
+        let preset = [Lan, Busy].into_iter().find(|it| suits(it.timing()));
+        let preset = preset.unwrap_or(Wan);
+        (!suits(self) && preset.timing().heartbeat_ms > self.heartbeat_ms).then_some(preset)
+    }
+}
+
 /// Preset for the Raft heartbeat interval and election time-outs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize, clap::ValueEnum)]
 #[serde(rename_all = "lowercase")]
 pub enum RaftTimingPreset {
-    /// Raft timing for servers in one location, with latencies of a few milliseconds.
+    /// Raft timing for round trips of up to 30 ms between the servers.
     #[default]
     Lan,
-    /// Raft timing for servers in several regions, with high latencies.
+    /// Raft timing for round trips of up to 375 ms.
     Wan,
-    /// Raft timing for servers in one location whose machines may stall for a second or two.
+    /// Raft timing for round trips of up to 150 ms, and for machines that may stall for a second or two.
     Busy,
 }
 
 impl RaftTimingPreset {
+    /// Returns the value of the setting `timing` for this preset.
+    #[must_use]
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Lan => "lan",
+            Self::Wan => "wan",
+            Self::Busy => "busy",
+        }
+    }
+
     /// Returns the Raft heartbeat interval and election time-outs of this preset.
     #[must_use]
     pub fn timing(self) -> Timing {
@@ -149,6 +172,30 @@ impl ClusterNodeConfig {
             quorum_loss_probe_interval: Some(2 * election_max_ms + 2 * heartbeat_ms),
             backoff: format!("{0}ms {0}ms {0}ms ..{1}ms", heartbeat_ms, 4 * heartbeat_ms),
             ..openraft::Config::default()
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::RaftTimingPreset::{Busy, Lan, Wan};
+
+    #[test]
+    fn time_outs_that_are_too_short_get_the_first_preset_that_suits() {
+        for (preset, round_trip_ms, advice) in [
+            (Lan, 30, None),
+            (Lan, 31, Some(Busy)),
+            (Lan, 151, Some(Wan)),
+            (Busy, 150, None),
+            (Busy, 600, Some(Wan)),
+            (Wan, 0, None),
+            (Wan, 600, None),
+        ] {
+            assert_eq!(
+                preset.timing().advice(round_trip_ms),
+                advice,
+                "{round_trip_ms}"
+            );
         }
     }
 }

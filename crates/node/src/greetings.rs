@@ -1,17 +1,17 @@
 //! Greeting messages that the members of a cluster send each other once a second. They keep the connections for votes
-//! open and exchange the list of members. They also detect a server that was removed from the cluster, or that has lost
+//! open and exchange the list of members, and measure round trips. They also detect a server that was removed from the cluster, or that has lost
 //! data which it had acknowledged.
 
 use std::{sync::Arc, time::Duration};
 
 use futures_util::future::join_all;
 use quorid_net::named_server::NamedServer;
-use tokio::time::{MissedTickBehavior, interval, sleep, timeout};
+use tokio::time::{Instant, MissedTickBehavior, interval, sleep, timeout};
 use tracing::debug;
 
 use super::{
     ClusterNodeConfig, bootstrap, member_registry::ClusterMemberRegistry,
-    network::PeerClientFactory,
+    network::PeerClientFactory, round_trips::RoundTrips,
 };
 
 /// Interval of the greeting messages to other members, and time-out of each message.
@@ -23,7 +23,11 @@ const PAUSE_MIN: Duration = Duration::from_millis(50);
 
 /// Sends greeting messages to the other members until the Raft engine stops. When an unknown server
 /// calls, greets them at once, because they may know that server.
-pub(super) async fn greet(peers: PeerClientFactory, config: ClusterNodeConfig) {
+pub(super) async fn greet(
+    peers: PeerClientFactory,
+    config: ClusterNodeConfig,
+    round_trips: Arc<RoundTrips>,
+) {
     let mut timer = interval(ROUND);
     timer.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let roll = Arc::clone(peers.roll());
@@ -34,9 +38,10 @@ pub(super) async fn greet(peers: PeerClientFactory, config: ClusterNodeConfig) {
         }
         let others = roll.to_greet();
         peers.votes().retain(&others);
+        round_trips.retain(|server| others.iter().any(|(id, _)| *id == server));
         let greeted = others
             .iter()
-            .map(|it| greet_one(&peers, &config, &roll, it));
+            .map(|it| greet_one(&peers, &config, &roll, &round_trips, it));
         join_all(greeted).await;
         sleep(PAUSE_MIN).await;
     }
@@ -47,12 +52,15 @@ async fn greet_one(
     peers: &PeerClientFactory,
     config: &ClusterNodeConfig,
     roll: &ClusterMemberRegistry,
+    round_trips: &RoundTrips,
     (id, server): &(u64, NamedServer),
 ) {
     let mut client = peers.vote_connection_client(*id, server);
     let hello = client.hello(bootstrap::hello_request(config, server));
+    let began = Instant::now();
     match timeout(ROUND, hello).await {
         Ok(Ok(answer)) => {
+            round_trips.record(*id, began.elapsed());
             peers.votes().record_answer(server);
             let answer = answer.into_inner();
             if let Some(heard) = answer.roll.filter(|_| answer.server_id == *id) {

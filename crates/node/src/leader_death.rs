@@ -37,7 +37,8 @@ use tracing::{debug, info};
 
 use super::{
     compare_clocks::LatestClockSkewStatus,
-    succession::{ELECTION_DELAY_MIN, FollowedLeader, run_elections},
+    round_trips::RoundTrips,
+    succession::{FollowedLeader, election_delay, run_elections},
     types::RaftEngine,
 };
 
@@ -45,8 +46,8 @@ use super::{
 /// process that ends may close its connections before its port, so one attempt is not enough.
 const PAUSES_MS: [u64; 7] = [0, 1, 2, 4, 8, 16, 32];
 
-/// Time-out of a connection attempt that tests whether the leader's process has ended. If only the
-/// process has ended, its machine refuses the connection within one round trip.
+/// Time-out of a connection attempt that tests whether the leader's process has ended, beyond the measured round trip.
+/// If only the process has ended, its machine refuses the connection at once.
 const PROBE_TIMEOUT: Duration = Duration::from_millis(100);
 
 /// Closed connections from other servers, and counters of detected deaths of the leader.
@@ -108,6 +109,7 @@ pub(super) async fn watch_for_deaths(
     network: Arc<dyn Network>,
     lease: Duration,
     own_clock: Arc<LatestClockSkewStatus>,
+    round_trips: Arc<RoundTrips>,
 ) {
     loop {
         let name = deaths.ended.next().await;
@@ -115,7 +117,8 @@ pub(super) async fn watch_for_deaths(
         let Some(leader) = leader.filter(|leader| leader.name == name) else {
             continue;
         };
-        let gone = is_gone(&*network, &leader.address).await;
+        let round_trip = round_trips.longest().unwrap_or_default();
+        let gone = is_gone(&*network, &leader.address, round_trip).await;
         deaths.probed.fetch_add(1, Ordering::Relaxed);
         if !gone {
             debug!("a connection from the leader {name} ended, but its port does not refuse");
@@ -138,9 +141,14 @@ pub(super) async fn watch_for_deaths(
         }
         // Messages of the leader that arrive later do not stop the election, because the leader may have sent them
         // before it died.
-        if run_elections(&raft, &leader, &own_clock, (ELECTION_DELAY_MIN, lease))
-            .await
-            .is_err()
+        if run_elections(
+            &raft,
+            &leader,
+            &own_clock,
+            (election_delay(&round_trips), lease),
+        )
+        .await
+        .is_err()
         {
             return;
         }
@@ -169,13 +177,13 @@ impl From<Result<io::Result<BoxedIo>, Elapsed>> for LeaderPortProbeResult {
 }
 
 /// Returns true if the process that listened at this address has ended.
-async fn is_gone(network: &dyn Network, address: &str) -> bool {
+async fn is_gone(network: &dyn Network, address: &str, round_trip: Duration) -> bool {
     if is_planted(PlantedBug::LeaseEndsWithoutDeath) {
         return true;
     }
     for pause_ms in PAUSES_MS {
         sleep(Duration::from_millis(pause_ms)).await;
-        match timeout(PROBE_TIMEOUT, network.connect(address))
+        match timeout(round_trip + PROBE_TIMEOUT, network.connect(address))
             .await
             .into()
         {

@@ -11,6 +11,7 @@ use tokio::time::sleep;
 use super::{
     compare_clocks::LatestClockSkewStatus,
     leader_contact::LastLeaderContact,
+    round_trips::RoundTrips,
     succession::{FollowedLeader, election_delay, run_elections},
     types::RaftEngine,
 };
@@ -25,6 +26,7 @@ pub(super) async fn watch_for_silence(
     contact: Arc<LastLeaderContact>,
     (lease, heartbeat): (Duration, Duration),
     own_clock: Arc<LatestClockSkewStatus>,
+    round_trips: Arc<RoundTrips>,
 ) {
     let until = lease + MARGIN;
     loop {
@@ -33,12 +35,13 @@ pub(super) async fn watch_for_silence(
             continue;
         }
         let leader = FollowedLeader::followed(&raft.server_metrics().borrow_watched());
+        // Long heartbeat intervals stand for machines or disks that stall, so they lengthen the delay too.
         if let Some(leader) = leader
             && run_elections(
                 &raft,
                 &leader,
                 &own_clock,
-                (election_delay(heartbeat), lease),
+                (election_delay(&round_trips).max(heartbeat / 4), lease),
             )
             .await
             .is_err()

@@ -60,6 +60,7 @@ mod read_barrier;
 mod receive_heartbeats;
 mod receive_snapshot;
 mod revision_waiters;
+mod round_trips;
 mod secret_store;
 pub mod secrets;
 mod send_heartbeats;
@@ -203,6 +204,10 @@ pub struct ServerStatus {
     /// True if the clocks of a majority contradict this server's clock. The server does not lead
     /// while this is true.
     pub clock_is_wrong: bool,
+    /// Round-trip time to the farthest other member; `None` in the first seconds, and for a single server.
+    pub round_trip_ms: Option<u64>,
+    /// The preset to take, if this server's time-outs are too short for that time.
+    pub advised_timing: Option<RaftTimingPreset>,
     /// Free space on the disk of the data directory.
     pub disk: FreeDiskSpaceStatus,
     /// Reason why the cluster refuses commands that make the directory larger: too few disks have free space. `None`
@@ -236,6 +241,7 @@ struct RunningRaftNodeInner {
     damaged_log_files: Arc<AtomicU64>,
     roll: Arc<ClusterMemberRegistry>,
     own_clock: Arc<LatestClockSkewStatus>,
+    round_trips: Arc<round_trips::RoundTrips>,
     own_room: Arc<FreeDiskSpaceMonitor>,
     shortage: watch::Receiver<Option<Arc<VotersShortOfDiskSpace>>>,
     secrets: Arc<ClusterSecretStore>,
@@ -440,6 +446,11 @@ impl RaftNode {
         let view = self.read()?;
         let (accounts, groups) = view.count_accounts_and_groups()?;
         let (changes, changes_bytes) = view.count_changes()?;
+        let round_trip_ms = self
+            .inner
+            .round_trips
+            .longest()
+            .map(|it| it.as_millis() as u64);
         Ok(ServerStatus {
             role: RaftRole::of(metrics.state),
             term: metrics.current_term,
@@ -464,6 +475,8 @@ impl RaftNode {
             differs: self.inner.compared.differs(),
             clock_ahead_ms: self.inner.own_clock.ahead_ms(),
             clock_is_wrong: self.inner.own_clock.is_wrong(),
+            round_trip_ms,
+            advised_timing: round_trip_ms.and_then(|it| self.inner.config.timing.advice(it)),
             disk: self.inner.own_room.found(),
             shortage: self.shortage(),
             level: view.level()?,

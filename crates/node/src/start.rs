@@ -38,6 +38,7 @@ use super::{
     own_identity::OwnServerIdentityStore,
     peer_service::PeerService,
     read_barrier::ReadBarrier,
+    round_trips::RoundTrips,
     secret_store::{self, ClusterSecretStore},
     share_secrets,
     start_refusal::StartRefusal,
@@ -387,6 +388,7 @@ impl RaftNode {
             every: Duration::from_millis(config.timing.heartbeat_ms),
         };
         let own_clock = Arc::<LatestClockSkewStatus>::default();
+        let round_trips = Arc::<RoundTrips>::default();
         let mut tasks = JoinSet::new();
         tasks.spawn(watch_cluster(
             raft.clone(),
@@ -400,6 +402,7 @@ impl RaftNode {
             Arc::clone(gate.leader()),
             (lease.lease, lease.every),
             Arc::clone(&own_clock),
+            Arc::clone(&round_trips),
         ));
         tasks.spawn(engine_ticks::run_when_needed(
             raft.clone(),
@@ -412,9 +415,14 @@ impl RaftNode {
             Arc::clone(votes.dialer().network()),
             lease.lease,
             Arc::clone(&own_clock),
+            Arc::clone(&round_trips),
         ));
         let dialer = votes.dialer().clone();
-        tasks.spawn(greetings::greet(peers.clone(), config.clone()));
+        tasks.spawn(greetings::greet(
+            peers.clone(),
+            config.clone(),
+            Arc::clone(&round_trips),
+        ));
         tasks.spawn(tasks::note_members(
             raft.clone(),
             Arc::clone(gate.identity()),
@@ -520,6 +528,7 @@ impl RaftNode {
             damaged_log_files,
             roll: Arc::clone(gate.roll()),
             own_clock,
+            round_trips,
             own_room: Arc::clone(gate.room()),
             shortage: shortages,
             secrets,

@@ -17,17 +17,18 @@ use tokio::time::{Instant, sleep};
 
 use super::{
     compare_clocks::LatestClockSkewStatus,
+    round_trips::RoundTrips,
     types::{RaftEngine, RaftVote, TypeConfig},
 };
 
 /// Minimum delay between the elections of two followers. The delay is enough for some round trips
 /// and an fsync between servers in one data center.
-pub(super) const ELECTION_DELAY_MIN: Duration = Duration::from_millis(15);
+const ELECTION_DELAY_MIN: Duration = Duration::from_millis(15);
 
-/// Delay between the elections of two followers. The delay grows with the heartbeat interval, which
-/// operators set by the round-trip time.
-pub(super) fn election_delay(heartbeat: Duration) -> Duration {
-    (heartbeat / 4).max(ELECTION_DELAY_MIN)
+/// Delay between the elections of two followers. The first one's pre-vote and its request for votes must arrive within
+/// it, or both become candidates.
+pub(super) fn election_delay(round_trips: &RoundTrips) -> Duration {
+    ELECTION_DELAY_MIN + 2 * round_trips.longest().unwrap_or_default()
 }
 
 /// The Raft leader that this voter follows.

@@ -253,8 +253,8 @@ variable "timing" {
   default     = "lan"
 
   validation {
-    condition     = contains(["lan", "wan"], var.timing)
-    error_message = "lan or wan."
+    condition     = contains(["lan", "busy", "wan"], var.timing)
+    error_message = "lan, busy or wan."
   }
 }
 

@@ -233,10 +233,24 @@ pub(crate) fn to_text(
         ));
     }
     lines.extend(explain_missing_leader(view, members).map(|it| it.to_text()));
+    lines.extend(timing_warning(members));
     lines.extend(disk_warnings(members));
     lines.extend(expiry_warnings(members, authority_dir));
     lines.extend(levels.and_then(|levels| levels.to_text(members)));
     lines.join("\n")
+}
+
+/// Warning about time-outs that are too short for the distance between the servers, with the preset to take.
+fn timing_warning(members: &[ClusterMemberStatus]) -> Option<String> {
+    let advising = answers(members).filter(|(_, it)| !it.advised_timing.is_empty());
+    let (server, status) = advising.max_by_key(|(_, it)| it.round_trip_ms)?;
+    Some(format!(
+        "a round trip from {} to another server takes {} ms, too long for its time-outs, so leaders may change without \
+         need; set timing = \"{}\" on all servers",
+        escape(&server.name),
+        status.round_trip_ms(),
+        escape(&status.advised_timing),
+    ))
 }
 
 /// Warnings about servers with too little free disk space, and about requests that the cluster refuses for this reason.
@@ -401,6 +415,8 @@ pub(crate) fn to_json(
                     "supported_level": status.supported_level,
                     "clock_ahead_ms": status.clock_ahead_ms,
                     "clock_is_wrong": status.clock_is_wrong,
+                    "round_trip_ms": status.round_trip_ms,
+                    "advised_timing": status.advised_timing,
                     "disk_free_bytes": status.disk_free_bytes,
                     "disk_reserve_bytes": status.disk_reserve_bytes,
                     "disk_is_low": status.disk_is_low,

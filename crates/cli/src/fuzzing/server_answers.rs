@@ -123,6 +123,8 @@ pub fn seeds() -> Vec<Vec<u8>> {
         row_sum: "00ff".to_owned(),
         clock_ahead_ms: Some(-3_600_000),
         clock_is_wrong: true,
+        round_trip_ms: Some(100),
+        advised_timing: "busy".to_owned(),
         disk_free_bytes: 1 << 20,
         disk_reserve_bytes: 256 << 20,
         disk_is_low: true,

@@ -51,7 +51,11 @@ async fn only_a_refused_connection_shows_that_the_process_has_ended() {
         (vec![Accept, Reset], false),
     ] {
         let port = ScriptedTestNetwork(Mutex::new(answers.clone().into()));
-        assert_eq!(is_gone(&port, "s1:7401").await, gone, "{answers:?}");
+        assert_eq!(
+            is_gone(&port, "s1:7401", Duration::ZERO).await,
+            gone,
+            "{answers:?}"
+        );
         assert!(port.0.lock().is_empty());
     }
 }

@@ -69,9 +69,9 @@ fn only_voters_with_a_current_leader_can_succeed_it() {
 }
 
 #[test]
-fn the_delay_between_elections_is_a_quarter_heartbeat_but_at_least_15_ms() {
-    for (heartbeat_ms, turn_ms) in [(10, 15), (40, 15), (60, 15), (100, 25), (500, 125)] {
-        let found = election_delay(Duration::from_millis(heartbeat_ms));
-        assert_eq!(found, Duration::from_millis(turn_ms), "{heartbeat_ms}");
-    }
+fn the_delay_between_elections_is_15_ms_and_two_round_trips() {
+    let round_trips = RoundTrips::default();
+    assert_eq!(election_delay(&round_trips), Duration::from_millis(15));
+    (0..10).for_each(|_| round_trips.record(2, Duration::from_millis(100)));
+    assert_eq!(election_delay(&round_trips), Duration::from_millis(215));
 }

@@ -176,8 +176,8 @@ settings! {
         /// Language of pages and mails for people who ask for none that Quorid has: en, de, es, fr or pt [default: en]
         #[arg(long, with_env(), value_name = "TAG")]
         pub language: Option<String>,
-        /// Preset of time-outs: `lan` for servers in one location, `wan` for servers in several
-        /// regions, `busy` for overloaded machines [default: lan]
+        /// Preset of time-outs: `lan` for round trips between servers of up to 30 ms, `busy` up to 150 ms
+        /// and for overloaded machines, `wan` up to 375 ms [default: lan]
         #[arg(long, with_env(), value_enum)]
         pub timing: Option<RaftTimingPreset>,
         /// Interval between two heartbeats of the leader, ms [default: by --timing]

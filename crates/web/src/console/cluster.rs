@@ -191,7 +191,7 @@ fn mebibytes(bytes: u64) -> String {
     }
 }
 
-/// Advice for operators about versions, feature levels, clocks and disks of the servers. `None` if nothing needs
+/// Advice for operators about versions, feature levels, clocks, time-outs and disks of the servers. `None` if nothing needs
 /// attention.
 pub(super) fn differences(all: &ClusterStatusReport) -> Option<String> {
     let said = || {
@@ -219,6 +219,16 @@ pub(super) fn differences(all: &ClusterStatusReport) -> Option<String> {
                 "The clock of {name} is wrong. Until it is set, {name} does not become the leader."
             ));
         }
+    }
+    let advising = said().map(|(_, it)| &it.status);
+    let advising = advising.filter(|it| !it.advised_timing.is_empty());
+    if let Some(status) = advising.max_by_key(|it| it.round_trip_ms) {
+        lines.push(format!(
+            "A round trip between the servers takes up to {} ms, too long for their time-outs. Set timing = \"{}\" on \
+             all of them.",
+            status.round_trip_ms(),
+            status.advised_timing,
+        ));
     }
     if said().any(|(_, it)| it.status.creates_refused) {
         let line = "New accounts, groups and members are refused until a majority of the servers has enough free disk \

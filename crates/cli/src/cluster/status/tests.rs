@@ -98,6 +98,23 @@ fn versions_have_a_column_where_they_differ() {
 }
 
 #[test]
+fn time_outs_that_are_too_short_are_shown_with_the_preset_for_the_longest_round_trip() {
+    let (view, _) = members();
+    let members = [(1, 20, ""), (2, 200, "wan"), (3, 100, "busy")].map(|(id, ms, preset)| {
+        let status = ServerStatus {
+            round_trip_ms: Some(ms),
+            advised_timing: preset.to_owned(),
+            ..status(ServerRole::Follower, 100)
+        };
+        member(id, Ok(status))
+    });
+    let advice = "a round trip from s2 to another server takes 200 ms, too long for its time-outs, so leaders may \
+                  change without need; set timing = \"wan\" on all servers";
+    assert_eq!(to_text(&view, &members).lines().last(), Some(advice));
+    assert!(!to_text(&view, &members[..1]).contains("round trip"));
+}
+
+#[test]
 fn low_disks_are_shown_with_their_effect() {
     let (view, _) = members();
     let disk = |disk_free_bytes, creates_refused| ServerStatus {
