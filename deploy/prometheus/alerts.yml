@@ -87,7 +87,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} refuses {{ $value | printf \"%.1f\" }} requests a second"
-          description: There are more passwords to check than it can, or no room on the disks.
+          description: There are more requests or passwords than it can handle, or no room on the disks.
           runbook_url: https://github.com/quorid/quorid/blob/main/docs/operations/monitoring.md#quoridbusy
       - alert: QuoridGuessing
         expr: sum by (job) (rate(quorid_logins_failed_total[5m]) + rate(quorid_logins_held_up_total[5m])) > 1

@@ -7,7 +7,7 @@ from typing import Any, Self
 import grpc
 from cluster import Cluster
 from google.protobuf.any_pb2 import Any as AnyMessage
-from google.rpc.error_details_pb2 import ErrorInfo
+from google.rpc.error_details_pb2 import ErrorInfo, RetryInfo
 from google.rpc.status_pb2 import Status
 
 import quorid
@@ -22,7 +22,9 @@ def details(reason: str, **metadata: str) -> tuple[str, bytes]:
     """Returns the metadata with which a server reports the reason of a refusal."""
     info = AnyMessage()
     info.Pack(ErrorInfo(domain="quorid", reason=reason, metadata=metadata))
-    return "grpc-status-details-bin", Status(details=[info]).SerializeToString()
+    retry = AnyMessage()
+    retry.Pack(RetryInfo(retry_delay={"seconds": 1}))
+    return "grpc-status-details-bin", Status(details=[info, retry] if reason == "BUSY" else [info]).SerializeToString()
 
 
 class Relay(grpc.GenericRpcHandler):

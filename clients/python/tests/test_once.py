@@ -21,6 +21,14 @@ async def test_a_change_is_retried_with_the_same_request_id_after_a_lost_respons
     assert len(set(relay.request_ids)) == 1
 
 
+async def test_an_overloaded_server_gets_no_try_before_the_time_that_it_names(cluster: Cluster) -> None:
+    async with Relay(cluster, ["BUSY"]) as relay, relay.client() as client:
+        began = asyncio.get_running_loop().time()
+        await client.create_account("patient", "Patient")
+        assert asyncio.get_running_loop().time() - began >= 1
+    assert len(relay.request_ids) == 2
+
+
 async def test_a_token_is_sent_with_each_call(cluster: Cluster) -> None:
     async with Relay(cluster, [LOST]) as relay, relay.client(token="secret") as client:
         await client.create_account("token", "Token")

@@ -4,12 +4,16 @@ use std::time::Duration;
 
 const FIRST_MS: u64 = 10;
 const MOST_MS: u64 = 500;
+/// Longest pause that a server can ask for.
+const ASKED_MAX: Duration = Duration::from_secs(10);
 
 /// Exponential backoff with full jitter: a random pause of up to 10 ms, 20 ms, ... 500 ms, so that
 /// clients whose calls failed together do not retry together.
 #[derive(Debug, Default)]
 pub(crate) struct RetryBackoff {
     rounds: u32,
+    /// Minimum of the next pause.
+    asked: Duration,
 }
 
 impl RetryBackoff {
@@ -21,7 +25,16 @@ impl RetryBackoff {
     pub(crate) fn next(&mut self) -> Duration {
         let bound_us = self.bound_ms() * 1_000;
         self.rounds += 1;
-        Duration::from_micros(rand::random_range(0..=bound_us))
+        let asked = std::mem::take(&mut self.asked);
+        asked.max(Duration::from_micros(rand::random_range(0..=bound_us)))
+    }
+
+    /// Makes the next pause as long as an overloaded server has asked for, or by chance up to half as long again. Returns
+    /// that time.
+    pub(crate) fn wait_at_least(&mut self, asked: Duration) -> Duration {
+        let asked = asked.min(ASKED_MAX);
+        self.asked = rand::random_range(asked..=asked + asked / 2);
+        self.asked
     }
 }
 
@@ -38,5 +51,15 @@ mod tests {
         }
         backoff.rounds = u32::MAX - 1;
         assert!(backoff.next() <= Duration::from_millis(MOST_MS));
+    }
+
+    #[test]
+    fn the_pause_that_a_server_asks_for_holds_once_and_is_bounded() {
+        let mut backoff = RetryBackoff::default();
+        backoff.wait_at_least(Duration::from_secs(1));
+        assert!((1000..=1500).contains(&backoff.next().as_millis()));
+        assert!(backoff.next() <= Duration::from_millis(20));
+        backoff.wait_at_least(Duration::MAX);
+        assert!((10..=15).contains(&backoff.next().as_secs()));
     }
 }

@@ -105,7 +105,7 @@ impl Backup {
         };
         Err(match failure {
             CallTryFailure::Final(refused)
-            | CallTryFailure::Busy(refused)
+            | CallTryFailure::Busy(refused, _)
             | CallTryFailure::NotLeader(refused) => refused.into(),
             CallTryFailure::Undecided(lost) => Error::Unavailable(Unavailable {
                 obstacle: lost.obstacle,

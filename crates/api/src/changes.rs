@@ -181,10 +181,12 @@ impl ClientChangeStreamState {
                     return Ok(batch);
                 }
                 Some(Err(CallTryFailure::Final(rejected))) => return Err(rejected.into()),
+                Some(Err(failure @ CallTryFailure::Busy(_, asked))) => {
+                    backoff.wait_at_least(asked);
+                    failure
+                }
                 Some(Err(
-                    failure @ (CallTryFailure::Busy(_)
-                    | CallTryFailure::NotLeader(_)
-                    | CallTryFailure::Undecided(_)),
+                    failure @ (CallTryFailure::NotLeader(_) | CallTryFailure::Undecided(_)),
                 )) => failure,
                 None => {
                     // Every server was tried for the stream of changes, so pause before trying them

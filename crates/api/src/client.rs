@@ -69,6 +69,7 @@ impl Client {
             connect_timeout: config.connect_timeout,
             keep_alive_interval: config.keep_alive_interval,
             keep_alive_timeout: config.keep_alive_timeout,
+            pings: Default::default(),
             connections_per_server: config.connections_per_server,
         });
         Ok(Self {

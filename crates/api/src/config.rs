@@ -20,7 +20,8 @@ pub struct ClientConfig {
     pub deadline: Duration,
     /// Time limit for one try at one server, including the connection. Default: 2 s.
     pub attempt_timeout: Duration,
-    /// Time limit for connecting to one server, including TLS and HTTP/2. Default: 1 s.
+    /// Time for which a call waits for a connection to one server, including TLS and HTTP/2. A slow handshake continues
+    /// for later tries. Default: 1 s.
     pub connect_timeout: Duration,
     /// Interval between pings on an HTTP/2 connection. Default: 2 s.
     pub keep_alive_interval: Duration,

@@ -21,15 +21,19 @@ use hyper::{
     body::Incoming,
     client::conn::http2::{Builder, SendRequest},
 };
-use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
+use hyper_util::rt::{TokioExecutor, TokioIo};
 use rustls_pki_types::ServerName;
-use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, ReadBuf};
+use tokio::{
+    io::{AsyncRead, AsyncReadExt, AsyncWrite, ReadBuf},
+    time::timeout,
+};
 use tokio_rustls::{TlsConnector, client::TlsStream};
 use tonic::body::Body;
 
 use crate::{
     BoxedIo, ClientTls, Connector, Endpoint, IF_NOT_LEADER_HEADER, TlsError,
     error_details::{TrailerSanitizingResponseBody, without_malformed_details},
+    ping_timer::PingTimer,
     request_stream::ClientRequestStream,
     tls,
 };
@@ -38,6 +42,10 @@ use crate::{
 const STREAM_WINDOW_BYTES: u32 = 1 << 20;
 /// Flow-control window of a whole HTTP/2 connection, in bytes.
 const CONNECTION_WINDOW_BYTES: u32 = 4 << 20;
+
+/// Time for which a handshake continues, as at the server. Calls stop waiting for it earlier. If the handshake ended with
+/// them, an overloaded server would begin ever new ones and finish none.
+const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Opens connections to servers, with the same settings for all of them.
 pub(crate) struct ServerDialer {
@@ -51,6 +59,7 @@ pub(crate) struct ServerDialer {
     pub(crate) connect_timeout: Duration,
     pub(crate) keep_alive_interval: Duration,
     pub(crate) keep_alive_timeout: Duration,
+    pub(crate) pings: PingTimer,
     pub(crate) connections_per_server: usize,
 }
 
@@ -158,32 +167,33 @@ impl Http2Connection {
 }
 
 impl ServerDialer {
-    /// Opens a connection to a server within `connect_timeout`. `closed` is called when the
-    /// connection ends.
+    /// Opens a connection to a server, which must accept it within `connect_timeout`. The handshakes may take longer.
+    /// `closed` is called when the connection ends.
     pub(crate) async fn connect(
         self: &Arc<Self>,
         server: &Endpoint,
         closed: impl FnOnce() + Send + 'static,
     ) -> Result<Http2Connection, ServerConnectError> {
-        match tokio::time::timeout(self.connect_timeout, self.open(server, closed)).await {
-            Ok(connected) => connected,
-            Err(_) => Err(ServerConnectError::network(format_args!(
-                "no answer within {:?}",
-                self.connect_timeout
-            ))),
-        }
+        let accepted = timeout(self.connect_timeout, self.connector.connect(server)).await;
+        let raw = accepted
+            .map_err(|_| self.timed_out())?
+            .map_err(ServerConnectError::network)?;
+        let patience = self.connect_timeout.max(HANDSHAKE_TIMEOUT);
+        let opened = timeout(patience, self.open(server, raw, closed)).await;
+        opened.map_err(|_| self.timed_out())?
+    }
+
+    /// The error for a connection that is not open after `connect_timeout`.
+    pub(crate) fn timed_out(&self) -> ServerConnectError {
+        ServerConnectError::network(format_args!("no answer within {:?}", self.connect_timeout))
     }
 
     async fn open(
         self: &Arc<Self>,
         server: &Endpoint,
+        raw: BoxedIo,
         closed: impl FnOnce() + Send + 'static,
     ) -> Result<Http2Connection, ServerConnectError> {
-        let raw = self
-            .connector
-            .connect(server)
-            .await
-            .map_err(ServerConnectError::network)?;
         let (io, tls): (BoxedIo, _) = match &self.tls {
             None => (raw, None),
             Some(settings) => {
@@ -197,7 +207,7 @@ impl ServerDialer {
             }
         };
         let (requests, driver) = Builder::new(TokioExecutor::new())
-            .timer(TokioTimer::new())
+            .timer(self.pings.clone())
             .initial_stream_window_size(STREAM_WINDOW_BYTES)
             .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
             .keep_alive_interval(self.keep_alive_interval)
@@ -246,7 +256,7 @@ impl ServerDialer {
             let refusal = stream.read_u8().await.err()?;
             tls::explain(&refusal, server)
         };
-        let listened = tokio::time::timeout(self.connect_timeout, listening).await;
+        let listened = timeout(self.connect_timeout, listening).await;
         listened.ok().flatten()
     }
 }

@@ -1,7 +1,7 @@
 //! Classification of failed tries of a call: whether and where the client retries, and whether the
 //! outcome is unknown.
 
-use std::{collections::BTreeMap, error::Error as _, iter};
+use std::{collections::BTreeMap, error::Error as _, iter, time::Duration};
 
 use tonic::{Code, Status};
 use tonic_types::StatusExt;
@@ -18,8 +18,8 @@ const DOMAIN: &str = "quorid";
 pub(crate) enum CallTryFailure {
     /// The server has refused the request; a retry would have the same result.
     Final(Rejected),
-    /// The server is overloaded; the client retries there after a pause.
-    Busy(Rejected),
+    /// The server is overloaded; the client retries there after a pause of at least this length.
+    Busy(Rejected, Duration),
     /// The server is not the leader. Its error may name the leader.
     NotLeader(Rejected),
     /// The server neither confirmed nor refused the request; the client retries at another server,
@@ -41,7 +41,9 @@ impl CallTryFailure {
     /// Description of the failed try for users, without the server's address.
     pub(crate) fn problem(&self) -> &str {
         match self {
-            Self::Final(answer) | Self::Busy(answer) | Self::NotLeader(answer) => &answer.message,
+            Self::Final(answer) | Self::Busy(answer, _) | Self::NotLeader(answer) => {
+                &answer.message
+            }
             Self::Undecided(lost) => &lost.problem,
         }
     }
@@ -50,7 +52,7 @@ impl CallTryFailure {
     /// lack of one.
     pub(crate) fn obstacle(&self) -> Obstacle {
         match self {
-            Self::Final(_) | Self::Busy(_) => Obstacle::Busy,
+            Self::Final(_) | Self::Busy(..) => Obstacle::Busy,
             Self::NotLeader(answer) => match leader_in(answer) {
                 (_, Some(_)) => Obstacle::LeaderSilent,
                 (_, None) => Obstacle::NoLeader,
@@ -62,7 +64,7 @@ impl CallTryFailure {
     /// The TLS error, if no secure connection to the server was possible.
     pub(crate) fn tls(&self) -> Option<&TlsError> {
         match self {
-            Self::Final(_) | Self::Busy(_) | Self::NotLeader(_) => None,
+            Self::Final(_) | Self::Busy(..) | Self::NotLeader(_) => None,
             Self::Undecided(lost) => lost.tls.as_ref(),
         }
     }
@@ -133,7 +135,12 @@ impl From<Status> for CallTryFailure {
         }
         let rejected = rejected(&status);
         match (rejected.code, &rejected.reason) {
-            (Code::ResourceExhausted, Reason::Busy) => Self::Busy(rejected),
+            (Code::ResourceExhausted, Reason::Busy) => {
+                let asked = status
+                    .get_details_retry_info()
+                    .and_then(|it| it.retry_delay);
+                Self::Busy(rejected, asked.unwrap_or_default())
+            }
             (Code::Unavailable, Reason::NotLeader) => Self::NotLeader(rejected),
             (Code::Unavailable, Reason::NoQuorum) => {
                 Self::undecided(false, Obstacle::NoMajority, rejected.message)

@@ -60,7 +60,9 @@ pub fn answer(bytes: &[u8]) -> Result<ClusterView, Error> {
             let failure = CallTryFailure::from(status);
             assert_ne!(failure.problem(), "");
             Err(match failure {
-                CallTryFailure::Final(rejected) | CallTryFailure::Busy(rejected) => rejected.into(),
+                CallTryFailure::Final(rejected) | CallTryFailure::Busy(rejected, _) => {
+                    rejected.into()
+                }
                 CallTryFailure::NotLeader(rejected) => {
                     redirected(&rejected);
                     rejected.into()

@@ -87,6 +87,7 @@ impl LeaderFinder {
             connect_timeout: Duration::from_secs(1),
             keep_alive_interval: Duration::from_secs(1),
             keep_alive_timeout: Duration::from_secs(1),
+            pings: Default::default(),
             connections_per_server: 1,
         };
         let seeds = seeds.iter().map(|seed| seed.parse().expect("an address"));

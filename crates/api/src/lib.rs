@@ -66,6 +66,7 @@ mod leader;
 mod login;
 mod password_link;
 pub mod pem;
+mod ping_timer;
 mod provider;
 mod reason;
 mod request_stream;

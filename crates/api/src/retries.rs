@@ -147,7 +147,7 @@ impl RetryingRpcSender {
                     on_delay(&trail.unavailable(start, &self.finder));
                 }
                 let until = deadline.min(Instant::now() + backoff.next());
-                let news_came = pause(plan, until, &mut news, &round).await;
+                let news_came = pause(plan, until, &mut news, &round, busy.as_deref()).await;
                 if Instant::now() >= deadline {
                     return Err(trail.error(start, &self.finder));
                 }
@@ -177,7 +177,10 @@ impl RetryingRpcSender {
                     }
                     busy = Some(server);
                 }
-                CallTryFailure::Busy(_) => busy = Some(server),
+                CallTryFailure::Busy(_, asked) => {
+                    server.pause_pings(backoff.wait_at_least(asked));
+                    busy = Some(server);
+                }
                 CallTryFailure::NotLeader(rejected) => {
                     hinted = self.leader_hint(plan, &server, &rejected, &round);
                 }
@@ -293,12 +296,13 @@ impl RetryingRpcSender {
 }
 
 /// Pauses until `until`. Returns early, with `true`, when the client learns of a leader that is
-/// worth a try.
+/// worth a try. The `busy` server is not.
 async fn pause(
     plan: &CallRoutingAndRetryPolicy,
     until: Instant,
     news: &mut watch::Receiver<LastKnownLeaderAndTerm>,
     round: &ServersTriedInRound,
+    busy: Option<&ServerConnectionPool>,
 ) -> bool {
     if !matches!(plan.target, CallTargetServers::Leader) {
         time::sleep_until(until).await;
@@ -312,7 +316,7 @@ async fn pause(
         let new = |leader: &ServerConnectionPool| {
             gone || now.term > round.term || !leader.is_among(&round.tried)
         };
-        now.leader.as_deref().is_some_and(new)
+        now.leader.as_deref().is_some_and(new) && !busy.is_some_and(|it| now.is_led_by(it))
     };
     matches!(
         time::timeout_at(until, news.wait_for(worth_a_try)).await,

@@ -13,7 +13,7 @@ use futures_util::{
     FutureExt,
     future::{BoxFuture, Shared},
 };
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout};
 
 use crate::{
     Endpoint,
@@ -80,7 +80,13 @@ impl ServerConnectionPool {
         };
         match self.ready_or_connecting(turn) {
             Ok(connection) => Ok(connection),
-            Err(connecting) => connecting.await,
+            Err(connecting) => {
+                let connected = timeout(self.dialer.connect_timeout, connecting).await;
+                connected.unwrap_or_else(|_| {
+                    self.note_unresponsive();
+                    Err(self.dialer.timed_out())
+                })
+            }
         }
     }
 
@@ -104,6 +110,11 @@ impl ServerConnectionPool {
             0 => false,
             at => self.age_ms() < at + AVOID_FOR.as_millis() as u64,
         }
+    }
+
+    /// Holds back the pings of all the client's connections, because this server is overloaded.
+    pub(crate) fn pause_pings(&self, time: Duration) {
+        self.dialer.pings.pause(time);
     }
 
     /// Records that a connection to this server ended, or that a call was abandoned because it did not respond.

@@ -1,12 +1,19 @@
 //! Middleware that wraps the requests of every client interface.
 //!
-//! It limits the concurrent requests of each client address, applies a time-out, and records
+//! It limits the concurrent requests of each client address and of the server, applies a time-out, and records
 //! traces, metrics and the debug log.
 
-use std::time::Duration;
+use std::{pin::pin, time::Duration};
 
-use quorid_net::ports::{ClientRequestPermit, Remote};
-use quorid_runtime::traces::{self, ParentSpanContext};
+use quorid_net::{
+    ports::{ClientRequestPermit, Remote},
+    tls::Holder,
+};
+use quorid_runtime::{
+    admission::{Class, Overloaded},
+    source::SourceAddress,
+    traces::{self, ParentSpanContext},
+};
 use tokio::time::{Instant, timeout};
 use tonic::Code;
 use tracing::debug;
@@ -33,6 +40,8 @@ pub struct RequestEnvelope<'a> {
 pub enum EnvelopeError {
     /// Too many requests from the client's address are still running.
     Refused,
+    /// The request would have waited long for its turn.
+    Overloaded(Overloaded),
     /// The request exceeded its time-out.
     TimedOut,
 }
@@ -56,9 +65,16 @@ impl RequestEnvelope<'_> {
         let response = match permit {
             Some(None) => unanswered(EnvelopeError::Refused),
             Some(Some(_)) | None => {
-                let work = traces::within(trace.as_ref(), work);
-                let answered = timeout(self.deadline, work).await;
-                answered.unwrap_or_else(|_| unanswered(EnvelopeError::TimedOut))
+                let work = pin!(traces::within(trace.as_ref(), work));
+                let admitted = async {
+                    self.admit().await?;
+                    Ok(work.await)
+                };
+                match timeout(self.deadline, admitted).await {
+                    Ok(Ok(response)) => response,
+                    Ok(Err(refusal)) => unanswered(EnvelopeError::Overloaded(refusal)),
+                    Err(_) => unanswered(EnvelopeError::TimedOut),
+                }
             }
         };
         let code = code(&response);
@@ -72,5 +88,18 @@ impl RequestEnvelope<'_> {
             debug!(%from, "{name} for {from}: {code:?} after {took:.1?}");
         }
         (response, permit.flatten())
+    }
+
+    async fn admit(&self) -> Result<(), Overloaded> {
+        let Some(remote) = self.remote else {
+            return Ok(());
+        };
+        let class = match remote.holder {
+            Holder::Server(_) | Holder::Operator(_) => Class::Operator,
+            Holder::Other if self.method.is_urgent() => Class::Login,
+            Holder::Other => Class::Other,
+        };
+        let from = SourceAddress::of(remote.address.ip());
+        self.frontend.service.admission().start(class, from).await
     }
 }

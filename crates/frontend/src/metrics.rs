@@ -57,6 +57,17 @@ impl MethodLabel {
         call.starts_with("List")
     }
 
+    /// Returns true for requests that do not wait behind lookups and changes: logins, pages, and what a client needs to
+    /// find the leader and to reach it.
+    #[must_use]
+    pub fn is_urgent(self) -> bool {
+        let (service, call) = self.0.split_once('/').unwrap_or_default();
+        matches!(
+            service,
+            "sso" | "console" | "quorid.v1.Cluster" | "grpc.health.v1.Health"
+        ) || matches!(call, "bind" | "CheckPassword" | "Exchange")
+    }
+
     /// Returns true for gRPC streams that any client may open and keep open without limit. Unknown
     /// method names count as streams, because server reflection is a stream and is not in the list
     /// of methods.
@@ -101,6 +112,7 @@ pub struct Metrics {
     /// Number of refused client connections. Reasons are missing TLS, an invalid certificate, and
     /// too many connections.
     pub connections_refused: IntCounter,
+    overload_refusals: IntCounter,
     /// Time of the last successful scheduled backup, in seconds since 1970.
     pub backup_time: IntGauge,
     /// Size of the last successful scheduled backup, in bytes.
@@ -123,6 +135,7 @@ pub struct Metrics {
     differs: IntGauge,
     clock_ahead_ms: IntGauge,
     clock_is_wrong: IntGauge,
+    round_trip_ms: IntGauge,
     disk_free_bytes: IntGauge,
     disk_reserve_bytes: IntGauge,
     disk_is_low: IntGauge,
@@ -228,6 +241,10 @@ impl Metrics {
                 "quorid_connections_refused_total",
                 "Client connections refused: no TLS, a bad certificate, too many",
             ),
+            overload_refusals: counter(
+                "quorid_overload_refusals_total",
+                "Requests refused because they would have waited long",
+            ),
             backup_time: gauge(
                 "quorid_backup_timestamp_seconds",
                 "When this server made its last scheduled backup, Unix time; 0 if it has none",
@@ -288,6 +305,10 @@ impl Metrics {
             clock_is_wrong: gauge(
                 "quorid_clock_is_wrong",
                 "1 if a majority of the servers contradicts this one's clock",
+            ),
+            round_trip_ms: gauge(
+                "quorid_round_trip_milliseconds",
+                "Round-trip time to the farthest other server",
             ),
             disk_free_bytes: gauge(
                 "quorid_disk_free_bytes",
@@ -497,12 +518,14 @@ impl Metrics {
         passwords_in_flight: usize,
         failed_logins: FailedLoginCounts,
         watchers: usize,
+        overload_refusals: u64,
     ) -> String {
         let set =
             |gauge: &IntGauge, value: u64| gauge.set(i64::try_from(value).unwrap_or(i64::MAX));
         let count = |counter: &IntCounter, total: u64| {
             counter.inc_by(total.saturating_sub(counter.get()));
         };
+        count(&self.overload_refusals, overload_refusals);
         count(&self.leader_probes, status.leader_probes);
         count(&self.leader_deaths, status.leader_deaths);
         for (outcome, total) in [
@@ -516,6 +539,7 @@ impl Metrics {
         set(&self.differs, u64::from(status.differs));
         self.clock_ahead_ms.set(status.clock_ahead_ms.unwrap_or(0));
         set(&self.clock_is_wrong, u64::from(status.clock_is_wrong));
+        set(&self.round_trip_ms, status.round_trip_ms.unwrap_or(0));
         set(&self.disk_free_bytes, status.disk.free_bytes);
         set(&self.disk_reserve_bytes, status.disk.reserve_bytes);
         set(&self.disk_is_low, u64::from(status.disk.is_low));

@@ -76,6 +76,7 @@ pub(super) async fn wrap(
     };
     let unanswered = |why| match why {
         EnvelopeError::Refused => errors::too_many_requests().into_http(),
+        EnvelopeError::Overloaded(refusal) => errors::to_status(refusal.into()).into_http(),
         EnvelopeError::TimedOut => errors::deadline_exceeded(deadline).into_http(),
     };
     let code = |response: &Response| failed(response).map_or(Code::Ok, |status| status.code());

@@ -187,6 +187,9 @@ pub(crate) fn to_status(error: ServiceError) -> Status {
         }
         ServiceError::Password(PasswordHashingError::Busy { .. })
         | ServiceError::TooManyWatchers { .. } => return busy(message),
+        ServiceError::Overloaded(refusal) => {
+            return retry_after(Reason::Busy, message, refusal.retry_after);
+        }
         ServiceError::TooManyFailures { wait } => {
             return retry_after(Reason::TooManyFailures, message, *wait);
         }

@@ -297,6 +297,7 @@ impl MultiplexedResponseStream {
             let unanswered = |why| {
                 Err(match why {
                     EnvelopeError::Refused => errors::too_many_requests(),
+                    EnvelopeError::Overloaded(refusal) => errors::to_status(refusal.into()),
                     EnvelopeError::TimedOut => errors::deadline_exceeded(deadline),
                 })
             };

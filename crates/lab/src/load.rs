@@ -1,4 +1,4 @@
-//! A load test: many clients send requests, each in its own task with its own measurements.
+//! A load test: many clients send requests, each in its own task.
 
 mod account;
 mod quorid;
@@ -15,6 +15,7 @@ use std::{
 
 /// Histogram for the latencies of requests.
 pub use hdrhistogram::Histogram;
+use parking_lot::Mutex;
 use rand::RngExt as _;
 use serde_json::{Value, json};
 use tokio::{runtime::Handle, task::JoinSet};
@@ -109,6 +110,8 @@ struct LoadTestPlan {
     /// Login names of existing accounts, from which lookups choose.
     known: Vec<String>,
     pace: LoadTestProgress,
+    /// Measurements of all clients. A histogram for each would take gigabytes with thousands of clients.
+    measured: Mutex<LoadTestResult>,
 }
 
 /// Progress of the load test, shared by all clients.
@@ -228,6 +231,7 @@ impl<S: LoadTestClient> PreparedLoadTest<S> {
                 known,
                 options,
                 pace: LoadTestProgress::default(),
+                measured: Mutex::new(LoadTestResult::new()?),
             }),
             _threads: threads,
         })
@@ -241,12 +245,11 @@ impl<S: LoadTestClient> PreparedLoadTest<S> {
         for (session, thread) in self.sessions {
             tasks.spawn_on(work(session, Arc::clone(&self.plan), began), &thread);
         }
-        let mut all = LoadTestResult::new()?;
         let mut tick = tokio::time::interval(Duration::from_millis(250));
         loop {
             tokio::select! {
                 done = tasks.join_next() => match done {
-                    Some(measured) => all.add(measured??)?,
+                    Some(ended) => ended?,
                     None => break,
                 },
                 _ = tick.tick() => {
@@ -256,6 +259,7 @@ impl<S: LoadTestClient> PreparedLoadTest<S> {
                 }
             }
         }
+        let mut all = std::mem::replace(&mut *self.plan.measured.lock(), LoadTestResult::new()?);
         all.elapsed = began.elapsed();
         let gap_us = self.plan.pace.longest_gap_us.load(Ordering::Relaxed);
         all.longest_gap = Duration::from_micros(gap_us);
@@ -263,12 +267,7 @@ impl<S: LoadTestClient> PreparedLoadTest<S> {
     }
 }
 
-async fn work(
-    session: impl LoadTestClient,
-    plan: Arc<LoadTestPlan>,
-    began: Instant,
-) -> LabResult<LoadTestResult> {
-    let mut measured = LoadTestResult::new()?;
+async fn work(session: impl LoadTestClient, plan: Arc<LoadTestPlan>, began: Instant) {
     // Login names of accounts that this client has created. Mixed lookups choose from them, too.
     let mut made: Vec<String> = Vec::new();
     let options = &plan.options;
@@ -292,16 +291,16 @@ async fn work(
         };
         match result {
             Ok(()) => {
-                measured.latency.saturating_record(micros(start.elapsed()));
+                let latency_us = micros(start.elapsed());
+                plan.measured.lock().latency.saturating_record(latency_us);
                 plan.pace.success(micros(began.elapsed()));
             }
             Err(failed) => {
-                measured.failed(failed);
+                plan.measured.lock().failed(failed);
                 tokio::time::sleep(PAUSE_AFTER_ERROR).await;
             }
         }
     }
-    Ok(measured)
 }
 
 impl LoadTestPlan {

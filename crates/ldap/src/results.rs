@@ -101,6 +101,7 @@ impl From<ServiceError> for LdapError {
                 LdapResultCode::ConstraintViolation
             }
             ServiceError::Password(PasswordHashingError::Busy { .. })
+            | ServiceError::Overloaded(_)
             | ServiceError::TooManyWatchers { .. } => LdapResultCode::Busy,
             ServiceError::Unavailable(ServerUnavailable::OutcomeUnknown) => LdapResultCode::Other,
             ServiceError::Unavailable(_) => LdapResultCode::Unavailable,
@@ -160,6 +161,7 @@ fn policy(error: &ServiceError) -> Option<PolicyError> {
             PasswordHashingError::Busy { .. } | PasswordHashingError::Fault(_),
         )
         | ServiceError::Unavailable(_)
+        | ServiceError::Overloaded(_)
         | ServiceError::TooManyWatchers { .. }
         | ServiceError::InsufficientStorage { .. }
         | ServiceError::Membership(_)

@@ -239,6 +239,9 @@ impl LdapServerSession {
                 let why = "too many requests from your address are still being processed";
                 Err(LdapError::new(LdapResultCode::Busy, why).into())
             }
+            EnvelopeError::Overloaded(refusal) => {
+                Err(LdapError::new(LdapResultCode::Busy, refusal.to_string()).into())
+            }
             EnvelopeError::TimedOut => Err(Failure::Gone),
         };
         let code = |answered: &Result<(LdapOp, _, _), Failure>| match answered {

@@ -4,6 +4,7 @@
 //! This crate is internal: its public items may change in any version.
 
 pub mod access;
+pub mod admission;
 pub mod atomic_file;
 pub mod audit;
 pub mod build;

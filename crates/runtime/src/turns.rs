@@ -137,7 +137,7 @@ pub async fn in_turns<W: Future>(
 
 /// Lets the tasks run that are ready on this thread. Unlike `yield_now`, it does not make the
 /// thread read from its sockets.
-async fn yield_to_ready_tasks() {
+pub(crate) async fn yield_to_ready_tasks() {
     let mut stood = false;
     let stand = poll_fn(|context| {
         if std::mem::replace(&mut stood, true) {

@@ -197,6 +197,9 @@ impl From<ServiceError> for ScimError {
             ServiceError::TooManyFailures { wait } => {
                 Self::retry_later(StatusCode::TOO_MANY_REQUESTS, *wait, detail)
             }
+            ServiceError::Overloaded(refusal) => {
+                Self::retry_later(StatusCode::SERVICE_UNAVAILABLE, refusal.retry_after, detail)
+            }
             ServiceError::Password(PasswordHashingError::Weak(_)) => Self::invalid_value(detail),
             ServiceError::Password(PasswordHashingError::Busy { .. })
             | ServiceError::TooManyWatchers { .. } => {

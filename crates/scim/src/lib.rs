@@ -188,6 +188,9 @@ async fn answer(State(frontend): State<Arc<Frontend>>, request: Request) -> Resp
     };
     let unanswered = |why| match why {
         EnvelopeError::Refused => ScimError::too_many_requests().into_response(),
+        EnvelopeError::Overloaded(refusal) => {
+            ScimError::from(ServiceError::from(refusal)).into_response()
+        }
         EnvelopeError::TimedOut => ScimError::too_late(ANSWERED_WITHIN).into_response(),
     };
     let code = |response: &Response| code(response.status());

@@ -180,6 +180,7 @@ async fn metrics(State(web): State<Arc<Web>>, request: Request) -> Response {
         service.passwords_in_flight(),
         service.failed_logins(),
         service.watchers() + web.live_pages(),
+        service.admission().refused(),
     );
     let kind = [(
         header::CONTENT_TYPE,

@@ -610,6 +610,7 @@ fn outcome(error: &ServiceError) -> AuditedRequestOutcome {
         | ServiceError::Membership(_)
         | ServiceError::ChangesGone { .. }
         | ServiceError::TooManyWatchers { .. }
+        | ServiceError::Overloaded(_)
         | ServiceError::InsufficientStorage { .. }
         | ServiceError::SecretMissing
         | ServiceError::NoChange { .. } => AuditedRequestOutcome::Rejected,

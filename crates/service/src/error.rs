@@ -5,7 +5,7 @@ use std::{sync::Arc, time::Duration};
 use quorid_directory::{Rejection, Revision};
 use quorid_node::{BackupError, MembershipError, ServerUnavailable, VotersShortOfDiskSpace};
 use quorid_passwords::PasswordHashingError;
-use quorid_runtime::access::AccessDenied;
+use quorid_runtime::{access::AccessDenied, admission::Overloaded};
 use quorid_storage::Fault;
 
 /// Reason why a request failed.
@@ -38,6 +38,9 @@ pub enum ServiceError {
     /// The server cannot execute the request now, or only another server can.
     #[error(transparent)]
     Unavailable(#[from] ServerUnavailable),
+    /// Too many changes wait for the log. Nothing was changed.
+    #[error(transparent)]
+    Overloaded(#[from] Overloaded),
     /// The requested change of the cluster's members is not possible.
     #[error(transparent)]
     Membership(#[from] MembershipError),

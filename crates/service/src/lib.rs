@@ -59,6 +59,7 @@ use std::sync::{Arc, atomic::AtomicUsize};
 use parking_lot::Mutex;
 use quorid_directory::Time;
 use quorid_node::RaftNode;
+use quorid_runtime::admission::Admission;
 
 pub use self::secret_fingerprint::secret_fingerprint;
 pub use self::{
@@ -169,6 +170,7 @@ pub struct DirectoryService {
     refusals: Mutex<RefusalAuditRateLimiter>,
     sso: sso::State,
     providers: providers::Remote,
+    admission: Admission,
     clock: Arc<dyn Clock>,
     entropy: Arc<dyn RandomByteSource>,
 }
@@ -205,6 +207,7 @@ impl DirectoryService {
             refusals: Mutex::default(),
             sso: sso::State::default(),
             providers: providers::Remote::new(http),
+            admission: Admission::default(),
             clock,
             entropy,
         }
@@ -215,6 +218,12 @@ impl DirectoryService {
     pub fn with_audit_log(mut self, audit: Option<Arc<AuditLineQueue>>) -> Self {
         self.audit = audit;
         self
+    }
+
+    /// Returns the queues in which requests wait while this server is overloaded.
+    #[must_use]
+    pub fn admission(&self) -> &Admission {
+        &self.admission
     }
 
     /// Returns the time on this server's clock.

@@ -5,11 +5,15 @@ use quorid_directory::{
     RequestEpoch, RequestId, Retention, Revision,
 };
 use quorid_node::IfNotLeader;
+use quorid_runtime::{
+    admission::{Class, Overloaded, Permit},
+    source::SourceAddress,
+};
 use quorid_storage::{Fault, IntoStorageFault as _};
 
 use crate::{
-    AtRevision, Caller, DirectoryService, ServiceError, VisibleObject, audit, bare_password,
-    visibility::Visibility,
+    AtRevision, Caller, DirectoryService, Interface, ServiceError, VisibleObject, audit,
+    bare_password, visibility::Visibility,
 };
 
 impl DirectoryService {
@@ -88,6 +92,7 @@ impl DirectoryService {
         request: Option<RequestId>,
         operation: Operation,
     ) -> Result<AcceptedCommand, ServiceError> {
+        let _permit = self.admit(caller, &operation).await?;
         if caller.certificate.is_some() && self.node.check_leader().is_err() {
             // The state machine checks the rights of accounts again when it applies a command, but
             // it cannot check operators' certificates. So a follower must know all certificate
@@ -111,6 +116,27 @@ impl DirectoryService {
         });
         self.execute_audited(line, propose, audit::tell_proposed)
             .await
+    }
+
+    /// Waits for the turn of a change that programs send in bulk. Logins and people in a browser do not wait.
+    async fn admit(
+        &self,
+        caller: &Caller,
+        operation: &Operation,
+    ) -> Result<Option<Permit>, Overloaded> {
+        let is_of_object = matches!(
+            operation,
+            Operation::Create { .. } | Operation::Change { .. } | Operation::Delete { .. }
+        );
+        if !is_of_object || caller.interface == Interface::Web {
+            return Ok(None);
+        }
+        let class = match caller.operator {
+            Some(_) => Class::Operator,
+            None => Class::Other,
+        };
+        let from = SourceAddress::parse(caller.address.as_str());
+        self.admission.change(class, from).await.map(Some)
     }
 
     /// Proposes a command, at the Raft leader if `if_not_leader` allows that. A rejection is returned as an error.

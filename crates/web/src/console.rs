@@ -219,6 +219,13 @@ async fn answer(State(web): State<Arc<Web>>, request: Request) -> Response {
             let text = language.text("problem-too-many-requests");
             plain(StatusCode::TOO_MANY_REQUESTS, text)
         }
+        EnvelopeError::Overloaded(refusal) => {
+            let page = plain(
+                StatusCode::SERVICE_UNAVAILABLE,
+                language.text("problem-unavailable"),
+            );
+            ([(header::RETRY_AFTER, refusal.retry_after.as_secs())], page).into_response()
+        }
         EnvelopeError::TimedOut => {
             let text = language.text("problem-timed-out");
             plain(StatusCode::GATEWAY_TIMEOUT, text)

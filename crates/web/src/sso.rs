@@ -334,6 +334,11 @@ async fn answer(State(web): State<Arc<Web>>, request: Request) -> Response {
             let text = "Too many requests from your address are still being processed.\n";
             (StatusCode::TOO_MANY_REQUESTS, text).into_response()
         }
+        EnvelopeError::Overloaded(refusal) => {
+            let again = [(header::RETRY_AFTER, refusal.retry_after.as_secs())];
+            let text = "This server is overloaded. Try again in a moment.\n";
+            (StatusCode::SERVICE_UNAVAILABLE, again, text).into_response()
+        }
         EnvelopeError::TimedOut => {
             (StatusCode::GATEWAY_TIMEOUT, "The request timed out.\n").into_response()
         }

@@ -17,6 +17,8 @@ from quorid.errors import Unavailable
 # so that clients whose calls failed together do not retry together.
 FIRST_WAIT = 0.01
 LONGEST_WAIT = 0.5
+# Longest pause that an overloaded server can ask for, in seconds.
+LONGEST_ASKED_WAIT = 10.0
 
 # gRPC status codes without a decision about the call: another server, or this one later, may succeed.
 UNDECIDED = {grpc.StatusCode.UNAVAILABLE, grpc.StatusCode.DEADLINE_EXCEEDED, grpc.StatusCode.CANCELLED}
@@ -36,6 +38,7 @@ class Tries:
         self._begun = time.monotonic()
         self._ends = self._begun + deadline
         self._longest_wait = FIRST_WAIT
+        self._asked_wait = 0.0
         self._term = 0
         self._tried: set[Server] = set()
         self._problems: dict[str, str] = {}
@@ -53,7 +56,8 @@ class Tries:
             problems = self._problems.values()
             if problems and all("CERTIFICATE_VERIFY_FAILED" in problem for problem in problems):
                 raise self._unavailable("no server could be trusted")
-            wait = random.uniform(0, self._longest_wait)
+            wait = max(random.uniform(0, self._longest_wait), self._asked_wait * random.uniform(1, 1.5))
+            self._asked_wait = 0.0
             self._longest_wait = min(2 * self._longest_wait, LONGEST_WAIT)
             await asyncio.sleep(min(wait, max(self.time_left, 0)))
             self._tried.clear()
@@ -79,7 +83,9 @@ class Tries:
             raise refused from None
         # Remove the addresses with which the gRPC library begins its error message.
         self._problems[server.address] = re.sub(r"^.*last error: \w+: \S+ ", "", str(refused))
-        if refused.reason == "NOT_LEADER":
+        if refused.reason == "BUSY":
+            self._asked_wait = min(refused.retry_after or 0.0, LONGEST_ASKED_WAIT)
+        elif refused.reason == "NOT_LEADER":
             term = int(refused.metadata.get("term", 0))
             self._cluster.note_refusal(server, term, refused.metadata.get("leader_address"))
         elif refused.reason not in NOTHING_DONE:

@@ -9,6 +9,7 @@ use quorid_api::{
 };
 use tokio::time::Instant;
 use tonic::{Code, Status};
+use tonic_types::{ErrorDetails, StatusExt as _};
 use uuid::Uuid;
 
 use crate::fake::{FakeCluster, FakeServerResponseOverride, address, refusal, within};
@@ -179,6 +180,21 @@ async fn a_busy_server_is_retried_after_a_pause() {
     assert_eq!(fake.asked(), [2; 5]);
     assert!(start.elapsed() > Duration::from_millis(1));
     assert!(start.elapsed() < Duration::from_millis(200));
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_overloaded_server_gets_no_try_before_the_time_that_it_names() {
+    let fake = FakeCluster::start();
+    let mut details = ErrorDetails::with_error_info("BUSY", "quorid", []);
+    details.set_retry_info(Some(Duration::from_secs(1)));
+    let overloaded = Status::with_error_details(Code::ResourceExhausted, "overloaded", details);
+    fake.next(2, [FakeServerResponseOverride::Fail(overloaded)]);
+    let start = Instant::now();
+
+    fake.client([2, 1, 3]).create_account(ana()).await.unwrap();
+
+    assert_eq!(fake.asked(), [2; 2]);
+    assert!((1000..1600).contains(&start.elapsed().as_millis()));
 }
 
 #[tokio::test(start_paused = true)]

@@ -12,6 +12,7 @@ mod guessing;
 mod last_logins;
 mod ldap;
 mod monitoring;
+mod overload;
 mod public_name;
 mod reverse_proxies;
 mod rights;

@@ -127,6 +127,8 @@ pub(crate) struct TestServer {
     pub(crate) http: String,
     pub(crate) server: RunningServer,
     pub(crate) clock: Arc<TestClock>,
+    /// The one thread that serves the connections of this server.
+    pub(crate) threads: Arc<SystemThreadExecutor>,
 }
 
 impl TestServer {
@@ -171,7 +173,8 @@ impl TestServer {
         network.hold_at(&own.peer_address).await;
         network.hold_at(&own.client_address).await;
         let settings = (AccessMode::Closed, |_: &mut ServerSettings| {});
-        let (outside, level) = ((network, Arc::clone(&self.clock)), FeatureLevel::SUPPORTED);
+        let outside = (network, Arc::clone(&self.clock), Arc::clone(&self.threads));
+        let level = FeatureLevel::SUPPORTED;
         let server = start_server(settings, &self.ca, outside, own, &members, level).await;
         let mut cluster = server.cluster();
         let led = cluster.wait_for(|state| state.leads());
@@ -374,7 +377,9 @@ pub(crate) async fn start_servers<const N: usize>(
             client_address: network.hold().await,
         });
     }
-    let starting = members.iter().zip(&others).map(|(own, (ldap, http))| {
+    let threads = [(); N].map(|()| Arc::new(SystemThreadExecutor::start(1).expect("threads")));
+    let starting = members.iter().zip(&others).zip(&threads);
+    let starting = starting.map(|((own, (ldap, http)), threads)| {
         let network = Arc::clone(&network);
         let change = |settings: &mut ServerSettings| {
             settings.ldap = LdapConfigSection {
@@ -385,7 +390,7 @@ pub(crate) async fn start_servers<const N: usize>(
             settings.http_listen = Some(http.clone());
             change(settings);
         };
-        let outside = (network, Arc::clone(&clock));
+        let outside = (network, Arc::clone(&clock), Arc::clone(threads));
         start_server((access, change), &ca, outside, own, &members, supports)
     });
     let servers = join_all(starting).await;
@@ -394,13 +399,14 @@ pub(crate) async fn start_servers<const N: usize>(
         let led = cluster.wait_for(|state| state.leader_member().is_some());
         led.await.expect("a leader");
     }
-    let servers = servers.into_iter().zip(others);
-    let servers = servers.map(|(server, (ldap, http))| TestServer {
+    let servers = servers.into_iter().zip(others).zip(threads);
+    let servers = servers.map(|((server, (ldap, http)), threads)| TestServer {
         ca: Arc::clone(&ca),
         ldap,
         http,
         server,
         clock: Arc::clone(&clock),
+        threads,
     });
     let servers: Vec<_> = servers.collect();
     servers.try_into().ok().expect("as many as were started")
@@ -409,7 +415,11 @@ pub(crate) async fn start_servers<const N: usize>(
 async fn start_server(
     (access, change): (AccessMode, impl Fn(&mut ServerSettings)),
     ca: &ClientPortTestCa,
-    (network, clock): (Arc<PreboundPortsTestNetwork>, Arc<TestClock>),
+    (network, clock, threads): (
+        Arc<PreboundPortsTestNetwork>,
+        Arc<TestClock>,
+        Arc<SystemThreadExecutor>,
+    ),
     own: &NamedServer,
     members: &[NamedServer],
     supports: FeatureLevel,
@@ -448,7 +458,7 @@ async fn start_server(
         network,
         clock,
         entropy: Arc::new(ThreadRandom),
-        threads: Arc::new(SystemThreadExecutor::start(1).expect("threads")),
+        threads,
         public_authorities: Vec::new(),
     };
     let server = RunningServer::start(config, &tls, outside, || {}).await;

@@ -136,6 +136,7 @@ pub(crate) fn text(error: &ServiceError) -> String {
         | ServiceError::Password(_)
         | ServiceError::Membership(_)
         | ServiceError::ChangesGone { .. }
+        | ServiceError::Overloaded(_)
         | ServiceError::TooManyWatchers { .. }
         | ServiceError::InsufficientStorage { .. }
         | ServiceError::SecretMissing
@@ -174,6 +175,7 @@ pub(crate) fn status(error: &ServiceError) -> StatusCode {
         ServiceError::Password(PasswordHashingError::Weak(_)) => StatusCode::UNPROCESSABLE_ENTITY,
         ServiceError::Password(PasswordHashingError::Busy { .. })
         | ServiceError::Unavailable(_)
+        | ServiceError::Overloaded(_)
         | ServiceError::TooManyWatchers { .. }
         | ServiceError::InsufficientStorage { .. } => StatusCode::SERVICE_UNAVAILABLE,
         ServiceError::Membership(_) => StatusCode::CONFLICT,

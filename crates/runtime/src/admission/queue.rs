@@ -1,0 +1,166 @@
+//! A semaphore that alternates between client addresses, and refuses requests that would wait long.
+
+use std::{
+    collections::{HashMap, VecDeque},
+    ops::RangeInclusive,
+    sync::Arc,
+    time::Duration,
+};
+
+use parking_lot::Mutex;
+use tokio::{sync::oneshot, time::Instant};
+
+use super::Overloaded;
+use crate::source::SourceAddress;
+
+/// Longest expected wait with which a request is accepted. The client libraries end a try after two seconds.
+pub(super) const WAIT_MAX: Duration = Duration::from_millis(500);
+/// Time for which requests must have waited without a break before one is refused. A burst is no overload.
+pub(super) const BURST_MAX: Duration = Duration::from_secs(1);
+/// Number of requests that are served for each refused one that returns. A refusal costs about as much as a lookup, so
+/// the refused must stay away for longer the more they are.
+const SERVED_PER_RETRY: u32 = 8;
+/// Bounds of the time after which a refused client should return.
+const RETRY_AFTER: RangeInclusive<Duration> = Duration::from_secs(1)..=Duration::from_secs(10);
+/// Approximate number of permits over which their interval is averaged. They are returned in batches.
+const AVERAGED_OVER: u32 = 1024;
+
+#[derive(Debug)]
+pub(super) struct Queue(Mutex<State>);
+
+#[derive(Debug)]
+struct State {
+    free: usize,
+    waiting: HashMap<Option<SourceAddress>, VecDeque<oneshot::Sender<Permit>>>,
+    /// The keys of `waiting`, in the order of their turns.
+    turns: VecDeque<Option<SourceAddress>>,
+    /// Number of requests in `waiting`.
+    count: usize,
+    /// Time at which the queue was last empty.
+    busy_since: Instant,
+    /// Time at which a waiting request last got a permit, or `busy_since` if none has yet.
+    advanced: Instant,
+    /// Average time between two permits for waiting requests, and the number of times in that average.
+    interval: (Duration, u32),
+    /// Time at which the last refused client should return.
+    last_retry: Instant,
+}
+
+/// Permission to use a scarce resource. Dropping it lets the next request in.
+#[derive(Debug)]
+pub struct Permit(Option<Arc<Queue>>);
+
+impl Queue {
+    pub(super) fn new(permits: usize) -> Arc<Self> {
+        let now = Instant::now();
+        Arc::new(Self(Mutex::new(State {
+            free: permits,
+            waiting: HashMap::new(),
+            turns: VecDeque::new(),
+            count: 0,
+            busy_since: now,
+            advanced: now,
+            interval: (Duration::ZERO, 0),
+            last_retry: now,
+        })))
+    }
+
+    pub(super) async fn enter(
+        self: Arc<Self>,
+        from: Option<SourceAddress>,
+    ) -> Result<Permit, Overloaded> {
+        let turn = {
+            let mut state = self.0.lock();
+            if state.free > 0 {
+                state.free -= 1;
+                return Ok(Permit(Some(Arc::clone(&self))));
+            }
+            state.join(from, Instant::now())?
+        };
+        Ok(turn
+            .await
+            .expect("the queue keeps a request until its turn"))
+    }
+}
+
+impl State {
+    fn join(
+        &mut self,
+        from: Option<SourceAddress>,
+        now: Instant,
+    ) -> Result<oneshot::Receiver<Permit>, Overloaded> {
+        if self.count == 0 {
+            (self.busy_since, self.advanced, self.interval) = (now, now, (Duration::ZERO, 0));
+        }
+        if now - self.busy_since >= BURST_MAX && self.expected_wait(from, now) > WAIT_MAX {
+            return Err(self.refuse(now));
+        }
+        let (sender, receiver) = oneshot::channel();
+        let own = self.waiting.entry(from).or_default();
+        if own.is_empty() {
+            self.turns.push_back(from);
+        }
+        own.push_back(sender);
+        self.count += 1;
+        Ok(receiver)
+    }
+
+    fn refuse(&mut self, now: Instant) -> Overloaded {
+        let next = self.last_retry + self.interval.0 * SERVED_PER_RETRY;
+        let wait = (next - now).clamp(*RETRY_AFTER.start(), *RETRY_AFTER.end());
+        self.last_retry = now + wait;
+        let retry_after = Duration::from_secs(wait.as_secs());
+        Overloaded { retry_after }
+    }
+
+    fn expected_wait(&self, from: Option<SourceAddress>, now: Instant) -> Duration {
+        let own = self.waiting.get(&from).map_or(0, VecDeque::len);
+        let ahead = self.count.min((own + 1) * self.turns.len());
+        let ahead = u32::try_from(ahead).unwrap_or(u32::MAX);
+        // The average says nothing about a queue that stands still.
+        (self.interval.0 * ahead).max(now - self.advanced)
+    }
+
+    fn next(&mut self) -> Option<oneshot::Sender<Permit>> {
+        let from = self.turns.pop_front()?;
+        let own = self.waiting.get_mut(&from)?;
+        let next = own.pop_front();
+        if own.is_empty() {
+            self.waiting.remove(&from);
+        } else {
+            self.turns.push_back(from);
+        }
+        self.count -= 1;
+        // Cancelled requests leave at once, and would make the queue seem fast.
+        if next.as_ref().is_some_and(|it| !it.is_closed()) {
+            self.advance(Instant::now());
+        }
+        next
+    }
+
+    fn advance(&mut self, now: Instant) {
+        let (average, times) = self.interval;
+        let sum = average * times + (now - self.advanced);
+        self.interval = (sum / (times + 1), AVERAGED_OVER.min(times + 1));
+        self.advanced = now;
+    }
+}
+
+impl Drop for Permit {
+    fn drop(&mut self) {
+        let Some(queue) = self.0.take() else { return };
+        loop {
+            let mut state = queue.0.lock();
+            let Some(next) = state.next() else {
+                state.free += 1;
+                return;
+            };
+            drop(state);
+            match next.send(Self(Some(Arc::clone(&queue)))) {
+                Ok(()) => return,
+                // The request was cancelled. Dropping the permit whole would recurse once for each such request.
+                Err(mut unwanted) => unwanted.0 = None,
+            }
+        }
+    }
+}

@@ -1,0 +1,141 @@
+#!/usr/bin/env python3
+"""What a cluster answers when far more clients ask than it can serve, and how long logins and operators wait then.
+
+    overload.py PROGRAM [--kind lookup] [--clients 10000] [--seconds 30]
+
+Three servers with TLS run as `quorid demo` starts them. A service account sends requests without a pause: first by 192
+clients, which reach the peak, then by all. Lookups are stale, and have as many connections as clients then; otherwise
+16 clients share one. Rates are the servers' counts of successful responses.
+"""
+
+from __future__ import annotations
+
+import argparse
+import contextlib
+import json
+import re
+import signal
+import ssl
+import subprocess
+import sys
+import tempfile
+import time
+import urllib.request
+from collections import Counter
+from collections.abc import Callable, Iterator
+from pathlib import Path
+from statistics import median
+
+sys.dont_write_bytecode = True
+sys.path.append(str(Path(__file__).resolve().parents[1] / "integrations/sso"))
+from cluster import Cluster  # noqa: E402
+from oidc_client import PASSWORD, LoginClient  # noqa: E402
+from processes import Processes  # noqa: E402
+from sso import set_up  # noqa: E402
+
+PEAK_CLIENTS = 192
+METHODS = {"lookup": "GetAccount", "create": "CreateAccount"}
+# Time for which the load continues beyond the measurement, whose last probe may be slow.
+SPARE_S = 5
+PAUSE_S = 0.25
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("program", type=Path, help="an optimised build of quorid")
+    parser.add_argument("--kind", choices=list(METHODS), default="lookup", help="kind of the requests (lookup)")
+    parser.add_argument("--clients", type=int, default=10_000, help="number of clients (10000)")
+    parser.add_argument("--seconds", type=int, default=30, help="time of each measurement (30)")
+    arguments = parser.parse_args()
+    # End the processes also if this one is asked to end.
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
+    with (
+        tempfile.TemporaryDirectory() as folder,
+        Processes(Path(folder)) as processes,
+        Cluster(arguments.program.resolve(), processes) as cluster,
+    ):
+        cluster.restart_with("connections_max", arguments.clients)
+        browser = LoginClient(set_up(cluster), 0)
+        cluster.run("bench", "create", "--count", "10000", "--clients", "64")
+        cluster.run("create", "ana", "Ana", "--password-stdin", typed=PASSWORD)
+        cluster.run("create", "load", "--service")
+        cluster.run("group", "create", "managers", "--set", "role=user_manager")
+        cluster.run("group", "add", "managers", "load")
+        token = Path(folder) / "token"
+        token.write_text(cluster.run_json("token", "create", "load", "--scope", "write")["token"])
+        session = browser.log_in("ana")
+        probes: dict[str, Callable[[], object]] = {
+            "login to an app": lambda: browser.open_app(session),
+            "operator's command": lambda: cluster.run("lookup", "ana"),
+        }
+        rates = []
+        for clients in (PEAK_CLIENTS, arguments.clients):
+            print(f"{clients:,} clients", flush=True)
+            with load(cluster, token, arguments.kind, clients, arguments.seconds):
+                rates.append(measure(cluster, arguments.kind, arguments.seconds, probes))
+        print(f"ratio to the peak: {rates[1] / rates[0]:.2f}")
+
+
+@contextlib.contextmanager
+def load(cluster: Cluster, token: Path, kind: str, clients: int, seconds: int) -> Iterator[None]:
+    """Runs `quorid bench`. The `with` block begins with its first responses."""
+    # For stale lookups, each of its `--connections` is one to every server.
+    connections = clients // (3 if kind == "lookup" and clients > PEAK_CLIENTS else 16)
+    environment = {name: it for name, it in cluster.environment.items() if name not in ("QUORID_CERT", "QUORID_KEY")}
+    command = [str(cluster.program), "bench", kind, "--clients", str(clients), "--connections", str(connections)]
+    command += ["--user", "load", "--user-password-file", str(token), "--output", "json"]
+    command += ["--seconds", str(seconds + SPARE_S), *["--consistency", "stale"] * (kind == "lookup")]
+    before = counts(cluster, kind)["answered"]
+    run = subprocess.Popen(command, env=environment, stdout=subprocess.PIPE)
+    try:
+        while counts(cluster, kind)["answered"] == before and run.poll() is None:
+            time.sleep(PAUSE_S)
+        yield
+        if run.poll() is not None:
+            raise RuntimeError("the load has ended before the measurement")
+        result = json.loads(run.communicate()[0])
+    finally:
+        run.kill()
+        run.wait()
+    print(f"  p99 with retries: {result['latency_us']['p99'] / 1000:,.0f} ms; failed calls: {result['failed']:,}")
+
+
+def measure(cluster: Cluster, kind: str, seconds: int, probes: dict[str, Callable[[], object]]) -> float:
+    """Prints the servers' rates and the times of the probes. Returns the successful responses per second."""
+    before, began = counts(cluster, kind), time.monotonic()
+    times_ms: dict[str, list[float]] = {name: [] for name in probes}
+    while time.monotonic() < began + seconds:
+        for name, probe in probes.items():
+            start = time.monotonic()
+            probe()
+            times_ms[name].append((time.monotonic() - start) * 1000)
+            time.sleep(PAUSE_S)
+    after = counts(cluster, kind)
+    added, took = after - before, time.monotonic() - began
+    print(f"  a second: {added['answered'] / took:,.0f} answered, {added['refused'] / took:,.0f} refused")
+    print(f"  connections: {after['connections']:,}; elections: {added['terms'] // 3}")
+    for name, times in times_ms.items():
+        print(f"  {name}: median {median(times):,.0f} ms, slowest of {len(times)} {max(times):,.0f} ms")
+    return added["answered"] / took
+
+
+def counts(cluster: Cluster, kind: str) -> Counter[str]:
+    """Returns the sums of some metrics over all servers."""
+    patterns = {
+        "answered": rf'quorid_requests_total{{code="OK",method="[^"]*/{METHODS[kind]}"}}',
+        "refused": "quorid_overload_refusals_total",
+        "connections": "quorid_connections",
+        "terms": "quorid_term",
+    }
+    tls = ssl.create_default_context(cafile=cluster.authority)
+    sums: Counter[str] = Counter()
+    for port in cluster.ports.values():
+        with urllib.request.urlopen(f"https://127.0.0.1:{port}/metrics", context=tls) as response:
+            text = response.read().decode()
+        for name, pattern in patterns.items():
+            sums[name] += sum(map(int, re.findall(rf"^{pattern} (\d+)$", text, re.MULTILINE)))
+    return sums
+
+
+if __name__ == "__main__":
+    main()
