@@ -171,6 +171,8 @@ pub struct DirectoryService {
     sso: sso::State,
     providers: providers::Remote,
     admission: Admission,
+    /// Time of the last new object id in ms, and the number of earlier ids with that time.
+    last_object_id: Mutex<(u64, u16)>,
     clock: Arc<dyn Clock>,
     entropy: Arc<dyn RandomByteSource>,
 }
@@ -208,6 +210,7 @@ impl DirectoryService {
             sso: sso::State::default(),
             providers: providers::Remote::new(http),
             admission: Admission::default(),
+            last_object_id: Mutex::default(),
             clock,
             entropy,
         }

@@ -196,9 +196,19 @@ impl DirectoryService {
         Ok(self.node.read()?.find(account)?.ok())
     }
 
+    /// Returns a UUID of version 7. Those of one millisecond ascend too (RFC 9562, section 6.2, method 1), because only
+    /// a row that follows all others leaves a full page behind.
     pub(crate) fn new_object_id(&self) -> ObjectId {
-        let random = self.random_bytes();
+        let mut random = self.random_bytes();
         let now = self.clock.now().0;
+        let mut last = self.last_object_id.lock();
+        let counter = if last.0 == now {
+            last.1.wrapping_add(1)
+        } else {
+            0
+        };
+        *last = (now, counter);
+        random[..2].copy_from_slice(&counter.to_be_bytes());
         ObjectId::new(uuid::Builder::from_unix_timestamp_millis(now, &random).into_uuid())
     }
 }
