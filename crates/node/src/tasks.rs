@@ -36,7 +36,7 @@ const MOVES_AGAIN: Duration = Duration::from_secs(1);
 const PLACE_CHECK: Duration = Duration::from_secs(1);
 
 /// Writes checkpoints of the directory's state: at the latest `every` after a change, and earlier
-/// after many changes.
+/// after many changes. They continue until no rows are deferred, because their journal may have purged values.
 pub(super) async fn make_checkpoints(
     store: Arc<DirectoryStore>,
     checkpoints: CheckpointWriter,
@@ -56,7 +56,7 @@ pub(super) async fn make_checkpoints(
             .borrow_watched()
             .last_applied
             .map(|last| last.index);
-        if applied <= store.durable().applied.map(|at| at.index) {
+        if applied <= store.durable().applied.map(|at| at.index) && !store.has_deferred_rows() {
             continue;
         }
         match checkpoints.write().await {

@@ -179,7 +179,8 @@ impl<'t> TableWriteBatch<'t> {
         for _ in 0..=self.deferred_bytes_max / LEAF_BYTES / CHECKPOINTS_PER_SWEEP {
             self.merge_next()?;
         }
-        self.deferred.trim_journal()
+        self.deferred.trim_journal()?;
+        self.deferred.join_records()
     }
 
     /// Updates the checksum over all rows of the state after a row was replaced, inserted or removed. `before` and

@@ -11,6 +11,7 @@
 
 mod row_map;
 
+use bytes::Bytes;
 use prost::Message as _;
 use redb::{
     ReadTransaction, ReadableTable as _, Table, TableDefinition, TableError, WriteTransaction,
@@ -24,6 +25,10 @@ use super::{Fault, IntoStorageFault as _};
 const JOURNAL: TableDefinition<'_, u64, &[u8]> = TableDefinition::new("deferred");
 /// Size of the changes at which a record ends, in bytes. Small records fill the pages of the journal better.
 const RECORD_BYTES: usize = 512;
+/// The same for the records that a checkpoint stores. Each fits into a page of 64 KiB, which a start reads at once.
+const JOINED_BYTES: usize = 62 * 1024;
+/// Maximum size of the tag and the length before a change in a record, in bytes.
+const FRAMING_BYTES: usize = 3;
 
 const READING: &str = "reading the journal of deferred rows";
 const WRITING: &str = "writing the journal of deferred rows";
@@ -35,6 +40,8 @@ pub(crate) struct DeferredRows {
     cursor: Cursor,
     /// Number of the journal's next record; 0 if there is no journal.
     next_record: u64,
+    /// Number of the first record that was written after the last checkpoint.
+    first_unjoined: u64,
 }
 
 /// Key of the row that was merged last, and the number of its sweep.
@@ -61,11 +68,17 @@ struct Record {
 struct Change {
     #[prost(uint32, tag = "1")]
     table: u32,
-    #[prost(bytes, tag = "2")]
-    key: Vec<u8>,
+    #[prost(bytes = "bytes", tag = "2")]
+    key: Bytes,
     /// `None` if the row was removed.
-    #[prost(bytes, optional, tag = "3")]
-    value: Option<Vec<u8>>,
+    #[prost(bytes = "bytes", optional, tag = "3")]
+    value: Option<Bytes>,
+}
+
+impl Change {
+    fn key(&self) -> RowKey<'_> {
+        (self.table, &self.key)
+    }
 }
 
 impl Cursor {
@@ -91,11 +104,12 @@ impl DeferredRows {
         if let Some((number, last)) = journal.last().or_fault(READING)? {
             rows.cursor = decode(last.value())?.cursor;
             rows.next_record = number.value() + 1;
+            rows.first_unjoined = rows.next_record;
         }
         for stored in journal.iter().or_fault(READING)? {
             let record = decode(stored.or_fault(READING)?.1.value())?;
             for change in &record.changes {
-                let key = (change.table, change.key.as_slice());
+                let key = change.key();
                 match &change.value {
                     _ if rows.cursor.has_passed(key, &record.cursor) => {}
                     Some(value) => rows.map.insert(key, value),
@@ -108,7 +122,8 @@ impl DeferredRows {
 }
 
 fn decode(record: &[u8]) -> Result<Record, Fault> {
-    Record::decode(record).or_fault(READING)
+    // Keys and values share this one copy.
+    Record::decode(Bytes::copy_from_slice(record)).or_fault(READING)
 }
 
 /// Changes the deferred rows and their journal within one batch.
@@ -141,13 +156,17 @@ impl<'t> Writer<'t> {
         }
         let change = Change {
             table: key.0,
-            key: key.1.to_vec(),
-            value: value.map(<[u8]>::to_vec),
+            key: Bytes::copy_from_slice(key.1),
+            value: value.map(Bytes::copy_from_slice),
         };
+        self.append(change, RECORD_BYTES)
+    }
+
+    fn append(&mut self, change: Change, record_bytes: usize) -> Result<(), Fault> {
         let (changes, bytes) = &mut self.unwritten;
-        *bytes += change.encoded_len();
+        *bytes += change.encoded_len() + FRAMING_BYTES;
         changes.push(change);
-        if *bytes >= RECORD_BYTES {
+        if *bytes >= record_bytes {
             self.write_record()?;
         }
         Ok(())
@@ -193,6 +212,26 @@ impl<'t> Writer<'t> {
             }
             journal.pop_first().or_fault(WRITING)?;
         }
+    }
+
+    /// Replaces the records since the last checkpoint by few large ones, without the rows that were merged meanwhile.
+    pub(crate) fn join_records(&mut self) -> Result<(), Fault> {
+        self.flush()?;
+        for number in self.rows.first_unjoined..self.rows.next_record {
+            let removed = self.journal()?.remove(number).or_fault(WRITING)?;
+            let Some(record) = removed.map(|it| decode(it.value())).transpose()? else {
+                continue;
+            };
+            self.has_moved = true;
+            for change in record.changes {
+                if !self.rows.cursor.has_passed(change.key(), &record.cursor) {
+                    self.append(change, JOINED_BYTES)?;
+                }
+            }
+        }
+        self.flush()?;
+        self.rows.first_unjoined = self.rows.next_record;
+        Ok(())
     }
 
     /// Writes to the journal what it lacks. A batch ends with this.

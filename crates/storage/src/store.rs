@@ -325,6 +325,8 @@ impl StateStore {
     /// Makes a checkpoint of all changes so far in memory. Waits for a batch that is being written, and blocks the next
     /// one until it returns.
     pub fn begin_checkpoint(&self) -> Result<PendingCheckpoint, Fault> {
+        // Readers share this view while rows are merged. Without one, they would wait for the batch.
+        self.view()?;
         self.write(|batch| batch.prepare_checkpoint())?;
         let database = self.database();
         let committed = database.file.defer(|| self.commit_checkpoint(&database));
@@ -379,6 +381,11 @@ impl StateStore {
     /// Waits until enough commands were applied since the last checkpoint that the next one is due.
     pub async fn checkpoint_due(&self) {
         self.checkpoint_due.notified().await;
+    }
+
+    /// Whether committed rows wait for a checkpoint that merges them into their tables.
+    pub fn has_deferred_rows(&self) -> bool {
+        !self.database().deferred.lock().map.is_empty()
     }
 
     /// Log position of the last checkpoint.

@@ -137,12 +137,14 @@ fn a_failed_batch_defers_nothing() {
     assert_shows(&store.view().unwrap(), &Model::new());
 }
 
-/// Number of records in the journal; `None` if there is no journal.
-fn records(store: &StateStore) -> Option<u64> {
+/// Number of changes in each record of the journal after a checkpoint; `None` if there is no journal.
+fn records(store: &StateStore) -> Option<Vec<usize>> {
     store.checkpoint().unwrap();
     let reading = store.database().begin_read().unwrap();
     let journal = reading.open_table(JOURNAL).ok()?;
-    Some(redb::ReadableTableMetadata::len(&journal).unwrap())
+    let records = journal.iter().unwrap();
+    let records = records.map(|it| decode(it.unwrap().1.value()).unwrap());
+    Some(records.map(|it| it.changes.len()).collect())
 }
 
 #[test]
@@ -162,8 +164,11 @@ fn memory_and_journal_are_bounded_and_the_journal_exists_only_while_rows_are_def
         written.unwrap();
         model.insert((NAMES.number, key.to_vec()), vec![0; 40]);
     }
-    // Eight leaves have at most 640 rows, and a sweep takes twice as many.
-    assert!((100..1500).contains(&records(&store).unwrap()));
+    // Eight leaves have at most 640 rows. A checkpoint keeps only these, and joins their records.
+    let joined = records(&store).unwrap();
+    assert!(matches!(joined[..], [100..=640]), "{joined:?}");
+    assert!(store.has_deferred_rows());
     assert!((0..10).any(|_| records(&store).is_none()));
+    assert!(!store.has_deferred_rows());
     assert_shows(&store.view().unwrap(), &model);
 }
