@@ -353,6 +353,7 @@ impl HashPool {
         let mut turn = turn.map_err(|_| PasswordHashingError::Busy {
             queue: self.queue.waiting_max(),
         })?;
+        let is_oversized = memory_kib > self.params.m_cost();
         let memory_kib = memory_kib.min(self.concurrent_kib_max);
         if self.free_memory.available_permits() < memory_kib as usize {
             // A job that waits for memory must hold none.
@@ -365,6 +366,10 @@ impl HashPool {
         // until the hash is complete.
         self.threads.run(Box::new(move || {
             let result = job(&mut turn.workspace);
+            if is_oversized {
+                // Until the next job has its permits, nothing counts the memory that it inherits.
+                turn.workspace.free();
+            }
             drop((memory, turn));
             sender.send_replace(Some(result));
         }));
