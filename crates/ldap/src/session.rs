@@ -221,6 +221,11 @@ impl LdapServerSession {
                 false => LdapConnectionNextStep::End,
             });
         };
+        if matches!(request.op, LdapOp::BindRequest(_)) {
+            // A failed bind leaves the connection unauthenticated (RFC 4511, 4.2.1), also one that is refused unread.
+            self.identity = LdapBindIdentity::Anonymous;
+            wire.allow_long_messages(false);
+        }
         let id = request.id;
         let schema = self.ldap.frontend.service.schema();
         let request_controls = LdapRequestControls::new(&schema, &request.op, &request.controls);
@@ -314,7 +319,6 @@ impl LdapServerSession {
         let done = |last, controls| Ok((last, controls, LdapConnectionNextStep::Next));
         match asked {
             LdapOp::BindRequest(asked) => {
-                wire.allow_long_messages(false);
                 self.bind(asked).await?;
                 wire.allow_long_messages(!matches!(self.identity, LdapBindIdentity::Anonymous));
                 let response = LdapBindResponse {
@@ -398,8 +402,6 @@ impl LdapServerSession {
     }
 
     async fn bind(&mut self, asked: LdapBindRequest) -> Result<(), Failure> {
-        // A failed bind leaves the LDAP connection unauthenticated (RFC 4511, 4.2.1).
-        self.identity = LdapBindIdentity::Anonymous;
         if asked.version != 3 {
             let why = "this server speaks version 3 of LDAP";
             return Err(LdapError::new(LdapResultCode::ProtocolError, why).into());
