@@ -61,7 +61,11 @@ impl RequestEnvelope<'_> {
         let started = Instant::now();
         let traces = self.frontend.traces.as_ref();
         let trace = traces.and_then(|it| it.begin(self.method.name(), self.parent));
-        let permit = self.remote.map(Remote::begin);
+        let permit = self.remote.map(if self.method.is_urgent() {
+            Remote::begin_urgent
+        } else {
+            Remote::begin
+        });
         let response = match permit {
             Some(None) => unanswered(EnvelopeError::Refused),
             Some(Some(_)) | None => {

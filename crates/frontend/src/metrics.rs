@@ -58,14 +58,14 @@ impl MethodLabel {
     }
 
     /// Returns true for requests that do not wait behind lookups and changes: logins, pages, and what a client needs to
-    /// find the leader and to reach it.
+    /// find the leader and to reach it, such as StartTLS.
     #[must_use]
     pub fn is_urgent(self) -> bool {
         let (service, call) = self.0.split_once('/').unwrap_or_default();
         matches!(
             service,
             "sso" | "console" | "quorid.v1.Cluster" | "grpc.health.v1.Health"
-        ) || matches!(call, "bind" | "CheckPassword" | "Exchange")
+        ) || matches!(call, "bind" | "extended" | "CheckPassword" | "Exchange")
     }
 
     /// Returns true for gRPC streams that any client may open and keep open without limit. Unknown

@@ -1,8 +1,8 @@
 //! The write path: builds a command, proposes it to the Raft cluster, and writes it to the audit log.
 
 use quorid_directory::{
-    ClientAddress, Command, CommandReply, DirectoryObject, Effect, Operation, Principal, Rejection,
-    RequestEpoch, RequestId, Retention, Revision,
+    ClientAddress, Command, CommandReply, DirectoryObject, Effect, HashChange, Operation,
+    Principal, Rejection, RequestEpoch, RequestId, Retention, Revision,
 };
 use quorid_node::IfNotLeader;
 use quorid_runtime::{
@@ -128,7 +128,14 @@ impl DirectoryService {
             operation,
             Operation::Create { .. } | Operation::Change { .. } | Operation::Delete { .. }
         );
-        if !is_of_object || caller.interface == Interface::Web {
+        let is_of_login = matches!(
+            operation,
+            Operation::Change {
+                verifier: HashChange::Rehash(_),
+                ..
+            }
+        );
+        if !is_of_object || is_of_login || caller.interface == Interface::Web {
             return Ok(None);
         }
         let class = match caller.operator {

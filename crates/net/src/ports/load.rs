@@ -53,6 +53,13 @@ struct ClientAddressQuota {
     least: usize,
 }
 
+#[derive(Clone, Copy)]
+enum Urgency {
+    Normal,
+    /// May exceed the share of its address by a quarter.
+    Urgent,
+}
+
 /// Counts a running request or an incomplete long message of a client address; dropping it ends the
 /// count. `None` for clients with a certificate, which are not counted.
 #[derive(Debug)]
@@ -81,14 +88,19 @@ impl SourceLoad {
 impl ClientAddressQuota {
     /// Counts one more request or message of a client address. Returns none if the address has
     /// reached its share of the limit.
-    fn begin(self: &Arc<Self>) -> Option<ClientRequestPermit> {
+    fn begin(self: &Arc<Self>, urgency: Urgency) -> Option<ClientRequestPermit> {
         let others = self.taken.fetch_add(1, Ordering::Relaxed);
         if others == 0 {
             self.askers.fetch_add(1, Ordering::Relaxed);
         }
         let under_way = ClientRequestPermit(Some(Arc::clone(self)));
         let askers = self.askers.load(Ordering::Relaxed).max(1);
-        (others < (self.max / askers).max(self.least)).then_some(under_way)
+        let share = (self.max / askers).max(self.least);
+        let limit = match urgency {
+            Urgency::Normal => share,
+            Urgency::Urgent => share + share / 4,
+        };
+        (others < limit).then_some(under_way)
     }
 }
 
@@ -106,18 +118,27 @@ impl Remote {
     /// Counts a running request of this client. Returns none if the client's address has too many
     /// running requests; the client should retry later.
     pub fn begin(&self) -> Option<ClientRequestPermit> {
-        self.begin_of(&self.load.requests)
+        self.begin_of(&self.load.requests, Urgency::Normal)
+    }
+
+    /// The same for a login, which gets in even if other requests of its address have taken the whole share.
+    pub fn begin_urgent(&self) -> Option<ClientRequestPermit> {
+        self.begin_of(&self.load.requests, Urgency::Urgent)
     }
 
     /// Counts a long message of this client that has not arrived completely. Returns none if the
     /// client's address is sending too many.
     pub(super) fn begin_message(&self) -> Option<ClientRequestPermit> {
-        self.begin_of(&self.load.messages)
+        self.begin_of(&self.load.messages, Urgency::Normal)
     }
 
-    fn begin_of(&self, part: &Arc<ClientAddressQuota>) -> Option<ClientRequestPermit> {
+    fn begin_of(
+        &self,
+        part: &Arc<ClientAddressQuota>,
+        urgency: Urgency,
+    ) -> Option<ClientRequestPermit> {
         match self.holder {
-            Holder::Other => part.begin(),
+            Holder::Other => part.begin(urgency),
             Holder::Server(_) | Holder::Operator(_) => Some(ClientRequestPermit(None)),
         }
     }
@@ -129,8 +150,16 @@ mod tests {
 
     /// Starts as many requests as this client address is allowed to have.
     fn all(load: &SourceLoad) -> Vec<ClientRequestPermit> {
-        let begin = || load.requests.begin();
+        let begin = || load.requests.begin(Urgency::Normal);
         std::iter::repeat_with(begin).map_while(|it| it).collect()
+    }
+
+    #[test]
+    fn logins_get_in_when_other_requests_have_taken_the_share_of_their_address() {
+        let load = SourceLoad::new(&ActiveClientAddressCount::default(), 2000);
+        let _others = all(&load);
+        let logins = std::iter::from_fn(|| load.requests.begin(Urgency::Urgent));
+        assert_eq!(Vec::from_iter(logins).len(), 500);
     }
 
     #[test]
@@ -143,8 +172,8 @@ mod tests {
         // used up the common limit.
         assert_eq!(all(&other).len(), 1500);
         drop(alone);
-        let first = one.requests.begin().expect("it has none");
-        let second = other.requests.begin().expect("it has none");
+        let first = one.requests.begin(Urgency::Normal).expect("it has none");
+        let second = other.requests.begin(Urgency::Normal).expect("it has none");
         assert_eq!(all(&third).len(), 1000);
         drop((first, second));
         assert_eq!(loads.requests.load(Ordering::Relaxed), 0);

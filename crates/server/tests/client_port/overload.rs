@@ -3,7 +3,7 @@
 use std::{sync::Arc, task::Poll, time::Duration};
 
 use futures_util::{FutureExt as _, future::BoxFuture, poll};
-use ldap3_proto::proto::LdapResultCode;
+use ldap3_proto::proto::{LdapExtendedRequest, LdapOp, LdapResultCode};
 use quorid_api::proto::{
     Account, CreateAccountRequest, GetClusterRequest, ListAccountsRequest,
     exchange_request::Request as Asked,
@@ -102,6 +102,11 @@ async fn lookups_are_refused_with_a_time_to_retry_while_logins_and_operators_are
 
     let bound = ldap.bind(&format!("uid=ana,{LDAP_BASE}"), "wrong").await;
     assert_eq!(bound, LdapResultCode::InvalidCredentials);
+    let who_am_i = LdapOp::ExtendedRequest(LdapExtendedRequest {
+        name: "1.3.6.1.4.1.4203.1.11.3".to_owned(),
+        value: None,
+    });
+    assert_eq!(ldap.ask(who_am_i).await.code, LdapResultCode::Success);
     let page = server.get("/console").await;
     assert!(page.starts_with("HTTP/1.1 303"), "{page}");
     let found = cluster(&program).get_cluster(GetClusterRequest {}).await;
@@ -124,6 +129,18 @@ async fn a_flood_of_logins_is_shed_and_stops_no_lookup() {
     assert_unavailable(&server.get("/oauth2/authorize").await);
     let program = server.connect_without_certificate().await;
     accounts(&program).list_accounts(list()).await.unwrap();
+}
+
+#[tokio::test]
+async fn a_refused_bind_ends_the_rights_of_the_bind_before() {
+    let server = TestServer::start(AccessMode::Closed).await;
+    let mut ldap = LdapTestClient::operator(&server).await;
+    let overload = jam(&server, Resource::Thread, Class::Operator).await;
+    let bound = ldap.bind(&format!("uid=ana,{LDAP_BASE}"), "wrong").await;
+    assert_eq!(bound, LdapResultCode::Busy);
+    drop(overload);
+    let searched = ldap.search(LDAP_BASE, "(uid=ana)").await.result();
+    assert_eq!(searched.code, LdapResultCode::InsufficentAccessRights);
 }
 
 #[tokio::test]
