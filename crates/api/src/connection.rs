@@ -318,6 +318,8 @@ impl tower::Service<Request<Body>> for Http2Connection {
                 Some((dialer, heard)) => match heard.refusal.get() {
                     Some(refusal) => Some(refusal.clone()),
                     None if heard.any_data.load(Ordering::Relaxed) => None,
+                    // A server that is only slow has refused nothing, and another handshake would slow it further.
+                    None if failed.error().is_timeout() => None,
                     None => dialer.diagnose(&fixed.server).await,
                 },
                 None => None,

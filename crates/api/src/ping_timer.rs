@@ -21,13 +21,14 @@ pub(crate) struct PingTimer {
 }
 
 struct LateSleep {
-    timer: PingTimer,
+    /// Taken at the first end of the sleep. Otherwise a server that stays busy would hide the death of another one.
+    timer: Option<PingTimer>,
     sleep: Pin<Box<tokio::time::Sleep>>,
     is_over: bool,
 }
 
 impl PingTimer {
-    /// Lets no sleep end within this time.
+    /// Prolongs the sleeps that would end within this time, each of them once.
     pub(crate) fn pause(&self, time: Duration) {
         let mut until = self.paused_until();
         *until = until.max(Some(Instant::now() + time));
@@ -45,7 +46,7 @@ impl Timer for PingTimer {
 
     fn sleep_until(&self, deadline: time::Instant) -> Pin<Box<dyn Sleep>> {
         Box::pin(LateSleep {
-            timer: self.clone(),
+            timer: Some(self.clone()),
             sleep: Box::pin(sleep_until(deadline.into())),
             is_over: false,
         })
@@ -65,7 +66,7 @@ impl Future for LateSleep {
         }
         loop {
             ready!(self.sleep.as_mut().poll(context));
-            let paused_until = *self.timer.paused_until();
+            let paused_until = self.timer.take().and_then(|it| *it.paused_until());
             match paused_until.filter(|it| *it > Instant::now()) {
                 Some(later) => self.sleep.as_mut().reset(later),
                 None => break,
@@ -102,5 +103,21 @@ mod tests {
         timer.pause(Duration::from_secs(3));
         sleep.await;
         assert_eq!(start.elapsed().as_secs(), 7);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn pauses_that_follow_each_other_prolong_a_sleep_once() {
+        let (timer, start) = (PingTimer::default(), Instant::now());
+        let pausing = async {
+            for _ in 0..100 {
+                timer.pause(Duration::from_secs(5));
+                tokio::time::sleep(Duration::from_secs(2)).await;
+            }
+        };
+        tokio::select! {
+            () = timer.sleep(Duration::from_secs(1)) => {}
+            () = pausing => {}
+        }
+        assert_eq!(start.elapsed().as_secs(), 5);
     }
 }
