@@ -145,7 +145,7 @@ pub(super) async fn watch_for_deaths(
             &raft,
             &leader,
             &own_clock,
-            (election_delay(&round_trips), lease),
+            (election_delay(&round_trips, leader.id), lease),
         )
         .await
         .is_err()
@@ -162,6 +162,8 @@ enum LeaderPortProbeResult {
     Refused,
     /// The connection to the leader was accepted, so a process listens at its port.
     Accepted,
+    /// No answer came in time. A packet may have been lost.
+    Silent,
     /// The connection attempt does not show whether a process listens at the leader's port.
     Unclear,
 }
@@ -171,7 +173,8 @@ impl From<Result<io::Result<BoxedIo>, Elapsed>> for LeaderPortProbeResult {
         match connected {
             Ok(Ok(_)) => Self::Accepted,
             Ok(Err(error)) if error.kind() == io::ErrorKind::ConnectionRefused => Self::Refused,
-            Ok(Err(_)) | Err(_) => Self::Unclear,
+            Ok(Err(_)) => Self::Unclear,
+            Err(_) => Self::Silent,
         }
     }
 }
@@ -181,6 +184,7 @@ async fn is_gone(network: &dyn Network, address: &str, round_trip: Duration) -> 
     if is_planted(PlantedBug::LeaseEndsWithoutDeath) {
         return true;
     }
+    let mut was_silent = false;
     for pause_ms in PAUSES_MS {
         sleep(Duration::from_millis(pause_ms)).await;
         match timeout(round_trip + PROBE_TIMEOUT, network.connect(address))
@@ -189,7 +193,8 @@ async fn is_gone(network: &dyn Network, address: &str, round_trip: Duration) -> 
         {
             LeaderPortProbeResult::Refused => return true,
             LeaderPortProbeResult::Accepted => {}
-            LeaderPortProbeResult::Unclear => return false,
+            LeaderPortProbeResult::Silent if !was_silent => was_silent = true,
+            LeaderPortProbeResult::Silent | LeaderPortProbeResult::Unclear => return false,
         }
     }
     false

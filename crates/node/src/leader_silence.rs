@@ -41,7 +41,10 @@ pub(super) async fn watch_for_silence(
                 &raft,
                 &leader,
                 &own_clock,
-                (election_delay(&round_trips).max(heartbeat / 4), lease),
+                (
+                    election_delay(&round_trips, leader.id).max(heartbeat / 4),
+                    lease,
+                ),
             )
             .await
             .is_err()

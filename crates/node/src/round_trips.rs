@@ -31,8 +31,14 @@ impl RoundTrips {
 
     /// Round-trip time to the farthest member. One that has stopped answering keeps its last time.
     pub(super) fn longest(&self) -> Option<Duration> {
+        self.longest_to(|_| true)
+    }
+
+    /// The same among some members.
+    pub(super) fn longest_to(&self, counts: impl Fn(u64) -> bool) -> Option<Duration> {
         let all = self.0.lock();
-        let measured = all.values().filter(|last| last.len() >= NEEDED);
+        let measured = (all.iter())
+            .filter_map(|(server, last)| (counts(*server) && last.len() >= NEEDED).then_some(last));
         measured.filter_map(|last| last.iter().min()).max().copied()
     }
 }

@@ -27,8 +27,9 @@ const ELECTION_DELAY_MIN: Duration = Duration::from_millis(15);
 
 /// Delay between the elections of two followers. The first one's pre-vote and its request for votes must arrive within
 /// it, or both become candidates.
-pub(super) fn election_delay(round_trips: &RoundTrips) -> Duration {
-    ELECTION_DELAY_MIN + 2 * round_trips.longest().unwrap_or_default()
+pub(super) fn election_delay(round_trips: &RoundTrips, lost_leader: u64) -> Duration {
+    let round_trip = round_trips.longest_to(|server| server != lost_leader);
+    ELECTION_DELAY_MIN + 2 * round_trip.unwrap_or_default()
 }
 
 /// The Raft leader that this voter follows.

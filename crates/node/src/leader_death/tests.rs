@@ -44,10 +44,11 @@ async fn only_a_refused_connection_shows_that_the_process_has_ended() {
         (vec![Accept, Accept, Refuse], true),
         (vec![Accept; PAUSES_MS.len()], false),
         (vec![Reset], false),
-        (vec![Silence], false),
+        // One probe may be lost.
+        (vec![Silence, Refuse], true),
+        (vec![Silence, Silence], false),
         // If an accepted connection is followed by an unclear result, no further connection is
         // attempted, because another process may listen at the port by then.
-        (vec![Accept, Silence], false),
         (vec![Accept, Reset], false),
     ] {
         let port = ScriptedTestNetwork(Mutex::new(answers.clone().into()));

@@ -69,9 +69,10 @@ fn only_voters_with_a_current_leader_can_succeed_it() {
 }
 
 #[test]
-fn the_delay_between_elections_is_15_ms_and_two_round_trips() {
+fn the_delay_between_elections_is_15_ms_and_two_round_trips_among_the_survivors() {
     let round_trips = RoundTrips::default();
-    assert_eq!(election_delay(&round_trips), Duration::from_millis(15));
+    assert_eq!(election_delay(&round_trips, 3), Duration::from_millis(15));
     (0..10).for_each(|_| round_trips.record(2, Duration::from_millis(100)));
-    assert_eq!(election_delay(&round_trips), Duration::from_millis(215));
+    assert_eq!(election_delay(&round_trips, 3), Duration::from_millis(215));
+    assert_eq!(election_delay(&round_trips, 2), Duration::from_millis(15));
 }
