@@ -4,8 +4,9 @@
     overload.py PROGRAM [--kind lookup] [--clients 10000] [--seconds 30]
 
 Three servers with TLS run as `quorid demo` starts them. A service account sends requests without a pause: first by 192
-clients, which reach the peak, then by all. Lookups are stale, and have as many connections as clients then; otherwise
-16 clients share one. Rates are the servers' counts of successful responses.
+clients, which reach the peak because 16 share a connection. Lookups are stale, and are repeated with a connection for
+each client: by 192, and then by all. The load of all is measured twice, because its connections are new at first.
+Rates are the servers' counts of successful responses.
 """
 
 from __future__ import annotations
@@ -68,19 +69,22 @@ def main() -> None:
             "login to an app": lambda: browser.open_app(session),
             "operator's command": lambda: cluster.run("lookup", "ana"),
         }
+        # For stale lookups, each of the `--connections` of `quorid bench` is one to every server.
+        sharing = 3 if arguments.kind == "lookup" else 16
+        loads = dict.fromkeys([(PEAK_CLIENTS, 16, 1), (PEAK_CLIENTS, sharing, 1), (arguments.clients, sharing, 2)])
         rates = []
-        for clients in (PEAK_CLIENTS, arguments.clients):
+        for clients, divisor, rounds in loads:
             print(f"{clients:,} clients", flush=True)
-            with load(cluster, token, arguments.kind, clients, arguments.seconds):
-                rates.append(measure(cluster, arguments.kind, arguments.seconds, probes))
-        print(f"ratio to the peak: {rates[1] / rates[0]:.2f}")
+            with load(cluster, token, arguments.kind, (clients, clients // divisor), rounds * arguments.seconds):
+                for _ in range(rounds):
+                    rates.append(measure(cluster, arguments.kind, arguments.seconds, probes))
+                    print(f"  ratio to the peak: {rates[-1] / rates[0]:.2f}", flush=True)
 
 
 @contextlib.contextmanager
-def load(cluster: Cluster, token: Path, kind: str, clients: int, seconds: int) -> Iterator[None]:
-    """Runs `quorid bench`. The `with` block begins with its first responses."""
-    # For stale lookups, each of its `--connections` is one to every server.
-    connections = clients // (3 if kind == "lookup" and clients > PEAK_CLIENTS else 16)
+def load(cluster: Cluster, token: Path, kind: str, size: tuple[int, int], seconds: int) -> Iterator[None]:
+    """Runs `quorid bench` with so many clients and connections. The `with` block begins with its first responses."""
+    clients, connections = size
     environment = {name: it for name, it in cluster.environment.items() if name not in ("QUORID_CERT", "QUORID_KEY")}
     command = [str(cluster.program), "bench", kind, "--clients", str(clients), "--connections", str(connections)]
     command += ["--user", "load", "--user-password-file", str(token), "--output", "json"]
