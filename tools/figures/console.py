@@ -62,7 +62,7 @@ def main():
         with sync_playwright() as playwright:
             options = ["--no-sandbox"] if os.geteuid() == 0 else []
             chromium = playwright.chromium.launch(executable_path=shutil.which("chromium"), args=options)
-            size = {"width": 1120, "height": 700}
+            size = {"width": 1120, "height": 780}
             browser = console.Browser(chromium, cluster.followers[0], color_scheme="light", viewport=size)
             browser.log_in("operator", path="/accounts?q=example.org")
             browser.page.get_by_role("link", name="Accounts").wait_for()
