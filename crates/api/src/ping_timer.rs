@@ -21,7 +21,7 @@ pub(crate) struct PingTimer {
 }
 
 struct LateSleep {
-    /// Taken at the first end of the sleep. Otherwise a server that stays busy would hide the death of another one.
+    /// Source of the pause; `None` after the sleep's first end. A server that stays busy must not hide a dead one.
     timer: Option<PingTimer>,
     sleep: Pin<Box<tokio::time::Sleep>>,
     is_over: bool,

@@ -34,7 +34,7 @@ impl RoundTrips {
         self.longest_to(|_| true)
     }
 
-    /// The same among some members.
+    /// Round-trip time to the farthest of the members whose ids `counts` accepts.
     pub(super) fn longest_to(&self, counts: impl Fn(u64) -> bool) -> Option<Duration> {
         let all = self.0.lock();
         let measured = (all.iter())

@@ -25,7 +25,7 @@ use super::{Fault, IntoStorageFault as _};
 const JOURNAL: TableDefinition<'_, u64, &[u8]> = TableDefinition::new("deferred");
 /// Size of the changes at which a record ends, in bytes. Small records fill the pages of the journal better.
 const RECORD_BYTES: usize = 512;
-/// The same for the records that a checkpoint stores. Each fits into a page of 64 KiB, which a start reads at once.
+/// Size at which a checkpoint ends a joined record, in bytes. It fits a page of 64 KiB, which a start reads at once.
 const JOINED_BYTES: usize = 62 * 1024;
 /// Maximum size of the tag and the length before a change in a record, in bytes.
 const FRAMING_BYTES: usize = 3;

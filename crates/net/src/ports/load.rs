@@ -56,7 +56,7 @@ struct ClientAddressQuota {
 #[derive(Clone, Copy)]
 enum Urgency {
     Normal,
-    /// May exceed the share of its address by a quarter.
+    /// A login, which may exceed the share of its address by a quarter.
     Urgent,
 }
 
@@ -121,7 +121,7 @@ impl Remote {
         self.begin_of(&self.load.requests, Urgency::Normal)
     }
 
-    /// The same for a login, which gets in even if other requests of its address have taken the whole share.
+    /// Counts a running login, which gets in even if other requests of its address have taken the whole share.
     pub fn begin_urgent(&self) -> Option<ClientRequestPermit> {
         self.begin_of(&self.load.requests, Urgency::Urgent)
     }
