@@ -269,6 +269,8 @@ check: lint ## Check format, lints, documentation, licences and samples; changes
 	# Include the examples. Then cargo uses the same dependencies as for clippy, and need not build them again.
 	RUSTDOCFLAGS="-D warnings" $(CARGO) doc --locked --workspace --no-deps --lib --bins --examples
 	cd fuzz && $(CARGO) fmt --all --check
+	# The fuzz targets have a lock file of their own, which must follow the dependencies of the crates.
+	cd fuzz && $(CARGO) tree --locked --depth 0
 	@if $(CARGO) deny --version >/dev/null 2>&1; then \
 		echo "$(CARGO) deny check"; $(CARGO) deny check; \
 	else \
