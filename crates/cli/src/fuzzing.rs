@@ -3,6 +3,7 @@
 
 pub use crate::import::fuzzing as import_files;
 pub mod invitations;
+pub mod keycloak_exports;
 pub mod names;
 pub mod operator_files;
 pub mod server_answers;

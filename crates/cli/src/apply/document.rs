@@ -264,7 +264,7 @@ impl Document {
     }
 
     /// JSON begins with a brace or with one of the comments that people add to it. TOML never does.
-    fn parse(text: &str, name: &str) -> CommandResult<Self> {
+    pub(crate) fn parse(text: &str, name: &str) -> CommandResult<Self> {
         let line =
             |offset: usize| format!("{name}, line {}", text[..offset].matches('\n').count() + 1);
         let mut document: Self;

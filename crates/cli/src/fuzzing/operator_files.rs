@@ -18,6 +18,7 @@ use serde_json::Value;
 
 use crate::{
     app::document::Document,
+    apply,
     options::{ConnectionOptions, parse_duration},
     password,
     reverse_lookup::parse_uuid,
@@ -25,6 +26,7 @@ use crate::{
 };
 
 const DOCUMENT_KIND: u8 = 7;
+const APPLY_KIND: u8 = 8;
 const DOCUMENT_URL: &str = "https://a.example/client.json";
 
 /// Checks that a fuzzed configuration file or option is either refused with a reason, or stays the
@@ -36,6 +38,7 @@ pub fn check(data: &[u8]) {
     // The stored corpus relies on the remainders.
     match kind % 7 {
         _ if *kind == DOCUMENT_KIND => metadata_document(bytes),
+        _ if *kind == APPLY_KIND => with_text(bytes, apply_file),
         0 => with_text(bytes, server_config),
         1 => with_text(bytes, client_config),
         2 => identity(bytes),
@@ -160,6 +163,20 @@ fn metadata_document(bytes: &[u8]) {
     }
 }
 
+/// Checks that a file of `quorid apply` is read the same after it was written as JSON.
+fn apply_file(text: &str) {
+    let written = |it| serde_json::to_string::<apply::Document>(&it).expect("JSON has every text");
+    match apply::Document::parse(text, "the file") {
+        Err(failure) => assert_ne!(failure.to_text(), ""),
+        Ok(document) => {
+            let json = written(document);
+            let again = apply::Document::parse(&json, "the JSON");
+            let again = again.unwrap_or_else(|failure| panic!("{}: {json}", failure.to_text()));
+            assert_eq!(written(again), json);
+        }
+    }
+}
+
 fn pem(bytes: &[u8]) {
     for der in CertificateDer::pem_slice_iter(bytes).flatten() {
         certificate(&der);
@@ -210,6 +227,8 @@ pub fn seeds() -> Vec<Vec<u8>> {
         of_text(4, "[2001:db8::1]:7400"),
         of_text(DOCUMENT_KIND, DOCUMENT),
         of_text(DOCUMENT_KIND, &DOCUMENT.replace("none", "private_key_jwt")),
+        of_text(APPLY_KIND, APPLY_FILE),
+        of_text(APPLY_KIND, r#"{"group": [{"name": "a"}], "sso": {}}"#),
     ];
     for pem in certificates() {
         let der = CertificateDer::from_pem_slice(&pem).expect("a certificate");
@@ -299,6 +318,30 @@ const DOCUMENT: &str = r#"{
   "grant_types": ["authorization_code", "refresh_token"],
   "token_endpoint_auth_method": "none"
 }"#;
+
+const APPLY_FILE: &str = r#"
+managed_by = "git"
+settings = { history = "90d" }
+sso.issuer = "https://id.example.org"
+[[attribute]]
+name = "cost_center"
+syntax = "text"
+[[group]]
+name = "engineers"
+members = ["ana"]
+attributes = { description = "Engineering", gid_number = 7 }
+[[service]]
+name = "backup"
+[[provider]]
+name = "github"
+create_accounts = true
+[[app]]
+name = "gitea"
+url = "https://git.example.org"
+[[receiver]]
+app = "gitea"
+webhook = "https://git.example.org/changes"
+"#;
 
 #[test]
 fn the_corpus_passes() {

@@ -1,5 +1,6 @@
-//! Fuzz target for import files. The first byte of an input selects the format: 2 for LDIF, other even numbers for CSV,
-//! odd ones for JSON. The second byte is the size of the pieces in which the file is read. The rest is the file.
+//! Fuzz target for import files. The first byte of an input selects the format: 2 for LDIF, 4 for the files of htpasswd
+//! and Authelia, other even numbers for CSV, odd ones for JSON. The second byte is the size of the pieces in which the file
+//! is read. The rest is the file.
 
 use std::io::{BufRead, BufReader};
 
@@ -19,21 +20,25 @@ use crate::export::csv_line;
 /// Maximum size of a line in an import file, in bytes. Longer lines are refused.
 const LINE_BYTES_MAX: usize = 64 << 10;
 
+const FOREIGN_KIND: u8 = 4;
+
 /// Checks an import file: it has the same lines whatever the size of the pieces in which it is read, each line ends at
 /// its reported position, and an accepted line is accepted again after it was written to a file.
 pub fn check(data: &[u8]) {
     let Some(([format, piece], file)) = data.split_first_chunk::<2>() else {
         return;
     };
+    let is_foreign = *format == FOREIGN_KIND;
     let format = match format {
         2 => AccountFileFormat::Ldif,
         format if format % 2 == 0 => AccountFileFormat::Csv,
         _ => AccountFileFormat::Jsonl,
     };
-    let whole = read(file, format);
+    let whole = read(file, format, is_foreign);
     let pieces = BufReader::with_capacity(usize::from(*piece).max(1), file);
-    assert_eq!(shown(&read(pieces, format)), shown(&whole));
-    let Ok(items) = whole else {
+    assert_eq!(shown(&read(pieces, format, is_foreign)), shown(&whole));
+    // The positions in the files of htpasswd and Authelia are only estimates for the progress bar.
+    let (Ok(items), false) = (whole, is_foreign) else {
         return;
     };
     let (mut line_before, mut bytes_before) = (0, 0);
@@ -95,7 +100,7 @@ pub fn check(data: &[u8]) {
 type ParsedImportLines =
     Result<Vec<Result<(u64, u64, Result<ParsedAccount, String>), String>>, String>;
 
-fn read(input: impl BufRead, format: AccountFileFormat) -> ParsedImportLines {
+fn read(input: impl BufRead, format: AccountFileFormat, is_foreign: bool) -> ParsedImportLines {
     let maps = ["Name=real_name", "Name=given_name", "e-mail=mail"].map(mapping);
     let maps = maps.map(|it| it.expect("a mapping"));
     let columns = ImportColumnRules::new(
@@ -104,7 +109,12 @@ fn read(input: impl BufRead, format: AccountFileFormat) -> ParsedImportLines {
         vec!["ignored".to_owned()],
         false,
     )?;
-    let lines = AccountImportFileReader::open(TextDecodingReader::open(input)?, format, columns)?;
+    let input = TextDecodingReader::open(input)?;
+    let lines = if format == AccountFileFormat::Csv && !is_foreign {
+        AccountImportFileReader::open_csv(input, &columns)?
+    } else {
+        AccountImportFileReader::open(input, format, columns)?
+    };
     Ok(lines
         .map(|line| {
             let line = line.map_err(|error| format!("{error:?}: {error}"))?;
@@ -154,7 +164,7 @@ fn written_again(line: &ParsedAccount, format: AccountFileFormat) {
         return;
     }
     let file = [header, text].concat();
-    let again = read(file.as_slice(), format).expect("lines");
+    let again = read(file.as_slice(), format, false).expect("lines");
     let [Ok((_, _, Ok(again)))] = again.as_slice() else {
         panic!("{again:?} in place of {line:?}");
     };
@@ -177,6 +187,15 @@ nonsense
     const LDIF: &str = "version: 1\n\ndn: uid=ana,ou=people,dc=org\nobjectClass: inetOrgPerson\ncn:: QW5h\nsn: Li\n ma\n\
                         # quorid-lacks: sn\nuserPassword: secret\n# quorid-has: expires: 20261231180000Z\n\n\
                         dn: cn=staff,dc=org\nobjectClass: groupOfNames\nmember: uid=ana,ou=people,dc=org\ngidNumber: 7\n";
+    const HTPASSWD: &str = "# people\nana:$apr1$lZL6V/ci$eIMz/iKDkbtys/uU7LEK00\n\
+                            ben:{SHA}5en6G6MezRroT3XKqkdPOmY/BfQ=:a comment\n";
+    const AUTHELIA: &str = "---\nusers:\n  ana:\n    displayname: \"Ana\"\n    email: ana@example.org\n    \
+                            password: '$argon2id$v=19$m=64,t=3,p=1$MDEyMzQ1Njc4OWFiY2RlZg$J8lM7XPRk6qo4qF4KjLF4g'\n    \
+                            groups: [staff]\n  ben: {disabled: true}\n";
+    const AUTH0_AND_OKTA: &str = r#"{"user_id":"auth0|1","email":"a@example.org","email_verified":true,"multifactor":[]}
+{"_id":{"$oid":"1"},"tenant":"t","identifiers":[{"type":"email","value":"b@example.org","verified":true}]}
+{"id":"00u1","status":"ACTIVE","profile":{"login":"cleo","firstName":"Cleo","mobilePhone":"+1 555 0100"}}
+"#;
     let seed = |format: u8, file: &str| [&[format, 7], file.as_bytes()].concat();
     vec![
         seed(0, CSV),
@@ -199,6 +218,9 @@ nonsense
         seed(0, "login_name\treal_name\ra\tA\r"),
         [&[0, 7][..], b"\xff\xfe", &utf16(CSV)].concat(),
         seed(2, LDIF),
+        seed(FOREIGN_KIND, HTPASSWD),
+        seed(FOREIGN_KIND, AUTHELIA),
+        seed(1, AUTH0_AND_OKTA),
     ]
 }
 
