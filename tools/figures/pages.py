@@ -63,7 +63,7 @@ TABLE = {
     },
 }
 # Figures that measured.json may lack. The table has no row for a missing one.
-OPTIONAL = {"create_kib", "machine_tokens"}
+OPTIONAL = {"create_kib"}
 
 # Passages of other pages. The braces have the names of their figures; a dot selects a part of a figure.
 PASSAGES = {

@@ -28,7 +28,7 @@ def publish(made, made_of, figures, out, captions, place):
 
 def contents(made, made_of, figures):
     rows = [
-        f"| {begin // 60:.0f}:{begin % 60:02.0f} | {title} |" for begin, title in made.chapters
+        f"| {begin // 60:.0f}:{int(begin % 60):02} | {title} |" for begin, title in made.chapters
     ]
     runs = [
         f"- `{name}`: {record['checks']} checks held, {record['seconds']:.0f} s, "
@@ -41,7 +41,7 @@ def contents(made, made_of, figures):
         "`make video` writes this page with the film.",
         "",
         f"Recorded on {made_of['date']} at commit {made_of['commit']}; {made.seconds // 60:.0f} minutes "
-        f"{made.seconds % 60:.0f} seconds.",
+        f"{int(made.seconds % 60)} seconds.",
         "",
         "| At | Chapter |",
         "| ---: | --- |",
