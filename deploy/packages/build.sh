@@ -58,7 +58,11 @@ export SOURCE_DATE_EPOCH LC_ALL=C TZ=UTC
 umask 022
 
 if [[ -z $program ]]; then
-    "$top/deploy/docker/image.sh" --binary-only --profile "$profile"
+    (
+        # Crates with C code are compiled again whenever this variable changes, and a dev build shares them with `make build`.
+        [[ $profile == release ]] || unset SOURCE_DATE_EPOCH
+        "$top/deploy/docker/image.sh" --binary-only --profile "$profile"
+    )
     program=$target/static/$profile/quorid
 fi
 read -r _ version _ < <("$program" --version)
