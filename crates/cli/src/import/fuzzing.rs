@@ -1,6 +1,6 @@
 //! Fuzz target for import files. The first byte of an input selects the format: 2 for LDIF, 4 for the files of htpasswd
-//! and Authelia, other even numbers for CSV, odd ones for JSON. The second byte is the size of the pieces in which the file
-//! is read. The rest is the file.
+//! and Authelia, other even numbers for CSV, odd ones for JSON. From 128 on, columns are renamed as by `--map`. The second
+//! byte is the size of the pieces in which the file is read. The rest is the file.
 
 use std::io::{BufRead, BufReader};
 
@@ -21,24 +21,20 @@ use crate::export::csv_line;
 const LINE_BYTES_MAX: usize = 64 << 10;
 
 const FOREIGN_KIND: u8 = 4;
+const MAPPED_KINDS: u8 = 128;
 
 /// Checks an import file: it has the same lines whatever the size of the pieces in which it is read, each line ends at
 /// its reported position, and an accepted line is accepted again after it was written to a file.
 pub fn check(data: &[u8]) {
-    let Some(([format, piece], file)) = data.split_first_chunk::<2>() else {
+    let Some((&[kind, piece], file)) = data.split_first_chunk::<2>() else {
         return;
     };
-    let is_foreign = *format == FOREIGN_KIND;
-    let format = match format {
-        2 => AccountFileFormat::Ldif,
-        format if format % 2 == 0 => AccountFileFormat::Csv,
-        _ => AccountFileFormat::Jsonl,
-    };
-    let whole = read(file, format, is_foreign);
-    let pieces = BufReader::with_capacity(usize::from(*piece).max(1), file);
-    assert_eq!(shown(&read(pieces, format, is_foreign)), shown(&whole));
+    let format = format_of(kind);
+    let whole = read(file, kind);
+    let pieces = BufReader::with_capacity(usize::from(piece).max(1), file);
+    assert_eq!(shown(&read(pieces, kind)), shown(&whole));
     // The positions in the files of htpasswd and Authelia are only estimates for the progress bar.
-    let (Ok(items), false) = (whole, is_foreign) else {
+    let (Ok(items), false) = (whole, kind == FOREIGN_KIND) else {
         return;
     };
     let (mut line_before, mut bytes_before) = (0, 0);
@@ -56,7 +52,11 @@ pub fn check(data: &[u8]) {
             number > line_before || is_array && number == line_before,
             "line {number} after {line_before}"
         );
-        assert!(bytes > bytes_before, "{bytes} bytes after {bytes_before}");
+        // If no empty line follows an LDIF entry, the reader ends it with the first line of the next one.
+        assert!(
+            bytes > bytes_before || format == AccountFileFormat::Ldif && bytes == bytes_before,
+            "{bytes} bytes after {bytes_before}"
+        );
         (line_before, bytes_before) = (number, bytes);
         // If the last character of a UTF-16 file is cut off, the reported position is one byte after the end of the
         // file.
@@ -100,17 +100,29 @@ pub fn check(data: &[u8]) {
 type ParsedImportLines =
     Result<Vec<Result<(u64, u64, Result<ParsedAccount, String>), String>>, String>;
 
-fn read(input: impl BufRead, format: AccountFileFormat, is_foreign: bool) -> ParsedImportLines {
-    let maps = ["Name=real_name", "Name=given_name", "e-mail=mail"].map(mapping);
-    let maps = maps.map(|it| it.expect("a mapping"));
+fn format_of(kind: u8) -> AccountFileFormat {
+    match kind % MAPPED_KINDS {
+        2 => AccountFileFormat::Ldif,
+        kind if kind % 2 == 0 => AccountFileFormat::Csv,
+        _ => AccountFileFormat::Jsonl,
+    }
+}
+
+fn read(input: impl BufRead, kind: u8) -> ParsedImportLines {
+    let format = format_of(kind);
+    // A CSV file must have each column that is renamed.
+    let maps = ["Name=real_name", "Name=given_name", "e-mail=mail"]
+        .into_iter()
+        .filter(|_| kind >= MAPPED_KINDS)
+        .map(|it| mapping(it).expect("a mapping"));
     let columns = ImportColumnRules::new(
         Schema::builtin(),
-        maps.to_vec(),
+        maps.collect(),
         vec!["ignored".to_owned()],
         false,
     )?;
     let input = TextDecodingReader::open(input)?;
-    let lines = if format == AccountFileFormat::Csv && !is_foreign {
+    let lines = if format == AccountFileFormat::Csv && kind != FOREIGN_KIND {
         AccountImportFileReader::open_csv(input, &columns)?
     } else {
         AccountImportFileReader::open(input, format, columns)?
@@ -129,7 +141,7 @@ fn shown(read: &ParsedImportLines) -> String {
 }
 
 fn written_again(line: &ParsedAccount, format: AccountFileFormat) {
-    let (header, text) = match format {
+    let (kind, header, text) = match format {
         AccountFileFormat::Csv => {
             let password = line.password.as_deref().unwrap_or_default();
             let real_name = line.real_name.as_deref().unwrap_or_default();
@@ -140,7 +152,7 @@ fn written_again(line: &ParsedAccount, format: AccountFileFormat) {
                 return;
             }
             let text = csv_line(&values);
-            (b"password,real_name,login_name\n".to_vec(), text)
+            (0, b"password,real_name,login_name\n".to_vec(), text)
         }
         AccountFileFormat::Jsonl => {
             let text = json!({
@@ -148,7 +160,7 @@ fn written_again(line: &ParsedAccount, format: AccountFileFormat) {
                 "real_name": line.real_name.clone().unwrap_or_default(),
                 "password": line.password,
             });
-            (Vec::new(), format!("{text}\n").into_bytes())
+            (1, Vec::new(), format!("{text}\n").into_bytes())
         }
         AccountFileFormat::Ldif => {
             let mut text = LdifWriter::default();
@@ -156,7 +168,7 @@ fn written_again(line: &ParsedAccount, format: AccountFileFormat) {
             text.attribute("uid", &line.login_name);
             text.attribute("cn", line.real_name.as_deref().unwrap_or_default());
             text.attribute("userPassword", line.password.as_deref().unwrap_or_default());
-            (Vec::new(), text.take())
+            (2, Vec::new(), text.take())
         }
     };
     // Skip the round-trip check if quoting has made the line longer than an import accepts.
@@ -164,7 +176,7 @@ fn written_again(line: &ParsedAccount, format: AccountFileFormat) {
         return;
     }
     let file = [header, text].concat();
-    let again = read(file.as_slice(), format, false).expect("lines");
+    let again = read(file.as_slice(), kind).expect("lines");
     let [Ok((_, _, Ok(again)))] = again.as_slice() else {
         panic!("{again:?} in place of {line:?}");
     };
@@ -202,13 +214,13 @@ nonsense
         seed(0, &format!("\u{feff}{CSV}")),
         seed(0, "real_name,login_name\nb,\"a"),
         seed(
-            0,
+            MAPPED_KINDS,
             "version:1,,\nlogin_name,Name,E-mail\na,A B,a@example.org\n",
         ),
         seed(0, "id,etag,login_name,real_name\n0199,1f,a"),
         seed(1, JSON),
         seed(
-            1,
+            MAPPED_KINDS + 1,
             "{\"login_name\":\"a\",\"name\":\"A\",\"e-mail\":[\"a@example.org\"]}",
         ),
         seed(1, &format!("\u{feff}{JSON}")),
@@ -222,6 +234,17 @@ nonsense
         seed(FOREIGN_KIND, AUTHELIA),
         seed(1, AUTH0_AND_OKTA),
     ]
+}
+
+/// The fuzzer finds nothing in files that are refused at their header.
+#[test]
+fn each_kind_has_a_seed_with_an_account() {
+    let seeds = seeds();
+    for kind in [0, 1, 2, FOREIGN_KIND, MAPPED_KINDS, MAPPED_KINDS + 1] {
+        let files = seeds.iter().filter(|seed| seed[0] == kind);
+        let mut lines = files.flat_map(|seed| read(&seed[2..], kind)).flatten();
+        assert!(lines.any(|it| matches!(it, Ok((_, _, Ok(_))))), "{kind}");
+    }
 }
 
 #[test]
