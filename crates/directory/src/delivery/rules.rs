@@ -106,7 +106,9 @@ impl<V: StateView> OperationExecution<'_, V> {
         match (&request.control, protocol) {
             (Control::Pause, _) => receiver.pause = Some(Pause::Operator),
             (Control::Resume, _) => receiver.pause = None,
-            (Control::Compare, Protocol::Scim) => progress.read = None,
+            (Control::Compare, Protocol::Scim) => {
+                (progress.read, progress.is_comparing) = (None, true)
+            }
             (Control::Approve(count), Protocol::Scim) => {
                 (progress.allowed, progress.is_comparing) = (*count, true)
             }
