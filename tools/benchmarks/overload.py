@@ -1,12 +1,12 @@
 #!/usr/bin/env python3
 """What a cluster answers when far more clients ask than it can serve, and how long logins and operators wait then.
 
-    overload.py PROGRAM [--kind lookup] [--clients 10000] [--seconds 30]
+    overload.py PROGRAM [--kind lookup] [--clients 10000] [--accounts 10000] [--seconds 30] [--profile]
 
 Three servers with TLS run as `quorid demo` starts them. A service account sends requests without a pause: first by 192
 clients, which reach the peak because 16 share a connection. Lookups are stale, and are repeated with a connection for
 each client: by 192, and then by all. The load of all is measured twice, because its connections are new at first.
-Rates are the servers' counts of successful responses.
+Rates are the servers' counts of successful responses. `--profile` needs what request_profile.py needs.
 """
 
 from __future__ import annotations
@@ -32,6 +32,7 @@ sys.path.append(str(Path(__file__).resolve().parents[1] / "integrations/sso"))
 from cluster import Cluster  # noqa: E402
 from oidc_client import PASSWORD, LoginClient  # noqa: E402
 from processes import Processes  # noqa: E402
+from request_profile import print_profile, record_command  # noqa: E402
 from sso import set_up  # noqa: E402
 
 PEAK_CLIENTS = 192
@@ -46,7 +47,9 @@ def main() -> None:
     parser.add_argument("program", type=Path, help="an optimised build of quorid")
     parser.add_argument("--kind", choices=list(METHODS), default="lookup", help="kind of the requests (lookup)")
     parser.add_argument("--clients", type=int, default=10_000, help="number of clients (10000)")
+    parser.add_argument("--accounts", type=int, default=10_000, help="number of accounts at first (10000)")
     parser.add_argument("--seconds", type=int, default=30, help="time of each measurement (30)")
+    parser.add_argument("--profile", action="store_true", help="also show where the processor time of each load goes")
     arguments = parser.parse_args()
     # End the processes also if this one is asked to end.
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
@@ -57,13 +60,13 @@ def main() -> None:
     ):
         cluster.restart_with("connections_max", arguments.clients)
         browser = LoginClient(set_up(cluster), 0)
-        cluster.run("bench", "create", "--count", "10000", "--clients", "64")
         cluster.run("create", "ana", "Ana", "--password-stdin", typed=PASSWORD)
         cluster.run("create", "load", "--service")
         cluster.run("group", "create", "managers", "--set", "role=user_manager")
         cluster.run("group", "add", "managers", "load")
         token = Path(folder) / "token"
         token.write_text(cluster.run_json("token", "create", "load", "--scope", "write")["token"])
+        cluster.run("bench", "create", "--count", str(arguments.accounts), "--clients", "64")
         session = browser.log_in("ana")
         probes: dict[str, Callable[[], object]] = {
             "login to an app": lambda: browser.open_app(session),
@@ -73,21 +76,31 @@ def main() -> None:
         sharing = 3 if arguments.kind == "lookup" else 16
         loads = dict.fromkeys([(PEAK_CLIENTS, 16, 1), (PEAK_CLIENTS, sharing, 1), (arguments.clients, sharing, 2)])
         rates = []
+        data = Path(folder) / "perf.data"
         for clients, divisor, rounds in loads:
             print(f"{clients:,} clients", flush=True)
-            with load(cluster, token, arguments.kind, (clients, clients // divisor), rounds * arguments.seconds):
+            size = (clients, clients // divisor, arguments.accounts)
+            with load(cluster, token, arguments.kind, size, rounds * arguments.seconds):
                 for _ in range(rounds):
-                    rates.append(measure(cluster, arguments.kind, arguments.seconds, probes))
+                    with record(data, arguments.seconds) if arguments.profile else contextlib.nullcontext():
+                        rates.append(measure(cluster, arguments.kind, arguments.seconds, probes))
                     print(f"  ratio to the peak: {rates[-1] / rates[0]:.2f}", flush=True)
+            if arguments.profile:
+                print_profile(data, cluster, arguments.kind, rates[-1] * arguments.seconds)
+
+
+def record(data: Path, seconds: int) -> subprocess.Popen[bytes]:
+    """Starts to sample the whole machine for so many seconds. A `with` block waits for the end."""
+    return subprocess.Popen([*record_command(data), "sleep", str(seconds)])
 
 
 @contextlib.contextmanager
-def load(cluster: Cluster, token: Path, kind: str, size: tuple[int, int], seconds: int) -> Iterator[None]:
-    """Runs `quorid bench` with so many clients and connections. The `with` block begins with its first responses."""
-    clients, connections = size
+def load(cluster: Cluster, token: Path, kind: str, size: tuple[int, int, int], seconds: int) -> Iterator[None]:
+    """Runs `quorid bench` with so many clients, connections and names. The block begins with its first responses."""
+    clients, connections, names = size
     environment = {name: it for name, it in cluster.environment.items() if name not in ("QUORID_CERT", "QUORID_KEY")}
     command = [str(cluster.program), "bench", kind, "--clients", str(clients), "--connections", str(connections)]
-    command += ["--user", "load", "--user-password-file", str(token), "--output", "json"]
+    command += ["--user", "load", "--user-password-file", str(token), "--names", str(names), "--output", "json"]
     command += ["--seconds", str(seconds + SPARE_S), *["--consistency", "stale"] * (kind == "lookup")]
     before = counts(cluster, kind)["answered"]
     run = subprocess.Popen(command, env=environment, stdout=subprocess.PIPE)

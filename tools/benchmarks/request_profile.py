@@ -59,22 +59,27 @@ def main() -> None:
         requests = [arguments.kind, "--clients", str(arguments.clients)]
         if arguments.kind == "lookup":
             requests += ["--names", str(arguments.accounts), "--consistency", "linearizable"]
-        per_second, samples = profile(cluster, Path(folder) / "perf.data", requests)
-        threads, libraries = classify(samples, set(cluster.pids.values()))
-    print(f"{per_second:,.0f} {arguments.kind}s per second")
-    for title, counts in [("threads", threads), ("code in the servers", libraries)]:
-        print(f"\n| {title} | microseconds for a {arguments.kind} |\n| --- | --- |")
-        for name, count in [*counts.most_common(), ("all", counts.total())]:
-            print(f"| {name} | {count * SAMPLE_MICROSECONDS / (per_second * SECONDS):.0f} |")
+        data = Path(folder) / "perf.data"
+        bench = [cluster.program, "bench", *requests, "--seconds", str(SECONDS), "--output", "json"]
+        result = subprocess.check_output([*record_command(data), *bench], env=cluster.environment)
+        per_second = json.loads(result)["per_second"]
+        print(f"{per_second:,.0f} {arguments.kind}s per second")
+        print_profile(data, cluster, arguments.kind, per_second * SECONDS)
 
 
-def profile(cluster: Cluster, data: Path, requests: list[str]) -> tuple[float, list[str]]:
-    """Samples the whole machine while `quorid bench` runs. Returns its rate, and a line for each sample."""
-    record: list[str | Path] = ["perf", "record", "-qa", "-e", "cpu-clock", "-c", f"{SAMPLE_MICROSECONDS}000"]
-    load = ["bench", *requests, "--seconds", str(SECONDS), "--output", "json"]
-    result = subprocess.check_output([*record, "-o", data, "--", cluster.program, *load], env=cluster.environment)
+def record_command(data: Path) -> list[str | Path]:
+    """Returns the first words of a command that samples the whole machine while the command after them runs."""
+    return ["perf", "record", "-qa", "-e", "cpu-clock", "-c", f"{SAMPLE_MICROSECONDS}000", "-o", data, "--"]
+
+
+def print_profile(data: Path, cluster: Cluster, kind: str, answered: float) -> None:
+    """Prints the recorded processor time for each of the answered requests: by thread, and by library."""
     samples = subprocess.check_output(["perf", "script", "-i", data, "-F", "comm,pid,tid,ip,sym,dso"], text=True)
-    return json.loads(result)["per_second"], samples.splitlines()
+    threads, libraries = classify(samples.splitlines(), set(cluster.pids.values()))
+    for title, counts in [("threads", threads), ("code in the servers", libraries)]:
+        print(f"\n| {title} | microseconds for a {kind} |\n| --- | --- |")
+        for name, count in [*counts.most_common(), ("all", counts.total())]:
+            print(f"| {name} | {count * SAMPLE_MICROSECONDS / answered:.0f} |")
 
 
 def classify(samples: list[str], servers: set[int]) -> tuple[Counter[str], Counter[str]]:
