@@ -40,6 +40,8 @@ METHODS = {"lookup": "GetAccount", "create": "CreateAccount"}
 # Time for which the load continues beyond the measurement, whose last probe may be slow.
 SPARE_S = 5
 PAUSE_S = 0.25
+# Time that `perf` may need for each measurement, to start and to write its file.
+PROFILER_S = 10
 
 
 def main() -> None:
@@ -77,10 +79,11 @@ def main() -> None:
         loads = dict.fromkeys([(PEAK_CLIENTS, 16, 1), (PEAK_CLIENTS, sharing, 1), (arguments.clients, sharing, 2)])
         rates = []
         data = Path(folder) / "perf.data"
+        round_s = arguments.seconds + (PROFILER_S if arguments.profile else 0)
         for clients, divisor, rounds in loads:
             print(f"{clients:,} clients", flush=True)
             size = (clients, clients // divisor, arguments.accounts)
-            with load(cluster, token, arguments.kind, size, rounds * arguments.seconds):
+            with load(cluster, token, arguments.kind, size, rounds * round_s):
                 for _ in range(rounds):
                     with record(data, arguments.seconds) if arguments.profile else contextlib.nullcontext():
                         rates.append(measure(cluster, arguments.kind, arguments.seconds, probes))
