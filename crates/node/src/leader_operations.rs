@@ -210,8 +210,9 @@ impl<'n> LeaderDiscoveryRetryLoop<'n> {
         let known = timeout_at(self.until, self.cluster.wait_for(is_known)).await;
         let known = known.map(|known| known.map(|state| Arc::clone(&state)));
         let state = match known {
-            Ok(Ok(state)) => state,
-            Ok(Err(_)) => return Err(self.end(ServerUnavailable::ShuttingDown)),
+            // A closed channel still names the last leader.
+            Ok(Ok(state)) if self.cluster.has_changed().is_ok() => state,
+            Ok(_) => return Err(self.end(ServerUnavailable::ShuttingDown)),
             // No leader was elected in time. An election takes less time if a majority of the
             // voters is reachable.
             Err(_) => return Err(self.end(ServerUnavailable::NoQuorum)),

@@ -525,6 +525,9 @@ impl RaftNode {
             if self.inner.raft.shutdown().await.is_err() {
                 warn!("the consensus engine had already stopped");
             }
+            // Requests learn of the shutdown from the end of this channel, and an abort only schedules that end.
+            let mut cluster = self.cluster();
+            while cluster.changed().await.is_ok() {}
             let durable = self.inner.checkpoints.write().await?;
             let revision = durable.applied.map_or(0, |at| at.index);
             info!(

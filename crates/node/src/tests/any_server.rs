@@ -15,9 +15,12 @@ async fn a_server_that_was_shut_down_forwards_nothing() {
     follower.propose_anywhere(create(1)).await.expect("made");
     barrier().await.expect("caught up");
     follower.shutdown().await.expect("stopped");
+    let before = follower.inner.leader.forwarded();
     let refused = barrier().await;
     assert!(
         matches!(refused, Err(ServerUnavailable::ShuttingDown)),
         "{refused:?}"
     );
+    let after = follower.inner.leader.forwarded();
+    assert_eq!(after.failed, before.failed, "a request was sent");
 }
