@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Time and peak memory of `quorid migrate keycloak` for realms of several sizes.
+"""Time, peak memory and elections of `quorid migrate keycloak` for realms of several sizes.
 
     keycloak.py PROGRAM [--people 100000 1000000] [--again] [--cache-bytes BYTES]
 
@@ -39,7 +39,7 @@ def main() -> None:
     arguments = parser.parse_args()
     # End the processes also if this one is asked to end.
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
-    print("| people | run | seconds | MiB |\n| --- | --- | --- | --- |")
+    print("| people | run | seconds | MiB | elections |\n| --- | --- | --- | --- | --- |")
     for people in arguments.people:
         with (
             tempfile.TemporaryDirectory() as name,
@@ -52,9 +52,13 @@ def main() -> None:
             export = Path(name) / "realm.json"
             write_realm(export, people)
             for run in ["first", "second"][: 1 + arguments.again]:
+                cluster.leader()
+                term = cluster.run_json("cluster", "leader")["term"]
                 start = time.monotonic()
                 peak = peak_memory_mib(cluster, ["migrate", "keycloak", str(export)])
-                print(f"| {people:,} | {run} | {time.monotonic() - start:.0f} | {peak} |", flush=True)
+                seconds = time.monotonic() - start
+                elections = cluster.run_json("cluster", "leader")["term"] - term
+                print(f"| {people:,} | {run} | {seconds:.0f} | {peak} | {elections} |", flush=True)
 
 
 def write_realm(path: Path, people: int) -> None:
