@@ -1,4 +1,4 @@
-//! Tests of requests that change more than 5,000 members of a group.
+//! Tests of requests that change so many members of a group that they are staged.
 
 use std::{
     pin::pin,
@@ -142,6 +142,47 @@ impl<'s> ServiceTestClient<'s> {
         let changes = page.await.expect("read").value.changes;
         changes.iter().map(|it| it.members.len()).sum()
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn fewer_members_are_staged_if_they_are_in_many_groups() {
+    let server = TestServer::start(AccessMode::Closed).await;
+    let mut operator = filled(&server).await;
+    add_people(&server, 2).await;
+    for number in 0..40 {
+        let group = MANY.replace("many", &format!("g{number}"));
+        let code = operator.add(&group, &[("member", &dn(1))]).await;
+        assert_eq!(code, LdapResultCode::Success);
+    }
+    let code = operator.add(MANY, &[("description", "Empty")]).await;
+    assert_eq!(code, LdapResultCode::Success);
+    let channel = server.connect_as_operator().await;
+    let mut audit = server.audit();
+    let client = ServiceTestClient::new(&server, false);
+
+    // One account that is named 3,000 times stands for as many. With 40 groups each, a step takes 625.
+    for (name, expected_steps) in [("p0", 0), ("p1", 5)] {
+        let member = ObjectSelector::LoginName(LoginName::parse(name).expect("valid"));
+        let request = ChangeRequest {
+            members: Some(GroupMemberEdits {
+                add: vec![member; 3_000],
+                remove: Vec::new(),
+            }),
+            ..ChangeRequest::new(client.group.clone(), Vec::new())
+        };
+        client
+            .service
+            .modify(&client.caller, request)
+            .await
+            .expect("added");
+        let lines = audit.new_ones(&channel).await;
+        let steps = lines
+            .iter()
+            .filter(|line| line["action"] == "stage_members");
+        assert_eq!(steps.count(), expected_steps, "{name}");
+    }
+    let found = operator.search(LDAP_BASE, "(cn=many)").await.entries;
+    assert_eq!(values(&found[0], "member").len(), 2);
 }
 
 #[tokio::test(flavor = "multi_thread")]
