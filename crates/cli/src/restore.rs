@@ -20,10 +20,10 @@ use super::{
     terminal::{CliOutputWriter, escape},
 };
 
-/// What works again when the change that ended it is lost, besides [`LOGINS`].
+/// The ways in that work again when the changes that ended them are lost, besides [`LOGINS`].
 pub(crate) const REVIVED: &str = "old passwords, API tokens, client secrets, second factors, recovery codes, disabled and \
     deleted accounts, group memberships, revoked certificates and replaced signing keys";
-/// What `--end-sessions` ends.
+/// The credentials that `--end-sessions` ends.
 pub(crate) const LOGINS: &str =
     "sessions, access and refresh tokens, remembered devices and password links";
 

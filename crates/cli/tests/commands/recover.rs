@@ -1,4 +1,4 @@
-//! What `quorid recover` brings back to life.
+//! Tests of the credentials that `quorid recover` brings back to life.
 
 use std::{fs, time::Duration};
 
