@@ -10,7 +10,6 @@ use std::{
 };
 
 use bytes::Bytes;
-use openraft::async_runtime::watch::WatchReceiver as _;
 use quorid_directory::{ClientAddress, FeatureLevel, ObjectId, Operation, Revision, Time};
 use quorid_state::{PartlyDecodedLogCommand, encode_command, encode_reply};
 use quorid_storage::Fault;
@@ -21,6 +20,7 @@ use super::{
     leader_channel::{
         AttemptOutcome, PasswordAttemptAtFollower, ReadIndexRevisions, ThrottleDecision,
     },
+    metrics::Pick as _,
     peer_service::IntoGrpcStatus as _,
     wire::proto,
 };
@@ -55,7 +55,7 @@ impl RaftNode {
     /// Returns the read index: the revisions that a follower must have applied before it answers a
     /// read that begins now. Only the leader knows them.
     pub(super) async fn read_index(&self) -> Result<ReadIndexRevisions, ServerUnavailable> {
-        let last = self.raft().metrics().borrow_watched().last_log_index;
+        let last = self.raft().metrics().pick(|now| now.last_log_index);
         self.read_barrier().await?;
         Ok(ReadIndexRevisions {
             // The revision is read from the state itself, because the Raft engine updates its metrics only after

@@ -14,6 +14,7 @@ use tracing::{info, warn};
 
 use super::{
     leader_contact::LastLeaderContact,
+    metrics::Pick as _,
     types::{RaftEngine, TypeConfig},
 };
 
@@ -156,13 +157,9 @@ pub(super) async fn watch_cluster(
     // Raft term and time of the last election that this server won.
     let mut elected: Option<(u64, Instant)> = None;
     loop {
-        let (mut new, new_role) = {
-            let metrics = metrics.borrow_watched();
-            (
-                ObservedCluster::of(&cluster_id, &metrics),
-                RaftRole::of(metrics.state),
-            )
-        };
+        let now = metrics.pick(Clone::clone);
+        let mut new = ObservedCluster::of(&cluster_id, &now);
+        let new_role = RaftRole::of(now.state);
         let mut pause = lease.every;
         if new.leads() {
             let since = match elected {
@@ -205,10 +202,9 @@ pub(super) async fn watch_cluster(
 /// Time since a majority last answered this leader, or since this leader was elected if that is
 /// later.
 fn majority_silence(raft: &RaftEngine, elected: Instant) -> Duration {
-    let metrics = raft.data_metrics();
-    let metrics = metrics.borrow_watched();
+    let acked = raft.data_metrics().pick(|now| now.last_quorum_acked);
     let since_election = elected.elapsed();
-    let silence = metrics.last_quorum_acked.map(|acked| acked.elapsed());
+    let silence = acked.map(|acked| acked.elapsed());
     silence.map_or(since_election, |silence| silence.min(since_election))
 }
 

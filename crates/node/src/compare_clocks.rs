@@ -19,6 +19,7 @@ use tokio::time::{Instant, timeout};
 use tracing::{error, info};
 
 use super::{
+    metrics::Pick as _,
     network::PeerClientFactory,
     types::{RaftEngine, RaftMembership},
     wire::proto,
@@ -78,11 +79,10 @@ pub(super) async fn compare(
     // because one of them may have an old log.
     let mut turn: usize = 0;
     loop {
-        let (leads, members) = {
-            let now = metrics.borrow_watched();
+        let (leads, members) = metrics.pick(|now| {
             let leads = now.state == ServerState::Leader;
             (leads, Arc::clone(&now.membership_config))
-        };
+        });
         let verdict = ask_others(members.membership(), &*clock, &peers).await;
         let was_wrong = own.is_wrong();
         own.note(&verdict);
@@ -118,10 +118,8 @@ pub(super) async fn compare(
         let news = async {
             let (mut led, mut known) = (leads, true);
             while metrics.changed().await.is_ok() {
-                let (leads, leader) = {
-                    let now = metrics.borrow_watched();
-                    (now.state == ServerState::Leader, now.current_leader)
-                };
+                let (leads, leader) =
+                    metrics.pick(|now| (now.state == ServerState::Leader, now.current_leader));
                 if (leads && !led) || (known && leader.is_none()) {
                     return;
                 }

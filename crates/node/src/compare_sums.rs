@@ -23,6 +23,7 @@ use tonic::Status;
 use tracing::{debug, error};
 
 use super::{
+    metrics::Pick as _,
     network::PeerClientFactory,
     peer_service::IntoGrpcStatus as _,
     start_refusal::StartRefusal,
@@ -147,10 +148,10 @@ pub(super) async fn compare(
 /// Whether this server has applied an entry of its present leader. Until then its log may be another one than the
 /// leader's, which `divergence` detects without setting the state aside.
 fn follows_current_log(raft: &RaftEngine) -> bool {
-    let metrics = raft.metrics();
-    let metrics = metrics.borrow_watched();
-    let applied_term = metrics.last_applied.map(|last| last.leader_id.term);
-    metrics.current_leader.is_some() && applied_term == Some(metrics.current_term)
+    raft.metrics().pick(|metrics| {
+        let applied_term = metrics.last_applied.map(|last| last.leader_id.term);
+        metrics.current_leader.is_some() && applied_term == Some(metrics.current_term)
+    })
 }
 
 /// Result of a comparison of the servers' state checksums.
@@ -227,7 +228,7 @@ pub(super) async fn answer(
 ) -> Result<proto::RowSumResponse, Status> {
     let mut metrics = raft.metrics();
     let applied = async {
-        while metrics.borrow_watched().last_applied.map(|last| last.index) < Some(index) {
+        while metrics.pick(|now| now.last_applied).map(|last| last.index) < Some(index) {
             metrics.changed().await.or_unavailable()?;
         }
         Ok::<_, Status>(())

@@ -8,7 +8,7 @@ use std::{sync::Arc, time::Duration};
 use openraft::{ServerState, async_runtime::watch::WatchReceiver as _};
 use tokio::time::timeout;
 
-use super::{Timing, leader_contact::LastLeaderContact, types::RaftEngine};
+use super::{Timing, leader_contact::LastLeaderContact, metrics::Pick as _, types::RaftEngine};
 
 /// Runs the engine's timer only on a server that may have to start an election. On a leader, triggers the heartbeats.
 pub(super) async fn run_when_needed(
@@ -19,11 +19,10 @@ pub(super) async fn run_when_needed(
     let silence_max = Duration::from_millis(timing.election_min_ms);
     let mut metrics = raft.server_metrics();
     loop {
-        let (state, has_peers) = {
-            let now = metrics.borrow_watched();
+        let (state, has_peers) = metrics.pick(|now| {
             let mut members = now.membership_config.membership().nodes();
             (now.state, members.any(|(id, _)| *id != now.id))
-        };
+        });
         let left = silence_max.saturating_sub(contact.silence());
         raft.runtime_config().tick(match state {
             ServerState::Leader => false,

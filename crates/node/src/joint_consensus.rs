@@ -13,6 +13,7 @@ use tracing::{debug, info};
 
 use super::{
     membership::CHANGE_TIMEOUT,
+    metrics::Pick as _,
     types::{RaftEngine, current_members},
 };
 
@@ -29,7 +30,7 @@ pub(super) fn is_joint(raft: &RaftEngine) -> bool {
 pub(super) async fn complete_changes(raft: RaftEngine, changing: Arc<Mutex<()>>) {
     let mut metrics = raft.server_metrics();
     loop {
-        let leads = metrics.borrow_watched().state == ServerState::Leader;
+        let leads = metrics.pick(|now| now.state) == ServerState::Leader;
         if !leads || !is_joint(&raft) || is_planted(PlantedBug::JointConsensusLeft) {
             match metrics.changed().await {
                 Ok(()) => continue,

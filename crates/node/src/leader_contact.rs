@@ -6,11 +6,13 @@ use std::{
     time::Duration,
 };
 
-use openraft::async_runtime::watch::WatchReceiver as _;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
-use super::types::{RaftEngine, RaftVote};
+use super::{
+    metrics::Pick as _,
+    types::{RaftEngine, RaftVote},
+};
 
 /// Contact of this server with leaders: the time of the last message, and whether a leader is
 /// handing over leadership.
@@ -37,7 +39,7 @@ impl LastLeaderContact {
 
     /// Records that a leader sent a message. Messages of leaders from earlier terms are ignored.
     pub(super) fn record_message(&self, raft: &RaftEngine, leader: &RaftVote) {
-        let term = raft.server_metrics().borrow_watched().vote.leader_id.term;
+        let term = raft.server_metrics().pick(|now| now.vote.leader_id.term);
         if leader.leader_id.term < term {
             return;
         }

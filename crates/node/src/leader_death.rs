@@ -25,7 +25,7 @@ use std::{
     time::Duration,
 };
 
-use openraft::{async_runtime::watch::WatchReceiver as _, raft::TransferLeaderRequest};
+use openraft::raft::TransferLeaderRequest;
 use parking_lot::Mutex;
 use quorid_directory::{PlantedBug, is_planted};
 use quorid_runtime::seams::{BoxedIo, Network};
@@ -37,6 +37,7 @@ use tracing::{debug, info};
 
 use super::{
     compare_clocks::LatestClockSkewStatus,
+    metrics::Pick as _,
     round_trips::RoundTrips,
     succession::{FollowedLeader, Succession, election_delay},
     types::RaftEngine,
@@ -112,7 +113,7 @@ pub(super) async fn watch_for_deaths(
 ) {
     loop {
         let name = deaths.ended.next().await;
-        let leader = FollowedLeader::followed(&raft.server_metrics().borrow_watched());
+        let leader = raft.server_metrics().pick(FollowedLeader::followed);
         let Some(leader) = leader.filter(|leader| leader.name == name) else {
             continue;
         };

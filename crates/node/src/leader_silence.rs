@@ -5,12 +5,12 @@
 
 use std::{sync::Arc, time::Duration};
 
-use openraft::async_runtime::watch::WatchReceiver as _;
 use tokio::time::sleep;
 
 use super::{
     compare_clocks::LatestClockSkewStatus,
     leader_contact::LastLeaderContact,
+    metrics::Pick as _,
     round_trips::RoundTrips,
     succession::{FollowedLeader, Succession, election_delay},
     types::RaftEngine,
@@ -35,7 +35,7 @@ pub(super) async fn watch_for_silence(
         if contact.silence() < until {
             continue;
         }
-        let leader = FollowedLeader::followed(&raft.server_metrics().borrow_watched());
+        let leader = raft.server_metrics().pick(FollowedLeader::followed);
         // Long heartbeat intervals stand for machines or disks that stall, so they lengthen the delay too.
         if let Some(leader) = leader
             && let turn = election_delay(&round_trips, leader.id).max(heartbeat / 4)

@@ -16,6 +16,7 @@
 //! - Requests that reach a follower: `leader_operations`, `leader_channel`, `answer_followers`.
 //! - Members: `membership`, `joint_consensus`, `member_registry`, `greetings`, `divergence`.
 //! - Cluster secrets: `share_secrets` (other servers), `secret_store` (disk).
+//! - The engine's view of itself: `metrics`.
 //!
 //! This crate is internal: its public items may change in any version.
 
@@ -48,6 +49,7 @@ mod log_scrub;
 mod log_store;
 mod member_registry;
 mod membership;
+mod metrics;
 mod network;
 mod new_cluster;
 mod newest;
@@ -120,6 +122,7 @@ use self::{
     leader_channel::RequestToLeaderForwarder,
     leader_death::LeaderDeathDetector,
     member_registry::ClusterMemberRegistry,
+    metrics::Pick as _,
     network::PeerClientFactory,
     peer_logins::LoginsCallback,
     read_barrier::ReadBarrier,
@@ -304,7 +307,7 @@ impl RaftNode {
         if state.leads() {
             return Ok(());
         }
-        let elected = RaftRole::of(self.inner.raft.server_metrics().borrow_watched().state)
+        let elected = RaftRole::of(self.inner.raft.server_metrics().pick(|now| now.state))
             == RaftRole::Leader;
         Err(match state.leader {
             None if elected => ServerUnavailable::NoQuorum,
@@ -396,7 +399,7 @@ impl RaftNode {
     /// The last revision that this server has applied. [`read`](Self::read) shows this revision or
     /// a later one.
     pub fn applied(&self) -> Revision {
-        applied_in(&self.inner.raft.metrics().borrow_watched())
+        self.inner.raft.metrics().pick(applied_in)
     }
 
     /// A revision that neither a reader nor an answer of this server has exceeded. [`applied`](Self::applied) may lag
@@ -408,7 +411,7 @@ impl RaftNode {
     /// Waits until [`read`](Self::read) shows a later revision than this one, without a time-out.
     pub async fn wait_beyond(&self, revision: Revision) -> Result<(), ServerUnavailable> {
         let mut metrics = self.inner.raft.metrics();
-        while applied_in(&metrics.borrow_watched()) <= revision {
+        while metrics.pick(applied_in) <= revision {
             if metrics.changed().await.is_err() {
                 return Err(ServerUnavailable::ShuttingDown);
             }
@@ -456,8 +459,7 @@ impl RaftNode {
 
     /// The status of this server.
     pub fn status(&self) -> Result<ServerStatus, Fault> {
-        let metrics = self.inner.raft.metrics();
-        let metrics = metrics.borrow_watched().clone();
+        let metrics = self.inner.raft.metrics().pick(Clone::clone);
         let index = |id: Option<types::RaftLogId>| id.map_or(0, |id| id.index);
         let view = self.read()?;
         let (accounts, groups) = view.count_accounts_and_groups()?;
@@ -574,8 +576,7 @@ impl RaftNode {
     /// considered.
     fn successor(&self) -> Option<ClusterMember> {
         let state = self.state();
-        let metrics = self.inner.raft.metrics();
-        let metrics = metrics.borrow_watched();
+        let metrics = self.inner.raft.metrics().pick(Clone::clone);
         let replication = metrics.replication.as_ref()?;
         let heartbeats = metrics.heartbeat.as_ref()?;
         let lately = Duration::from_millis(self.inner.config.timing.election_max_ms);
@@ -632,8 +633,7 @@ async fn wake_readers(
     waiting: Arc<SharedRevisionWaiterQueue>,
 ) {
     loop {
-        // The metrics must not be borrowed while another lock is taken.
-        let applied = applied_in(&metrics.borrow_watched());
+        let applied = metrics.pick(applied_in);
         if !waiting.wake(applied) {
             return;
         }

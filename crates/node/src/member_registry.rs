@@ -14,7 +14,6 @@ mod registry_data;
 
 use std::{collections::BTreeMap, sync::OnceLock};
 
-use openraft::async_runtime::watch::WatchReceiver as _;
 use parking_lot::Mutex;
 use quorid_directory::{PlantedBug, is_planted};
 use quorid_net::named_server::NamedServer;
@@ -28,6 +27,7 @@ use self::{
     registry_data::{AddressChange, ClusterMemberList, ClusterMemberRegistryData},
 };
 use super::{
+    metrics::Pick as _,
     start_refusal::StartRefusal,
     types::{RaftEngine, StoredMembership},
     wire::{self, proto},
@@ -487,9 +487,8 @@ impl ClusterMemberRegistry {
     /// Term and last committed log entry that a follower has acknowledged to this leader.
     fn replicated(&self, id: u64) -> Option<(u64, u64)> {
         let engine = self.engine.get()?;
-        let term = engine.server_metrics().borrow_watched().vote.leader_id.term;
-        let metrics = engine.data_metrics();
-        let metrics = metrics.borrow_watched();
+        let term = engine.server_metrics().pick(|now| now.vote.leader_id.term);
+        let metrics = engine.data_metrics().pick(Clone::clone);
         let has = metrics.replication.as_ref()?.get(&id).copied().flatten()?;
         let committed = metrics.local_committed?;
         Some((term, has.index.min(committed.index)))

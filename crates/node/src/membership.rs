@@ -28,6 +28,7 @@ use super::{
     bootstrap::{self, status_text},
     cluster::ClusterMember,
     joint_consensus::is_joint,
+    metrics::Pick as _,
     types::{RaftMember, TypeConfig, current_members},
     unavailable::ServerUnavailable,
     wire::proto::HelloResponse,
@@ -484,14 +485,14 @@ impl RaftNode {
     /// applying entries. The engine does so only if the log lacks its first entry, so this purges that entry.
     async fn prefer_snapshot(&self) -> Result<(), Fatal<TypeConfig>> {
         let mut metrics = self.raft().metrics();
-        let entries = metrics.borrow_watched().last_log_index.unwrap_or(0);
+        let entries = metrics.pick(|now| now.last_log_index).unwrap_or(0);
         let is_short = entries < self.config().snapshot_after_entries / 10;
-        if is_short || metrics.borrow_watched().purged.is_some() {
+        if is_short || metrics.pick(|now| now.purged).is_some() {
             return Ok(());
         }
         // The engine purges only entries that are in a checkpoint which it has requested.
         self.raft().trigger().snapshot().await?;
-        while metrics.borrow_watched().snapshot.is_none() {
+        while metrics.pick(|now| now.snapshot).is_none() {
             metrics.changed().await.map_err(|_| Fatal::Stopped)?;
         }
         self.raft().trigger().purge_log(0).await

@@ -10,7 +10,6 @@ use std::{
 use futures_util::{Stream, StreamExt as _};
 use openraft::{
     EntryPayload,
-    async_runtime::watch::WatchReceiver as _,
     raft::{TransferLeaderRequest, VoteRequest},
 };
 use prost::Message as _;
@@ -31,6 +30,7 @@ use super::{
     leader_contact::LastLeaderContact,
     leader_death::LeaderDeathDetector,
     member_registry::ClusterMemberRegistry,
+    metrics::Pick as _,
     network::{INTRODUCTION_HEADER, MESSAGE_BYTES_MAX},
     own_identity::OwnServerIdentityStore,
     peer_logins, peer_status, receive_heartbeats, receive_snapshot,
@@ -270,7 +270,7 @@ fn check_vote(raft: &RaftEngine, from: u64, vote: &RaftVote) -> Result<(), Statu
     let StoredRaftVote {
         term, candidate, ..
     } = wire::log_vote(vote);
-    let known = raft.server_metrics().borrow_watched().vote.leader_id.term;
+    let known = raft.server_metrics().pick(|now| now.vote.leader_id.term);
     let why = if candidate != from {
         format!("server {from} sent the vote of server {candidate}")
     } else if term > known.saturating_add(TERMS_AHEAD_MAX) {
@@ -312,8 +312,7 @@ impl Peer for PeerService {
         }
         let identity = self.inner.identity.known().clone();
         let (leader_id, asker_id) = self.inner.running.get().map_or((0, 0), |running| {
-            let metrics = running.raft.metrics();
-            let metrics = metrics.borrow_watched();
+            let metrics = running.raft.server_metrics().pick(Clone::clone);
             let members = metrics.membership_config.membership();
             let asker = members
                 .nodes()
@@ -490,7 +489,7 @@ impl Peer for PeerService {
             .handle_transfer_leader(request)
             .await
             .or_unavailable()?;
-        let vote = raft.metrics().borrow_watched().vote;
+        let vote = raft.metrics().pick(|now| now.vote);
         Ok(Response::new(proto::TransferLeaderResponse {
             accepted: response.is_ok(),
             vote: Some(wire::vote_message(&vote)),
@@ -670,7 +669,7 @@ async fn snapshot_for(
             "only members may fetch the state",
         ));
     }
-    let vote = running.raft.metrics().borrow_watched().vote;
+    let vote = running.raft.metrics().pick(|now| now.vote);
     let meta = RaftSnapshotMetadata {
         last_log_id,
         last_membership,

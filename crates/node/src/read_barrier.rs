@@ -11,9 +11,7 @@
 
 use std::{future::Future, sync::Arc, time::Duration};
 
-use openraft::{
-    RaftMetrics, ServerState, async_runtime::watch::WatchReceiver as _, metrics::RaftServerMetrics,
-};
+use openraft::{ServerState, async_runtime::watch::WatchReceiver as _, metrics::RaftServerMetrics};
 use tokio::{
     sync::{mpsc, oneshot},
     time::{Instant, sleep_until, timeout},
@@ -23,6 +21,7 @@ use super::{
     Timing,
     ask_voters::{LeadershipCheckResponse, LeadershipCheckStreams},
     last_vote::LastRaftVoteToPersist,
+    metrics::Pick as _,
     network::{AnnouncedCommit, PeerClientFactory},
     types::{RaftEngine, RaftLogId, RaftMembership, RaftVote, StoredMembership, TypeConfig},
     unavailable::ServerUnavailable,
@@ -164,8 +163,7 @@ impl ReadBarrierTask {
     /// The vote that elected this leader, and the members of the cluster. Returns an error if this
     /// server does not lead, or has given another vote since.
     fn leadership(&self) -> Result<Leadership, ReadBarrierError> {
-        let metrics = self.raft.server_metrics();
-        let leadership = Leadership::of(&metrics.borrow_watched())?;
+        let leadership = self.raft.server_metrics().pick(Leadership::of)?;
         match self.given.is_for(&leadership.vote) {
             true => Ok(leadership),
             false => Err(ReadBarrierError::NotLeader),
@@ -190,10 +188,11 @@ impl ReadBarrierTask {
         is_enough: impl Fn(&RaftLogId) -> bool,
     ) -> Result<(), ReadBarrierError> {
         let mut metrics = self.raft.metrics();
-        let enough = |metrics: &RaftMetrics<TypeConfig>| {
-            metrics.last_applied.as_ref().is_some_and(&is_enough)
-        };
-        while !enough(&metrics.borrow_watched()) {
+        while !metrics
+            .pick(|now| now.last_applied)
+            .as_ref()
+            .is_some_and(&is_enough)
+        {
             let changed = metrics.changed().await;
             changed.map_err(|_| ReadBarrierError::Stopped)?;
         }

@@ -3,11 +3,10 @@
 
 use std::{sync::atomic::Ordering, time::Duration};
 
-use openraft::async_runtime::watch::WatchReceiver as _;
 use tokio::time::sleep;
 use tracing::error;
 
-use super::{RaftNode, answer_followers::WeakRaftNodeHandle};
+use super::{RaftNode, answer_followers::WeakRaftNodeHandle, metrics::Pick as _};
 
 const LOOK: Duration = Duration::from_secs(1);
 
@@ -57,8 +56,8 @@ impl RaftNode {
     }
 
     fn has_backlog(&self) -> bool {
-        let metrics = self.raft().metrics();
-        let metrics = metrics.borrow_watched();
-        metrics.local_committed > metrics.last_applied
+        self.raft()
+            .metrics()
+            .pick(|now| now.local_committed > now.last_applied)
     }
 }

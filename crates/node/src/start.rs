@@ -6,10 +6,7 @@ use std::{
     time::Duration,
 };
 
-use openraft::{
-    async_runtime::watch::WatchReceiver as _,
-    errors::{InitializeError, RaftError},
-};
+use openraft::errors::{InitializeError, RaftError};
 use quorid_directory::FeatureLevel;
 use quorid_net::tls::PeerTlsClientConfig;
 use quorid_oidc::ClusterSecret;
@@ -36,6 +33,7 @@ use super::{
     leader_death, leader_silence, log_scrub,
     log_store::RaftLogStore,
     member_registry::{DurableProgress, OwnClusterMemberIdentity},
+    metrics::Pick as _,
     network::PeerClientFactory,
     own_identity::OwnServerIdentityStore,
     peer_service::PeerService,
@@ -391,7 +389,7 @@ impl RaftNode {
             clock,
             fault,
         } = engine;
-        let state = ObservedCluster::of(cluster_id, &raft.server_metrics().borrow_watched());
+        let state = ObservedCluster::of(cluster_id, &raft.server_metrics().pick(Clone::clone));
         let (state, cluster) = watch::channel(Arc::new(state));
         let faults = fault.subscribe();
         let dialer = peers.standing().dialer().clone();

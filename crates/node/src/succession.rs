@@ -17,10 +17,7 @@
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
-use openraft::{
-    async_runtime::watch::WatchReceiver as _, errors::Fatal, metrics::RaftServerMetrics,
-    raft::VoteResponse,
-};
+use openraft::{errors::Fatal, metrics::RaftServerMetrics, raft::VoteResponse};
 use parking_lot::Mutex;
 use tokio::{
     sync::Notify,
@@ -31,6 +28,7 @@ use super::{
     Timing,
     compare_clocks::LatestClockSkewStatus,
     last_vote::LastRaftVoteToPersist,
+    metrics::Pick as _,
     round_trips::RoundTrips,
     types::{RaftEngine, RaftLogId, RaftVote, TypeConfig},
 };
@@ -128,7 +126,7 @@ impl Succession {
         let mut pause = turn * leader.position;
         loop {
             let _elapsed = timeout(pause, self.outranked.notified()).await;
-            let vote = raft.server_metrics().borrow_watched().vote;
+            let vote = raft.server_metrics().pick(|now| now.vote);
             if vote.committed && vote != leader.vote || Instant::now() >= end {
                 self.turns.lock().claims_until = None;
                 return Ok(());

@@ -20,6 +20,7 @@ use tracing::{debug, error, info, warn};
 use super::{
     checkpoints::CheckpointWriter,
     member_registry::ClusterMemberRegistry,
+    metrics::Pick as _,
     own_identity::OwnServerIdentityStore,
     types::{RaftEngine, RaftMember, TypeConfig},
 };
@@ -54,8 +55,7 @@ pub(super) async fn make_checkpoints(
         }
         let applied = raft
             .metrics()
-            .borrow_watched()
-            .last_applied
+            .pick(|now| now.last_applied)
             .map(|last| last.index);
         if applied <= store.durable().applied.map(|at| at.index) {
             let store = Arc::clone(&store);
@@ -94,7 +94,7 @@ pub(super) async fn note_members(
     fault: watch::Sender<Option<Fault>>,
 ) {
     let mut metrics = raft.metrics();
-    while metrics.borrow_watched().last_log_index.is_none() {
+    while metrics.pick(|now| now.last_log_index).is_none() {
         if metrics.changed().await.is_err() {
             return;
         }
@@ -102,14 +102,12 @@ pub(super) async fn note_members(
     let mut metrics = raft.server_metrics();
     let mut known = None::<NamedServer>;
     loop {
-        // The registry reads these metrics under its lock, so they must not be borrowed while that lock is taken.
-        let (effective, committed) = {
-            let metrics = metrics.borrow_watched();
+        let (effective, committed) = metrics.pick(|metrics| {
             (
                 Arc::clone(&metrics.membership_config),
                 Arc::clone(&metrics.committed_membership_config),
             )
-        };
+        });
         roll.note_members(&effective, &committed);
         let (member_as_of, members) = roll.to_remember();
         let found = members.iter().find(|it| it.name == configured.name);
@@ -146,11 +144,10 @@ pub(super) async fn note_moves(raft: RaftEngine, roll: Arc<ClusterMemberRegistry
         if moved.is_empty() {
             return;
         }
-        let (leads, members) = {
-            let now = metrics.borrow_watched();
+        let (leads, members) = metrics.pick(|now| {
             let leads = now.state == ServerState::Leader;
             (leads, Arc::clone(&now.membership_config))
-        };
+        });
         if leads {
             let nodes = members.membership().nodes();
             let moved: BTreeMap<u64, RaftMember> = nodes
@@ -295,7 +292,7 @@ pub(super) async fn watch_engine(
     if store.damaged().now_or_never().is_some() {
         return;
     }
-    let state = raft.metrics().borrow_watched().running_state.clone();
+    let state = raft.metrics().pick(|now| now.running_state.clone());
     match state {
         Err(Fatal::Stopped) => {}
         Err(fatal) => {

@@ -3,15 +3,14 @@
 use std::{fmt, sync::Arc};
 
 use bytes::Bytes;
-use openraft::{
-    async_runtime::watch::WatchReceiver as _,
-    type_config::alias::{LogIdOf, SnapshotMetaOf, SnapshotOf, StoredMembershipOf, VoteOf},
+use openraft::type_config::alias::{
+    LogIdOf, SnapshotMetaOf, SnapshotOf, StoredMembershipOf, VoteOf,
 };
 use quorid_directory::{CommandReply, FeatureLevel};
 use quorid_net::named_server::NamedServer;
 use tokio::time::Instant;
 
-use super::snapshot::RaftSnapshotData;
+use super::{metrics::Pick as _, snapshot::RaftSnapshotData};
 
 openraft::declare_raft_types!(
     /// Configuration of `openraft`: at most one leader in a term, as in standard Raft, and the tokio runtime.
@@ -38,7 +37,8 @@ pub(crate) type RaftStreamAppendResult = openraft::raft::StreamAppendResult<Type
 
 /// The latest membership in this server's Raft log, committed or not.
 pub(super) fn current_members(raft: &RaftEngine) -> Arc<StoredMembership> {
-    Arc::clone(&raft.server_metrics().borrow_watched().membership_config)
+    raft.server_metrics()
+        .pick(|now| Arc::clone(&now.membership_config))
 }
 
 /// A member of the cluster, as the Raft log stores it.
