@@ -3,16 +3,19 @@
 
 use std::{sync::atomic::Ordering, time::Duration};
 
-use tokio::time::sleep;
+use tokio::{task::JoinHandle, time::sleep};
 use tracing::error;
 
 use super::{RaftNode, answer_followers::WeakRaftNodeHandle, metrics::Pick as _};
 
 const LOOK: Duration = Duration::from_secs(1);
 
-/// Watches whether committed entries get applied, until the node stops.
+/// Watches whether committed entries get applied and requests get read, until the node stops.
 pub(super) async fn watch(node: WeakRaftNodeHandle) {
     let mut progress = 0;
+    let mut rows_read = 0;
+    // An empty task for the threads of client connections. If they wait for the disk, nothing is proposed any more.
+    let mut probe = None::<JoinHandle<()>>;
     // A sum of looks, so that the suspension of the whole process does not count.
     let mut waited = Duration::ZERO;
     loop {
@@ -20,8 +23,14 @@ pub(super) async fn watch(node: WeakRaftNodeHandle) {
         let Some(node) = node.upgrade() else {
             return;
         };
-        let before = std::mem::replace(&mut progress, node.inner.store.progress());
-        if before != progress || !node.has_backlog() {
+        let has_progressed = update(&mut progress, node.inner.store.progress());
+        let has_read = update(&mut rows_read, node.inner.store.rows_read());
+        let is_probe_waiting = probe.as_ref().is_some_and(|probe| !probe.is_finished());
+        if !is_probe_waiting {
+            probe = Some(node.inner.threads.connection_runtime().spawn(async {}));
+        }
+        let is_waiting = node.has_backlog() || (is_probe_waiting && !has_read);
+        if has_progressed || !is_waiting {
             waited = Duration::ZERO;
             node.inner.is_stalled.store(false, Ordering::Relaxed);
             continue;
@@ -35,7 +44,7 @@ pub(super) async fn watch(node: WeakRaftNodeHandle) {
         if !node.inner.is_stalled.swap(true, Ordering::Relaxed) {
             error!(
                 event = "state_stalled",
-                "this server has applied nothing for {waited:?}; its disk may hang"
+                "this server has got nothing done for {waited:?}; its disk may hang"
             );
         }
         if node.state().leads()
@@ -48,8 +57,13 @@ pub(super) async fn watch(node: WeakRaftNodeHandle) {
     }
 }
 
+/// Stores a new count, and returns whether it differs.
+fn update(count: &mut u64, new: u64) -> bool {
+    std::mem::replace(count, new) != new
+}
+
 impl RaftNode {
-    /// Whether committed entries have waited for seconds without any progress of the state.
+    /// Whether committed entries or requests have waited for seconds without any progress of the state.
     #[must_use]
     pub fn is_stalled(&self) -> bool {
         self.inner.is_stalled.load(Ordering::Relaxed)

@@ -428,9 +428,9 @@ impl StateStore {
         self.view_reads.get() + self.batch_reads.get()
     }
 
-    /// A number that grows as long as batches get on, however slowly.
+    /// A number that grows as long as batches, or the checkpoint for which they wait, get on, however slowly.
     pub fn progress(&self) -> u64 {
-        self.batch_reads.get() + self.batch_writes.get()
+        self.batch_reads.get() + self.batch_writes.get() + self.database().file.steps_done()
     }
 
     /// Checksum over all rows of the state after the log entry with this index; `None` if the entry is not among the

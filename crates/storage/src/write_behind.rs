@@ -8,7 +8,10 @@
 use std::{
     collections::{BTreeMap, VecDeque},
     io,
-    sync::Arc,
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering},
+    },
 };
 
 use parking_lot::{Mutex, RwLock};
@@ -33,6 +36,7 @@ struct SharedFile {
     queue: RwLock<OperationQueue>,
     /// Lock for the one thread that does the queued operations.
     draining: Mutex<()>,
+    steps_done: AtomicU64,
 }
 
 #[derive(Debug, Default)]
@@ -62,6 +66,7 @@ impl WriteBehindFile {
             file,
             queue: RwLock::default(),
             draining: Mutex::new(()),
+            steps_done: AtomicU64::new(0),
         }))
     }
 
@@ -79,7 +84,9 @@ impl WriteBehindFile {
         let _draining = self.0.draining.lock();
         loop {
             match self.do_next() {
-                Ok(true) => {}
+                Ok(true) => {
+                    self.0.steps_done.fetch_add(1, Ordering::Relaxed);
+                }
                 Ok(false) => return Ok(()),
                 Err(error) => {
                     self.0
@@ -91,6 +98,11 @@ impl WriteBehindFile {
                 }
             }
         }
+    }
+
+    /// Number of queued operations, and slices of them, that the disk has finished.
+    pub(crate) fn steps_done(&self) -> u64 {
+        self.0.steps_done.load(Ordering::Relaxed)
     }
 
     /// Size of the blocks that wait for the disk, in bytes. It is 0 after an error, because nothing is written then.
@@ -341,6 +353,7 @@ mod tests {
         let written = |content: &Vec<u8>| content.iter().filter(|it| **it == 1).count() / BLOCK;
         let synced: Vec<_> = disk.synced().iter().map(written).collect();
         assert_eq!(synced, [1, 2, 3].map(|slices| slices * SLICE_BLOCKS));
+        assert_eq!(file.steps_done(), 4, "each slice and the sync are progress");
     }
 
     #[test]

@@ -2,7 +2,7 @@
 //!
 //! The leader's lease is so long that only the handover can cause an election within it.
 
-use std::time::Duration;
+use std::{sync::mpsc, time::Duration};
 
 use super::harness::{TestCluster, create, wait};
 use crate::{RaftNode, Timing};
@@ -13,12 +13,14 @@ const AWAY: Duration = Duration::from_millis(900);
 
 /// Starts a cluster, and returns it with its leader and a follower.
 async fn cluster() -> (TestCluster, (usize, RaftNode), (usize, RaftNode)) {
-    let timing = Timing {
+    let mut cluster = TestCluster::new(3).await;
+    cluster.has_own_threads = true;
+    cluster.timing = Timing {
         heartbeat_ms: 60,
         election_min_ms: 400,
         election_max_ms: 4000,
     };
-    let cluster = TestCluster::started(3, timing).await;
+    cluster.start(&[0, 1, 2]).await;
     let (leading, leader) = cluster.leader().await;
     cluster.write(0..10).await;
     let follower = cluster
@@ -68,16 +70,37 @@ async fn a_leader_that_applies_nothing_hands_over() {
         .await
         .expect_err("it is not applied");
 
-    wait("another leader", || {
-        (leader.is_stalled() && leader.state().leader.is_some() && !leader.state().leads())
-            .then_some(())
-    })
-    .await;
+    wait_for_hand_over(&leader).await;
     cluster.write(11..20).await;
 
     drop(hanging);
     wait("the end of the stall", || {
         (!leader.is_stalled()).then_some(())
+    })
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 4)]
+async fn a_leader_whose_thread_for_clients_hangs_hands_over() {
+    let (cluster, (_, leader), _) = cluster().await;
+    let (hanging, ended) = mpsc::channel::<()>();
+    let thread = leader.inner.threads.connection_runtime();
+    thread.spawn(async move { ended.recv() });
+
+    wait_for_hand_over(&leader).await;
+    cluster.write(10..20).await;
+
+    drop(hanging);
+    wait("the end of the stall", || {
+        (!leader.is_stalled()).then_some(())
+    })
+    .await;
+}
+
+async fn wait_for_hand_over(stalled: &RaftNode) {
+    wait("another leader", || {
+        let state = stalled.state();
+        (stalled.is_stalled() && state.leader.is_some() && !state.leads()).then_some(())
     })
     .await;
 }

@@ -67,6 +67,8 @@ pub(super) struct TestCluster {
     pub(super) store: StateStoreOptions,
     /// Heartbeat interval and election time-outs, which a server uses from its next start on.
     pub(super) timing: Timing,
+    /// Whether servers apply commands and serve clients on threads of their own, as real ones do.
+    pub(super) has_own_threads: bool,
     /// Simulated network of each server, by the server's name.
     pub(super) networks: BTreeMap<String, FlakyTestNetwork>,
     /// Adjustable clock of each server, by the server's name.
@@ -201,6 +203,7 @@ impl TestCluster {
             checkpoint_interval: Duration::from_millis(200),
             store: StateStoreOptions::default(),
             timing: RaftTimingPreset::Busy.timing(),
+            has_own_threads: false,
             networks,
             clocks,
             rolls: Arc::default(),
@@ -320,7 +323,11 @@ impl TestCluster {
             network: Arc::new(network.clone()),
             clock: Arc::clone(&self.clocks[&config.own.name]) as Arc<dyn Clock>,
             entropy: Arc::new(ThreadRandom),
-            threads: Arc::new(SystemThreadExecutor::default()),
+            threads: Arc::new(if self.has_own_threads {
+                SystemThreadExecutor::start(1).expect("threads")
+            } else {
+                SystemThreadExecutor::default()
+            }),
             public_authorities: Vec::new(),
         };
         let peer_tls = tls.client_config_peers();
