@@ -254,8 +254,18 @@ fn the_path_of_a_request_opens_no_files() {
 /// The tasks in `serve` may run on the thread of consensus.
 #[test]
 fn a_running_server_uses_files_only_through_the_thread_pool() {
+    let calls = [
+        "AtomicFileWriter",
+        "exists()",
+        ".is_dir()",
+        ".is_file()",
+        ".metadata()",
+        ".read_dir()",
+        ".canonicalize()",
+    ];
     let uses_files = |source: &Source| {
-        FILES.iter().any(|module| source.names(module)) || source.text.contains("AtomicFileWriter")
+        FILES.iter().any(|module| source.names(module))
+            || calls.iter().any(|call| source.text.contains(call))
     };
     let users = sources("server")
         .into_iter()
