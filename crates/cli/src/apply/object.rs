@@ -18,8 +18,9 @@ use crate::errors::{CommandFailure, CommandResult};
 
 /// Label of the client secrets that a file or a migration has supplied. The next one replaces them.
 pub(crate) const SUPPLIED: &str = "from a file";
-/// Attributes that stay unless a file names them: an account that was disabled in an emergency, and numbers that own files.
-const KEPT: [&str; 2] = ["disabled", "posix_number"];
+/// Attributes that stay unless a file names them: an account that was disabled in an emergency, numbers that own files,
+/// and the mark that keeps a service closed without its last group.
+const KEPT: [&str; 3] = ["disabled", "posix_number", "open_to"];
 
 #[derive(Debug)]
 pub(super) struct Object {

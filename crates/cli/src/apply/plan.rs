@@ -6,8 +6,8 @@ mod entries;
 use std::collections::BTreeSet;
 
 use quorid_api::{
-    AccountName, Attribute, DeleteAccount, DeleteGroup, GroupName, MemberChanges, MemberName,
-    Receiver,
+    AccountName, Attribute, Client, DeleteAccount, DeleteGroup, Error, GroupName, MemberChanges,
+    MemberName, Reason, Receiver,
 };
 use quorid_directory::{Schema, delivery::Protocol};
 
@@ -155,6 +155,12 @@ impl<'a> Plan<'a> {
             }
             self.execute_objects(context).await?;
             self.execute_apps(context).await?;
+            // Only now, so that those who move along with an app keep their logins.
+            let movers = self.joining();
+            self.remove_members(&context.client, |member| {
+                movers.contains(&member.to_string())
+            })
+            .await?;
             for step in &self.receivers {
                 step.execute(context).await?;
             }
@@ -172,21 +178,14 @@ impl<'a> Plan<'a> {
         })
     }
 
-    /// All objects exist before any refers to another. Groups leave before others join, so that nesting can turn around.
-    /// Accounts leave last, so that one which moves between two groups of an app keeps its logins.
+    /// All objects exist before any refers to another. Members join before others leave, because a login that loses its
+    /// access for a moment has ended. Those who also join a group do not leave yet.
     async fn execute_objects(&self, context: &Context) -> CommandResult {
         let client = &context.client;
         if self.objects.is_empty() {
             return Ok(());
         }
-        let is_group = |member: &&MemberName| matches!(member, MemberName::Group(_));
-        for Step {
-            wanted,
-            members,
-            secret,
-            ..
-        } in &self.objects
-        {
+        for Step { wanted, secret, .. } in &self.objects {
             let (object, stored) = (&wanted.object, wanted.object.stored(&self.directory));
             let done = async {
                 if let Some(saving) = &wanted.provider {
@@ -199,12 +198,7 @@ impl<'a> Plan<'a> {
                         self.without_references(object.changes(&self.schema, stored)),
                     )
                     .await?;
-                object.send_secret(client, secret).await?;
-                let leaving = MemberChanges {
-                    remove: members.remove.iter().filter(is_group).cloned().collect(),
-                    ..MemberChanges::default()
-                };
-                Ok(change_members(client, &object.name, leaving).await?)
+                object.send_secret(client, secret).await
             };
             done.await.map_err(|it| it.after(&object.place))?;
         }
@@ -220,37 +214,69 @@ impl<'a> Plan<'a> {
                 object
                     .send(client, stored, object.changes(&self.schema, stored))
                     .await?;
-                let joining = MemberChanges {
-                    add: members.add.clone(),
-                    ..MemberChanges::default()
-                };
-                Ok(change_members(client, &object.name, joining).await?)
+                self.add_members(client, &object.name, &members.add).await
             };
             done.await
                 .map_err(|it: CommandFailure| it.after(&object.place))?;
         }
-        for Step {
-            wanted: Wanted { object, label, .. },
-            members,
-            difference,
-            ..
-        } in &self.objects
+        let movers = self.joining();
+        self.remove_members(client, |member| !movers.contains(&member.to_string()))
+            .await?;
+        for step in self
+            .objects
+            .iter()
+            .filter(|step| step.wanted.label != "app")
         {
-            let leaving = MemberChanges {
-                remove: members
-                    .remove
-                    .iter()
-                    .filter(|member| !is_group(member))
-                    .cloned()
-                    .collect(),
+            step.difference.show(true, "", context)?;
+        }
+        Ok(())
+    }
+
+    /// The names of all members that join a group.
+    fn joining(&self) -> BTreeSet<String> {
+        let members = self.objects.iter().flat_map(|step| &step.members.add);
+        members.map(MemberName::to_string).collect()
+    }
+
+    /// If the old and the new nesting together would be a cycle or too deep, the old one is removed first.
+    async fn add_members(
+        &self,
+        client: &Client,
+        group: &str,
+        members: &[MemberName],
+    ) -> CommandResult {
+        let joining = MemberChanges {
+            add: members.to_vec(),
+            ..MemberChanges::default()
+        };
+        match change_members(client, group, joining.clone()).await {
+            Err(Error::Rejected(rejection))
+                if matches!(rejection.reason, Reason::GroupCycle | Reason::LimitExceeded) =>
+            {
+                self.remove_members(client, |member| matches!(member, MemberName::Group(_)))
+                    .await?;
+                Ok(change_members(client, group, joining).await?)
+            }
+            added => Ok(added?),
+        }
+    }
+
+    /// Makes the planned removals of the members that `is_due` selects.
+    async fn remove_members(
+        &self,
+        client: &Client,
+        is_due: impl Fn(&MemberName) -> bool,
+    ) -> CommandResult {
+        for step in &self.objects {
+            let object = &step.wanted.object;
+            let mut leaving = MemberChanges {
+                remove: step.members.remove.clone(),
                 ..MemberChanges::default()
             };
+            leaving.remove.retain(&is_due);
             change_members(client, &object.name, leaving)
                 .await
                 .map_err(|error| CommandFailure::from(error).after(&object.place))?;
-            if *label != "app" {
-                difference.show(true, "", context)?;
-            }
         }
         Ok(())
     }

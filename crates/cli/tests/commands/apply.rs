@@ -279,3 +279,39 @@ async fn a_person_joins_the_new_group_before_leaving_the_old_one() {
     assert_eq!(last["members"][0]["added"], false, "{changes}");
     assert_eq!(directory.groups_of("ana"), ["new"]);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_team_leaves_its_old_group_after_the_app_has_moved_and_nesting_can_turn_around() {
+    let (directory, _) = CliTestCluster::for_file().await;
+    let apply = |[old, new, team]: [&str; 3], opens: &str| {
+        let file = format!(
+            "[[group]]\nname = 'old'\nmember_groups = [{old}]\n[[group]]\nname = 'new'\nmember_groups = [{new}]\n\
+             [[group]]\nname = 'team'\nmembers = ['ana']\nmember_groups = [{team}]\n\
+             [sso]\nissuer = 'https://id.example.org'\n\
+             [[app]]\nname = 'wiki'\nredirect_uris = ['https://app.example.org/callback']\ngroups = ['{opens}']"
+        );
+        let file = directory.write_file("groups.toml", &file);
+        directory.apply(&file, &[]);
+        assert_eq!(directory.apply(&file, &["--check"]), (0, Vec::new()));
+    };
+    apply(["'team'", "", ""], "old");
+    apply(["", "'team'", ""], "new");
+    let changes = directory.all_changes();
+    let last: Value =
+        serde_json::from_str(changes.lines().last().expect("a change")).expect("JSON");
+    assert_eq!(last["members"][0]["added"], false, "{changes}");
+
+    apply(["'team'", "", "'new'"], "new");
+    assert_eq!(directory.groups_of("ana"), ["old", "team"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_file_does_not_open_its_service_after_the_loss_of_the_last_group() {
+    let (directory, file) = CliTestCluster::for_file().await;
+    directory.apply(&file, &[]);
+    directory.succeed(&["group", "create", "others", "--set", "opens_app=backup"]);
+    directory.succeed(&["group", "modify", "others", "--clear", "opens_app"]);
+    assert_eq!(directory.apply(&file, &[]), (0, Vec::new()));
+    let service = directory.succeed(&["lookup", "backup", "--output", "json"]);
+    assert!(service.contains("open_to"), "{service}");
+}
