@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
+use crate::access::{EVERYBODY, GROUPS};
 use crate::change_record::{ChangeRecord, GroupMemberChange, PasswordEffect};
 use crate::command::{GroupMemberEdits, ObjectSelector};
 use crate::edit::{AttributeEdit, EditAction};
@@ -19,8 +20,9 @@ use crate::object::{DirectoryObject, ObjectKind};
 use crate::recorded::HistoryRecord;
 use crate::rejection::Rejection;
 use crate::rights::{Action, PasswordAction};
-use crate::schema::{AttributeNumber, SECOND_FACTORS};
+use crate::schema::{AttributeNumber, OPEN_TO, SECOND_FACTORS};
 use crate::staged::{CurrentGroupMembers, is_unsettled_member};
+use crate::value::AttributeValue;
 use crate::view::StateView;
 
 /// Maximum number of later changes of an object that are searched for the one that prevents a revert. The error message
@@ -309,14 +311,19 @@ fn last_that<V: StateView>(
 }
 
 fn edits_back(record: &ChangeRecord) -> Vec<AttributeEdit> {
+    let everybody = [AttributeValue::Text(EVERYBODY.to_owned())];
     let attributes = record.attributes.iter();
     attributes
-        .map(|(number, change)| AttributeEdit {
-            attribute: *number,
-            action: match change.before.is_empty() {
-                true => EditAction::Clear,
-                false => EditAction::Replace(change.before.clone()),
-            },
+        .map(|(&attribute, change)| {
+            let action = if !change.before.is_empty() {
+                EditAction::Replace(change.before.clone())
+            } else if attribute == OPEN_TO && change.after == everybody {
+                // Its groups may have left since, and then no value means everybody too.
+                EditAction::Replace(vec![AttributeValue::Text(GROUPS.to_owned())])
+            } else {
+                EditAction::Clear
+            };
+            AttributeEdit { attribute, action }
         })
         .collect()
 }

@@ -169,6 +169,22 @@ fn only_an_operator_opens_an_app_to_everybody_and_a_new_group_restricts_it_again
 }
 
 #[test]
+fn undoing_the_opening_to_everybody_closes_an_app_whose_groups_have_left() {
+    let mut log = site(FeatureLevel::SUPPORTED);
+    run_all(
+        &mut log,
+        [
+            edit("wiki", ("open_to", "everybody")),
+            opens_nothing("staff"),
+        ],
+    );
+    assert!(ana_at_wiki(&log, 0).is_ok());
+    let revision = Revision(6);
+    run_all(&mut log, [Operation::Revert { revision }]);
+    assert_eq!(ana_at_wiki(&log, 0), Err(Refusal::NotInGroup));
+}
+
+#[test]
 fn an_admission_has_the_path_that_lasts_longest_and_ends_with_its_first_role() {
     let mut log = site(FeatureLevel::SUPPORTED);
     let add = |group, member, hours: u64| {
