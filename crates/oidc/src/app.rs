@@ -1,3 +1,5 @@
+use crate::{OauthScope, OauthScopeSet};
+
 /// Registration of an app (an OAuth client): a web site or program to which people log in with
 /// single sign-on.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -15,6 +17,17 @@ pub struct OidcAppRegistration {
     pub is_public: bool,
     /// Whether the app must use PKCE even if it has a secret.
     pub needs_pkce: bool,
+    /// Whether the app gets refresh tokens.
+    pub may_refresh: bool,
     /// Whether users must give consent before the app receives their data.
     pub asks_consent: bool,
+}
+
+impl OidcAppRegistration {
+    /// Returns the requested scopes that the app can get. `offline_access` asks for a refresh token.
+    pub fn possible_scopes(&self, requested: OauthScopeSet) -> OauthScopeSet {
+        let is_possible =
+            |scope: &OauthScope| self.may_refresh || *scope != OauthScope::OfflineAccess;
+        requested.iter().filter(is_possible).collect()
+    }
 }

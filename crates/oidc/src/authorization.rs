@@ -366,7 +366,7 @@ impl OauthAuthorizationRequest {
             client_id: self.client_id.clone(),
             target,
             has_redirect_uri,
-            scopes,
+            scopes: app.possible_scopes(scopes),
             api: None,
             nonce: parameters.text("nonce")?,
             prompt: self.prompt()?,

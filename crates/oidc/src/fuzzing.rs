@@ -113,6 +113,7 @@ fn app() -> OidcAppRegistration {
         logout_uris: REDIRECT_URIS.map(str::to_owned).to_vec(),
         is_public: false,
         needs_pkce: false,
+        may_refresh: true,
         asks_consent: false,
     }
 }

@@ -61,12 +61,14 @@ impl RegistrationRequest {
 
     /// JSON body of the response, which has the status 201.
     pub fn response(&self, app: &OidcAppRegistration) -> Value {
+        let mut grant_types = vec![AUTHORIZATION_CODE_GRANT];
+        grant_types.extend(app.may_refresh.then_some(REFRESH_TOKEN_GRANT));
         json!({
             "client_id": app.client_id,
             "client_name": app.name,
             "redirect_uris": self.redirect_uris,
             "token_endpoint_auth_method": "none",
-            "grant_types": [AUTHORIZATION_CODE_GRANT, REFRESH_TOKEN_GRANT],
+            "grant_types": grant_types,
             "response_types": ["code"],
         })
     }

@@ -41,6 +41,7 @@ pub(crate) fn app() -> OidcAppRegistration {
         logout_uris: vec!["https://grafana.example.org/".to_owned()],
         is_public: false,
         needs_pkce: false,
+        may_refresh: true,
         asks_consent: false,
     }
 }

@@ -153,7 +153,8 @@ impl Reader {
         &self,
         filter: SearchFilter,
     ) -> Result<Vec<DirectoryObject>, ServiceError> {
-        let filter = SearchFilter::And(vec![SearchFilter::Kinds(ObjectKind::GROUPS), filter]);
+        // A search takes the index of the first condition that has one, and that of the kind lists all groups.
+        let filter = SearchFilter::And(vec![filter, SearchFilter::Kinds(ObjectKind::GROUPS)]);
         let mut groups = self.all(filter, usize::MAX).await?;
         groups.sort_by(|a, b| a.name().cmp(b.name()));
         Ok(groups)
@@ -280,6 +281,7 @@ pub(crate) fn to_sso_app(app: DirectoryObject) -> SsoApp {
             logout_uris: all(LOGOUT_URI),
             is_public: is_set(PUBLIC_CLIENT),
             needs_pkce: needs_pkce(&app),
+            may_refresh: Flow::RefreshToken.check(&app).is_ok(),
             asks_consent: is_set(ASKS_CONSENT),
         },
         address: match app.text(APP_ADDRESS) {

@@ -90,8 +90,8 @@ impl Sso<'_> {
                     .await?
             }
             OauthGrantToRedeem::DeviceCode { code } => {
-                let redeemed = Box::pin(self.redeem_device_code(caller, sso, app, &code)).await?;
-                self.check_target(app, request, redeemed.active.token.api.as_ref())?;
+                let redeemed =
+                    Box::pin(self.redeem_device_code(caller, sso, app, &code, request)).await?;
                 let api = self.api_of_grant(&redeemed.active, None, GrantError::DeviceCode)?;
                 (redeemed, api)
             }

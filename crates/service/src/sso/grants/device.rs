@@ -101,6 +101,7 @@ impl Sso<'_> {
         request: &ApiRequest,
     ) -> Result<(DeviceLoginUserCode, SecretFromOauthClient), GrantError> {
         let api = self.choose_login_api(app, Flow::DeviceCode, request)?;
+        let scopes = app.registration.possible_scopes(request.identity_scopes());
         let code = DeviceLoginUserCode::from_random(self.service.random_bytes());
         let digest = TokenSecret::new(self.service.random_bytes()).digest();
         let token = NewTokenSpec {
@@ -110,7 +111,7 @@ impl Sso<'_> {
             scope: TokenScope::Read,
             // Parsing cannot fail here: even the list of all OAuth scopes fits into a token's
             // label.
-            label: TokenLabel::parse(&request.identity_scopes().to_string()).unwrap_or_default(),
+            label: TokenLabel::parse(&scopes.to_string()).unwrap_or_default(),
             lifetime_ms: Some(OauthAppGrant::DEVICE_CODE_MS),
             grant: None,
             api: api.as_ref().and_then(stored_access),
@@ -238,6 +239,7 @@ impl Sso<'_> {
         sso: &CurrentIssuer,
         app: &SsoApp,
         sealed: &SecretFromOauthClient,
+        request: &ApiRequest,
     ) -> Result<Redeemed, GrantError> {
         let (code, digest) =
             open_device_code(sso, app, sealed).ok_or(GrantError::InvalidDeviceCode)?;
@@ -257,6 +259,8 @@ impl Sso<'_> {
             else {
                 continue;
             };
+            // A refused request must not use up the code.
+            self.check_target(app, request, active.token.api.as_ref())?;
             if active.grant.device.is_some() {
                 let operation = Operation::RedeemGrant { grant };
                 self.service

@@ -106,6 +106,16 @@ async fn registration_hands_out_only_a_public_app_that_allows_it_and_has_all_red
         ],
         ["cli", "none", own]
     );
+    assert_eq!(
+        client["grant_types"],
+        json!(["authorization_code", "refresh_token"])
+    );
+    apis.set("cli", "client_flow", "authorization_code").await;
+    let (_, narrow) = register(&apis, &with(&[own])).await;
+    assert_eq!(narrow["grant_types"], json!(["authorization_code"]));
+    apis.replace("cli", "client_flow", &[])
+        .await
+        .expect("cleared");
     for (body, error) in [
         (
             with(&[own, "https://evil.example/callback"]),

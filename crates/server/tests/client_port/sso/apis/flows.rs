@@ -34,10 +34,11 @@ async fn a_client_is_refused_each_flow_that_it_does_not_list() {
     apis.set("gitea", "client_flow", "authorization_code").await;
     apis.set("orders", "client_flow", "client_credentials")
         .await;
-    assert_eq!(
-        apis.log_in(&apis.gitea, &[]).await.get("refresh_token"),
-        None
-    );
+    let tokens = apis
+        .log_in(&apis.gitea, &[("scope", "openid offline_access")])
+        .await;
+    assert_eq!(tokens.get("refresh_token"), None);
+    assert_eq!(tokens["scope"], "openid");
     for refused in [
         apis.gitea
             .refresh(apis.http(), &earlier["refresh_token"])

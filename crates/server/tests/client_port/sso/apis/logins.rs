@@ -299,14 +299,20 @@ async fn a_device_gets_a_token_for_the_api_that_the_person_has_seen() {
     let (_, page) = browser.open(&path(&codes)).await.page();
     assert!(page.contains("in your name: billing:write"), "{page}");
     browser.press(&page, "Log in", &[]).await.page();
-    let code = [("device_code", text(&codes["device_code"]))];
-    let tokens = apis
-        .request(
+    let poll = async |resource| {
+        let fields = [
+            ("device_code", text(&codes["device_code"])),
+            ("resource", resource),
+        ];
+        apis.request(
             &apis.cli,
             "urn:ietf:params:oauth:grant-type:device_code",
-            &code,
+            &fields,
         )
-        .await;
+        .await
+    };
+    assert_eq!(poll(ORDERS).await["error"], "invalid_target");
+    let tokens = poll(BILLING).await;
     assert_eq!(
         apis.introspect(&apis.billing, &tokens).await["scope"],
         "billing:write"
