@@ -53,7 +53,8 @@ impl Reader {
         search.after = known.map(|it| it.after);
         let (mut ids, mut passed) = (Vec::new(), known.map_or(0, |it| it.passed));
         while !search.has_ended() && (known.is_none() || ids.len() < limit) {
-            for object in self.next(&mut search, usize::MAX).await? {
+            let wanted = known.map_or(usize::MAX, |_| skip.saturating_add(limit) - passed);
+            for object in self.next(&mut search, wanted).await? {
                 passed += 1;
                 if passed > skip && ids.len() < limit {
                     ids.push(object.id);
@@ -61,14 +62,24 @@ impl Reader {
             }
         }
         let total = known.map_or(passed, |it| it.total);
-        if let (Some(kinds), Some(last)) = (kinds, ids.last()) {
-            self.positions.remember(ListPosition {
+        if let Some(kinds) = kinds {
+            // Apps ask for the first page or the total again and again, to test their connection.
+            let start = ListPosition {
                 kinds,
-                after: *last,
+                after: ObjectId::from_bytes([0; 16]),
                 revision: self.revision,
-                passed: skip + ids.len(),
+                passed: 0,
                 total,
-            });
+            };
+            self.positions.remember(start);
+            if let Some(&after) = ids.last() {
+                let passed = skip + ids.len();
+                self.positions.remember(ListPosition {
+                    after,
+                    passed,
+                    ..start
+                });
+            }
         }
         Ok((ids, total))
     }
@@ -101,6 +112,7 @@ impl RecentListPositions {
 
     fn remember(&self, position: ListPosition) {
         let mut all = self.0.lock();
+        all.retain(|older| older.kinds != position.kinds || older.after != position.after);
         all.push_front(position);
         all.truncate(POSITIONS_MAX);
     }

@@ -7,10 +7,11 @@ use quorid_api::proto::{
     ChangeMembersRequest, DeleteAccountRequest, DeleteGroupRequest, GetAccountRequest,
     GetServerRequest, ListAccountsRequest, ListGroupsRequest, groups_client::GroupsClient,
 };
+use serde_json::json;
 
 use super::{
     browser::SsoTestBrowser,
-    testbed::{SsoTestbed, create_secret},
+    testbed::{SsoTestbed, create_secret, encoded},
 };
 use crate::{
     changes::create_without_password,
@@ -22,16 +23,8 @@ use crate::{
 const SIZES: [usize; 2] = [210, 410];
 /// Rows by which a request may differ without growing.
 const TOLERANCE: u64 = 100;
-/// Routes that search without an index, in turns with other searches: for the groups with a role or a grant, to sort all
-/// groups, or for the `totalResults` of SCIM.
-const SEARCHES: [&str; 6] = [
-    "/console",
-    "/console/apps/{id}",
-    "/console/groups",
-    "/console/roles",
-    "/scim/v2/Groups",
-    "/scim/v2/Users",
-];
+/// The lists of all groups. They sort the groups, by name or by id, in turns with other searches.
+const SEARCHES: [&str; 2] = ["/console/groups", "/scim/v2/Groups"];
 
 /// The fewest rows that each request has read. The leader's own tasks can only add to them.
 #[derive(Default)]
@@ -179,6 +172,40 @@ async fn count_commands(testbed: &SsoTestbed, name: &str, costs: &mut Costs) {
         .cli
         .refresh(testbed.http(), &tokens["refresh_token"]);
     assert_eq!(costs.count(testbed, "refresh", refresh).await.0, 200);
+    let access = &tokens["access_token"];
+    let user_info = testbed.http().user_info(access);
+    assert_eq!(costs.count(testbed, "userinfo", user_info).await.0, 200);
+    let form = encoded(&[("token", access.as_str().expect("a token"))]);
+    let introspection = testbed
+        .http()
+        .post_as(&testbed.gitea, "/oauth2/introspect", &form);
+    assert_eq!(
+        costs.count(testbed, "introspection", introspection).await.0,
+        200
+    );
+    let login = basic("ana:sesame");
+    let headers = [
+        ("authorization", &*login),
+        ("content-type", "application/scim+json"),
+    ];
+    let user = json!({"schemas": ["urn:ietf:params:scim:schemas:core:2.0:User"], "userName": format!("{name}-scim")}).to_string();
+    let provisioning = testbed
+        .http()
+        .send_once("POST", "/scim/v2/Users", &headers, &user);
+    assert_eq!(
+        costs
+            .count(testbed, "SCIM create", provisioning)
+            .await
+            .status(),
+        201
+    );
+    for path in [
+        "/scim/v2/Users?count=0",
+        "/scim/v2/Users?filter=userName%20eq%20%22p1%22",
+    ] {
+        let list = testbed.http().send_once("GET", path, &headers, "");
+        assert_eq!(costs.count(testbed, path, list).await.status(), 200);
+    }
     costs
         .count(testbed, "secret", create_secret(&testbed.operator, "gitea"))
         .await;
