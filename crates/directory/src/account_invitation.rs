@@ -208,7 +208,7 @@ impl fmt::Display for InvitationObstacle {
             Self::CanLogIn => "can already log in",
             Self::Inactive => "disabled, expired or not valid yet",
             Self::NoAddress => "no mail address",
-            Self::NotPermitted => "has a role, so it needs an operator",
+            Self::NotPermitted => "has a role or is bound to a provider, so it needs an operator",
             Self::AlreadyInvited => "already invited",
             Self::NotInvited => "no open invitation",
         })

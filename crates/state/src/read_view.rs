@@ -385,7 +385,7 @@ impl ReadView {
         Ok(self.count_accounts_and_groups()?.0)
     }
 
-    /// Number of accounts and number of groups in the directory. Reads one row for each group.
+    /// Number of accounts and number of groups in the directory. Below feature level 14, reads each group.
     pub fn count_accounts_and_groups(&self) -> Result<(u64, u64), Fault> {
         counts::accounts_and_groups(&*self.rows)
     }

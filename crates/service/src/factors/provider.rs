@@ -110,8 +110,8 @@ impl Factors<'_> {
         let person = view
             .object(&account)?
             .filter(|it| is_linked && self.service.may_log_in(it) && has_second_factor(it))
-// A refusal by the provider changes the account. Servers of version 0.3 seal no revision.
-.filter(|person| person.version <= state.revision || state.revision == Revision(0));
+            // A refusal by the provider changes the account. Servers of version 0.3 seal no revision.
+            .filter(|person| person.version <= state.revision || state.revision == Revision(0));
         let principal = Principal::Token {
             id: TokenId::from_bytes(secret),
             account: link.provider,

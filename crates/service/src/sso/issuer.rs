@@ -95,8 +95,8 @@ impl Issuer {
     }
 }
 
-/// The issuer as it was after a read barrier. Nothing else constructs one, so no request uses a key that was withdrawn
-/// before it arrived.
+/// The issuer as it was after a read barrier. So no request uses a key that was withdrawn before it arrived, except for the
+/// checks of tokens that `sso.stale_reads` allows without a leader.
 pub struct CurrentIssuer(Arc<Issuer>);
 
 impl Deref for CurrentIssuer {

@@ -144,7 +144,7 @@ fn new_page(visit: &Visit, protocol: Protocol) -> Page {
     let (title, lead, mut fields) = match protocol {
         Protocol::Scim => (
             "Add a SCIM receiver",
-            "The app gets everybody who may open it, and the groups that open it. Without such a group, it gets all persons.",
+            "The app gets everybody who may open it, and the groups that open it. If it is open to everybody, it gets all persons.",
             vec![
                 app("The client ID of an existing app."),
                 field(
