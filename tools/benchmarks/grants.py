@@ -69,7 +69,7 @@ def main() -> None:
         Processes(Path(folder)) as processes,
         Cluster(arguments.program.resolve(), processes) as cluster,
     ):
-        provider = replace(set_up(cluster), scopes="openid offline_access")
+        provider = replace(set_up(cluster), scopes="openid profile offline_access")
         fill(cluster, Path(folder), arguments.accounts)
         numbers = range(arguments.accounts - 1, 0, -(arguments.accounts // arguments.logged_in))
         names = [login_name(number) for number in numbers]
@@ -112,11 +112,11 @@ def time_notices(cluster: Cluster, provider: Provider, sessions: list[str], roun
     first: list[float] = []
     last: list[float] = []
     for _ in range(rounds):
-        cluster.run("group", "add", "users", "group:all")
+        cluster.run("group", "add", "users", "--group", "all")
         for session in sessions:
             client.open_app(session)
         began = time.monotonic()
-        cluster.run("group", "remove", "users", "group:all")
+        cluster.run("group", "remove", "users", "--group", "all")
         times = [app.times.get(timeout=600) - began for _ in sessions]
         first.append(times[0])
         last.append(times[-1])
