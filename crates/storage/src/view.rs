@@ -24,6 +24,8 @@ pub struct StateReadView {
     pub(super) rows_read: RowCounter,
     /// Open tables of this view, in the order of `tables`. A table is opened at its first use.
     opened: Vec<OnceLock<RedbReadTable>>,
+    /// Most requests ask for it several times.
+    applied: OnceLock<Option<RaftLogPosition>>,
 }
 
 impl StateReadView {
@@ -48,6 +50,7 @@ impl StateReadView {
             deferred,
             rows_read: RowCounter::default(),
             opened: tables.iter().map(|_| OnceLock::new()).collect(),
+            applied: OnceLock::new(),
         })
     }
 
@@ -71,7 +74,11 @@ impl StateReadView {
 
     /// Position of the last log entry whose effect this read view of the state shows.
     pub fn applied(&self) -> Result<Option<RaftLogPosition>, Fault> {
-        read_applied(self)
+        if let Some(applied) = self.applied.get() {
+            return Ok(*applied);
+        }
+        let applied = read_applied(self)?;
+        Ok(*self.applied.get_or_init(|| applied))
     }
 
     /// Log position and cluster membership of the state that this view shows.

@@ -135,9 +135,9 @@ impl CurrentIssuer {
 }
 
 /// Cache of the OpenID Connect issuer with its decrypted signing key. The key is decrypted again
-/// only after the configuration has changed.
+/// only after the configuration has changed. The revision is the one at which that was last checked.
 #[derive(Default)]
-pub(crate) struct SsoIssuerCache(Mutex<Option<Arc<Issuer>>>);
+pub(crate) struct SsoIssuerCache(Mutex<Option<(Revision, Arc<Issuer>)>>);
 
 /// Whether this server can log people in to apps.
 pub enum SsoAvailability {
@@ -193,9 +193,12 @@ impl Sso<'_> {
     /// server's own state, which may be stale.
     pub fn availability(self) -> Result<SsoAvailability, ServiceError> {
         let view = self.service.node.read()?;
-        let version = view.sso_version()?;
+        let revision = view.revision()?;
         let mut cached = self.service.sso.issuer.0.lock();
-        if let Some(issuer) = cached.as_ref().filter(|it| Some(it.version) == version) {
+        if let Some((checked, issuer)) = &mut *cached
+            && (*checked == revision || view.sso_version()? == Some(issuer.version))
+        {
+            *checked = revision;
             return Ok(SsoAvailability::Ready(Arc::clone(issuer)));
         }
         let Some(stored) = view.sso_configuration()? else {
@@ -211,7 +214,7 @@ impl Sso<'_> {
         };
         let issuer =
             Arc::new(decrypt_issuer(stored, secret, nonces).or_fault("reading the signing keys")?);
-        *cached = Some(Arc::clone(&issuer));
+        *cached = Some((revision, Arc::clone(&issuer)));
         Ok(SsoAvailability::Ready(issuer))
     }
 
