@@ -18,7 +18,7 @@ use quorid_state::{
     DirectoryStore, PartlyDecodedLogCommand, StateWriteBatch, decode_command, encode_command,
 };
 use quorid_storage::{Fault, IntoStorageFault as _, StatePosition};
-use tokio::time::Instant;
+use tokio::{task::yield_now, time::Instant};
 use tracing::info;
 
 use super::{
@@ -99,6 +99,8 @@ impl DirectoryRaftStateMachine {
             for (responder, reply) in answers {
                 responder.send(AppliedLogEntryResult { reply, began });
             }
+            // A quick batch is done without a yield, and heartbeats must not wait for a series of them.
+            yield_now().await;
         }
         Ok(())
     }

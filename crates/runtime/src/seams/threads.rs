@@ -14,6 +14,7 @@ use std::{
         mpsc,
     },
     thread,
+    time::Duration,
 };
 
 use quorid_storage::{Fault, IntoStorageFault as _};
@@ -28,7 +29,8 @@ pub trait Executor: Send + Sync + 'static {
     /// Runs a function in the background that needs a processor or the disk for long.
     fn run(&self, work: Box<dyn FnOnce() + Send>);
 
-    /// Runs a function that applies commands. One thread for all of them keeps their memory in one heap.
+    /// Runs a function that applies commands. One thread for all of them keeps their memory in one heap. This may
+    /// block for a few milliseconds, whatever the function does.
     fn run_apply(&self, work: Box<dyn FnOnce() + Send>) {
         self.run(work);
     }
@@ -80,6 +82,10 @@ impl Executor for CallerThreadExecutor {
         Handle::current()
     }
 }
+
+/// Longest time for which the consensus thread pauses while a batch is applied. The proposals that arrive meanwhile share
+/// one append, one fsync and one message to each follower. Without the pause, busy servers make twice as many of these.
+const APPLY_WAIT: Duration = Duration::from_millis(3);
 
 /// Threads of the operating system, as a real server uses them.
 #[derive(Debug, Default)]
@@ -144,11 +150,16 @@ impl Executor for SystemThreadExecutor {
     }
 
     fn run_apply(&self, work: Box<dyn FnOnce() + Send>) {
-        match &self.applier {
-            // After a panic of the thread, the work is dropped, and its caller gets a fault.
-            Some(applier) => drop(applier.send(work)),
-            None => self.run(work),
-        }
+        let Some(applier) = &self.applier else {
+            return self.run(work);
+        };
+        let (running, ended) = mpsc::sync_channel::<()>(0);
+        // After a panic of the thread, the work is dropped, and its caller gets a fault.
+        drop(applier.send(Box::new(move || {
+            work();
+            drop(running);
+        })));
+        let _ended_or_slow = ended.recv_timeout(APPLY_WAIT);
     }
 
     fn connection_runtime(&self) -> Handle {
@@ -188,6 +199,16 @@ mod tests {
             .spawn(std::future::pending::<()>());
         drop(threads);
         assert!(endless.await.expect_err("it ended").is_cancelled());
+    }
+
+    #[tokio::test]
+    async fn a_task_continues_while_a_batch_hangs() {
+        let threads: Arc<dyn Executor> = Arc::new(SystemThreadExecutor::start(0).expect("threads"));
+        let (tell, told) = mpsc::channel();
+        let batch = threads.apply(move || told.recv().expect("told"));
+        let here = async { tell.send(7).expect("it waits") };
+        let (seven, ()) = tokio::join!(biased; batch, here);
+        assert_eq!(seven.expect("done"), 7);
     }
 
     #[tokio::test]
