@@ -12,7 +12,7 @@ from google.rpc.status_pb2 import Status
 
 import quorid
 from quorid.v1.accounts_pb2 import CreateAccountRequest
-from quorid.v1.cluster_pb2 import ClusterView
+from quorid.v1.cluster_pb2 import ClusterView, Server
 
 LOST = "LOST"
 """Tells the proxy to make the requested change but to drop the response."""
@@ -67,7 +67,7 @@ class Relay(grpc.GenericRpcHandler):
 
     async def _get_cluster(self, _: bytes, context: grpc.aio.ServicerContext[bytes, bytes]) -> bytes:
         await context.send_initial_metadata((("quorid-revision", str(self.revision)),))
-        return ClusterView().SerializeToString()
+        return ClusterView(servers=[Server(id=1, client_address=self.address)]).SerializeToString()
 
     async def _create_account(self, message: bytes, context: grpc.aio.ServicerContext[bytes, bytes]) -> bytes:
         request = CreateAccountRequest.FromString(message)

@@ -2,12 +2,14 @@
 
 import asyncio
 import itertools
+from types import SimpleNamespace
 
 import pytest
 from cluster import Cluster
 from relay import LOST, Relay
 
 import quorid
+from quorid import _cluster
 from quorid.errors import RequestExpired
 
 WRITERS = 8
@@ -27,6 +29,25 @@ async def test_the_first_request_id_has_the_present_revision(cluster: Cluster) -
         with pytest.raises(quorid.Rejected):
             await client.create_account("first", "First")
     assert [request_id[:18] for request_id in relay.request_ids] == ["00000012-3456-8789"]
+
+
+async def test_a_request_id_after_a_pause_has_the_present_revision(
+    cluster: Cluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async with Relay(cluster, ["INVALID_VALUE"] * 3) as relay, relay.client() as client:
+        for revision, pause in [(0x1001, 0), (0x2002, 0), (0x3003, _cluster.VIEW_HOLDS)]:
+            relay.revision = revision
+            monkeypatch.setattr(_cluster, "time", SimpleNamespace(monotonic=lambda pause=pause: pause))
+            with pytest.raises(quorid.Rejected):
+                await client.create_account("paused", "Paused")
+    assert [request_id[9:18] for request_id in relay.request_ids] == ["0001-8001", "0001-8001", "0003-8003"]
+
+
+async def test_a_fresh_request_id_has_the_present_revision(cluster: Cluster) -> None:
+    async with Relay(cluster, []) as relay, relay.client() as client:
+        for revision, part in [(0x1001, "0001-8001"), (0x2002, "0002-8002")]:
+            relay.revision = revision
+            assert (await client.fresh_request_id())[9:18] == part
 
 
 async def test_an_overloaded_server_gets_no_try_before_the_time_that_it_names(cluster: Cluster) -> None:

@@ -22,8 +22,9 @@ use crate::{
     leader::LeaderFinder,
     proto::{
         Account, AccountKinds, CheckPasswordRequest, CreateAccountRequest, DeleteAccountRequest,
-        GetAccountRequest, ListAccountsRequest, ListAccountsResponse, UpdateAccountRequest,
-        ValidateRequest, ValidateResponse, validate_request::Request as Change,
+        GetAccountRequest, GetClusterRequest, ListAccountsRequest, ListAccountsResponse,
+        UpdateAccountRequest, ValidateRequest, ValidateResponse,
+        validate_request::Request as Change,
     },
     request_id::{WithLateId, new_request_id, new_timed_request_id},
     retries::{CallRoutingAndRetryPolicy, CallTargetServers, FailedCallTries, RetryingRpcSender},
@@ -317,10 +318,19 @@ impl Client {
         self.session.raise(revision);
     }
 
-    /// Creates a request id for a later change. A program can store the id first and repeat the
-    /// change after a crash without making it twice. The id contains the highest revision that the
-    /// client has seen. So a new client must read something first, or a server may refuse the id as
-    /// expired.
+    /// Creates a request id for a later change. A program can store the id first and repeat the change after a crash
+    /// without making it twice. The id contains the directory's revision, so this asks a server unless one has just answered.
+    pub async fn fresh_request_id(&self) -> Result<Uuid, Error> {
+        if !self.session.is_fresh() {
+            let plan = self.plan(CallTargetServers::Any, false);
+            self.call(&plan, GetClusterRequest {}, &mut FailedCallTries::default())
+                .await?;
+        }
+        Ok(self.new_request_id())
+    }
+
+    /// Like [`fresh_request_id`](Self::fresh_request_id), but with the highest revision that the client has seen. If the client
+    /// is new or was idle for long, a server may refuse the id as expired.
     pub fn new_request_id(&self) -> Uuid {
         new_request_id(self.session_revision())
     }

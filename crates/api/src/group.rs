@@ -73,7 +73,7 @@ pub struct NewGroup {
     pub attributes: Vec<Attribute>,
     /// Whether to assign the directory's next POSIX number to the group. Only for operators.
     pub assign_posix_number: bool,
-    /// Request id from [`Client::new_request_id`](crate::Client::new_request_id), which all retries
+    /// Request id from [`Client::fresh_request_id`](crate::Client::fresh_request_id), which all retries
     /// share. With `None`, the library generates one.
     pub request_id: Option<Uuid>,
 }
@@ -89,7 +89,7 @@ pub struct UpdateGroup {
     /// Edits of the group's attributes, applied in this order. An edit of the attribute
     /// `group_name` renames the group.
     pub edits: Vec<AttributeEdit>,
-    /// Request id from [`Client::new_request_id`](crate::Client::new_request_id), which all retries
+    /// Request id from [`Client::fresh_request_id`](crate::Client::fresh_request_id), which all retries
     /// share. With `None`, the library generates one.
     pub request_id: Option<Uuid>,
 }
@@ -115,7 +115,7 @@ pub struct ChangeMembers {
     pub add: Vec<MemberName>,
     /// Members to remove from the group.
     pub remove: Vec<MemberName>,
-    /// Request id from [`Client::new_request_id`](crate::Client::new_request_id), which all retries
+    /// Request id from [`Client::fresh_request_id`](crate::Client::fresh_request_id), which all retries
     /// share. With `None`, the library generates one.
     pub request_id: Option<Uuid>,
 }
@@ -145,7 +145,7 @@ pub struct DeleteGroup {
     /// Expected etag of the group. The call fails with `ETAG_MISMATCH` if the group has another
     /// etag.
     pub etag: Option<String>,
-    /// Request id from [`Client::new_request_id`](crate::Client::new_request_id), which all retries
+    /// Request id from [`Client::fresh_request_id`](crate::Client::fresh_request_id), which all retries
     /// share. With `None`, the library generates one.
     pub request_id: Option<Uuid>,
 }

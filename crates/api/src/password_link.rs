@@ -24,7 +24,7 @@ pub struct NewPasswordLink {
     /// Whether the page that the link opens also asks for the owner's real name and login name.
     /// Meant for new accounts.
     pub with_names: bool,
-    /// Request id from [`Client::new_request_id`](crate::Client::new_request_id), which all retries
+    /// Request id from [`Client::fresh_request_id`](crate::Client::fresh_request_id), which all retries
     /// share. With `None`, the library generates one. If an earlier call with this id has created
     /// the link, the call fails with `REQUEST_REUSED`: the link cannot be returned again.
     pub request_id: Option<Uuid>,

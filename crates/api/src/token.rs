@@ -28,7 +28,7 @@ pub struct NewToken {
     pub label: String,
     /// Time until the token expires, in whole seconds. With `None`, it does not expire.
     pub lifetime: Option<Duration>,
-    /// Request id from [`Client::new_request_id`](crate::Client::new_request_id), which all retries
+    /// Request id from [`Client::fresh_request_id`](crate::Client::fresh_request_id), which all retries
     /// share. With `None`, the library generates one. If an earlier call with this id has created
     /// the token, the call fails with `REQUEST_REUSED`: its text cannot be returned again.
     pub request_id: Option<Uuid>,

@@ -37,6 +37,7 @@ from quorid.v1.changes_pb2 import (
     WatchChangesRequest,
     WatchChangesResponse,
 )
+from quorid.v1.cluster_pb2 import ClusterView, GetClusterRequest
 from quorid.v1.deleted_pb2 import ListDeletedRequest, ListDeletedResponse, RestoreRequest
 from quorid.v1.factors_pb2 import ListFactorsRequest, ResetFactorsRequest
 from quorid.v1.groups_pb2 import (
@@ -127,6 +128,11 @@ class Calls:
     async def ask_leader(self, method: str, request: Message, answer: type[Answer]) -> Answer:
         """Sends a request that changes nothing, and has no choice of consistency, to the leader."""
         return await self._call(Tries(self.cluster, self.deadline, to_leader=True), method, request, answer)
+
+    async def learn_revision(self) -> None:
+        """Asks any server for the directory's revision."""
+        tries = Tries(self.cluster, self.deadline, to_leader=False)
+        await self._call(tries, "Cluster/GetCluster", GetClusterRequest(), ClusterView)
 
     async def pages(self, read: Read, method: str, request: PagedRequest, answer: type[Page]) -> AsyncIterator[Page]:
         """Yields the pages of a list. The deadline applies to each page separately."""

@@ -176,11 +176,19 @@ class Client:
         """
         self._calls.cluster.note_revision(revision)
 
-    def new_request_id(self) -> str:
+    async def fresh_request_id(self) -> str:
         """Creates a request id for a later change.
 
-        A program can store it first and repeat the change after a crash without making it twice. The id contains
-        `session_revision`, so a new client must read something first, or a server may refuse the id as expired.
+        A program can store it first and repeat the change after a crash without making it twice. The id contains the
+        directory's revision, so this asks a server.
+        """
+        await self._calls.learn_revision()
+        return self.new_request_id()
+
+    def new_request_id(self) -> str:
+        """Like `fresh_request_id`, but with `session_revision`.
+
+        If the client is new or was idle for long, a server may refuse the id as expired.
         """
         return new_request_id(self.session_revision)
 

@@ -110,6 +110,7 @@ class SyncClient:
             running.cancel()  # Ctrl-C interrupts `result()`, but not the call.
             raise
 
+    fresh_request_id = _waits(Client.fresh_request_id)
     get_account = _waits(Client.get_account)
     accounts = _iterates(Client.accounts)
     create_account = _waits(Client.create_account)

@@ -52,6 +52,28 @@ async fn the_servers_are_learned_and_kept_up_to_date() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn the_first_view_of_the_cluster_ends_no_try() {
+    let fake = FakeCluster::start();
+    fake.mute();
+    fake.next(1, [FakeServerResponseOverride::Hang]);
+    let client = fake.client([1]);
+
+    let learn_and_elect = async {
+        fake.saw(1).await;
+        assert_eq!(client.cluster().await.unwrap().leader_id, 2);
+        // The clock is paused, so this ends only when all other tasks are idle.
+        tokio::time::sleep(Duration::from_millis(10)).await;
+        assert_eq!(fake.asked(), [1]);
+        fake.elect(2, 3);
+        client.cluster().await.unwrap();
+    };
+    let (created, ()) = tokio::join!(client.create_account(ana()), learn_and_elect);
+
+    created.unwrap();
+    assert_eq!(fake.asked(), [1, 3]);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_hanging_leader_is_abandoned_when_a_new_one_is_announced() {
     let fake = FakeCluster::start();
     let client = fake.client(1..=3);

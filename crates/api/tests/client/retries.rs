@@ -132,6 +132,18 @@ async fn the_first_change_and_one_after_a_pause_have_the_present_revision() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_fresh_id_has_the_present_revision() {
+    let fake = FakeCluster::start();
+    let client = fake.client([1]);
+    for revision in [10_000_000_000, 10_000_300_000] {
+        fake.revision.send_replace(revision);
+        let id = client.fresh_request_id().await.unwrap();
+        assert_eq!(seen_in(&id.to_string()), revision);
+        tokio::time::advance(Duration::from_secs(60)).await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_request_with_an_outdated_revision_in_its_id_is_repeated_with_a_new_id() {
     let fake = FakeCluster::start();
     let client = fake.client([2]);

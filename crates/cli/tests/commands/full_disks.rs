@@ -53,7 +53,7 @@ async fn full_disks_prevent_new_accounts_and_nothing_else() {
     let zoe = NewAccount {
         login_name: "zoe".to_owned(),
         real_name: "Zoe".to_owned(),
-        request_id: Some(client.new_request_id()),
+        request_id: Some(client.fresh_request_id().await.expect("an id")),
         ..NewAccount::default()
     };
     let first = client.create_account(zoe.clone()).await.expect("created");

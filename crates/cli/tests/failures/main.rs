@@ -285,7 +285,7 @@ async fn a_retry_after_a_failover_gets_the_first_outcome() {
     let new = NewAccount {
         login_name: "ana".to_owned(),
         real_name: "Ana".to_owned(),
-        request_id: Some(client.new_request_id()),
+        request_id: Some(client.fresh_request_id().await.expect("an id")),
         ..NewAccount::default()
     };
     let first = client.create_account(new.clone()).await.expect("created");
