@@ -6,7 +6,7 @@ use std::{
     net::SocketAddr,
     pin::Pin,
     sync::{
-        Arc,
+        Arc, Weak,
         atomic::{AtomicBool, Ordering},
     },
     task::{Context, Poll},
@@ -24,6 +24,8 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 pub(super) struct FlakyTestNetwork {
     /// Connections that this server has accepted from other servers.
     accepted: Arc<Mutex<Vec<Arc<TestConnectionResetFlag>>>>,
+    /// Connections that this server has opened, each with the other server's address.
+    opened: Arc<Mutex<Vec<(String, Weak<TestConnectionResetFlag>)>>>,
     /// Addresses that refuse connections from this server.
     refusing: Arc<Mutex<BTreeSet<String>>>,
     /// True if all bytes that this server sends are dropped.
@@ -43,6 +45,15 @@ impl FlakyTestNetwork {
             reset.reader.wake();
         }
         open
+    }
+
+    /// Number of connections that this server has opened to `address` and not closed.
+    pub(super) fn open_to(&self, address: &str) -> usize {
+        let opened = self.opened.lock();
+        opened
+            .iter()
+            .filter(|(to, connection)| to == address && connection.strong_count() > 0)
+            .count()
     }
 
     /// Drops all bytes that this server sends from now on. The server still receives messages.
@@ -72,6 +83,8 @@ impl Network for FlakyTestNetwork {
                 reset: Arc::default(),
                 mute: Arc::clone(&self.mute),
             };
+            let connection = (address.to_owned(), Arc::downgrade(&stream.reset));
+            self.opened.lock().push(connection);
             Ok(Box::new(stream) as BoxedIo)
         })
     }

@@ -70,6 +70,17 @@ async fn a_new_term_begins_before_the_lease_of_a_leader_whose_process_ends_is_ov
     }
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 4)]
+async fn followers_keep_connections_for_votes_heartbeats_and_entries_to_each_other() {
+    let cluster = cluster(3).await;
+    let (leader, _) = cluster.leader().await;
+    let [one, other] = [1, 2].map(|step| &cluster.servers[(leader + step) % 3]);
+    for (from, to) in [(one, other), (other, one)] {
+        let open = || cluster.networks[&from.name].open_to(&to.peer_address);
+        wait("three connections", || (open() >= 3).then_some(())).await;
+    }
+}
+
 // The test resets the connections of a running leader, as proxies and NAT devices do.
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn a_living_leader_whose_connections_are_reset_leads_on_in_its_term() {

@@ -32,9 +32,10 @@ use crate::{
     dialer::PeerDialer,
     member_registry::ClusterMemberRegistry,
     network::{PeerClientFactory, RaftPeerClient},
+    standing_channels::Lane,
     succession::Succession,
     types::{RaftAppendRequest, RaftMember},
-    wire,
+    wire::{self, proto::ClockRequest},
 };
 
 /// A simulated network that refuses all connections, and counts the attempts.
@@ -202,6 +203,37 @@ async fn a_connection_attempt_continues_after_the_time_out_of_a_vote() {
         assert!(matches!(outcome, Err(RPCError::Timeout(_))));
         assert_eq!(network.0.load(Ordering::Relaxed), 1);
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_new_leader_uses_the_standing_connections_and_opens_no_other() {
+    let network = Arc::new(UnresponsiveTestNetwork::default());
+    let mut peers = peers(&network);
+    // All calls together take less time than an attempt to connect.
+    let moment = OPTION / 10;
+    for lane in [Lane::Votes, Lane::Heartbeats, Lane::Entries] {
+        let mut client = peers.standing_client(lane, 2, &member().server);
+        let _silence = timeout(moment, client.clock(ClockRequest {})).await;
+    }
+    assert_eq!(network.0.load(Ordering::Relaxed), 3);
+
+    let option = RPCOption::new(OPTION);
+    let mut heartbeats = peers.new_heartbeat_client(2, &member()).await;
+    let mut entries = peers.new_client(2, &member()).await;
+    let vote = VoteRequest {
+        vote: heartbeat().vote,
+        last_log_id: None,
+        leadership_transfer: false,
+    };
+    let _silence = timeout(moment, entries.vote(vote, option.clone())).await;
+    let _silence = timeout(
+        moment,
+        heartbeats.append_entries(heartbeat(), option.clone()),
+    )
+    .await;
+    let first = stream::iter([request(5, 6)]);
+    let _silence = timeout(moment, entries.stream_append(first, option)).await;
+    assert_eq!(network.0.load(Ordering::Relaxed), 3);
 }
 
 #[tokio::test(start_paused = true)]

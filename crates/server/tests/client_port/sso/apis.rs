@@ -29,17 +29,17 @@ use crate::{
     support::{TestServer, accounts},
 };
 
-const BILLING: &str = "https://billing.example.org";
+pub(super) const BILLING: &str = "https://billing.example.org";
 const ORDERS: &str = "https://orders.example.org/v1";
 
 /// Two APIs and a machine, beside the apps of the testbed.
 ///
 /// `gitea` and the machine `reports` call both APIs, `cli` calls `billing`, and so does `orders`. Ana and `reports` are
 /// in the group `readers`, which grants reading at both. Only Ana is in `writers`, which grants writing at `billing`.
-struct Apis {
+pub(super) struct Apis {
     testbed: SsoTestbed,
     billing: Client,
-    orders: Client,
+    pub(super) orders: Client,
     reports: Client,
 }
 
@@ -52,7 +52,7 @@ impl Deref for Apis {
 }
 
 impl Apis {
-    async fn start() -> Self {
+    pub(super) async fn start() -> Self {
         Self::with(SsoTestbed::start().await).await
     }
 
@@ -161,7 +161,7 @@ impl Apis {
     }
 
     /// Logs Ana in to an app, and returns the app's tokens.
-    async fn log_in(&self, app: &Client, parameters: &[(&str, &str)]) -> Value {
+    pub(super) async fn log_in(&self, app: &Client, parameters: &[(&str, &str)]) -> Value {
         self.tokens(app, &mut self.browser_of_ana().await, parameters)
             .await
     }
@@ -172,13 +172,18 @@ impl Apis {
         self.http().post_as(client, "/oauth2/token", &form).await.1
     }
 
-    async fn machine_token(&self, fields: &[(&str, &str)]) -> Value {
+    pub(super) async fn machine_token(&self, fields: &[(&str, &str)]) -> Value {
         self.request(&self.reports, "client_credentials", fields)
             .await
     }
 
     /// Exchanges the access token in an answer of the token endpoint.
-    async fn exchange(&self, client: &Client, tokens: &Value, fields: &[(&str, &str)]) -> Value {
+    pub(super) async fn exchange(
+        &self,
+        client: &Client,
+        tokens: &Value,
+        fields: &[(&str, &str)],
+    ) -> Value {
         let subject = [
             ("subject_token", text(&tokens["access_token"])),
             (

@@ -3,20 +3,24 @@
 use std::{collections::BTreeMap, ops::Range};
 
 use futures_util::{StreamExt as _, stream};
+use ldap3_proto::proto::{LdapModifyType, LdapOp, LdapResultCode};
 use quorid_api::proto::{
     ChangeMembersRequest, DeleteAccountRequest, DeleteGroupRequest, GetAccountRequest,
-    GetServerRequest, ListAccountsRequest, ListGroupsRequest, groups_client::GroupsClient,
+    GetGroupRequest, GetServerRequest, ListAccountsRequest, ListGroupsRequest,
+    groups_client::GroupsClient,
 };
 use serde_json::json;
 
 use super::{
+    apis::{Apis, BILLING},
     browser::SsoTestBrowser,
     testbed::{SsoTestbed, create_secret, encoded},
 };
 use crate::{
     changes::create_without_password,
+    ldap::client::LdapTestClient,
     rights::{group, join},
-    support::{accounts, basic, cluster},
+    support::{LDAP_BASE, accounts, basic, cluster},
 };
 
 /// Numbers of people, each with a group of their own. The first is more than any page shows.
@@ -264,9 +268,110 @@ async fn count_commands(testbed: &SsoTestbed, name: &str, costs: &mut Costs) {
         .expect("deleted");
 }
 
+async fn count_ldap(testbed: &SsoTestbed, name: &str, costs: &mut Costs) {
+    let mut client = LdapTestClient::operator(&testbed.servers[0]).await;
+    let person = format!("uid={name},ou=people,{LDAP_BASE}");
+    let team = format!("cn=p2,ou=groups,{LDAP_BASE}");
+    let mail = format!("{name}@example.org");
+    let attributes = [
+        ("objectClass", "inetOrgPerson"),
+        ("cn", "Some One"),
+        ("mail", &mail),
+    ];
+    let added = costs.count(testbed, "LDAP add", client.add(&person, &attributes));
+    assert_eq!(added.await, LdapResultCode::Success);
+    let title = [(LdapModifyType::Replace, ("title", "Engineer"))];
+    let modified = costs.count(testbed, "LDAP modify", client.modify(&person, &title));
+    assert_eq!(modified.await, LdapResultCode::Success);
+    let member = [(LdapModifyType::Add, ("member", &*person))];
+    let joined = costs.count(testbed, "LDAP add member", client.modify(&team, &member));
+    assert_eq!(joined.await, LdapResultCode::Success);
+    for (search, filter, expected) in [
+        ("LDAP uid", format!("(uid={name})"), name),
+        ("LDAP mail", format!("(mail={mail})"), name),
+        ("LDAP member", format!("(member={person})"), "p2"),
+        (
+            "LDAP memberOf",
+            format!("(memberOf={team})"),
+            &format!("{name} p2"),
+        ),
+    ] {
+        assert_eq!(
+            costs.count(testbed, search, client.found(&filter)).await,
+            expected
+        );
+    }
+    let deleted = costs.count(
+        testbed,
+        "LDAP delete",
+        client.ask(LdapOp::DelRequest(person)),
+    );
+    assert_eq!(deleted.await.code, LdapResultCode::Success);
+    let ana = format!("uid=ana,ou=people,{LDAP_BASE}");
+    let bound = costs.count(testbed, "LDAP bind", client.bind(&ana, "sesame"));
+    assert_eq!(bound.await, LdapResultCode::Success);
+}
+
+/// Sends the forms of the console that take a person and a group through their lives.
+async fn count_forms(
+    testbed: &SsoTestbed,
+    browser: &mut SsoTestBrowser,
+    name: &str,
+    costs: &mut Costs,
+) {
+    let person = [("a-login_name", name), ("a-real_name", "Some One")];
+    let mut press = async |path: &str, button: &str, fields: &[(&str, &str)]| {
+        let (_, page) = browser.open(path).await.page();
+        let form = format!(
+            "form {button} of {}",
+            path.split('/').nth(2).expect("a list")
+        );
+        let sent = costs.count(testbed, &form, browser.send_form(&page, button, fields));
+        let response = sent.await;
+        assert!(response.status().as_u16() < 400, "{form}: {response:?}");
+    };
+    press("/console/accounts/new", "Create", &person).await;
+    let account = format!("/console/accounts/{}", id_of(testbed, name).await);
+    press(
+        &format!("{account}/edit"),
+        "Save",
+        &[("a-title", "Engineer")],
+    )
+    .await;
+    let team = format!("{name}-team");
+    press("/console/groups/new", "Create", &[("a-group_name", &team)]).await;
+    let request = GetGroupRequest {
+        name: join(&team, name).name,
+        ..GetGroupRequest::default()
+    };
+    let group = GroupsClient::new(testbed.operator.clone())
+        .get_group(request)
+        .await;
+    let group = format!(
+        "/console/groups/{}",
+        group.expect("created").into_inner().id
+    );
+    press(&group, "Add", &[("add", name)]).await;
+    press(&account, "Disable", &[]).await;
+    press(&account, "Enable", &[]).await;
+}
+
+async fn count_api_tokens(apis: &Apis, costs: &mut Costs) {
+    let billing = [("resource", BILLING)];
+    let own = costs.count(apis, "client credentials", apis.machine_token(&billing));
+    assert!(own.await["access_token"].is_string());
+    let received = apis.log_in(&apis.gitea, &[("scope", "openid read")]).await;
+    let exchanged = costs.count(
+        apis,
+        "exchange",
+        apis.exchange(&apis.orders, &received, &billing),
+    );
+    assert!(exchanged.await["access_token"].is_string());
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn only_searches_read_more_rows_in_a_larger_directory() {
-    let testbed = SsoTestbed::start().await;
+    let testbed = Apis::start().await;
     testbed
         .create_group("admins", Some("operator"), "ana")
         .await;
@@ -274,7 +379,11 @@ async fn only_searches_read_more_rows_in_a_larger_directory() {
         .create_group(group("team", None))
         .await;
     let team = team.expect("created").into_inner().id;
-    let browser = testbed.browser_of_ana().await;
+    GroupsClient::new(testbed.operator.clone())
+        .change_members(join("team", "ana"))
+        .await
+        .expect("added");
+    let mut browser = testbed.browser_of_ana().await;
     let mut costs = [Costs::default(), Costs::default()];
     for (people, costs) in [0..SIZES[0], SIZES[0]..SIZES[1]]
         .into_iter()
@@ -284,8 +393,17 @@ async fn only_searches_read_more_rows_in_a_larger_directory() {
         for round in 0..6 {
             count_commands(&testbed, &format!("x{}-{round}", people.end), costs).await;
         }
-        for _ in 0..3 {
+        for round in 0..3 {
             count_routes(&testbed, &browser, &team, costs).await;
+            count_ldap(&testbed, &format!("l{}-{round}", people.end), costs).await;
+            count_forms(
+                &testbed,
+                &mut browser,
+                &format!("f{}-{round}", people.end),
+                costs,
+            )
+            .await;
+            count_api_tokens(&testbed, costs).await;
         }
     }
     let [small, mut large] = costs;
