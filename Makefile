@@ -58,7 +58,7 @@ PAGES ?= $(filter-out $(DOCKER_PAGES),$(shell grep -l '^<!-- page: [^h]' docs/op
 .DEFAULT_GOAL := release
 .PHONY: release build demo cluster test hosts-demo hosts-test balancer-test docker-demo docker-test one-machine-test monitor-test ldap-test python-test \
 	scim-test sso-test api-test saml-test providers-test deliveries-test console-test console-pages-test factors-test daily-work-test first-day-test languages-test golden-test upgrade-test surface sim-build sim sim-runs \
-	planted-bugs torture hosts-torture disk-test flips old-passwords invitations-test long-tests timing hosts-timing \
+	planted-bugs torture hosts-torture disk-test flips old-passwords invitations-test restored-test long-tests timing hosts-timing \
 	fuzz proof image check lint fix bench figures \
 	whitepaper video video-short video-check docs deb tarball packages package-test install-test reproducible kubernetes-test clean help
 
@@ -226,6 +226,9 @@ old-passwords: build ## Change a password 1,000 times while leaders are killed, 
 
 invitations-test: ## Invite 10,000 people while the leader is killed twice
 	$(TEST) --test commands -- --ignored --nocapture account_invitations::
+
+restored-test: ## Run the tests of the command line and of failover on clusters that were rebuilt from one server
+	QUORID_TEST_RESTORED=1 $(TEST) --no-fail-fast --test commands --test failures -- --test-threads 6
 
 long-tests: ## Run the tests of `make test` with new seeds and more repetitions, and the slow ones
 	@echo "SEED=$(SEED)"

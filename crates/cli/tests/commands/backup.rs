@@ -57,29 +57,6 @@ impl CliTestCluster {
     fn checked(&self, server: &str) -> Value {
         json(&self.succeed(&["check", &self.path(server), "--output", "json"]))
     }
-
-    /// Replaces a server's data directory by an empty one and its configuration by one for joining a cluster. Returns
-    /// the server's addresses for clients and for peers.
-    fn prepare_to_join(&self, server: &str) -> [String; 2] {
-        let path = self.file(&format!("{server}.toml"));
-        let text = fs::read_to_string(&path).expect("a configuration");
-        let mut config: toml::Table = text.parse().expect("TOML");
-        let servers = config.remove("initial_servers").expect("a list");
-        let own = servers.as_array().expect("a list").iter();
-        let mut own = own.filter_map(|it| it.as_str()?.strip_prefix(&format!("{server}=")));
-        let (peers, clients) = own
-            .next()
-            .and_then(|own| own.split_once(','))
-            .expect("listed");
-        let [peers, clients] = [peers.to_owned(), clients.to_owned()];
-        config.insert("join".to_owned(), true.into());
-        config.remove("form_alone");
-        config.insert("peer_address".to_owned(), peers.clone().into());
-        config.insert("client_address".to_owned(), clients.clone().into());
-        fs::write(&path, config.to_string()).expect("written");
-        fs::remove_dir_all(self.file(server)).expect("removed");
-        [clients, peers]
-    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -110,8 +87,12 @@ async fn a_backup_is_restored_with_every_id_password_and_change_into_a_new_clust
         "--server-config",
         &directory.path("s1.toml"),
     ]);
-    assert!(taken.contains("belongs to server 1, s1"), "{taken}");
-    let old = directory.checked("s1")["identity"]["cluster_id"].clone();
+    let old = directory.checked("s1")["identity"].take();
+    let old_id = old["server_id"].as_u64().expect("an id");
+    assert!(
+        taken.contains(&format!("belongs to server {old_id}, s1")),
+        "{taken}"
+    );
     fs::remove_dir_all(directory.file("s1")).expect("removed");
     directory.succeed(&[
         "restore",
@@ -122,8 +103,8 @@ async fn a_backup_is_restored_with_every_id_password_and_change_into_a_new_clust
     let restored = directory.checked("s1");
     assert_eq!(restored["whole"], true);
     assert_eq!(restored["state"]["digest"], made["digest"]);
-    assert_ne!(restored["identity"]["cluster_id"], old);
-    assert_eq!(restored["identity"]["server_id"], 2);
+    assert_ne!(restored["identity"]["cluster_id"], old["cluster_id"]);
+    assert_eq!(restored["identity"]["server_id"], old_id + 1);
 
     directory.cluster.start(0).await.expect("started");
     directory.cluster.wait_ready(PATIENCE).await.expect("ready");
@@ -411,6 +392,9 @@ async fn a_survivor_becomes_a_cluster_that_members_of_the_old_one_cannot_disturb
     assert!(digests.equal(), "the survivor has everything");
     directory.cluster.kill9_all().await.expect("killed");
     let survivor = directory.path("s3");
+    let identity = directory.checked("s3")["identity"].take();
+    let ids =
+        ["s1", "s2", "s3"].map(|name| directory.checked(name)["identity"]["server_id"].as_u64());
     let unasked = directory.refuse_alone(&["recover", &survivor]);
     assert!(
         unasked.contains("This creates a new cluster from the data of s3"),
@@ -418,11 +402,12 @@ async fn a_survivor_becomes_a_cluster_that_members_of_the_old_one_cannot_disturb
     );
     assert!(unasked.contains("\n- Kept: "), "{unasked}");
     assert!(unasked.contains("nothing was changed"), "{unasked}");
-    assert_eq!(directory.checked("s3")["identity"]["server_id"], 3);
+    assert_eq!(directory.checked("s3")["identity"], identity);
     let began = SystemTime::now();
     let recovered = directory.succeed(&["recover", &survivor, "--yes", "--output", "json"]);
     let recovered = json(&recovered);
-    assert_eq!(recovered["server_id"], 4);
+    let highest = ids.into_iter().flatten().max().expect("an id");
+    assert_eq!(recovered["server_id"], highest + 1);
     assert!(Path::new(&survivor).join("replaced/identity.json").exists());
     directory.cluster.start(2).await.expect("started");
     let elected = directory.cluster.wait_event(began, PATIENCE, |event| {
@@ -450,7 +435,7 @@ async fn a_survivor_becomes_a_cluster_that_members_of_the_old_one_cannot_disturb
     directory.cluster.kill9(1).await.expect("killed");
 
     for (number, server) in [(0, "s1"), (1, "s2")] {
-        let [clients, peers] = directory.prepare_to_join(server);
+        let own = directory.cluster.prepare_to_join(number).expect("prepared");
         let began = SystemTime::now();
         directory.cluster.start(number).await.expect("started");
         let listens = directory.cluster.wait_event(began, PATIENCE, |event| {
@@ -458,7 +443,12 @@ async fn a_survivor_becomes_a_cluster_that_members_of_the_old_one_cannot_disturb
         });
         listens.await.expect("it listens");
         let add = ["cluster", "add", server, "--servers", &survivor_only];
-        let addresses = ["--client-address", &clients, "--peer-address", &peers];
+        let addresses = [
+            "--client-address",
+            &own.client_address,
+            "--peer-address",
+            &own.peer_address,
+        ];
         directory.succeed(&[&add[..], &addresses].concat());
     }
     directory.cluster.wait_ready(PATIENCE).await.expect("ready");

@@ -149,7 +149,7 @@ async fn leads(cluster: &mut Testbed, client: &Client, server: usize) -> bool {
         if cluster
             .status(server)
             .await
-            .is_ok_and(|status| status.leader_id == server as u64 + 1)
+            .is_ok_and(|status| status.server.is_some_and(|own| own.id == status.leader_id))
         {
             return true;
         }

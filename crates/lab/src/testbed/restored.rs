@@ -3,6 +3,7 @@
 use std::fs;
 
 use quorid_api::proto::AddServerRequest;
+use quorid_net::named_server::NamedServer;
 use tokio::process::Command;
 
 use super::{
@@ -19,10 +20,9 @@ impl Testbed {
             return Err(TestbedError::ProgramOfStage);
         };
         let program = &here.programs[survivor];
+        let data = here.layout.data_dir(self.name(survivor));
         let mut recover = Command::new(program);
-        recover
-            .args(["recover", "--yes"])
-            .arg(here.layout.data_dir(self.name(survivor)));
+        recover.args(["recover", "--yes"]).arg(&data);
         let output = recover.output().await.or_cannot("start", program)?;
         if !output.status.success() {
             return Err(TestbedError::Driver {
@@ -31,20 +31,9 @@ impl Testbed {
                 said: String::from_utf8_lossy(&output.stderr).into_owned(),
             });
         }
-        for server in 0..survivor {
-            here.wipe(server)?;
-            let own = &self.place(server).server;
-            let mut config = here.layout.read_config(&own.name)?;
-            config.remove("initial_servers");
-            config.insert("join".to_owned(), true.into());
-            config.insert(
-                "client_address".to_owned(),
-                own.client_address.clone().into(),
-            );
-            config.insert("peer_address".to_owned(), own.peer_address.clone().into());
-            let path = here.layout.config(&own.name);
-            fs::write(&path, config.to_string()).or_cannot("write", &path)?;
-        }
+        // A later restore refuses to overwrite this folder.
+        let replaced = data.join("replaced");
+        fs::remove_dir_all(&replaced).or_cannot("remove", &replaced)?;
         self.operator = self.operator()?;
         self.start(survivor).await?;
         self.wait_ready(START_TIMEOUT).await?;
@@ -54,14 +43,35 @@ impl Testbed {
         self.wait_ready(START_TIMEOUT).await.map(drop)
     }
 
+    /// Empties the disk of a stopped server, and configures it to join a cluster. Returns its addresses.
+    pub fn prepare_to_join(&self, server: usize) -> TestbedResult<NamedServer> {
+        let Placement::Here(here) = &self.machines else {
+            return Err(TestbedError::ProgramOfStage);
+        };
+        here.wipe(server)?;
+        let own = self.place(server).server.clone();
+        let mut config = here.layout.read_config(&own.name)?;
+        config.remove("initial_servers");
+        config.remove("form_alone");
+        config.insert("join".to_owned(), true.into());
+        config.insert(
+            "client_address".to_owned(),
+            own.client_address.clone().into(),
+        );
+        config.insert("peer_address".to_owned(), own.peer_address.clone().into());
+        let path = here.layout.config(&own.name);
+        fs::write(&path, config.to_string()).or_cannot("write", &path)?;
+        Ok(own)
+    }
+
     async fn join(&mut self, server: usize) -> TestbedResult {
+        let own = self.prepare_to_join(server)?;
         let since = std::time::SystemTime::now();
         self.start(server).await?;
         self.wait_event(since, START_TIMEOUT, |event| {
             event.server == server && event.is("listening")
         })
         .await?;
-        let own = self.place(server).server.clone();
         let request = AddServerRequest {
             server_name: own.name,
             client_address: own.client_address,

@@ -42,7 +42,9 @@ const IN_GOLDEN_TEST: [(&str, &str); 11] = [
 #[tokio::test(flavor = "multi_thread")]
 async fn every_command_has_recorded_json_that_stays() {
     let ldap = format!("127.0.0.1:{}", free_ports(1).expect("a port")[0]);
+    // The record has nulls that only a new cluster prints.
     let builder = testbed()
+        .restored(false)
         .servers(1)
         .setting("ldap.listen", vec![ldap.clone()])
         .setting("ldap.base", "dc=example,dc=org");
@@ -110,7 +112,7 @@ impl Recorder {
         self.directory.succeed(&["modify", "ana", "--set", key]);
         let changed = self.note("modify ana --set title=Cook");
         self.note_all(&[
-            &format!("revert {}", text(&changed, "etag")),
+            &format!("revert {}", changed["revision"]),
             "group create staff --member ana --set description=All",
             &format!("reverse-lookup {}", text(&ana, "id")),
             "lookup ana",
