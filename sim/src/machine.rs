@@ -72,9 +72,10 @@ impl SimMachine {
                 key: file(format!("{name}.key")),
                 ..TlsConfigSection::default()
             },
-            access: Some(match settings.closed {
-                true => AccessMode::Closed,
-                false => AccessMode::Open,
+            access: Some(if settings.closed {
+                AccessMode::Closed
+            } else {
+                AccessMode::Open
             }),
             log_keep_entries: Some(settings.log_keep_entries),
             snapshot_after_entries: Some(settings.snapshot_after_entries),
@@ -117,9 +118,10 @@ impl SimMachine {
     pub(crate) async fn live(mut self) -> turmoil::Result {
         self.observer.restarted(self.name);
         let disk = self.disk.power_on();
-        self.config.supports = match self.older.load(Ordering::Relaxed) {
-            true => FeatureLevel::BASE,
-            false => FeatureLevel::SUPPORTED,
+        self.config.supports = if self.older.load(Ordering::Relaxed) {
+            FeatureLevel::BASE
+        } else {
+            FeatureLevel::SUPPORTED
         };
         self.config.delivery_repeat = crate::deliveries::REPEAT_AFTER;
         note!("{} starts, level {}", self.name, self.config.supports);

@@ -72,18 +72,20 @@ impl SimNetworkMiddlebox {
         refusing: bool,
     ) {
         let mut state = self.state();
-        match refusing {
-            true => state.refusing.insert((server, why)),
-            false => state.refusing.remove(&(server, why)),
+        if refusing {
+            state.refusing.insert((server, why))
+        } else {
+            state.refusing.remove(&(server, why))
         };
     }
 
     /// Cuts or restores one direction of the network link between two servers.
     pub(crate) fn set_cut(&self, from: &'static str, to: &'static str, cut: bool) {
         let mut state = self.state();
-        match cut {
-            true => state.cut.insert((from, to)),
-            false => state.cut.remove(&(from, to)),
+        if cut {
+            state.cut.insert((from, to))
+        } else {
+            state.cut.remove(&(from, to))
         };
     }
 
@@ -135,9 +137,10 @@ struct ResettableSimConnection {
 
 impl ResettableSimConnection {
     fn check(&self) -> io::Result<()> {
-        match self.reset.done.load(Ordering::Relaxed) {
-            true => Err(io::ErrorKind::ConnectionReset.into()),
-            false => Ok(()),
+        if self.reset.done.load(Ordering::Relaxed) {
+            Err(io::ErrorKind::ConnectionReset.into())
+        } else {
+            Ok(())
         }
     }
 }

@@ -193,12 +193,11 @@ impl SimSsoWorkload {
         );
         let [a, b] = self.settings.two_servers(&mut self.chance);
         let redeem = join(tokens(a, &redemption), tokens(b, &redemption));
-        let end_access = async || match disables {
-            true => {
+        let end_access = async || {
+            if disables {
                 let disabled = AttributeEdit::replace("disabled", ["true".to_owned()]);
                 edit(&operator, person, disabled).await
-            }
-            false => {
+            } else {
                 let all = TokenName::Of(AccountName::meant_by(person));
                 operator.revoke_tokens(&all, None).await
             }
@@ -373,9 +372,10 @@ pub(crate) async fn receive_notices(seed: u64, observer: SimulationRunRecorder) 
         let accepts = chance.percent(70);
         let observer = observer.clone();
         tokio::spawn(async move {
-            let status = match accepts {
-                true => "200 OK",
-                false => "503 Service Unavailable",
+            let status = if accepts {
+                "200 OK"
+            } else {
+                "503 Service Unavailable"
             };
             // An error means that the Quorid server has closed the connection. That server sends
             // the logout notice again later.

@@ -413,9 +413,10 @@ pub(crate) fn each_mutant(
 }
 
 pub(crate) fn exit_code(well: bool) -> ExitCode {
-    match well {
-        true => ExitCode::SUCCESS,
-        false => ExitCode::FAILURE,
+    if well {
+        ExitCode::SUCCESS
+    } else {
+        ExitCode::FAILURE
     }
 }
 

@@ -220,9 +220,10 @@ impl Client {
             let filter = filter.clone();
             // A search asks for a short first page: most searches find few accounts, and only short
             // pages can use the connection's shared request stream.
-            let page_size = match token.is_empty() && !filter.is_empty() {
-                true => SHORT_PAGE.cast_unsigned(),
-                false => 0,
+            let page_size = if token.is_empty() && !filter.is_empty() {
+                SHORT_PAGE.cast_unsigned()
+            } else {
+                0
             };
             async move {
                 let page = client
@@ -419,9 +420,10 @@ impl Client {
 
     pub(crate) fn plan(&self, target: CallTargetServers, write: bool) -> CallRoutingAndRetryPolicy {
         CallRoutingAndRetryPolicy {
-            target: match self.inner.any_server && matches!(target, CallTargetServers::Leader) {
-                true => CallTargetServers::Any,
-                false => target,
+            target: if self.inner.any_server && matches!(target, CallTargetServers::Leader) {
+                CallTargetServers::Any
+            } else {
+                target
             },
             write,
             repeatable: true,

@@ -90,9 +90,10 @@ impl CallTryFailure {
 
     /// The try got no answer within its time limit.
     pub(crate) fn timed_out(maybe_executed: bool) -> Self {
-        let obstacle = match maybe_executed {
-            true => Obstacle::Silent,
-            false => Obstacle::Unreachable,
+        let obstacle = if maybe_executed {
+            Obstacle::Silent
+        } else {
+            Obstacle::Unreachable
         };
         Self::undecided(maybe_executed, obstacle, "no answer in time")
     }
@@ -122,9 +123,10 @@ impl From<Status> for CallTryFailure {
             let failed = source.downcast_ref::<RequestSendError>();
             return Self::Undecided(InconclusiveCallFailure {
                 maybe_executed: failed.is_none_or(|failed| failed.maybe_arrived),
-                obstacle: match failed.is_some_and(|failed| !failed.maybe_arrived) {
-                    true => Obstacle::Unreachable,
-                    false => Obstacle::Silent,
+                obstacle: if failed.is_some_and(|failed| !failed.maybe_arrived) {
+                    Obstacle::Unreachable
+                } else {
+                    Obstacle::Silent
                 },
                 problem: match failed.and_then(|failed| failed.tls.as_ref()) {
                     Some(refusal) => refusal.problem(),

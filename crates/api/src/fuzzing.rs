@@ -133,9 +133,10 @@ pub fn assert_endpoint(text: &str) {
         return;
     };
     let (host, port) = (endpoint.host(), endpoint.port());
-    let written = match host.contains(':') {
-        true => format!("[{host}]:{port}"),
-        false => format!("{host}:{port}"),
+    let written = if host.contains(':') {
+        format!("[{host}]:{port}")
+    } else {
+        format!("{host}:{port}")
     };
     assert_eq!(written, text);
 }

@@ -84,9 +84,10 @@ impl Invitation {
             return Err(InvalidToken::Damaged);
         }
         let invitation = Self::decode(content).map_err(|_| InvalidToken::Damaged)?;
-        match invitation.secret.len() == SECRET_BYTES && invitation.invited.is_some() {
-            true => Ok(invitation),
-            false => Err(InvalidToken::Damaged),
+        if invitation.secret.len() == SECRET_BYTES && invitation.invited.is_some() {
+            Ok(invitation)
+        } else {
+            Err(InvalidToken::Damaged)
         }
     }
 

@@ -394,9 +394,10 @@ impl FailedCallTries {
             let mut ends = self.failures.iter();
             ends.any(|end| end.server.is(voter) && end.obstacle == Obstacle::Unreachable)
         };
-        match 2 * voters.iter().filter(gone).count() >= voters.len() {
-            true => Obstacle::NoMajority,
-            false => Obstacle::NoLeader,
+        if 2 * voters.iter().filter(gone).count() >= voters.len() {
+            Obstacle::NoMajority
+        } else {
+            Obstacle::NoLeader
         }
     }
 

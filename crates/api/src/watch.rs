@@ -51,9 +51,10 @@ pub(crate) async fn watch_elections(finder: Arc<LeaderFinder>, timeout: Duration
                 }
                 tracing::debug!(%server.endpoint, "watching the cluster");
                 backoff = RetryBackoff::default();
-                let patience = match moving && finder.is_leader_of_several(&server) {
-                    true => LEAVE_LEADER_AGAIN_AFTER,
-                    false => LEAVE_LEADER_AFTER,
+                let patience = if moving && finder.is_leader_of_several(&server) {
+                    LEAVE_LEADER_AGAIN_AFTER
+                } else {
+                    LEAVE_LEADER_AFTER
                 };
                 let left = follow_views(&finder, &server, views, patience).await;
                 moving = matches!(left, LeaderWatchEndReason::Moving);

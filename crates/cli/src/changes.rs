@@ -368,9 +368,12 @@ pub(crate) fn what(change: &Change) -> String {
 /// characters are escaped, so the texts are safe on a terminal.
 fn details(change: &Change) -> Vec<String> {
     let of_settings = kind(&change.name) == "settings";
-    let attributes = change.attributes.iter().map(|it| match of_settings {
-        true => values(&in_its_unit(it)),
-        false => values(it),
+    let attributes = change.attributes.iter().map(|it| {
+        if of_settings {
+            values(&in_its_unit(it))
+        } else {
+            values(it)
+        }
     });
     let mut details: Vec<String> = attributes.collect();
     match change.password() {
@@ -411,9 +414,10 @@ fn details(change: &Change) -> Vec<String> {
 
 /// Describes a token or a second factor that a change has created or revoked.
 pub(crate) fn token_detail(token: &TokenChange) -> String {
-    let (done, factor_done) = match token.created {
-        true => ("created", "added"),
-        false => ("revoked", "removed"),
+    let (done, factor_done) = if token.created {
+        ("created", "added")
+    } else {
+        ("revoked", "removed")
     };
     let name = with_remark(&token.id, &token.label);
     match token.purpose.as_str() {

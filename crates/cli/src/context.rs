@@ -67,9 +67,10 @@ impl Context {
             .unwrap_or_default();
         let cache_dir = cluster_cache::cache_dir(&|name| env::var_os(name));
         let kept = ClientClusterCacheFile::load(cache_dir, &settings.servers, &ca);
-        let servers = match settings.any_server {
-            true => settings.servers.clone(),
-            false => kept.merged_with(&settings.servers),
+        let servers = if settings.any_server {
+            settings.servers.clone()
+        } else {
+            kept.merged_with(&settings.servers)
         };
         let mut config = ClientConfig::new(servers).with_tls(tls);
         config.any_server = settings.any_server;
@@ -97,9 +98,10 @@ impl Context {
     /// Returns the API client with which a command makes changes. With `--dry-run`, this client
     /// only validates them.
     pub(crate) fn client(&self, dry_run: bool) -> Client {
-        match dry_run {
-            true => self.client.dry_run(),
-            false => self.client.clone(),
+        if dry_run {
+            self.client.dry_run()
+        } else {
+            self.client.clone()
         }
     }
 
@@ -167,9 +169,10 @@ fn tell_delay(out: CliOutputWriter, deadline: Duration) -> OnDelay {
                 Obstacle::Busy => "The servers are overloaded",
                 Obstacle::Behind => "The servers are catching up",
             };
-            let assurance = match unavailable.outcome_unknown {
-                true => "; no change is made twice",
-                false => "",
+            let assurance = if unavailable.outcome_unknown {
+                "; no change is made twice"
+            } else {
+                ""
             };
             out.note(&format!(
                 "{cause}. Retrying for up to {seconds:.0} s{assurance}."

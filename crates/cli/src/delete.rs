@@ -59,9 +59,10 @@ pub(crate) async fn run(args: DeleteAccountArgs, context: &Context) -> CommandRe
 
 /// Prints that an account or a group was deleted, or would be deleted.
 pub(crate) fn deleted(name: &str, dry_run: bool, context: &Context) -> CommandResult {
-    let (key, done) = match dry_run {
-        true => ("would_delete", "would delete"),
-        false => ("deleted", "deleted"),
+    let (key, done) = if dry_run {
+        ("would_delete", "would delete")
+    } else {
+        ("deleted", "deleted")
     };
     context.report(key, name, format!("{done} {}", escape(name)))
 }

@@ -81,10 +81,13 @@ pub(crate) async fn restore(args: RestoreArgs, context: &Context) -> CommandResu
         client.restore(of, None).await
     })
     .await
-    .map_err(|error| match Path::new(&args.of).is_file() {
-        true => CommandFailure::from(error)
-            .hint("--server-config FILE, to restore this file as a backup"),
-        false => error.into(),
+    .map_err(|error| {
+        if Path::new(&args.of).is_file() {
+            CommandFailure::from(error)
+                .hint("--server-config FILE, to restore this file as a backup")
+        } else {
+            error.into()
+        }
     })?;
     match restored.object {
         Some(restore_response::Object::Account(account)) => {

@@ -110,9 +110,10 @@ pub(crate) async fn disable(args: DisableArgs, context: &Context) -> CommandResu
     ))?;
     for app in &apps {
         let client_id = escape(&app.client_id);
-        context.out.line(match app.told {
-            true => format!("  {client_id}: is told that the session has ended"),
-            false => format!("  {client_id}: is not told, and may keep its own session"),
+        context.out.line(if app.told {
+            format!("  {client_id}: is told that the session has ended")
+        } else {
+            format!("  {client_id}: is not told, and may keep its own session")
         })?;
     }
     if !apps.is_empty() {

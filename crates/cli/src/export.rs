@@ -74,9 +74,12 @@ pub(crate) struct ExportAccountsArgs {
 impl ExportFileCliOptions {
     /// Formats the values of an account or group as a line of CSV.
     pub(crate) fn csv_record(&self, values: &[impl AsRef<str>]) -> Vec<u8> {
-        let cells = values.iter().map(|value| match self.for_spreadsheet {
-            true => with_text_mark(value.as_ref()),
-            false => value.as_ref().to_owned(),
+        let cells = values.iter().map(|value| {
+            if self.for_spreadsheet {
+                with_text_mark(value.as_ref())
+            } else {
+                value.as_ref().to_owned()
+            }
         });
         csv_line(&cells.collect::<Vec<_>>())
     }

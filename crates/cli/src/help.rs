@@ -64,9 +64,12 @@ fn with_paragraphs(command: Command) -> Command {
     let Some(help) = help else {
         return command;
     };
-    let parts = help.split("\n\n").map(|part| match part.contains("\n ") {
-        true => part.to_owned(),
-        false => part.replace('\n', " "),
+    let parts = help.split("\n\n").map(|part| {
+        if part.contains("\n ") {
+            part.to_owned()
+        } else {
+            part.replace('\n', " ")
+        }
     });
     command.after_help(parts.collect::<Vec<_>>().join("\n\n"))
 }

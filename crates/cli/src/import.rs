@@ -402,9 +402,10 @@ async fn process(
                 line: error.line,
                 bytes: 0,
             };
-            let cause = match error.is_truncated {
-                true => Cause::TruncatedFile,
-                false => Cause::Io,
+            let cause = if error.is_truncated {
+                Cause::TruncatedFile
+            } else {
+                Cause::Io
             };
             let failure = CommandFailure::partly_done(cause, error.to_string());
             return (position, ImportLineOutcome::Stopped(failure));

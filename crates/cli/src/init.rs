@@ -96,13 +96,14 @@ impl InitClusterArgs {
     }
 
     fn hosts(&self) -> Vec<String> {
-        match self.hosts.is_empty() {
-            true => vec![
+        if self.hosts.is_empty() {
+            vec![
                 own_address::find()
                     .unwrap_or(Ipv4Addr::LOCALHOST)
                     .to_string(),
-            ],
-            false => self.hosts.clone(),
+            ]
+        } else {
+            self.hosts.clone()
         }
     }
 }

@@ -106,9 +106,10 @@ impl LocalServerInstallation {
             place.refuse_taken_ports()?;
         }
         let is_of_system = place.dir == Path::new(SYSTEM_DIR);
-        let user = match is_of_system && rustix::process::geteuid().is_root() {
-            true => user::find_or_create(&place.data_dir)?,
-            false => None,
+        let user = if is_of_system && rustix::process::geteuid().is_root() {
+            user::find_or_create(&place.data_dir)?
+        } else {
+            None
         };
         let made = Self {
             place,
@@ -159,10 +160,11 @@ impl LocalServerInstallation {
             .and_then(|()| fs::set_permissions(dir, fs::Permissions::from_mode(mode)));
         made.map_err(|error| {
             let why = format!("cannot create {}: {error}", dir.display());
-            match error.kind() == ErrorKind::PermissionDenied {
-                true => CommandFailure::usage(why)
-                    .hint("run the same command as root, or use --dir and --data-dir with directories of your own"),
-                false => CommandFailure::io(why),
+            if error.kind() == ErrorKind::PermissionDenied {
+                CommandFailure::usage(why)
+                    .hint("run the same command as root, or use --dir and --data-dir with directories of your own")
+            } else {
+                CommandFailure::io(why)
             }
         })
     }
@@ -208,9 +210,12 @@ impl LocalServerInstallation {
 
     /// Name and addresses of the installed server, if clients and other servers reach this machine at `host`.
     pub(crate) fn server(&self, host: &str) -> NamedServer {
-        let at = |port| match host.contains(':') {
-            true => format!("[{host}]:{port}"),
-            false => format!("{host}:{port}"),
+        let at = |port| {
+            if host.contains(':') {
+                format!("[{host}]:{port}")
+            } else {
+                format!("{host}:{port}")
+            }
         };
         NamedServer {
             name: self.name.clone(),

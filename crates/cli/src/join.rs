@@ -131,9 +131,10 @@ async fn join_as_server(
     args: &JoinClusterArgs,
     out: CliOutputWriter,
 ) -> Result<(), CommandFailure> {
-    let hosts = match args.hosts.is_empty() {
-        true => vec![guest.own_address()?],
-        false => args.hosts.clone(),
+    let hosts = if args.hosts.is_empty() {
+        vec![guest.own_address()?]
+    } else {
+        args.hosts.clone()
     };
     certs::check_applicant(&NewCertificateSubject::Server {
         name,
@@ -148,9 +149,10 @@ async fn join_as_server(
         .or_failure(CommandFailure::usage, "cannot join as this server")?;
     // An earlier run of `quorid join` may have been interrupted when the server was already a member of the cluster.
     // Then only the final output of that run is missing.
-    let started = match installed.runs() && is_ready(&installed.config()).await {
-        true => Some(LaunchMethod::Before),
-        false => become_member(guest, &installed, &server, hosts, args.place.no_start, out).await?,
+    let started = if installed.runs() && is_ready(&installed.config()).await {
+        Some(LaunchMethod::Before)
+    } else {
+        become_member(guest, &installed, &server, hosts, args.place.no_start, out).await?
     };
     installed.finish()?;
     let file = installed.config();
@@ -246,12 +248,13 @@ async fn join_as_operator(
     // All files of the new operator are written, so it does not matter if this message to the inviting machine is lost.
     let _ = guest.ask(&settled).await;
     let config = place.dir.join("client.toml");
-    match out.is_json() {
-        true => out.json(&json!({ "operator": name, "config": config })),
-        false => out.line(format!(
+    if out.is_json() {
+        out.json(&json!({ "operator": name, "config": config }))
+    } else {
+        out.line(format!(
             "you are operator {name}, by {}; try: quorid cluster status",
             escape(&config.display().to_string())
-        )),
+        ))
     }
 }
 

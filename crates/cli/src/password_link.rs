@@ -37,11 +37,12 @@ pub(crate) struct PasswordLinkArgs {
 /// link that a server would refuse.
 fn within_a_week(text: &str) -> Result<Duration, String> {
     let span = lifetime(text)?;
-    match span <= WEEK {
-        true => Ok(span),
-        false => Err(format!(
+    if span <= WEEK {
+        Ok(span)
+    } else {
+        Err(format!(
             "`{text}` is more than a week; make another link when it is needed"
-        )),
+        ))
     }
 }
 

@@ -22,9 +22,10 @@ On SIGTERM the server shuts down gracefully: a leader first transfers its leader
 /// the usual configuration file.
 pub(crate) fn refused(error: &ServerConfigError, has_file: bool) -> CommandFailure {
     let failure = CommandFailure::from(error.clone());
-    match !has_file && matches!(error, ServerConfigError::Missing { .. }) {
-        true => failure.hint(hints::SERVER_CONFIG),
-        false => failure,
+    if !has_file && matches!(error, ServerConfigError::Missing { .. }) {
+        failure.hint(hints::SERVER_CONFIG)
+    } else {
+        failure
     }
 }
 

@@ -151,9 +151,10 @@ fn commands(cli: &Command, before: &[String], wrong: &[String]) -> Vec<String> {
     let is_meant = |of, known: &str| of == above && known.split(' ').any(|it| it == word);
     let meant = rows().filter(|(of, known, _)| is_meant(*of, known));
     let meant: Vec<_> = meant.map(|it| it.2.replace("{}", name)).collect();
-    match meant.is_empty() {
-        true => elsewhere(cli, word),
-        false => meant,
+    if meant.is_empty() {
+        elsewhere(cli, word)
+    } else {
+        meant
     }
 }
 

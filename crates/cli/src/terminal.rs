@@ -196,9 +196,10 @@ pub(crate) async fn ask_interruptibly(question: String) -> CommandResult<bool> {
 
 /// Fails with the message `refusal` unless the user has confirmed a change.
 pub(crate) fn require_confirmation(is_confirmed: bool, refusal: &str) -> CommandResult {
-    match is_confirmed {
-        true => Ok(()),
-        false => Err(CommandFailure::usage(refusal).hint("--yes, to confirm without a prompt")),
+    if is_confirmed {
+        Ok(())
+    } else {
+        Err(CommandFailure::usage(refusal).hint("--yes, to confirm without a prompt"))
     }
 }
 

@@ -226,9 +226,10 @@ fn set_clock<V: StateView>(
 ) -> Result<(Time, Vec<StateChangeEvent>), V::Error> {
     let clock = view.clock()?;
     let behind = clock.0.saturating_sub(time.0);
-    let now = match behind > retention.behind_max_ms {
-        true => time,
-        false => clock.max(time),
+    let now = if behind > retention.behind_max_ms {
+        time
+    } else {
+        clock.max(time)
     };
     let set = (now != clock).then_some(StateChangeEvent::ClockSet { now });
     Ok((now, set.into_iter().collect()))

@@ -83,9 +83,10 @@ pub(crate) fn tombstone<V: StateView>(
     stamp: &ChangeMetadata,
     object: &DirectoryObject,
 ) -> Result<Option<Tombstone>, V::Error> {
-    let kept_ms = match view.level()? < FeatureLevel::TOMBSTONES {
-        true => 0,
-        false => view.setting(DirectorySetting::Tombstones)?,
+    let kept_ms = if view.level()? < FeatureLevel::TOMBSTONES {
+        0
+    } else {
+        view.setting(DirectorySetting::Tombstones)?
     };
     if kept_ms == 0 {
         return Ok(None);
@@ -266,9 +267,10 @@ fn restore_memberships<V: StateView>(
     let (mut events, mut groups) = (Vec::new(), Vec::new());
     let (mut back, mut joining) = (Vec::new(), AddedGroupMemberships::default());
     for membership in view.former_memberships(gone)? {
-        let other = match membership.group == *gone {
-            true => membership.member,
-            false => membership.group,
+        let other = if membership.group == *gone {
+            membership.member
+        } else {
+            membership.group
         };
         events.push(StateChangeEvent::FormerMembershipRemoved {
             gone: *gone,
@@ -286,9 +288,10 @@ fn restore_memberships<V: StateView>(
                 events.push(StateChangeEvent::ObjectStored(other));
             }
         } else if view.tombstone(&other)?.is_some() {
-            let suspended = match membership.group == other {
-                true => rejoin_large_group(view, membership, retention.ended_memberships_max)?,
-                false => None,
+            let suspended = if membership.group == other {
+                rejoin_large_group(view, membership, retention.ended_memberships_max)?
+            } else {
+                None
             };
             events.extend(suspended.unwrap_or_else(|| {
                 vec![StateChangeEvent::FormerMembershipStored {

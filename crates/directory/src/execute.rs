@@ -121,9 +121,12 @@ impl<V: StateView> OperationExecution<'_, V> {
     /// Checks the client's rights and computes what the operation changes. The state itself stays unchanged.
     pub(crate) fn execute(self, operation: &Operation) -> RuleResult<V> {
         let view = self.view;
-        let may = |action: Action<'_>| match is_planted(PlantedBug::RightOutlives) {
-            true => Ok(()),
-            false => self.check_rights(action),
+        let may = |action: Action<'_>| {
+            if is_planted(PlantedBug::RightOutlives) {
+                Ok(())
+            } else {
+                self.check_rights(action)
+            }
         };
         match operation {
             Operation::Create {
@@ -674,9 +677,10 @@ pub(crate) fn unique_value_events<V: StateView>(
             continue;
         }
         let renamed = before.is_some() && key.attribute == LOGIN_NAME;
-        let held = match renamed && is_planted(PlantedBug::RenameSkipsUniqueness) {
-            true => Ownership::Nobody,
-            false => find_owner(view, now, after, &key)?,
+        let held = if renamed && is_planted(PlantedBug::RenameSkipsUniqueness) {
+            Ownership::Nobody
+        } else {
+            find_owner(view, now, after, &key)?
         };
         if matches!(held, Ownership::Same) {
             let back = end_own_reservation(view, after, &key)?;

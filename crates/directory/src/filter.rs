@@ -281,9 +281,10 @@ impl SearchFilter {
             } => {
                 let row = objects.schema().by_number(attribute);
                 let refers = row.is_some_and(|row| row.syntax == AttributeSyntax::Reference);
-                let id = match refers {
-                    true => referenced_account(objects, &value)?,
-                    false => None,
+                let id = if refers {
+                    referenced_account(objects, &value)?
+                } else {
+                    None
                 };
                 match id {
                     Some(id) => Self::equal(attribute, id),
@@ -443,9 +444,10 @@ fn groups<O: ObjectView>(
     member: &ObjectId,
     at_any_depth: bool,
 ) -> Result<Vec<ObjectId>, O::Error> {
-    match at_any_depth {
-        true => all_groups_of(member, |id| objects.groups_of(id)),
-        false => objects.groups_of(member),
+    if at_any_depth {
+        all_groups_of(member, |id| objects.groups_of(id))
+    } else {
+        objects.groups_of(member)
     }
 }
 

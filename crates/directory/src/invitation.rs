@@ -32,11 +32,12 @@ pub fn is_unused_invitation<V: StateView>(
         return Ok(false);
     };
     let tokens = view.tokens_of(&account.id)?;
-    let has_ended = match tokens.is_empty() {
-        true => account.changed.time.after(LINK_CREATED_WITHIN_MS) <= now,
-        false => tokens
+    let has_ended = if tokens.is_empty() {
+        account.changed.time.after(LINK_CREATED_WITHIN_MS) <= now
+    } else {
+        tokens
             .iter()
-            .all(|it| it.purpose == TokenPurpose::PasswordLink && it.is_expired(now)),
+            .all(|it| it.purpose == TokenPurpose::PasswordLink && it.is_expired(now))
     };
     Ok(has_ended
         && view.level()? >= FeatureLevel::UNUSED_INVITATIONS
@@ -60,9 +61,10 @@ impl<V: StateView> OperationExecution<'_, V> {
     /// Deletes the account of an unused invitation. Changes nothing if the account was used meanwhile.
     pub(crate) fn delete_unused_invitation(self, account: ObjectId) -> RuleResult<V> {
         let account = find(self.view, &ObjectSelector::AccountId(account))?;
-        match is_unused_invitation(self.view, &account, self.stamp.time)? {
-            true => self.delete(account),
-            false => Ok(self.directory_result(None, Vec::new())),
+        if is_unused_invitation(self.view, &account, self.stamp.time)? {
+            self.delete(account)
+        } else {
+            Ok(self.directory_result(None, Vec::new()))
         }
     }
 }

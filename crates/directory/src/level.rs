@@ -338,9 +338,10 @@ fn of_principal(principal: &Principal) -> FeatureLevel {
 /// The feature level that a change of group members needs. `with_group` is true if the same command
 /// also creates the group or changes its other properties.
 fn of_members(with_group: bool) -> FeatureLevel {
-    match with_group {
-        true => FeatureLevel::MEMBERS_WITH_GROUP,
-        false => FeatureLevel::BASE,
+    if with_group {
+        FeatureLevel::MEMBERS_WITH_GROUP
+    } else {
+        FeatureLevel::BASE
     }
 }
 
@@ -357,9 +358,10 @@ fn of_hash(hash: &StoredHash) -> FeatureLevel {
         return FeatureLevel::IMPORTS;
     }
     let mut prefixes = FURTHER_HASH_PREFIXES.iter();
-    match prefixes.any(|prefix| hash.as_str().starts_with(prefix)) {
-        true => FeatureLevel::FURTHER_HASHES,
-        false => FeatureLevel::BASE,
+    if prefixes.any(|prefix| hash.as_str().starts_with(prefix)) {
+        FeatureLevel::FURTHER_HASHES
+    } else {
+        FeatureLevel::BASE
     }
 }
 
@@ -388,9 +390,10 @@ fn of_name(edit: &AttributeEdit) -> FeatureLevel {
     } else {
         &[',', ':', '/']
     };
-    match is_name && values.iter().any(|it| it.to_string().contains(reserved)) {
-        true => FeatureLevel::FURTHER_NAMES,
-        false => FeatureLevel::BASE,
+    if is_name && values.iter().any(|it| it.to_string().contains(reserved)) {
+        FeatureLevel::FURTHER_NAMES
+    } else {
+        FeatureLevel::BASE
     }
 }
 

@@ -194,12 +194,11 @@ pub(crate) fn change_members<V: StateView>(
             member: membership.member,
             added,
         });
-        changed.events.push(match added {
-            true => {
-                check.check_member(&membership)?;
-                StateChangeEvent::MemberAdded(membership)
-            }
-            false => StateChangeEvent::MemberRemoved(membership),
+        changed.events.push(if added {
+            check.check_member(&membership)?;
+            StateChangeEvent::MemberAdded(membership)
+        } else {
+            StateChangeEvent::MemberRemoved(membership)
         });
     }
     Ok(changed)
@@ -260,9 +259,10 @@ pub(crate) fn check_nested_groups<V: StateView>(
     }
     let nested = view.members(&gone.id, ObjectKind::Group, groups_max + 1)?;
     let limit = DirectoryLimit::SubgroupsOfDeleted;
-    match nested.len() > groups_max {
-        true => reject(Rejection::LimitExceeded { limit }),
-        false => Ok(()),
+    if nested.len() > groups_max {
+        reject(Rejection::LimitExceeded { limit })
+    } else {
+        Ok(())
     }
 }
 
@@ -297,9 +297,10 @@ pub(crate) fn end_memberships<V: StateView>(
     if gone.kind.is_account() {
         memberships.extend(suspended_memberships(view, gone)?);
     } else {
-        let kinds = match keeps_accounts {
-            true => ObjectKind::GROUPS,
-            false => ObjectKind::ALL,
+        let kinds = if keeps_accounts {
+            ObjectKind::GROUPS
+        } else {
+            ObjectKind::ALL
         };
         for &kind in kinds {
             let members = view.members(&gone.id, kind, usize::MAX)?;
@@ -523,9 +524,10 @@ impl<'v, V: StateView> NewGroupMemberValidator<'v, V> {
 }
 
 pub(crate) fn check_limit<E>(limit: DirectoryLimit, count: usize) -> Result<(), ExecutionError<E>> {
-    match count <= limit.max() {
-        true => Ok(()),
-        false => reject(Rejection::LimitExceeded { limit }),
+    if count <= limit.max() {
+        Ok(())
+    } else {
+        reject(Rejection::LimitExceeded { limit })
     }
 }
 

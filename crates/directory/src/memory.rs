@@ -406,9 +406,10 @@ impl MemoryState {
                 member,
             };
             if phase == StagedChangePhase::Committed && is_wanted(&membership) {
-                match staged.added {
-                    true => current.insert(membership),
-                    false => current.remove(&membership),
+                if staged.added {
+                    current.insert(membership)
+                } else {
+                    current.remove(&membership)
                 };
             }
         }

@@ -478,9 +478,10 @@ impl DirectoryObject {
         }
         check_claims(schema, edit)?;
         let fits = |value| attribute.syntax.accepts(value);
-        match edit.action.values().iter().all(fits) {
-            true => Ok(attribute),
-            false => Err(SchemaViolation::Value),
+        if edit.action.values().iter().all(fits) {
+            Ok(attribute)
+        } else {
+            Err(SchemaViolation::Value)
         }
     }
 }

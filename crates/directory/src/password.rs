@@ -60,18 +60,20 @@ impl ClearTextPassword {
     pub fn check_without_login_name(&self, login_name: &str) -> Result<(), WeakPasswordReason> {
         let (password, name) = (fold_case(&self.0), fold_case(login_name));
         let is_long = login_name.chars().count() >= CONTAINED_NAME_CHARS_MIN;
-        match password == name || is_long && password.contains(name.as_str()) {
-            true => Err(WeakPasswordReason::LoginName),
-            false => Ok(()),
+        if password == name || is_long && password.contains(name.as_str()) {
+            Err(WeakPasswordReason::LoginName)
+        } else {
+            Ok(())
         }
     }
 
     /// Refuses a new password that is the account's real name, in any case and with or without its spaces.
     pub fn check_not_real_name(&self, real_name: &str) -> Result<(), WeakPasswordReason> {
         let letters = |text: &str| Zeroizing::new(fold_case(text).replace(' ', ""));
-        match letters(&self.0) == letters(real_name) {
-            true => Err(WeakPasswordReason::RealName),
-            false => Ok(()),
+        if letters(&self.0) == letters(real_name) {
+            Err(WeakPasswordReason::RealName)
+        } else {
+            Ok(())
         }
     }
 
@@ -91,9 +93,10 @@ impl ClearTextPassword {
             || SEQUENCES.iter().any(|it| follows_sequence(&password, it))
             || is_common(word)
             || ["quorid", fold_case(login_name).as_str()].contains(&word) && !word.is_empty();
-        match is_predictable {
-            true => Err(WeakPasswordReason::Predictable),
-            false => Ok(()),
+        if is_predictable {
+            Err(WeakPasswordReason::Predictable)
+        } else {
+            Ok(())
         }
     }
 

@@ -21,9 +21,10 @@ pub(crate) fn begin_redaction<V: StateView>(
     object: ObjectId,
     newest: Revision,
 ) -> Result<Vec<StateChangeEvent>, V::Error> {
-    let bytes_max = match view.level()? < FeatureLevel::DEFERRED_REDACTION {
-        true => u64::MAX,
-        false => retention.redacted_bytes_max,
+    let bytes_max = if view.level()? < FeatureLevel::DEFERRED_REDACTION {
+        u64::MAX
+    } else {
+        retention.redacted_bytes_max
     };
     let mut events = Vec::new();
     let next = redact(view, object, newest, bytes_max, &mut events)?;

@@ -36,12 +36,12 @@ pub(crate) fn resolve<'e, V: StateView>(
             };
             let has = object.values(edit.attribute);
             let values = values.iter().map(|value| {
-                let found = match has.contains(value) {
-                    true => Some(value.clone()),
-                    false if row.syntax == AttributeSyntax::GroupReference => {
-                        referenced_group(view, value)?
-                    }
-                    false => referenced_account(view, value)?,
+                let found = if has.contains(value) {
+                    Some(value.clone())
+                } else if row.syntax == AttributeSyntax::GroupReference {
+                    referenced_group(view, value)?
+                } else {
+                    referenced_account(view, value)?
                 };
                 match found {
                     Some(id) => Ok(id),

@@ -226,9 +226,10 @@ fn few_groups_of<O: ObjectView>(
             .groups_of(id)
             .map_err(GroupRoleLookupError::Unreadable)?;
         looked_at += groups.len();
-        match looked_at <= DirectoryLimit::GroupsOfOne.max() {
-            true => Ok(groups),
-            false => Err(GroupRoleLookupError::Many),
+        if looked_at <= DirectoryLimit::GroupsOfOne.max() {
+            Ok(groups)
+        } else {
+            Err(GroupRoleLookupError::Many)
         }
     })
 }
@@ -366,9 +367,10 @@ fn check_roles<O: ObjectView>(
                         && target.kind == ObjectKind::Person
                         && !target.values(MAIL).is_empty() =>
                 {
-                    match is_privileged(objects, &target.id)? {
-                        true => Err(role_needed(Role::Operator)),
-                        false => Ok(()),
+                    if is_privileged(objects, &target.id)? {
+                        Err(role_needed(Role::Operator))
+                    } else {
+                        Ok(())
                     }
                 }
                 // Creating a password reset link needs the same right as setting the password.
@@ -412,9 +414,10 @@ fn check_roles<O: ObjectView>(
             let Ok(level) = asking.level_of(gone, || Ok::<_, Infallible>(privileged));
             match level {
                 ObjectAccessLevel::Nothing | ObjectAccessLevel::Password => Err(role_needed(
-                    match privileged && asking.may_learn_roles(objects)? {
-                        true => Role::Operator,
-                        false => Role::UserManager,
+                    if privileged && asking.may_learn_roles(objects)? {
+                        Role::Operator
+                    } else {
+                        Role::UserManager
                     },
                 )),
                 ObjectAccessLevel::Owner
@@ -503,9 +506,10 @@ impl ClientWithRoles {
 
     fn of_account<O: ObjectView>(objects: &O, account: ObjectId) -> Result<Self, O::Error> {
         let roles = roles_of(objects, &account)?;
-        Ok(match roles.contains(&Role::Operator) {
-            true => Self::Operator,
-            false => Self::Account(account, roles),
+        Ok(if roles.contains(&Role::Operator) {
+            Self::Operator
+        } else {
+            Self::Account(account, roles)
         })
     }
 
@@ -660,11 +664,12 @@ fn refused<O: ObjectView>(
         }));
     }
     Ok(
-        match asking.may_learn_roles(objects)?
+        if asking.may_learn_roles(objects)?
             && (is_for_operators(target) || is_privileged(objects, &target.id)?)
         {
-            true => role_needed(Role::Operator),
-            false => role_needed(role),
+            role_needed(Role::Operator)
+        } else {
+            role_needed(role)
         },
     )
 }

@@ -89,21 +89,22 @@ pub struct StagedChangeCommit {
 impl StagedChangeCommit {
     /// The creation or change of the group, without the staged members.
     pub fn operation(&self) -> Operation {
-        match self.creates_group {
-            true => Operation::Create {
+        if self.creates_group {
+            Operation::Create {
                 id: self.step.group,
                 kind: ObjectKind::Group,
                 edits: self.edits.clone(),
                 verifier: None,
                 members: self.subgroups.add.clone(),
-            },
-            false => Operation::Change {
+            }
+        } else {
+            Operation::Change {
                 target: ObjectSelector::GroupId(self.step.group),
                 expected_version: self.expected_version,
                 edits: self.edits.clone(),
                 verifier: HashChange::Keep,
                 members: Some(self.subgroups.clone()),
-            },
+            }
         }
     }
 }
@@ -247,9 +248,10 @@ impl<V: StateView> OperationExecution<'_, V> {
                 });
             }
         }
-        removed.events.push(match are_left {
-            true => StateChangeEvent::StagedChangeStored(change.clone()),
-            false => StateChangeEvent::StagedChangeRemoved { change: change.id },
+        removed.events.push(if are_left {
+            StateChangeEvent::StagedChangeStored(change.clone())
+        } else {
+            StateChangeEvent::StagedChangeRemoved { change: change.id }
         });
         Ok((removed, are_left))
     }
@@ -284,9 +286,10 @@ fn check_open<E>(all: &[StagedChange], step: &StagedChangeStep) -> Result<(), Ex
         steps: step.earlier_steps,
     };
     let expected = (step.change, step.group, open);
-    match all.iter().any(|it| (it.id, it.group, it.phase) == expected) {
-        true => Ok(()),
-        false => reject(Rejection::StagingFailed { group: step.group }),
+    if all.iter().any(|it| (it.id, it.group, it.phase) == expected) {
+        Ok(())
+    } else {
+        reject(Rejection::StagingFailed { group: step.group })
     }
 }
 
@@ -312,9 +315,10 @@ fn remove_staged_member<V: StateView>(
     {
         return Ok(false);
     }
-    events.push(match member.added {
-        true => StateChangeEvent::MemberAdded(membership),
-        false => StateChangeEvent::MemberRemoved(membership),
+    events.push(if member.added {
+        StateChangeEvent::MemberAdded(membership)
+    } else {
+        StateChangeEvent::MemberRemoved(membership)
     });
     if !member.added
         && view

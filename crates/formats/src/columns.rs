@@ -376,18 +376,20 @@ impl<'s> ImportLineParser for ImportColumnRules<'s> {
     }
 
     fn values_in(field: AccountField<'s>, cell: &str) -> Vec<String> {
-        let cell = match matches!(field, AccountField::Attribute(_)) {
-            true => super::values::without_text_mark(cell.trim()),
-            false => cell,
+        let cell = if matches!(field, AccountField::Attribute(_)) {
+            super::values::without_text_mark(cell.trim())
+        } else {
+            cell
         };
-        let separators: &[char] = match field == AccountField::Groups {
-            true => &['\n', ';'],
-            false if field.is_single() => return vec![cell.to_owned()],
+        let separators: &[char] = if field == AccountField::Groups {
+            &['\n', ';']
+        } else if field.is_single() {
+            return vec![cell.to_owned()];
+        } else if ["mail", "phone"].contains(&field.name()) && !cell.contains(";ext=") {
             // People separate these by semicolons, which no valid value has.
-            false if ["mail", "phone"].contains(&field.name()) && !cell.contains(";ext=") => {
-                &['\n', ';']
-            }
-            false => &['\n'],
+            &['\n', ';']
+        } else {
+            &['\n']
         };
         split_cell(cell, separators)
     }

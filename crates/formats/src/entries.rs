@@ -290,9 +290,10 @@ impl<'s> LdifImportConverter<'s> {
         if said.has_class(&GROUPS) {
             return self.group(position, &said);
         }
-        let kind = match said.is_service() {
-            true => ObjectKind::Service,
-            false => ObjectKind::Person,
+        let kind = if said.is_service() {
+            ObjectKind::Service
+        } else {
+            ObjectKind::Person
         };
         if self.has_login_name(&said) {
             let account = self.read_account(position, &said, kind);

@@ -222,9 +222,10 @@ impl<'s> ImportLineParser for GroupFileColumns<'s> {
             !self.0.ignores(key) && (KEYS.contains(&key.as_str()) || !self.0.ignores_unknown(key))
         });
         // Errors in the text itself have a position.
-        match object.len() == keys {
-            true => serde_json::from_slice(text).map(Ok),
-            false => serde_json::from_value(object.into()).map(Ok),
+        if object.len() == keys {
+            serde_json::from_slice(text).map(Ok)
+        } else {
+            serde_json::from_value(object.into()).map(Ok)
         }
     }
 }
@@ -245,9 +246,10 @@ mod tests {
         );
         let columns = GroupFileColumns(rules?);
         let input = TextDecodingReader::open(text.as_bytes())?;
-        let reader = match text.starts_with(['{', '[']) {
-            true => GroupImportFileReader::open_json(input, columns),
-            false => GroupImportFileReader::open_csv(input, &columns),
+        let reader = if text.starts_with(['{', '[']) {
+            GroupImportFileReader::open_json(input, columns)
+        } else {
+            GroupImportFileReader::open_csv(input, &columns)
         };
         let lines = reader?.map(|line| line.map(|line| (line.number, line.content)));
         let lines: Result<_, ImportReadError> = lines.collect();

@@ -425,12 +425,13 @@ fn unreadable(error: CsvReadError, limit: ImportLineLengthLimit) -> ImportReadEr
     match error {
         CsvReadError::OpenQuote { line, too_long } => ImportReadError::truncated(
             line,
-            match too_long {
-                true => format!(
+            if too_long {
+                format!(
                     "a quote is opened here and not closed within {}",
                     limit.text
-                ),
-                false => "a quote is opened here and never closed: is the file cut off?".to_owned(),
+                )
+            } else {
+                "a quote is opened here and never closed: is the file cut off?".to_owned()
             },
         ),
         CsvReadError::Io { line, error } => ImportReadError::io(line, &error),

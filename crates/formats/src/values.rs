@@ -71,9 +71,10 @@ pub(super) fn usual(attribute: &SchemaAttribute, text: &str) -> String {
 /// Marks a cell as text, by an apostrophe, if a spreadsheet would take it for a formula. An import removes the mark.
 #[must_use]
 pub fn with_text_mark(cell: &str) -> String {
-    match cell.trim_start_matches('\'').starts_with(FORMULA) {
-        true => format!("'{cell}"),
-        false => cell.to_owned(),
+    if cell.trim_start_matches('\'').starts_with(FORMULA) {
+        format!("'{cell}")
+    } else {
+        cell.to_owned()
     }
 }
 

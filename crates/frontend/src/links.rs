@@ -14,10 +14,7 @@ impl Frontend {
     /// URL of the web console page that sets a new password with a one-time code. With `with_names`, the URL is for the
     /// owner of a new account, who also enters their name there.
     pub fn password_link(&self, code: &str, with_names: bool) -> String {
-        let path = match with_names {
-            true => WELCOME,
-            false => NEW_PASSWORD,
-        };
+        let path = if with_names { WELCOME } else { NEW_PASSWORD };
         // The link omits the default HTTPS port, as browsers do.
         let address = format!("{}/", self.console_address).replacen(":443/", "/", 1);
         format!("https://{address}console/{path}/{code}")

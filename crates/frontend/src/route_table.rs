@@ -59,10 +59,10 @@ fn matched<'a>(path: &str, steps: &[&'a str]) -> Option<&'a str> {
     let mut given = steps.iter();
     for wanted in path.split('/') {
         let step = given.next()?;
-        match wanted.starts_with('{') {
-            true => parameter = step,
-            false if wanted == *step => {}
-            false => return None,
+        if wanted.starts_with('{') {
+            parameter = step;
+        } else if wanted != *step {
+            return None;
         }
     }
     given.next().is_none().then_some(parameter)

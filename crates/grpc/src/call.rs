@@ -34,9 +34,10 @@ impl<'a> GrpcCall<'a> {
         mut names: impl Iterator<Item = &str>,
     ) -> Result<Schema, ServiceError> {
         let (schema, newest) = (self.service.schema(), ReadConsistency::Linearizable);
-        match names.all(|name| schema.name_holder(name).is_some()) {
-            true => Ok(schema),
-            false => self.service.fresh_schema(self.caller, newest).await,
+        if names.all(|name| schema.name_holder(name).is_some()) {
+            Ok(schema)
+        } else {
+            self.service.fresh_schema(self.caller, newest).await
         }
     }
 }

@@ -87,9 +87,10 @@ pub(super) async fn wrap(
             .headers_mut()
             .insert(REVISION_HEADER, HeaderValue::from(revision.0));
     }
-    match method.is_list() || method.is_stream() {
-        true => response,
-        false => response.map(|body| until_taken(body, permit)),
+    if method.is_list() || method.is_stream() {
+        response
+    } else {
+        response.map(|body| until_taken(body, permit))
     }
 }
 

@@ -100,12 +100,13 @@ fn given(
 ) -> Result<Vec<AttributeEdit>, RequestError> {
     let given = attributes.iter().map(|given| {
         let (attribute, values) = named_values(schema, &given.name, &given.values)?;
-        match values.is_empty() {
-            true => Err(without_values(&attribute.name)),
-            false => Ok(AttributeEdit {
+        if values.is_empty() {
+            Err(without_values(&attribute.name))
+        } else {
+            Ok(AttributeEdit {
                 attribute: attribute.number,
                 action: EditAction::Add(values),
-            }),
+            })
         }
     });
     given.collect()

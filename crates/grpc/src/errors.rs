@@ -212,10 +212,11 @@ pub(crate) fn to_status(error: ServiceError) -> Status {
             info(Code::NotFound, Reason::ChangeNotFound).with("revision", revision)
         }
         ServiceError::Password(PasswordHashingError::Fault(fault)) | ServiceError::Fault(fault) => {
-            match fault.is_final() {
+            if fault.is_final() {
                 // A fatal fault stops this server, so `UNAVAILABLE` tells the client to try another one.
-                true => info(Code::Unavailable, Reason::Fault),
-                false => info(Code::Internal, Reason::Fault),
+                info(Code::Unavailable, Reason::Fault)
+            } else {
+                info(Code::Internal, Reason::Fault)
             }
         }
     };

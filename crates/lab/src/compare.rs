@@ -151,9 +151,10 @@ pub async fn run(
     connections.open().await?;
     let sessions = connections.sessions(options.clients);
     let set_up = ComparisonBenchmarkData::make(options, &sessions, &progress).await?;
-    let measuring = match options.pair == ComparisonKind::Groups {
-        true => sessions.get(..1).unwrap_or_default(),
-        false => &sessions,
+    let measuring = if options.pair == ComparisonKind::Groups {
+        sessions.get(..1).unwrap_or_default()
+    } else {
+        &sessions
     };
     let mut sides = [LoadTestResult::new()?, LoadTestResult::new()?];
     let mut ratios = Vec::new();

@@ -87,9 +87,10 @@ impl LdapMessageStream {
 
     /// Sets whether the connection accepts long LDAP messages. Only authenticated clients may send them.
     pub(super) fn allow_long_messages(&mut self, may_be_long: bool) {
-        self.io.codec_mut().bytes_max = match may_be_long {
-            true => LONG_BYTES_MAX,
-            false => SHORT_BYTES_MAX,
+        self.io.codec_mut().bytes_max = if may_be_long {
+            LONG_BYTES_MAX
+        } else {
+            SHORT_BYTES_MAX
         };
     }
 

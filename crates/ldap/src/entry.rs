@@ -97,9 +97,10 @@ impl AttributeSelection {
 
     /// Whether the client selected an attribute, by its name or with all user or all operational attributes.
     pub(super) fn has(&self, name: &str, operational: bool) -> bool {
-        let in_general = match operational {
-            true => self.operational,
-            false => self.all,
+        let in_general = if operational {
+            self.operational
+        } else {
+            self.all
         };
         in_general || self.names.iter().any(|it| it.eq_ignore_ascii_case(name))
     }
@@ -177,15 +178,16 @@ impl<'a> LdapEntryBuilder<'a> {
         few: Option<&[NamedMember]>,
     ) -> Result<(), ServiceError> {
         let Some(few) = few else {
-            match self.wanted.only_types {
-                true => self.entry.attributes.push(LdapPartialAttribute {
+            if self.wanted.only_types {
+                self.entry.attributes.push(LdapPartialAttribute {
                     atype: name.to_owned(),
                     vals: Vec::new(),
-                }),
-                false => self.lists.push(MemberList {
+                })
+            } else {
+                self.lists.push(MemberList {
                     name,
                     members: members.clone(),
-                }),
+                })
             }
             return Ok(());
         };
@@ -322,9 +324,10 @@ fn add_stored_attributes(
                 let values = values.collect::<Result<Vec<_>, _>>()?;
                 Ok(values.into_iter().flatten().collect())
             };
-            match row.is_read_only() {
-                true => filling.operational(&name, shown)?,
-                false => filling.user(&name, shown)?,
+            if row.is_read_only() {
+                filling.operational(&name, shown)?
+            } else {
+                filling.user(&name, shown)?
             }
         }
     }

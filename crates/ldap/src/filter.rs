@@ -264,9 +264,10 @@ impl LdapFilterConverter<'_> {
                 _ => match_none(),
             },
             ("nsaccountlock" | "logindisabled", Comparison::Equal) => {
-                match value.eq_ignore_ascii_case("TRUE") {
-                    true => self.login_refused(),
-                    false => match_none(),
+                if value.eq_ignore_ascii_case("TRUE") {
+                    self.login_refused()
+                } else {
+                    match_none()
                 }
             }
             ("member" | "uniquemember", Comparison::Equal) => self.has_member(value, false)?,

@@ -203,9 +203,10 @@ impl<'a> LdapMembersDraft<'a> {
         // Earlier changes of this request are replaced too. `memberUid` says nothing about groups.
         self.direct
             .retain(|member, _| by_name && member.kind() == ObjectKind::Group);
-        let mut stored = match by_name {
-            true => self.reading.accounts_in(&self.group)?,
-            false => self.reading.members(&self.group),
+        let mut stored = if by_name {
+            self.reading.accounts_in(&self.group)?
+        } else {
+            self.reading.members(&self.group)
         };
         while !stored.have_ended() {
             for (kind, name) in self.reading.next_members(&mut stored, AT_ONCE)? {

@@ -333,9 +333,10 @@ impl<'a> LdapEntryDraft<'a> {
         }
         let edits = values.into_iter().map(|(attribute, values)| AttributeEdit {
             attribute,
-            action: match values.is_empty() {
-                true => EditAction::Clear,
-                false => EditAction::Replace(values),
+            action: if values.is_empty() {
+                EditAction::Clear
+            } else {
+                EditAction::Replace(values)
             },
         });
         let is_new = self.before.is_none();

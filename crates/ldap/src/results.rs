@@ -116,9 +116,10 @@ impl From<ServiceError> for LdapError {
             }
         };
         // The error text for a missing login recommends a client certificate, which few LDAP programs support.
-        let message = match matches!(error, ServiceError::Denied(AccessDenied::LoginNeeded)) {
-            true => "this directory is closed: bind as an account first".to_owned(),
-            false => error.to_string(),
+        let message = if matches!(error, ServiceError::Denied(AccessDenied::LoginNeeded)) {
+            "this directory is closed: bind as an account first".to_owned()
+        } else {
+            error.to_string()
         };
         Self {
             policy: policy(&error),

@@ -104,16 +104,18 @@ pub(super) fn entry_matches(entry: &LdapSearchResultEntry, filter: &LdapFilter) 
     match filter {
         LdapFilter::And(filters) => {
             let said: Vec<_> = filters.iter().map(|it| entry_matches(entry, it)).collect();
-            match said.contains(&Some(false)) {
-                true => Some(false),
-                false => said.into_iter().collect::<Option<Vec<_>>>().map(|_| true),
+            if said.contains(&Some(false)) {
+                Some(false)
+            } else {
+                said.into_iter().collect::<Option<Vec<_>>>().map(|_| true)
             }
         }
         LdapFilter::Or(filters) => {
             let said: Vec<_> = filters.iter().map(|it| entry_matches(entry, it)).collect();
-            match said.contains(&Some(true)) {
-                true => Some(true),
-                false => said.into_iter().collect::<Option<Vec<_>>>().map(|_| false),
+            if said.contains(&Some(true)) {
+                Some(true)
+            } else {
+                said.into_iter().collect::<Option<Vec<_>>>().map(|_| false)
             }
         }
         LdapFilter::Not(filter) => entry_matches(entry, filter).map(|fits| !fits),

@@ -176,9 +176,10 @@ impl LdapServerSession {
             let why = "the entry does not have this attribute";
             return Err(LdapError::new(LdapResultCode::NoSuchAttribute, why).into());
         };
-        let code = match has_it {
-            true => LdapResultCode::CompareTrue,
-            false => LdapResultCode::CompareFalse,
+        let code = if has_it {
+            LdapResultCode::CompareTrue
+        } else {
+            LdapResultCode::CompareFalse
         };
         Ok(LdapResult { code, ..success() })
     }
@@ -413,9 +414,10 @@ pub(super) async fn assert(
     place: &DnTarget,
     condition: LdapFilter,
 ) -> Result<(), LdapError> {
-    match target_matches(reading, tree, place, condition).await? {
-        true => Ok(()),
-        false => Err(assertion_failed()),
+    if target_matches(reading, tree, place, condition).await? {
+        Ok(())
+    } else {
+        Err(assertion_failed())
     }
 }
 

@@ -83,9 +83,10 @@ impl LdapSearchResponder<'_> {
             None => Vec::new(),
         };
         // An entry that is sent in pieces has no controls.
-        let found = match controls.is_empty() {
-            true => entry_to_stream(&self.reading, self.tree, object, &self.wanted)?,
-            false => entry(&self.reading, self.tree, object, &self.wanted)?,
+        let found = if controls.is_empty() {
+            entry_to_stream(&self.reading, self.tree, object, &self.wanted)?
+        } else {
+            entry(&self.reading, self.tree, object, &self.wanted)?
         };
         if !found.lists.is_empty() {
             return self.send_in_pieces(found).await;

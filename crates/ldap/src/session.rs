@@ -134,9 +134,10 @@ pub(super) async fn serve(
             }
         };
         // The server finishes each LDAP request before it reads the next one, so an `Abandon` request has no effect.
-        let left = match matches!(request.op, LdapOp::AbandonRequest(_)) {
-            true => may_abandon.checked_sub(1),
-            false => Some(may_abandon + 1),
+        let left = if matches!(request.op, LdapOp::AbandonRequest(_)) {
+            may_abandon.checked_sub(1)
+        } else {
+            Some(may_abandon + 1)
         };
         let Some(left) = left else {
             session.remote.has_flooded();
@@ -216,9 +217,10 @@ impl LdapServerSession {
         request: LdapRequest,
     ) -> Result<LdapConnectionNextStep, Failure> {
         let Some((name, respond)) = describe_request(&request.op) else {
-            return Ok(match matches!(request.op, LdapOp::AbandonRequest(_)) {
-                true => LdapConnectionNextStep::Next,
-                false => LdapConnectionNextStep::End,
+            return Ok(if matches!(request.op, LdapOp::AbandonRequest(_)) {
+                LdapConnectionNextStep::Next
+            } else {
+                LdapConnectionNextStep::End
             });
         };
         if matches!(request.op, LdapOp::BindRequest(_)) {
@@ -541,9 +543,10 @@ impl LdapServerSession {
                     | ServerUnavailable::OutcomeUnknown
             ))
         );
-        match no_leader && self.ldap.settings.stale_reads {
-            true => Ok(ask(ReadConsistency::Stale).await?),
-            false => Ok(asked?),
+        if no_leader && self.ldap.settings.stale_reads {
+            Ok(ask(ReadConsistency::Stale).await?)
+        } else {
+            Ok(asked?)
         }
     }
 }

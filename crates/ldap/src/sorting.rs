@@ -121,9 +121,10 @@ impl LdapSortControl {
                 // Search results without a value for the sort attribute are last, or first in descending order.
                 (one, other) => other.is_some().cmp(&one.is_some()),
             };
-            match key.is_reverse {
-                true => order.reverse(),
-                false => order,
+            if key.is_reverse {
+                order.reverse()
+            } else {
+                order
             }
         });
         let by_keys = by_keys.fold(Ordering::Equal, Ordering::then);
@@ -231,9 +232,10 @@ fn sortable(name: &str, value: &[u8]) -> String {
     // lower case.
     let mut text = text[..text.floor_char_boundary(TEXT_BYTES_MAX)].to_lowercase();
     text.truncate(text.floor_char_boundary(TEXT_BYTES_MAX));
-    match NUMBERS.iter().any(|it| it.eq_ignore_ascii_case(name)) {
-        true => format!("{text:0>20}"),
-        false => text,
+    if NUMBERS.iter().any(|it| it.eq_ignore_ascii_case(name)) {
+        format!("{text:0>20}")
+    } else {
+        text
     }
 }
 

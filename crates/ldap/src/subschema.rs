@@ -103,9 +103,10 @@ fn own_attributes(schema: &Schema) -> impl Iterator<Item = String> {
             _ => "",
         };
         // Only an operational attribute can be read-only (RFC 4512, 4.1.2).
-        let usage = match row.is_read_only() {
-            true => " NO-USER-MODIFICATION USAGE directoryOperation",
-            false => "",
+        let usage = if row.is_read_only() {
+            " NO-USER-MODIFICATION USAGE directoryOperation"
+        } else {
+            ""
         };
         format!("( {name}-oid NAME '{name}' {syntax}{single}{usage} )")
     })

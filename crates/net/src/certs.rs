@@ -133,9 +133,10 @@ pub fn make_server(
     options: &CertOptions,
 ) -> Result<CertPaths, CertError> {
     check_server_name(name)?;
-    let replaced = match options.force && hosts.is_empty() {
-        true => hosts_before(name, &options.out_dir),
-        false => Vec::new(),
+    let replaced = if options.force && hosts.is_empty() {
+        hosts_before(name, &options.out_dir)
+    } else {
+        Vec::new()
     };
     let hosts = if hosts.is_empty() { &replaced } else { hosts };
     make_leaf(name, server(name, hosts)?, options)
@@ -143,9 +144,10 @@ pub fn make_server(
 
 /// Returns an error if `name` is not a valid server name.
 pub fn check_server_name(name: &str) -> Result<(), CertError> {
-    match is_host_label(name) && name != AUTHORITY_NAME {
-        true => Ok(()),
-        false => Err(CertError::ServerName(name.to_owned())),
+    if is_host_label(name) && name != AUTHORITY_NAME {
+        Ok(())
+    } else {
+        Err(CertError::ServerName(name.to_owned()))
     }
 }
 

@@ -171,9 +171,10 @@ pub(super) async fn watch_cluster(
                 pause = lease.silence;
             } else {
                 let left = lease.lease.saturating_sub(majority_silence(&raft, since));
-                match left.is_zero() {
-                    true => new.leader = None,
-                    false => pause = pause.min(left),
+                if left.is_zero() {
+                    new.leader = None
+                } else {
+                    pause = pause.min(left)
                 }
             }
         } else if contact.silence() >= lease.silence {

@@ -166,9 +166,10 @@ impl FreeDiskSpaceMonitor {
 /// Number of free bytes that a disk needs to count as having enough space. A disk that was low
 /// needs a quarter more than the reserve, so that the result does not change back and forth.
 fn required_bytes(was_low: bool, reserve_bytes: u64) -> u64 {
-    match was_low {
-        true => reserve_bytes.saturating_add(reserve_bytes / 4),
-        false => reserve_bytes,
+    if was_low {
+        reserve_bytes.saturating_add(reserve_bytes / 4)
+    } else {
+        reserve_bytes
     }
 }
 
@@ -268,9 +269,10 @@ pub(super) async fn watch_room(
 }
 
 fn known_of(room: FreeDiskSpaceStatus) -> VoterDiskSpaceStatus {
-    match room.is_low {
-        true => VoterDiskSpaceStatus::Low(room),
-        false => VoterDiskSpaceStatus::Room,
+    if room.is_low {
+        VoterDiskSpaceStatus::Low(room)
+    } else {
+        VoterDiskSpaceStatus::Room
     }
 }
 

@@ -150,9 +150,10 @@ impl RaftLogReader<TypeConfig> for RaftLogStore {
         let Range { start, end } = indexes_of(&range);
         let store = &*self;
         let pieces = stream::try_unfold(start, move |next| async move {
-            let piece = match next < end {
-                true => store.read_limited(next..end).await?,
-                false => Vec::new(),
+            let piece = if next < end {
+                store.read_limited(next..end).await?
+            } else {
+                Vec::new()
             };
             let after = piece.last().map(|last| last.log_id.index + 1);
             let piece = stream::iter(piece.into_iter().map(Ok));

@@ -504,9 +504,10 @@ impl RaftNode {
         let locked = self.inner.changing.try_lock();
         let locked = locked.map_err(|_| MembershipError::InProgress)?;
         self.read_barrier().await?;
-        match is_joint(self.raft()) {
-            true => Err(MembershipError::InProgress),
-            false => Ok(locked),
+        if is_joint(self.raft()) {
+            Err(MembershipError::InProgress)
+        } else {
+            Ok(locked)
         }
     }
 

@@ -164,9 +164,10 @@ impl ReadBarrierTask {
     /// server does not lead, or has given another vote since.
     fn leadership(&self) -> Result<Leadership, ReadBarrierError> {
         let leadership = self.raft.server_metrics().pick(Leadership::of)?;
-        match self.given.is_for(&leadership.vote) {
-            true => Ok(leadership),
-            false => Err(ReadBarrierError::NotLeader),
+        if self.given.is_for(&leadership.vote) {
+            Ok(leadership)
+        } else {
+            Err(ReadBarrierError::NotLeader)
         }
     }
 
@@ -252,9 +253,10 @@ impl ReadBarrierRound {
             return;
         }
         self.others.retain(|other| *other != from);
-        match answer.held {
-            true => self.held.push(from),
-            false => self.others.push(from),
+        if answer.held {
+            self.held.push(from)
+        } else {
+            self.others.push(from)
         }
     }
 

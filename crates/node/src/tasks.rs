@@ -220,9 +220,10 @@ pub(super) async fn scrub(store: Arc<DirectoryStore>, threads: Arc<dyn Executor>
         let Ok(Ok((done, rest))) = threads.run_in_pool(read).await else {
             return;
         };
-        scrub = match done {
-            true => StateScrubProgress::of(&store),
-            false => rest,
+        scrub = if done {
+            StateScrubProgress::of(&store)
+        } else {
+            rest
         };
     }
 }

@@ -284,14 +284,15 @@ impl PasswordHashSchemeExample {
     }
 
     fn bounded(&self, what: &'static str, value: u64, most: u64) -> Result<(), UnsupportedHash> {
-        match value <= most {
-            true => Ok(()),
-            false => Err(UnsupportedHash::TooCostly {
+        if value <= most {
+            Ok(())
+        } else {
+            Err(UnsupportedHash::TooCostly {
                 scheme: self.scheme,
                 what,
                 value,
                 most,
-            }),
+            })
         }
     }
 
@@ -304,17 +305,19 @@ impl PasswordHashSchemeExample {
 
     fn salt(&self, text: &str) -> Result<Vec<u8>, UnsupportedHash> {
         let salt = self.bytes(text)?;
-        match salt.len() <= SALT_BYTES_MAX {
-            true => Ok(salt),
-            false => Err(self.malformed()),
+        if salt.len() <= SALT_BYTES_MAX {
+            Ok(salt)
+        } else {
+            Err(self.malformed())
         }
     }
 
     fn hash(&self, text: &str, bytes_max: usize) -> Result<Vec<u8>, UnsupportedHash> {
         let hash = self.bytes(text)?;
-        match (HASH_BYTES_MIN..=bytes_max).contains(&hash.len()) {
-            true => Ok(hash),
-            false => Err(self.malformed()),
+        if (HASH_BYTES_MIN..=bytes_max).contains(&hash.len()) {
+            Ok(hash)
+        } else {
+            Err(self.malformed())
         }
     }
 }
@@ -432,11 +435,10 @@ impl<'t> ParsedPasswordHash<'t> {
                 hash,
             } => {
                 let salt = salt.as_bytes();
-                let made = match *function == ShaVariant::Sha256 {
-                    true => Sha256Params::new(*rounds)
-                        .and_then(|it| sha256_crypt_b64(password, salt, &it)),
-                    false => Sha512Params::new(*rounds)
-                        .and_then(|it| sha512_crypt_b64(password, salt, &it)),
+                let made = if *function == ShaVariant::Sha256 {
+                    Sha256Params::new(*rounds).and_then(|it| sha256_crypt_b64(password, salt, &it))
+                } else {
+                    Sha512Params::new(*rounds).and_then(|it| sha512_crypt_b64(password, salt, &it))
                 };
                 made.is_ok_and(|made| same(made.as_bytes(), hash.as_bytes()))
             }
@@ -547,9 +549,10 @@ fn bcrypt(text: &str, key: BcryptKeyDerivation) -> Result<ParsedPasswordHash<'_>
 }
 
 fn sha_crypt(rest: &str, function: ShaVariant) -> Result<ParsedPasswordHash<'_>, UnsupportedHash> {
-    let (scheme, hash_chars) = match function == ShaVariant::Sha256 {
-        true => (SHA256_CRYPT, 43),
-        false => (SHA512_CRYPT, 86),
+    let (scheme, hash_chars) = if function == ShaVariant::Sha256 {
+        (SHA256_CRYPT, 43)
+    } else {
+        (SHA512_CRYPT, 86)
     };
     let malformed = || scheme.malformed();
     let (rounds, rest) = match rest.strip_prefix("rounds=") {
@@ -600,9 +603,10 @@ fn yescrypt(rest: &str) -> Result<ParsedPasswordHash<'_>, UnsupportedHash> {
     YESCRYPT.bounded("number of bytes", bytes, SCRYPT_BYTES_MAX)?;
     let decoded = |text| Base64ShaCrypt::decode_vec(text).map_err(|_| malformed());
     let (salt, hash) = (decoded(salt)?, decoded(hash)?);
-    match hash.len() == 32 && salt.len() <= SALT_BYTES_MAX {
-        true => Ok(ParsedPasswordHash::Yescrypt { params, salt, hash }),
-        false => Err(malformed()),
+    if hash.len() == 32 && salt.len() <= SALT_BYTES_MAX {
+        Ok(ParsedPasswordHash::Yescrypt { params, salt, hash })
+    } else {
+        Err(malformed())
     }
 }
 

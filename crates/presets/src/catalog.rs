@@ -381,9 +381,10 @@ impl SsoAppPreset {
     #[must_use]
     pub fn spell(&self, url: &str) -> String {
         let (origin, path) = split_path(url);
-        match self.is_proxy() {
-            true => origin.to_ascii_lowercase() + path,
-            false => url.to_owned(),
+        if self.is_proxy() {
+            origin.to_ascii_lowercase() + path
+        } else {
+            url.to_owned()
         }
     }
 

@@ -171,9 +171,10 @@ pub fn inherit_access(new: &File, replaced: &Path) -> io::Result<()> {
             0o777 & !GROUP_RIGHTS
         };
     // File systems without modes, such as FAT, refuse every change.
-    match new.metadata()?.mode() & 0o777 == mode {
-        true => Ok(()),
-        false => new.set_permissions(fs::Permissions::from_mode(mode)),
+    if new.metadata()?.mode() & 0o777 == mode {
+        Ok(())
+    } else {
+        new.set_permissions(fs::Permissions::from_mode(mode))
     }
 }
 

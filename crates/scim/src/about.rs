@@ -81,12 +81,13 @@ pub(super) fn schemas(schema: &Schema, base: &str) -> Vec<Json> {
     let all = ScimResourceType::ALL.into_iter().flat_map(|of| {
         of.schemas().map(move |id| {
             let name = id.rsplit(':').next().unwrap_or_default();
-            let name = match id == of.core() {
-                true => name.to_owned(),
-                false => format!(
+            let name = if id == of.core() {
+                name.to_owned()
+            } else {
+                format!(
                     "{}{name}",
                     capitalised(id.rsplit(':').nth(2).unwrap_or_default())
-                ),
+                )
             };
             json!({
                 "schemas": ["urn:ietf:params:scim:schemas:core:2.0:Schema"],
@@ -200,9 +201,10 @@ fn describe_attribute(row: &SchemaAttribute, place: &ScimAttributePath<'_>, name
         | AttributeSyntax::SigningAlgorithm
         | AttributeSyntax::Oauth(_) => "string",
     };
-    let mutability = match row.is_read_only() {
-        true => "readOnly",
-        false => "readWrite",
+    let mutability = if row.is_read_only() {
+        "readOnly"
+    } else {
+        "readWrite"
     };
     let mut attribute = simple(name, kind, mutability);
     attribute["multiValued"] = several.into();

@@ -201,9 +201,10 @@ impl ScimRequest {
                 && matches!(change, UpdateBody::Operations(_))
                 && !self.parameters.wanted(of).names_some()
                 && reading.members_page(&id, None, SHOWN_MEMBERS_MAX).await?.1;
-            let response = match is_long {
-                true => super::empty(),
-                false => self.shown(StatusCode::OK, of, &reading, &object).await?,
+            let response = if is_long {
+                super::empty()
+            } else {
+                self.shown(StatusCode::OK, of, &reading, &object).await?
             };
             return Ok(with_warnings(response, &object, &left_out, weakness));
         }
@@ -316,9 +317,10 @@ async fn members(
         return Ok(None);
     }
     let mut add = asked.add.clone();
-    let remove = match asked.replace {
-        true => members_not_listed(reading, &group.id, &mut add).await?,
-        false => selectors(reading, &asked.remove, UnknownScimMemberPolicy::PassedOver).await?,
+    let remove = if asked.replace {
+        members_not_listed(reading, &group.id, &mut add).await?
+    } else {
+        selectors(reading, &asked.remove, UnknownScimMemberPolicy::PassedOver).await?
     };
     let add = selectors(reading, &add, UnknownScimMemberPolicy::Refused).await?;
     let is_same = add.is_empty() && remove.is_empty();

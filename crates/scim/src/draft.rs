@@ -107,9 +107,10 @@ impl<'a> ScimResourceDraft<'a> {
         resource: &Map<String, Json>,
     ) -> Result<(), ScimError> {
         for (name, value) in resource {
-            let path = match name.contains('[') {
-                true => filter::path(name)?,
-                false => AttributePath::plain(name),
+            let path = if name.contains('[') {
+                filter::path(name)?
+            } else {
+                AttributePath::plain(name)
             };
             self.apply(action, &path, Some(value), false)?;
         }
@@ -141,21 +142,25 @@ impl<'a> ScimResourceDraft<'a> {
     ) -> Result<(), ScimError> {
         let value = value.filter(|it| !it.is_null());
         let Some(target) = SelectedScimAttribute::of(self.schema, self.of, path) else {
-            return match named {
-                true => Err(ScimError::invalid_path(format!(
+            return if named {
+                Err(ScimError::invalid_path(format!(
                     "{}s have no {:?}; /Schemas lists what they have",
                     self.of.name(),
                     path.attribute
-                ))),
-                false => Ok(()),
+                )))
+            } else {
+                Ok(())
             };
         };
-        let read_only = || match named {
-            true => Err(ScimError::mutability(format!(
-                "{} is read-only",
-                path.attribute
-            ))),
-            false => Ok(()),
+        let read_only = || {
+            if named {
+                Err(ScimError::mutability(format!(
+                    "{} is read-only",
+                    path.attribute
+                )))
+            } else {
+                Ok(())
+            }
         };
         match target {
             SelectedScimAttribute::NotStored => Ok(()),
@@ -176,10 +181,13 @@ impl<'a> ScimResourceDraft<'a> {
             }
             SelectedScimAttribute::ExternalId(row) => self.external_id(action, row, value),
             SelectedScimAttribute::Row(row) => self.row(action, row, path, value),
-            SelectedScimAttribute::AlternativeOf(row) => match self.is_open(row) {
-                true => self.row(action, row, &AttributePath::plain(row.scim), value),
-                false => Ok(()),
-            },
+            SelectedScimAttribute::AlternativeOf(row) => {
+                if self.is_open(row) {
+                    self.row(action, row, &AttributePath::plain(row.scim), value)
+                } else {
+                    Ok(())
+                }
+            }
             SelectedScimAttribute::Several(rows) => match (action, value) {
                 (PatchKind::Remove, _) | (_, None) => {
                     for row in rows.into_iter().filter(|row| !row.is_read_only()) {
@@ -210,10 +218,13 @@ impl<'a> ScimResourceDraft<'a> {
         let values = self.values.into_iter();
         let edits = values.filter_map(|(attribute, values)| {
             let own = before.map_or(&[][..], |it| it.values(attribute));
-            let action = match values.is_empty() {
-                _ if own == values => return None,
-                true => EditAction::Clear,
-                false => EditAction::Replace(values),
+            if own == values {
+                return None;
+            }
+            let action = if values.is_empty() {
+                EditAction::Clear
+            } else {
+                EditAction::Replace(values)
             };
             Some(AttributeEdit { attribute, action })
         });
@@ -544,9 +555,10 @@ fn derived_real_name<'v>(
         .into_iter()
         .filter_map(text)
         .collect();
-    match parts.is_empty() {
-        true => text(LOGIN_NAME),
-        false => Some(parts.join(" ")),
+    if parts.is_empty() {
+        text(LOGIN_NAME)
+    } else {
+        Some(parts.join(" "))
     }
 }
 

@@ -54,10 +54,7 @@ pub(super) struct ListEntry<'v> {
 
 impl ListEntry<'_> {
     fn kind(&self) -> &'static str {
-        match self.is_first {
-            true => FIRST,
-            false => FURTHER,
-        }
+        if self.is_first { FIRST } else { FURTHER }
     }
 
     pub(super) fn shown(&self) -> Json {

@@ -129,9 +129,10 @@ impl<'t> ScimFilterParser<'t> {
             return self.term(depth);
         }
         let condition = self.disjunction(depth + 1)?;
-        match self.sign(')') {
-            true => Ok(condition),
-            false => Err(self.unexpected("`)`, `and` or `or`")),
+        if self.sign(')') {
+            Ok(condition)
+        } else {
+            Err(self.unexpected("`)`, `and` or `or`"))
         }
     }
 

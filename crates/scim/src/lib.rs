@@ -475,12 +475,11 @@ impl ScimRequest {
             let login = service.log_in(&self.caller, ReadConsistency::Linearizable);
             self.caller.operator.is_some() || login.await.is_ok()
         };
-        let (max, _room) = match is_known {
-            true => {
-                let room = self.remote.room(&self.frontend.long_answers).await;
-                (BODY_BYTES_MAX, Some(room))
-            }
-            false => (UNAUTHENTICATED_BYTES_MAX, None),
+        let (max, _room) = if is_known {
+            let room = self.remote.room(&self.frontend.long_answers).await;
+            (BODY_BYTES_MAX, Some(room))
+        } else {
+            (UNAUTHENTICATED_BYTES_MAX, None)
         };
         let bytes = to_bytes(body, max).await.map_err(|_| {
             let why =

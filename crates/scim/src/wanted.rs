@@ -34,9 +34,10 @@ impl ScimAttributeSelection {
     /// Whether the SCIM response contains this core attribute or any part of it.
     pub(super) fn has(&self, attribute: &str) -> bool {
         let is_it = |steps: &Vec<String>| steps[0].eq_ignore_ascii_case(attribute);
-        match self.only.is_empty() {
-            true => !self.without.iter().any(|it| it.len() == 1 && is_it(it)),
-            false => self.only.iter().any(is_it),
+        if self.only.is_empty() {
+            !self.without.iter().any(|it| it.len() == 1 && is_it(it))
+        } else {
+            self.only.iter().any(is_it)
         }
     }
 
@@ -51,9 +52,10 @@ impl ScimAttributeSelection {
             .iter()
             .filter_map(|name| attributes.remove_entry(*name))
             .collect();
-        match self.only.is_empty() {
-            true => filter_attributes(attributes, &slices(&self.without), false),
-            false => filter_attributes(attributes, &slices(&self.only), true),
+        if self.only.is_empty() {
+            filter_attributes(attributes, &slices(&self.without), false)
+        } else {
+            filter_attributes(attributes, &slices(&self.only), true)
         }
         attributes.extend(always);
     }

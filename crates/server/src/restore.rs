@@ -154,9 +154,10 @@ pub fn restore(
     server
         .check()
         .map_err(|error| BackupRestoreError::Server(error.to_string()))?;
-    match from.is_dir() {
-        true => format_one::restore(from, directory, server),
-        false => restore_backup(from, keys, directory, server, end_sessions),
+    if from.is_dir() {
+        format_one::restore(from, directory, server)
+    } else {
+        restore_backup(from, keys, directory, server, end_sessions)
     }
 }
 

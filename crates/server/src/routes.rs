@@ -129,13 +129,14 @@ async fn ready(State(web): State<Arc<Web>>) -> Response {
 async fn leads(State(web): State<Arc<Web>>) -> Response {
     let leads =
         web.phase() == ShutdownPhase::Serving && web.service.cluster().watch().borrow().leads();
-    match leads {
-        true => "leads\n".into_response(),
-        false => (
+    if leads {
+        "leads\n".into_response()
+    } else {
+        (
             StatusCode::SERVICE_UNAVAILABLE,
             "another server leads, or none\n",
         )
-            .into_response(),
+            .into_response()
     }
 }
 

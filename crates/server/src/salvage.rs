@@ -39,9 +39,10 @@ impl DirectoryCopy {
     /// directory is applied in memory.
     pub fn open(path: &Path) -> Result<Self, DirectoryCopyError> {
         let has_log = !path.is_file();
-        let directory = Arc::new(match has_log {
-            true => ReadOnlyDataDirectory::open(path)?,
-            false => ReadOnlyDataDirectory::with_state_file(path),
+        let directory = Arc::new(if has_log {
+            ReadOnlyDataDirectory::open(path)?
+        } else {
+            ReadOnlyDataDirectory::with_state_file(path)
         });
         let identity = directory.identity().or_fault("reading the identity")?;
         let disk = Arc::<ReadOnlyDataDirectory>::clone(&directory);

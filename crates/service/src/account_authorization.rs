@@ -249,9 +249,10 @@ impl DirectoryService {
             let account = view.first_answer(&change)?;
             let removed = change.change_kind == ObjectChangeKind::Deleted
                 || matches!(claim.change, PasswordChange::Remove);
-            let verifier = match removed {
-                true => None,
-                false => view.verifier(&account.id)?,
+            let verifier = if removed {
+                None
+            } else {
+                view.verifier(&account.id)?
             };
             return Ok(Target::AlreadyExecuted(account, verifier));
         }
@@ -299,9 +300,10 @@ impl DirectoryService {
             verifier,
             proven: false,
         });
-        match fits.await? {
-            true => Ok(()),
-            false => Err(AccessDenied::WrongPassword.into()),
+        if fits.await? {
+            Ok(())
+        } else {
+            Err(AccessDenied::WrongPassword.into())
         }
     }
 
@@ -316,9 +318,10 @@ impl DirectoryService {
         why: Rejection,
         revision: Revision,
     ) -> Result<Principal, ServiceError> {
-        let reader = match self.access.anonymous_can_read() {
-            true => Principal::Unauthenticated,
-            false => self.authenticate_reader(caller, claim, None).await?,
+        let reader = if self.access.anonymous_can_read() {
+            Principal::Unauthenticated
+        } else {
+            self.authenticate_reader(caller, claim, None).await?
         };
         if claim.request.is_none() {
             return Err(ServiceError::rejected(why, revision));

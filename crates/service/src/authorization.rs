@@ -15,9 +15,10 @@ impl DirectoryService {
     /// Makes sure that this server knows the current rights of the client's account, if the client
     /// has one.
     pub(super) async fn update_rights(&self, caller: &Caller) -> Result<(), ServiceError> {
-        match caller.has_login() {
-            true => self.read_barrier(caller).await,
-            false => Ok(()),
+        if caller.has_login() {
+            self.read_barrier(caller).await
+        } else {
+            Ok(())
         }
     }
 
@@ -103,9 +104,10 @@ impl DirectoryService {
         id: &ObjectId,
     ) -> Result<bool, ServiceError> {
         let roles = roles_of(view, id)?;
-        Ok(match roles.is_empty() {
-            true => self.self_rename || self.access.owners_rename(),
-            false => roles.contains(&Role::Operator),
+        Ok(if roles.is_empty() {
+            self.self_rename || self.access.owners_rename()
+        } else {
+            roles.contains(&Role::Operator)
         })
     }
 
@@ -121,13 +123,14 @@ impl DirectoryService {
         view: &ReadView,
         principal: &Principal,
     ) -> Result<Visibility, ServiceError> {
-        Ok(match self.sees_all(principal) {
-            true => Visibility::all(view.schema()),
-            false => Visibility::of_account(
+        Ok(if self.sees_all(principal) {
+            Visibility::all(view.schema())
+        } else {
+            Visibility::of_account(
                 view,
                 principal.account(),
                 &usable_roles(caller, view, principal)?,
-            )?,
+            )?
         })
     }
 }

@@ -439,9 +439,10 @@ impl DirectoryService {
     fn count_watcher(&self) -> Result<SubscriptionCountGuard, ServiceError> {
         let before = self.watchers.fetch_add(1, Ordering::Relaxed);
         let counted = SubscriptionCountGuard(Arc::clone(&self.watchers));
-        match before < WATCHERS_MAX {
-            true => Ok(counted),
-            false => Err(ServiceError::TooManyWatchers { most: WATCHERS_MAX }),
+        if before < WATCHERS_MAX {
+            Ok(counted)
+        } else {
+            Err(ServiceError::TooManyWatchers { most: WATCHERS_MAX })
         }
     }
 

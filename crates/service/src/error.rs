@@ -64,9 +64,10 @@ pub enum ServiceError {
         most: usize,
     },
     /// Too few servers have free disk space for more data.
-    #[error("the disks of the servers have no room for new accounts, groups and members{}", match in_detail {
-        true => format!(": {shortage}"),
-        false => String::new(),
+    #[error("the disks of the servers have no room for new accounts, groups and members{}", if *in_detail {
+        format!(": {shortage}")
+    } else {
+        String::new()
     })]
     InsufficientStorage {
         /// Whether the client may see which servers lack disk space, with paths and sizes.

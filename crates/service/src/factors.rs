@@ -231,9 +231,10 @@ impl Factors<'_> {
         let AtRevision { value, revision } = proposed.await?;
         let account = value.object;
         // A dry run returns the revision of the state that it read, and changes the account at the next one.
-        let had_factors = match caller.dry_run {
-            true => account.version > revision,
-            false => account.version == revision,
+        let had_factors = if caller.dry_run {
+            account.version > revision
+        } else {
+            account.version == revision
         };
         let login_name = account.login_name().to_owned();
         if had_factors && !caller.dry_run {

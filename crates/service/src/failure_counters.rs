@@ -303,9 +303,10 @@ impl WrongPasswordCounterTable {
     ) -> u32 {
         let before = self.count(by, limits, now).map_or(0, |it| it.failures);
         make_room(&mut self.counts, |count| {
-            match now < count.last + limits.lock {
-                true => count.failures,
-                false => 0,
+            if now < count.last + limits.lock {
+                count.failures
+            } else {
+                0
             }
         });
         let count = WrongPasswordCounterEntry {

@@ -137,9 +137,10 @@ impl PasswordGuessThrottle {
         let verifier = attempt.verifier.clone().filter(|_| !kept_out);
         let line = self.lines.entry(by);
         let _turn = line.acquire().await;
-        let asker = match attempt.proven {
-            true => PasswordHashPriority::Known,
-            false => self.ask(origin, limits)?,
+        let asker = if attempt.proven {
+            PasswordHashPriority::Known
+        } else {
+            self.ask(origin, limits)?
         };
         // Other servers may have counted more wrong passwords, so the Raft leader decides whether
         // the client must wait.

@@ -137,15 +137,16 @@ impl DirectoryService {
                     let is_valid = found.is_some_and(|found| {
                         found.password_version == Some(*password_version) && self.may_log_in(&found)
                     });
-                    match is_valid {
-                        true => Ok((
+                    if is_valid {
+                        Ok((
                             Principal::Account {
                                 id: *account,
                                 password: *password_version,
                             },
                             true,
-                        )),
-                        false => Err(AccessDenied::PasswordChanged.into()),
+                        ))
+                    } else {
+                        Err(AccessDenied::PasswordChanged.into())
                     }
                 }
             }?;

@@ -24,9 +24,10 @@ impl DirectoryService {
         Box::pin(async move {
             let action = Action::Create(new.kind, &new.edits);
             let is_group = new.kind == ObjectKind::Group;
-            let what = match is_group {
-                true => "creating a group",
-                false => "creating an account",
+            let what = if is_group {
+                "creating a group"
+            } else {
+                "creating an account"
             };
             let is_open = self.access.anonymous_can_write() && !is_group;
             self.update_rights(caller).await?;
@@ -165,14 +166,16 @@ impl DirectoryService {
     ) -> Result<AtRevision<ObjectWithParentGroups>, ServiceError> {
         let (view, visibility) = self.authorize_reader(caller, consistency).await?;
         let object = find_existing(&view, &visibility, named)?;
-        let groups = match with_groups {
-            true => visibility.groups_of(&view, &object.id)?,
-            false => Vec::new(),
+        let groups = if with_groups {
+            visibility.groups_of(&view, &object.id)?
+        } else {
+            Vec::new()
         };
         let groups = groups.into_iter().map(|(_, name)| name).collect();
-        let last_login = match with_groups {
-            true => visibility.last_login(&view, &object.id)?,
-            false => None,
+        let last_login = if with_groups {
+            visibility.last_login(&view, &object.id)?
+        } else {
+            None
         };
         let shown = visibility.show(object).with_references(&view)?;
         AtRevision::read_from(

@@ -65,9 +65,10 @@ impl DirectoryService {
                 .await?;
         }
         let certificate = caller.certificate.as_ref();
-        match certificate.is_some_and(|it| self.node.has_revoked(it)) {
-            true => Err(AccessDenied::CertificateRevoked.into()),
-            false => Ok(()),
+        if certificate.is_some_and(|it| self.node.has_revoked(it)) {
+            Err(AccessDenied::CertificateRevoked.into())
+        } else {
+            Ok(())
         }
     }
 

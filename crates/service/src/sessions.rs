@@ -127,9 +127,10 @@ impl DirectoryService {
         };
         let must_add_factor = !token.login.is_multi_factor()
             && LoginRequirement::SecondFactor.applies_to(&view, &account.id)?;
-        let roles = match must_add_factor {
-            true => BTreeSet::new(),
-            false => roles_of(&view, &account.id)?,
+        let roles = if must_add_factor {
+            BTreeSet::new()
+        } else {
+            roles_of(&view, &account.id)?
         };
         let visitor = SessionUser {
             session: token.id,

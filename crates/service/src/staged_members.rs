@@ -125,9 +125,10 @@ impl DirectoryService {
             // A dry run stores nothing, so each of its steps is the first.
             commit.step.earlier_steps += u32::from(!caller.dry_run);
         }
-        let operation = match caller.dry_run {
-            true => commit.operation(),
-            false => Operation::CommitStaged(commit),
+        let operation = if caller.dry_run {
+            commit.operation()
+        } else {
+            Operation::CommitStaged(commit)
         };
         self.propose_when_settled(caller, principal.clone(), None, operation)
             .await

@@ -103,9 +103,10 @@ impl DirectoryService {
         // Accounts with the help desk role may also create password links. If the login name in the
         // request is mistyped, they get the error that there is no such account.
         let is_mistyped = found.is_err() && new.purpose == TokenPurpose::PasswordLink;
-        let principal = match is_mistyped && caller.has_login() {
-            true => self.authenticate(caller).await?,
-            false => self.authorize(caller, action, what).await?,
+        let principal = if is_mistyped && caller.has_login() {
+            self.authenticate(caller).await?
+        } else {
+            self.authorize(caller, action, what).await?
         };
         let by = principal.actor();
         let (id, made_here) = self.new_token();

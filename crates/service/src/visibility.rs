@@ -174,9 +174,10 @@ impl Visibility {
         view: &ReadView,
         account: &ObjectId,
     ) -> Result<Option<Time>, Fault> {
-        match self.is_staff || self.own == Some(*account) {
-            true => view.last_login(account),
-            false => Ok(None),
+        if self.is_staff || self.own == Some(*account) {
+            view.last_login(account)
+        } else {
+            Ok(None)
         }
     }
 

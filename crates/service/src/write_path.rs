@@ -51,9 +51,10 @@ impl DirectoryService {
         principal: &Principal,
         object: DirectoryObject,
     ) -> Result<VisibleObject, ServiceError> {
-        let visibility = match self.sees_all(principal) {
-            true => Visibility::all(&self.schema()),
-            false => self.visibility(caller, &self.node.read()?, principal)?,
+        let visibility = if self.sees_all(principal) {
+            Visibility::all(&self.schema())
+        } else {
+            self.visibility(caller, &self.node.read()?, principal)?
         };
         self.with_references(visibility.show(object))
     }

@@ -19,9 +19,10 @@ pub(super) const TABLE: StateTable = StateTable {
 /// Checks that a last login belongs to an account. A snapshot loads the objects first.
 fn check_row(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<(), Fault> {
     decode(value)?;
-    match object::is_there(batch, &object_id(key)?)? {
-        true => Ok(()),
-        false => invalid_row("a last login of an account that does not exist"),
+    if object::is_there(batch, &object_id(key)?)? {
+        Ok(())
+    } else {
+        invalid_row("a last login of an account that does not exist")
     }
 }
 

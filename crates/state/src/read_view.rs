@@ -265,13 +265,14 @@ impl ReadView {
         limit: usize,
     ) -> Result<Vec<ObjectId>, Fault> {
         let (rows, key) = (&*self.rows, prefix.to_ascii_lowercase().into_bytes());
-        match self
+        if self
             .schema
             .by_number(attribute)
             .is_some_and(|row| row.unique)
         {
-            true => unique::holders_with_prefix(rows, &UniqueValueKey { attribute, key }, limit),
-            false => index::holders_with_prefix(rows, &SearchKey { attribute, key }, limit),
+            unique::holders_with_prefix(rows, &UniqueValueKey { attribute, key }, limit)
+        } else {
+            index::holders_with_prefix(rows, &SearchKey { attribute, key }, limit)
         }
     }
 

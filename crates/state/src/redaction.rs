@@ -17,9 +17,10 @@ pub(super) const TABLE: StateTable = table(22, "redactions", check_row);
 
 fn check_row(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<(), Fault> {
     revision_of(value)?;
-    match object::is_there(batch, &object_id(key)?)? {
-        true => invalid_row("the history of an existing object is being redacted"),
-        false => Ok(()),
+    if object::is_there(batch, &object_id(key)?)? {
+        invalid_row("the history of an existing object is being redacted")
+    } else {
+        Ok(())
     }
 }
 

@@ -53,9 +53,10 @@ pub(super) fn read(rows: &impl StateTableReader) -> Result<Schema, Fault> {
 /// Returns the current schema. Reads it only if the cached schema `known` has another number of attributes than the
 /// directory.
 pub(super) fn as_of(rows: &impl StateTableReader, known: Schema) -> Result<Schema, Fault> {
-    match rows.count(&TABLE)? == known.site_attributes().len() as u64 {
-        true => Ok(known),
-        false => read(rows),
+    if rows.count(&TABLE)? == known.site_attributes().len() as u64 {
+        Ok(known)
+    } else {
+        read(rows)
     }
 }
 

@@ -35,11 +35,10 @@ fn check_row(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<()
     let has_other = committed(batch)?
         .iter()
         .any(|it| it.group == change.group && it.id != change.id);
-    match kind != Some(ObjectKind::Group) || has_other {
-        true => {
-            invalid_row("the group of a committed change does not exist, or has two such changes")
-        }
-        false => Ok(()),
+    if kind != Some(ObjectKind::Group) || has_other {
+        invalid_row("the group of a committed change does not exist, or has two such changes")
+    } else {
+        Ok(())
     }
 }
 
@@ -50,9 +49,10 @@ fn check_member(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result
     let fits = kind.is_account()
         && object::find(batch, &member)?.is_some_and(|it| it.kind == kind)
         && batch.get(&TABLE, change, |_| Ok(()))?.is_some();
-    match fits {
-        true => Ok(()),
-        false => invalid_row("a staged member names a change or an account that does not exist"),
+    if fits {
+        Ok(())
+    } else {
+        invalid_row("a staged member names a change or an account that does not exist")
     }
 }
 

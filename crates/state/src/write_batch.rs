@@ -143,9 +143,10 @@ impl<'b, 't> StateWriteBatch<'b, 't> {
         let revision = Revision(at.index);
         // A command that needs a higher feature level may have fields that this server does not
         // know. So only its level and time are read, and it is rejected.
-        let decision = match command.level() > self.level {
-            true => reject_above_level(&*self, revision, command.time(), command.level())?,
-            false => decide(&*self, revision, &command.decode()?)?,
+        let decision = if command.level() > self.level {
+            reject_above_level(&*self, revision, command.time(), command.level())?
+        } else {
+            decide(&*self, revision, &command.decode()?)?
         };
         for event in &decision.events {
             self.record(event)?;
@@ -462,9 +463,10 @@ impl<'b, 't> StateWriteBatch<'b, 't> {
         }
         Ok(StateCacheUpdates {
             schema: self.schema_changed.then_some(self.schema),
-            revoked: match self.revoked {
-                true => Some(revocation::all(self.batch)?),
-                false => None,
+            revoked: if self.revoked {
+                Some(revocation::all(self.batch)?)
+            } else {
+                None
             },
             current_secret: self.current_secret,
         })

@@ -395,11 +395,14 @@ pub(super) fn lock_existing(path: &Path) -> Result<File, DataDirError> {
             io::ErrorKind::NotFound | io::ErrorKind::NotADirectory
         )
     };
-    let lock = lock.map_err(|error| match is_none(&error) {
-        true => DataDirError::Foreign {
-            path: path.display().to_string(),
-        },
-        false => inaccessible(path, "open its lock file")(error),
+    let lock = lock.map_err(|error| {
+        if is_none(&error) {
+            DataDirError::Foreign {
+                path: path.display().to_string(),
+            }
+        } else {
+            inaccessible(path, "open its lock file")(error)
+        }
     })?;
     lock_directory(path, &lock)?;
     replacement::complete(path).map_err(inaccessible(path, "put its new content in place"))?;

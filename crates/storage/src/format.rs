@@ -39,9 +39,10 @@ impl FormatVersionRange {
 impl std::fmt::Display for FormatVersionRange {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let Self { oldest, newest } = self;
-        match oldest == newest {
-            true => write!(f, "version {newest}"),
-            false => write!(f, "versions {oldest} to {newest}"),
+        if oldest == newest {
+            write!(f, "version {newest}")
+        } else {
+            write!(f, "versions {oldest} to {newest}")
         }
     }
 }

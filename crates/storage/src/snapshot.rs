@@ -142,9 +142,10 @@ impl SnapshotReader {
             let has_no_rows = |table: &&_| matches!(read_rows(&self.view, table, None), Ok(None));
             let forgotten = is_planted(PlantedStorageBug::SnapshotForgetsATable)
                 && rest.iter().all(has_no_rows);
-            let rows = match forgotten {
-                true => None,
-                false => read_rows(&self.view, table, self.after.as_deref())?,
+            let rows = if forgotten {
+                None
+            } else {
+                read_rows(&self.view, table, self.after.as_deref())?
             };
             match rows {
                 Some(rows) => {

@@ -255,9 +255,10 @@ impl DurableRaftLog for FileBackedRaftLog {
             if last.is_none_or(|last| last.index < index) {
                 return Ok(());
             }
-            let kept = match index == purged.map_or(0, |at| at.index + 1) {
-                true => purged,
-                false => Some(log.entries.position_before(index)?),
+            let kept = if index == purged.map_or(0, |at| at.index + 1) {
+                purged
+            } else {
+                Some(log.entries.position_before(index)?)
             };
             log.add(LogRecord::TruncatedAfter(kept))
         };

@@ -299,9 +299,10 @@ async fn respond(web: &Arc<Web>, request: Request) -> Response {
             visit.language = web.choose_language(&ui_locales, account, &parts.headers);
             visit.query = query;
             visit.form = form.unwrap_or_default();
-            return match live::is_asked(&parts) {
-                true => live::follow(visit, parts).await,
-                false => respond_authenticated(&visit, &parts).await,
+            return if live::is_asked(&parts) {
+                live::follow(visit, parts).await
+            } else {
+                respond_authenticated(&visit, &parts).await
             };
         }
         Ok((caller, _)) => {

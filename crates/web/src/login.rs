@@ -142,15 +142,16 @@ impl<'a> LoginForms<'a> {
     ) -> Result<Page, SecondFactorError> {
         let language = self.language;
         let prompt = self.web.service.factors().second_factor_prompt(verified)?;
-        let (label, help) = match prompt.has_totp {
-            true => (
+        let (label, help) = if prompt.has_totp {
+            (
                 language.text("login-code"),
                 language.text("login-code-help"),
-            ),
-            false => (
+            )
+        } else {
+            (
                 language.text("login-recovery-code"),
                 language.text("login-recovery-code-help"),
-            ),
+            )
         };
         let mut form = PageForm {
             fields: vec![HtmlFormField {
@@ -220,12 +221,13 @@ impl<'a> LoginForms<'a> {
             // The usual advice about the app's clock does not help a person who has entered a recovery code.
             let is_wrong_recovery_code =
                 matches!(error, SecondFactorError::WrongCode) && !is_totp_code(form.get("code"));
-            LoginFormOutcome::Page(Box::new(match is_wrong_recovery_code {
-                true => page.error(
+            LoginFormOutcome::Page(Box::new(if is_wrong_recovery_code {
+                page.error(
                     StatusCode::FORBIDDEN,
                     self.language.text("login-wrong-recovery-code"),
-                ),
-                false => with_error(page, &error),
+                )
+            } else {
+                with_error(page, &error)
             }))
         })
     }

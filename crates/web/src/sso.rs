@@ -408,12 +408,13 @@ async fn respond(
 ) -> Response {
     let (parts, body) = request.into_parts();
     let is_post = parts.method == Method::POST;
-    let parameters = match is_post {
-        true => match read(body).await {
+    let parameters = if is_post {
+        match read(body).await {
             Ok(form) => form,
             Err(refused) => return refused,
-        },
-        false => parts.uri.query().unwrap_or_default().as_bytes().to_vec(),
+        }
+    } else {
+        parts.uri.query().unwrap_or_default().as_bytes().to_vec()
     };
     let caller = remote.map(quorid_frontend::caller_without_certificate);
     let no_connection = || Fault::new("reading a request", "it came without its connection").into();

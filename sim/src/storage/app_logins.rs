@@ -166,9 +166,10 @@ impl RandomSsoCommandGenerator {
             appearance: LoginPageAppearance::default(),
             // Sometimes expects that no configuration of single sign-on exists, because a power cut
             // may have removed the command that stored it.
-            version: match chance.percent(20) {
-                true => Revision(0),
-                false => version,
+            version: if chance.percent(20) {
+                Revision(0)
+            } else {
+                version
             },
         })
     }

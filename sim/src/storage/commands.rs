@@ -120,9 +120,10 @@ impl RandomRaftLogEntryGenerator {
         NewTokenSpec {
             id: TokenId::from_bytes(self.chance.next().to_be_bytes()),
             digest: TokenSecretDigest::from_bytes(digest),
-            purpose: match self.chance.percent(20) {
-                true => TokenPurpose::PasswordLink,
-                false => TokenPurpose::Program,
+            purpose: if self.chance.percent(20) {
+                TokenPurpose::PasswordLink
+            } else {
+                TokenPurpose::Program
             },
             scope: TokenScope::Read,
             label: TokenLabel::default(),
@@ -197,9 +198,10 @@ impl RandomRaftLogEntryGenerator {
                 target: ObjectSelector::GroupName(self.group_name()),
                 expected_version: None,
                 // Some commands that change a group's members also rename the group.
-                edits: match self.chance.percent(30) {
-                    true => vec![AttributeEdit::group_name(&self.group_name())],
-                    false => Vec::new(),
+                edits: if self.chance.percent(30) {
+                    vec![AttributeEdit::group_name(&self.group_name())]
+                } else {
+                    Vec::new()
                 },
                 verifier: HashChange::Keep,
                 members: Some(GroupMemberEdits {
@@ -209,9 +211,10 @@ impl RandomRaftLogEntryGenerator {
             },
             0..=4 => Operation::Create {
                 id: random_id(&mut self.chance),
-                kind: match self.chance.percent(20) {
-                    true => ObjectKind::Service,
-                    false => ObjectKind::Person,
+                kind: if self.chance.percent(20) {
+                    ObjectKind::Service
+                } else {
+                    ObjectKind::Person
                 },
                 edits: vec![
                     AttributeEdit::login_name(&self.login_name()),
@@ -393,9 +396,10 @@ impl RandomRaftLogEntryGenerator {
     }
 
     fn member(&mut self) -> ObjectSelector {
-        match self.chance.percent(70) {
-            true => ObjectSelector::LoginName(self.login_name()),
-            false => ObjectSelector::GroupName(self.group_name()),
+        if self.chance.percent(70) {
+            ObjectSelector::LoginName(self.login_name())
+        } else {
+            ObjectSelector::GroupName(self.group_name())
         }
     }
 

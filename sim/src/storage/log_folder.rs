@@ -81,9 +81,10 @@ pub(super) struct SimRaftLogDataLossCounts {
 
 impl PowerCutSimulatingLogFolder {
     pub(super) fn new(chance: SeededRandomGenerator) -> io::Result<Self> {
-        let root = match Path::new(MEMORY).is_dir() {
-            true => TempDir::new_in(MEMORY)?,
-            false => TempDir::new()?,
+        let root = if Path::new(MEMORY).is_dir() {
+            TempDir::new_in(MEMORY)?
+        } else {
+            TempDir::new()?
         };
         let folder = Self {
             root,
@@ -177,9 +178,10 @@ impl PowerCutSimulatingLogFolder {
         let (_, end) = ends(&left)?;
         let mut all = files(&self.removed())?;
         all.retain(|place, _| *place >= self.gone);
-        let (synced, written_to) = match self.remove_some(&mut all, end - log_bytes) {
-            true => (end, end),
-            false => self.choose(&all, end),
+        let (synced, written_to) = if self.remove_some(&mut all, end - log_bytes) {
+            (end, end)
+        } else {
+            self.choose(&all, end)
         };
         let mut image = BTreeMap::new();
         let mut torn = false;

@@ -207,9 +207,10 @@ impl StorageSimulationHarness {
     }
 
     fn failed(&self, fault: &impl std::fmt::Display) -> SimStorageStopReason {
-        match self.disk.is_on() {
-            true => SimStorageStopReason::Violation(fault.to_string()),
-            false => SimStorageStopReason::NoPower,
+        if self.disk.is_on() {
+            SimStorageStopReason::Violation(fault.to_string())
+        } else {
+            SimStorageStopReason::NoPower
         }
     }
 }

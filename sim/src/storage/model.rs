@@ -205,9 +205,10 @@ impl ExpectedDirectoryState {
             + usize::from(sso.is_some())
             + directory.assertions().count()
             + directory.logout_notices().count();
-        match rows == expected {
-            true => Ok(()),
-            false => differs("the state has more rows than it should have"),
+        if rows == expected {
+            Ok(())
+        } else {
+            differs("the state has more rows than it should have")
         }
     }
 }

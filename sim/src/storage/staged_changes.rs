@@ -73,12 +73,13 @@ impl StagedChangeCommandGenerator {
         }
         let mut kept = add;
         let leaving = kept.pop().expect("a change adds persons");
-        self.planned.push_back(match chance.percent(50) {
-            true => Operation::Delete {
+        self.planned.push_back(if chance.percent(50) {
+            Operation::Delete {
                 target: leaving,
                 expected_version: None,
-            },
-            false => Operation::Change {
+            }
+        } else {
+            Operation::Change {
                 target: ObjectSelector::GroupId(group),
                 expected_version: None,
                 edits: Vec::new(),
@@ -87,16 +88,17 @@ impl StagedChangeCommandGenerator {
                     add: Vec::new(),
                     remove: vec![leaving],
                 }),
-            },
+            }
         });
         self.planned
             .extend((1..finishes).map(|_| Operation::FinishStaged { change }));
-        match chance.percent(30) {
-            true => self.planned.push_back(Operation::Delete {
+        if chance.percent(30) {
+            self.planned.push_back(Operation::Delete {
                 target: ObjectSelector::GroupId(group),
                 expected_version: None,
-            }),
-            false => self.last = Some((group, kept)),
+            })
+        } else {
+            self.last = Some((group, kept))
         }
     }
 }

@@ -139,9 +139,10 @@ impl ClusterTortureTest {
         for number in 1..=set_up.workers {
             // Servers on separate hosts may be configured to refuse clients without a certificate,
             // so in that mode all test clients have one.
-            let client = match cluster.has_network() || number % 2 == 0 {
-                true => cluster.operator()?,
-                false => cluster.client()?,
+            let client = if cluster.has_network() || number % 2 == 0 {
+                cluster.operator()?
+            } else {
+                cluster.client()?
             };
             let name = format!("client {number}");
             let worker = TestClient::new(name, client, seed, set_up.habits, record.clone());
@@ -240,9 +241,10 @@ impl ClusterTortureTest {
             }
         }
         // After a failed fault injection, the cluster is left unchanged for an analysis.
-        let last = match went_well {
-            true => self.last_look().await,
-            false => Ok((Vec::new(), 0)),
+        let last = if went_well {
+            self.last_look().await
+        } else {
+            Ok((Vec::new(), 0))
         };
         let (operations, violations) = self.record.take();
         self.report.violations.extend(violations);

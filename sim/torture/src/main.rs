@@ -276,9 +276,10 @@ async fn torture(options: &TortureTestArgs, stage: Option<PathBuf>) -> anyhow::R
         println!("VIOLATION {}", shortened(violation));
     }
     sum.save(options.report.as_deref())?;
-    Ok(match sum.violations.is_empty() {
-        true => ExitCode::SUCCESS,
-        false => ExitCode::FAILURE,
+    Ok(if sum.violations.is_empty() {
+        ExitCode::SUCCESS
+    } else {
+        ExitCode::FAILURE
     })
 }
 

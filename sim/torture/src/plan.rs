@@ -190,9 +190,10 @@ impl TortureFaultPlan {
     /// that runs take about the same time with every seed.
     fn draw(&mut self, kind: TortureFaultKind, share: (u64, u64)) -> ScheduledTortureFault {
         let pause = self.ms(0, 300);
-        let target = match self.chance.percent(60) {
-            true => FaultTargetRaftRole::Leader,
-            false => FaultTargetRaftRole::Follower,
+        let target = if self.chance.percent(60) {
+            FaultTargetRaftRole::Leader
+        } else {
+            FaultTargetRaftRole::Follower
         };
         let strike = match kind {
             TortureFaultKind::Kill => TortureFault::Kill {
@@ -226,9 +227,10 @@ impl TortureFaultPlan {
                 start_full: self.chance.percent(50),
             },
             TortureFaultKind::Cut => TortureFault::NetworkCut {
-                cut: match self.chance.percent(50) {
-                    true => PartitionKind::All,
-                    false => PartitionKind::Peers,
+                cut: if self.chance.percent(50) {
+                    PartitionKind::All
+                } else {
+                    PartitionKind::Peers
                 },
                 lasts: self.ms(500, 5000),
             },

@@ -98,12 +98,13 @@ impl LeaderKillTestPlan {
             }
             cluster.start(leader).await?;
             let acknowledged = progress.acknowledged.load(Ordering::Relaxed);
-            match acknowledged < self.changes {
-                true => report.add(&format!("{what}: kill -9 of the leader"), 1),
-                false => report.violations.push(format!(
+            if acknowledged < self.changes {
+                report.add(&format!("{what}: kill -9 of the leader"), 1)
+            } else {
+                report.violations.push(format!(
                     "{what}: all changes were made before kill {kill} of {} of the leader",
                     self.kills
-                )),
+                ))
             }
             let name = cluster.name(leader);
             println!("{what}: {acknowledged} changes made, {name} killed");

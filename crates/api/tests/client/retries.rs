@@ -278,12 +278,11 @@ async fn a_call_ends_at_its_deadline_with_an_error_that_lists_the_tries() {
         let client = fake.client(1..=3).with_deadline(Duration::from_secs(7));
         let start = Instant::now();
 
-        let failed = match write {
-            true => client.create_account(ana()).await,
-            false => {
-                let name = AccountName::Login("ana".to_owned());
-                client.get_account(&name, Read::Linearizable).await
-            }
+        let failed = if write {
+            client.create_account(ana()).await
+        } else {
+            let name = AccountName::Login("ana".to_owned());
+            client.get_account(&name, Read::Linearizable).await
         };
 
         assert_eq!(start.elapsed().as_secs(), 7);

@@ -366,9 +366,10 @@ impl SsoAppChangePlan {
         let attributes = self.edits.iter().map(|it| it.attribute.clone());
         let groups = self.group_changes.changed().map(str::to_owned);
         let changed = distinct(attributes.chain(groups).collect());
-        match changed.is_empty() {
-            true => SsoAppChangeOutcome::Unchanged,
-            false => SsoAppChangeOutcome::Changed(changed),
+        if changed.is_empty() {
+            SsoAppChangeOutcome::Unchanged
+        } else {
+            SsoAppChangeOutcome::Changed(changed)
         }
     }
 }

@@ -276,15 +276,14 @@ pub(super) async fn find(name: &str, read: Read, context: &Context) -> CommandRe
     Names::read(&context.client, read)
         .await?
         .normalize(&mut account.attributes);
-    match is_client(&account) {
-        true => Ok(account),
-        false => {
-            let name = &account.login_name;
-            let failure = CommandFailure::usage(format!(
-                "`{name}` is not an app: it has no redirect URI, is no API, and calls none"
-            ));
-            Err(failure.hint("quorid app list"))
-        }
+    if is_client(&account) {
+        Ok(account)
+    } else {
+        let name = &account.login_name;
+        let failure = CommandFailure::usage(format!(
+            "`{name}` is not an app: it has no redirect URI, is no API, and calls none"
+        ));
+        Err(failure.hint("quorid app list"))
     }
 }
 

@@ -409,12 +409,13 @@ impl ValidatedAppSpec {
 /// Checks the name of an app, and returns it in small letters. Apps send it in URLs and forms, and some accept only
 /// these characters in their settings.
 pub(super) fn login_name(name: &str) -> CommandResult<String> {
-    match is_plain_name(name) {
-        true => Ok(name.to_ascii_lowercase()),
-        false => Err(CommandFailure::usage(format!(
+    if is_plain_name(name) {
+        Ok(name.to_ascii_lowercase())
+    } else {
+        Err(CommandFailure::usage(format!(
             "`{name}` cannot be the name of an app: it may have the characters a-z, A-Z, 0-9, `.`, `_` and `-`"
         ))
-        .hint("a short name such as gitea; --display-name sets the name that people see, and --client-id any client id")),
+        .hint("a short name such as gitea; --display-name sets the name that people see, and --client-id any client id"))
     }
 }
 

@@ -71,9 +71,10 @@ fn to_text(pair: ComparisonKind, compared: &ComparisonBenchmarkResult) -> String
     }
     let least = compared.ratios.first().copied().unwrap_or(f64::NAN);
     let most = compared.ratios.last().copied().unwrap_or(f64::NAN);
-    let within = match compared.is_within(pair.bound()) {
-        true => "held",
-        false => "NOT HELD",
+    let within = if compared.is_within(pair.bound()) {
+        "held"
+    } else {
+        "NOT HELD"
     };
     format!(
         "{table}\n\

@@ -26,9 +26,10 @@ pub(crate) async fn add(
         client.add_server(request.clone()).await
     };
     let added = async {
-        match request.learner {
-            true => add(timeout.unwrap_or(REQUEST_TIMEOUT)).await,
-            false => repeated(&add, timeout).await,
+        if request.learner {
+            add(timeout.unwrap_or(REQUEST_TIMEOUT)).await
+        } else {
+            repeated(&add, timeout).await
         }
     };
     with_progress(added, &request.server_name, context).await

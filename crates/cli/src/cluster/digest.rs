@@ -106,9 +106,10 @@ fn collect(members: &[ClusterMemberStatus], revision: u64) -> DirectoryDigestsBy
             Ok(status) => {
                 let digest = later.entry(status.applied_index).or_insert(&status.digest);
                 digests.differ_later |= **digest != status.digest;
-                let shown = match digests.are_sums {
-                    true => &status.row_sum,
-                    false => &status.digest,
+                let shown = if digests.are_sums {
+                    &status.row_sum
+                } else {
+                    &status.digest
                 };
                 digests.of.push((name, shown.clone()));
             }
@@ -156,12 +157,13 @@ impl DirectoryDigestsByServer {
     }
 
     pub(super) fn to_text(&self) -> String {
-        let mut text = match self.are_sums {
-            true => format!(
+        let mut text = if self.are_sums {
+            format!(
                 "sums at revision {}, as changes went on meanwhile:",
                 self.revision
-            ),
-            false => format!("digests at revision {}:", self.revision),
+            )
+        } else {
+            format!("digests at revision {}:", self.revision)
         };
         for (name, digest) in &self.of {
             text.push_str(&format!("\n  {}  {}", escape(name), escape(digest)));

@@ -48,9 +48,10 @@ pub(crate) struct ClusterMemberStatus {
 pub(super) async fn run(args: ClusterStatusArgs, context: &Context) -> CommandResult {
     let view = context.client.cluster().await?;
     let members = request_statuses(&view, context, None).await;
-    let digests = match args.digest {
-        true => Some(digest::compare(&view, &members, context).await?),
-        false => None,
+    let digests = if args.digest {
+        Some(digest::compare(&view, &members, context).await?)
+    } else {
+        None
     };
     let mut text = to_text(&view, &members, context.authority_dir());
     text.extend(digests.iter().map(|it| format!("\n{}", it.to_text())));
@@ -62,9 +63,10 @@ pub(super) async fn run(args: ClusterStatusArgs, context: &Context) -> CommandRe
 impl ClusterMemberStatus {
     /// Text in the ROLE column of `quorid cluster status` for a server that did not report its status.
     fn silence(&self) -> &'static str {
-        match self.is_untrusted {
-            true => "untrusted",
-            false => "unreachable",
+        if self.is_untrusted {
+            "untrusted"
+        } else {
+            "unreachable"
         }
     }
 }
@@ -304,12 +306,13 @@ fn expiry_warnings(members: &[ClusterMemberStatus], authority_dir: &Path) -> Vec
         let made = CertPaths::named(authority_dir, &server.name);
         let authority = CertPaths::authority(authority_dir);
         let is_first = authority.key.exists() && !made.certificate.exists();
-        let (hosts, others) = match is_first {
-            true => (
+        let (hosts, others) = if is_first {
+            (
                 format!(" --host {}", escape(&host_of(&server.client_address))),
                 ", and --host for each other name that clients use",
-            ),
-            false => (String::new(), ""),
+            )
+        } else {
+            (String::new(), "")
         };
         warnings.push(format!(
             "the certificate of {name} expires at {at}, and nobody can connect to {name} after that; make a new one \

@@ -128,9 +128,10 @@ impl<'a> LdifExporter<'a> {
 
     async fn account(&mut self, account: &Account) -> Result<(), CommandFailure> {
         let is_service = account.kind == SERVICE;
-        let kind = match is_service {
-            true => ObjectKind::Service,
-            false => ObjectKind::Person,
+        let kind = if is_service {
+            ObjectKind::Service
+        } else {
+            ObjectKind::Person
         };
         if is_service {
             self.services.insert(account.login_name.clone());
@@ -142,9 +143,10 @@ impl<'a> LdifExporter<'a> {
         let is_posix = has("uidNumber");
         let is_extended = is_service && (has("mail") || has("manager"))
             || !is_posix && OF_POSIX.into_iter().any(has);
-        let mut classes = match is_service {
-            true => vec!["account"],
-            false => vec!["inetOrgPerson"],
+        let mut classes = if is_service {
+            vec!["account"]
+        } else {
+            vec!["inetOrgPerson"]
         };
         classes.extend(is_posix.then_some("posixAccount"));
         classes.extend(is_extended.then_some("extensibleObject"));
@@ -175,9 +177,12 @@ impl<'a> LdifExporter<'a> {
         let (mut said, own) = self.ldap_attributes(ObjectKind::Group, attributes).await?;
         let is_posix = said.iter().any(|(name, _)| name == "gidNumber");
         let is_service = |name: &String| self.services.contains(name);
-        let accounts = group.members.iter().map(|name| match is_service(name) {
-            true => self.tree.entry(ObjectKind::Service, name),
-            false => self.tree.entry(ObjectKind::Person, name),
+        let accounts = group.members.iter().map(|name| {
+            if is_service(name) {
+                self.tree.entry(ObjectKind::Service, name)
+            } else {
+                self.tree.entry(ObjectKind::Person, name)
+            }
         });
         let groups = group.member_groups.iter();
         let groups = groups.map(|name| self.tree.entry(ObjectKind::Group, name));
@@ -249,9 +254,10 @@ impl<'a> LdifExporter<'a> {
                 for name in &names {
                     let is_known = !row.ldap.is_empty() && name != NEEDS_SCHEMA;
                     let is_taken = value.is_ascii() || !ASCII.contains(&name.as_ref());
-                    let said = match is_known && is_taken {
-                        true => &mut said,
-                        false => &mut own,
+                    let said = if is_known && is_taken {
+                        &mut said
+                    } else {
+                        &mut own
                     };
                     said.push((name.to_string(), value.clone()));
                 }

@@ -280,9 +280,12 @@ async fn members_after(
 /// Returns the direct members of a group, named by their ids.
 async fn direct_members(client: &Client, group: GroupName) -> Result<Vec<MemberName>, Error> {
     let members = client.members(group, Read::Linearizable);
-    let named = members.map_ok(|member| match member.group_name.is_empty() {
-        true => MemberName::Account(AccountName::meant_by(&member.id)),
-        false => MemberName::Group(GroupName::meant_by(&member.id)),
+    let named = members.map_ok(|member| {
+        if member.group_name.is_empty() {
+            MemberName::Account(AccountName::meant_by(&member.id))
+        } else {
+            MemberName::Group(GroupName::meant_by(&member.id))
+        }
     });
     named.try_collect().await
 }

@@ -141,9 +141,10 @@ struct StoredLoginRequirement {
 
 impl StoredLoginRequirement {
     async fn read(options: &RequirementOptions, client: &Client) -> CommandResult<Self> {
-        let requirement = match options.fresh_login {
-            true => LoginRequirement::FreshLogin,
-            false => LoginRequirement::SecondFactor,
+        let requirement = if options.fresh_login {
+            LoginRequirement::FreshLogin
+        } else {
+            LoginRequirement::SecondFactor
         };
         let names = Names::read(client, Read::Linearizable).await?;
         let (holder, is_set) = if let Some(name) = &options.group {
@@ -199,9 +200,10 @@ impl StoredLoginRequirement {
     /// Sets or ends the requirement in the directory.
     async fn change(&self, is_required: bool, client: &Client) -> Result<(), Error> {
         let attribute = self.names.of(self.requirement.attribute());
-        let edits = vec![match is_required {
-            true => AttributeEdit::replace(attribute, ["true".to_owned()]),
-            false => AttributeEdit::clear(attribute),
+        let edits = vec![if is_required {
+            AttributeEdit::replace(attribute, ["true".to_owned()])
+        } else {
+            AttributeEdit::clear(attribute)
         }];
         match &self.holder {
             LoginRequirementHolder::Group(name) => {

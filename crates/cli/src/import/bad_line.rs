@@ -23,13 +23,14 @@ impl RejectedLineWithReason {
         login_name: String,
         failure: CommandFailure,
     ) -> Result<Self, CommandFailure> {
-        match failure.concerns_one_object() {
-            true => Ok(Self {
+        if failure.concerns_one_object() {
+            Ok(Self {
                 login_name,
                 cause: failure.cause,
                 message: failure.message,
-            }),
-            false => Err(failure),
+            })
+        } else {
+            Err(failure)
         }
     }
 }

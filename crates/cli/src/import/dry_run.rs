@@ -55,9 +55,10 @@ impl DryRunCreatedObjects {
         mut object: ObjectImportResult,
     ) -> Result<ObjectImportResult, RejectedLineWithReason> {
         let taken = |reason: Reason, what: String, holder: &str, by: u64| {
-            let kind = match holder.starts_with(GROUP) {
-                true => "group",
-                false => "account",
+            let kind = if holder.starts_with(GROUP) {
+                "group"
+            } else {
+                "account"
             };
             RejectedLineWithReason {
                 login_name: object.name.clone(),
@@ -66,9 +67,10 @@ impl DryRunCreatedObjects {
             }
         };
         // Group names are case-insensitive, so compare them in lower case.
-        let key_name = match object.name.starts_with(GROUP) {
-            true => object.name.to_ascii_lowercase(),
-            false => object.name.clone(),
+        let key_name = if object.name.starts_with(GROUP) {
+            object.name.to_ascii_lowercase()
+        } else {
+            object.name.clone()
         };
         let mut effect = object.effect;
         if effect == ObjectImportEffect::Created {

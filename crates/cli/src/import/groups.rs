@@ -289,9 +289,10 @@ impl GroupImporter<'_> {
             let mut members = pin!(self.client.members(name, Read::Linearizable));
             while let Some(member) = members.next().await {
                 let member = member?;
-                there.insert(match member.group_name.is_empty() {
-                    true => NormalizedGroupMemberName::Account(member.login_name),
-                    false => NormalizedGroupMemberName::group(&member.group_name),
+                there.insert(if member.group_name.is_empty() {
+                    NormalizedGroupMemberName::Account(member.login_name)
+                } else {
+                    NormalizedGroupMemberName::group(&member.group_name)
                 });
             }
         }
@@ -511,9 +512,10 @@ fn parts(members: MemberChanges, bytes_max: usize) -> Vec<MemberChanges> {
         }
         bytes += length;
         let part = parts.last_mut().expect("there is at least one part");
-        match is_added {
-            true => part.add.push(member),
-            false => part.remove.push(member),
+        if is_added {
+            part.add.push(member)
+        } else {
+            part.remove.push(member)
         }
     }
     parts

@@ -162,9 +162,10 @@ impl AccountImporter {
             &line.attributes,
         ));
         let mut references = self.take_unknown_references(line).await?;
-        let (effect, fields, account) = match self.update {
-            true => self.update(line).await?,
-            false => self.create(line).await?,
+        let (effect, fields, account) = if self.update {
+            self.update(line).await?
+        } else {
+            self.create(line).await?
         };
         if effect == ObjectImportEffect::Unchanged {
             // An import that was interrupted has created the account, but not set its references.
@@ -238,9 +239,10 @@ impl AccountImporter {
 
     /// Runs a request for a line, within the limit for passwords if the line has one.
     async fn paced<T>(&self, line: &ParsedAccount, request: impl Future<Output = T>) -> T {
-        match line.password.is_some() {
-            true => self.passwords.run(request).await,
-            false => request.await,
+        if line.password.is_some() {
+            self.passwords.run(request).await
+        } else {
+            request.await
         }
     }
 

@@ -90,9 +90,10 @@ impl DeferredReferences {
         for Attribute { name, values } in references {
             let mut known = Vec::new();
             for value in values {
-                match planned.contains(&value) || importer.exists(&value).await? {
-                    true => known.push(value),
-                    false => messages.push(left_out(&name, &value, "there is no such account")),
+                if planned.contains(&value) || importer.exists(&value).await? {
+                    known.push(value)
+                } else {
+                    messages.push(left_out(&name, &value, "there is no such account"))
                 }
             }
             if !known.is_empty() {

@@ -174,8 +174,8 @@ impl ImportProgressReporter {
             Err(line) => return self.rejected(position, &line),
         };
         self.count(position, object.effect);
-        let text = match self.out.is_json() {
-            true => to_json(&json!({
+        let text = if self.out.is_json() {
+            to_json(&json!({
                 "line": position.line,
                 "login_name": object.name,
                 "action": match object.effect {
@@ -184,8 +184,9 @@ impl ImportProgressReporter {
                     ObjectImportEffect::Unchanged => "none",
                 },
                 "fields": object.fields,
-            }))?,
-            false => planned_text(self.unit, position.line, &object),
+            }))?
+        } else {
+            planned_text(self.unit, position.line, &object)
         };
         self.progress.suspend(|| self.show(&text))
     }

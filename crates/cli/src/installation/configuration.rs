@@ -64,12 +64,13 @@ impl LocalServerInstallation {
             "" => String::new(),
             base => {
                 // Older servers name only the ports.
-                let addresses = match ldap_listen.is_empty() {
-                    true => ldap_ports
+                let addresses = if ldap_listen.is_empty() {
+                    ldap_ports
                         .iter()
                         .map(|port| format!("{}:{port}", listen.any))
-                        .collect(),
-                    false => listen.like_all(ldap_listen),
+                        .collect()
+                } else {
+                    listen.like_all(ldap_listen)
                 };
                 let (listen, base) = (toml::Value::from(addresses), quoted(base));
                 format!("\n[ldap]\nlisten = {listen}\nbase = {base}\n")
@@ -206,16 +207,18 @@ fn quoted(text: &str) -> String {
 /// Table of the server's configuration file with the cluster's rules for new passwords. Defaults are left out, because
 /// an explicit length would contradict `nist` if an operator sets that later.
 fn password_table(shared: &SharedSettings) -> String {
-    let (mut lines, length_default) = match shared.password_nist {
-        true => ("nist = true\n".to_owned(), NIST_LENGTH_MIN),
-        false => (String::new(), PasswordSettings::for_cores(1).length_min),
+    let (mut lines, length_default) = if shared.password_nist {
+        ("nist = true\n".to_owned(), NIST_LENGTH_MIN)
+    } else {
+        (String::new(), PasswordSettings::for_cores(1).length_min)
     };
     if ![0, length_default as u64].contains(&shared.password_length_min) {
         lines += &format!("length_min = {}\n", shared.password_length_min);
     }
-    match lines.is_empty() {
-        true => lines,
-        false => format!("\n[password]\n{lines}"),
+    if lines.is_empty() {
+        lines
+    } else {
+        format!("\n[password]\n{lines}")
     }
 }
 

@@ -55,9 +55,10 @@ impl ListenAddresses {
 
     /// The address for a port at which others must reach this server. `theirs` is empty for the first server.
     pub(super) fn reachable_like(&self, theirs: &str, port: u16) -> String {
-        match theirs.is_empty() || ip_of(theirs).is_some_and(|ip| ip.is_unspecified()) {
-            true => format!("{}:{port}", self.any),
-            false => format!("{}:{port}", self.own_or_any()),
+        if theirs.is_empty() || ip_of(theirs).is_some_and(|ip| ip.is_unspecified()) {
+            format!("{}:{port}", self.any)
+        } else {
+            format!("{}:{port}", self.own_or_any())
         }
     }
 

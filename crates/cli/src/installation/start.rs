@@ -84,18 +84,20 @@ impl LocalServerInstallation {
         if self.runs {
             return Ok(LaunchMethod::Before);
         }
-        match is_service(self) {
-            true => start_service().map(|()| LaunchMethod::Service),
-            false => start_process(self).map(LaunchMethod::Process),
-        }
-        .map_err(|failure| failure.hint(self.log_command()))
+        let started = if is_service(self) {
+            start_service().map(|()| LaunchMethod::Service)
+        } else {
+            start_process(self).map(LaunchMethod::Process)
+        };
+        started.map_err(|failure| failure.hint(self.log_command()))
     }
 
     /// Command that shows the last log lines of a server that did not start or has ended.
     pub(crate) fn log_command(&self) -> String {
-        match is_service(self) {
-            true => "journalctl -u quorid -n 20".to_owned(),
-            false => format!("tail {}", log(self).display()),
+        if is_service(self) {
+            "journalctl -u quorid -n 20".to_owned()
+        } else {
+            format!("tail {}", log(self).display())
         }
     }
 }
@@ -115,12 +117,11 @@ fn systemctl<const N: usize>(words: [&str; N]) -> CommandResult {
     let what = format!("systemctl {}", words.join(" "));
     let ended = Command::new("systemctl").args(words).output();
     let ended = ended.or_failure(CommandFailure::io, &what)?;
-    match ended.status.success() {
-        true => Ok(()),
-        false => {
-            let why = String::from_utf8_lossy(&ended.stderr).trim().to_owned();
-            Err(CommandFailure::fault(format!("{what}: {why}")))
-        }
+    if ended.status.success() {
+        Ok(())
+    } else {
+        let why = String::from_utf8_lossy(&ended.stderr).trim().to_owned();
+        Err(CommandFailure::fault(format!("{what}: {why}")))
     }
 }
 

@@ -141,12 +141,13 @@ impl<'a> InviterSession<'a> {
         loop {
             let (request, from) = self.next_request().await?;
             let is_theirs = |taken: &Invitee| taken.public_key == request.public_key;
-            let answer = match request.settled && self.taken.as_ref().is_some_and(is_theirs) {
-                true => match self.unusable_addresses(&request) {
+            let answer = if request.settled && self.taken.as_ref().is_some_and(is_theirs) {
+                match self.unusable_addresses(&request) {
                     None => return Ok(request),
                     Some(why) => refused(Refusal::Hosts, why),
-                },
-                false => self.certificate_for(&request, from)?,
+                }
+            } else {
+                self.certificate_for(&request, from)?
             };
             self.answer(&answer).await;
         }

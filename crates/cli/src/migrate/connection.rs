@@ -84,9 +84,10 @@ impl FromStr for LdapServerAddress {
 impl fmt::Display for LdapServerAddress {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let scheme = if self.tls_first { "ldaps" } else { "ldap" };
-        match self.host.contains(':') {
-            true => write!(f, "{scheme}://[{}]:{}", self.host, self.port),
-            false => write!(f, "{scheme}://{}:{}", self.host, self.port),
+        if self.host.contains(':') {
+            write!(f, "{scheme}://[{}]:{}", self.host, self.port)
+        } else {
+            write!(f, "{scheme}://{}:{}", self.host, self.port)
         }
     }
 }
@@ -111,9 +112,10 @@ impl LdapConnection {
             Ok(stream) => stream.or_failure(lost, &server)?,
             Err(_) => return Err(lost(format!("{server} does not answer"))),
         };
-        let stream: BoxedIo = match address.tls_first {
-            true => tls(Box::new(stream), address, ca).await?,
-            false => Box::new(stream),
+        let stream: BoxedIo = if address.tls_first {
+            tls(Box::new(stream), address, ca).await?
+        } else {
+            Box::new(stream)
         };
         let mut connection = Self::over(stream, server);
         if address.tls_first || without_tls {

@@ -323,9 +323,12 @@ impl<'a> LostChangeWriter<'a> {
         if edits.is_empty() && matches!(password, PasswordChange::Keep) {
             return Ok(());
         }
-        let edit = |(attribute, values): (String, Vec<String>)| match values.is_empty() {
-            true => AttributeEdit::clear(&attribute),
-            false => AttributeEdit::replace(&attribute, values),
+        let edit = |(attribute, values): (String, Vec<String>)| {
+            if values.is_empty() {
+                AttributeEdit::clear(&attribute)
+            } else {
+                AttributeEdit::replace(&attribute, values)
+            }
         };
         let (edits, etag) = (
             edits.into_iter().map(edit).collect(),
@@ -417,13 +420,15 @@ impl<'a> LostChangeWriter<'a> {
                 }
                 continue;
             }
-            let name = vec![match member.name.starts_with("groups/") {
-                true => MemberName::Group(GroupName::Id(id)),
-                false => MemberName::Account(AccountName::Id(id)),
+            let name = vec![if member.name.starts_with("groups/") {
+                MemberName::Group(GroupName::Id(id))
+            } else {
+                MemberName::Account(AccountName::Id(id))
             }];
-            let (add, remove) = match member.added {
-                true => (name, Vec::new()),
-                false => (Vec::new(), name),
+            let (add, remove) = if member.added {
+                (name, Vec::new())
+            } else {
+                (Vec::new(), name)
             };
             let change = ChangeMembers {
                 group: GroupName::Id(group),
@@ -491,9 +496,10 @@ impl PresentObject {
 }
 
 fn object_name(effect: &NetEffect, id: Uuid) -> HistoryOf {
-    match effect.is_group {
-        true => HistoryOf::Group(GroupName::Id(id)),
-        false => HistoryOf::Account(AccountName::Id(id)),
+    if effect.is_group {
+        HistoryOf::Group(GroupName::Id(id))
+    } else {
+        HistoryOf::Account(AccountName::Id(id))
     }
 }
 

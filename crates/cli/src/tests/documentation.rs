@@ -172,9 +172,10 @@ fn check(cli: &mut clap::Command, command: &str) -> Result<(), String> {
             | ErrorKind::DisplayHelp
             | ErrorKind::DisplayVersion
     );
-    match is_short || why.contains("but none was supplied") {
-        true => check_names(cli, command),
-        false => Err(why.lines().next().unwrap_or_default().to_owned()),
+    if is_short || why.contains("but none was supplied") {
+        check_names(cli, command)
+    } else {
+        Err(why.lines().next().unwrap_or_default().to_owned())
     }
 }
 

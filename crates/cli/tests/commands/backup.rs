@@ -289,9 +289,10 @@ fn copy(from: &Path, to: &Path) {
     for entry in fs::read_dir(from).expect("a folder") {
         let entry = entry.expect("an entry");
         let to = to.join(entry.file_name());
-        match entry.file_type().expect("its type").is_dir() {
-            true => copy(&entry.path(), &to),
-            false => drop(fs::copy(entry.path(), to).expect("copied")),
+        if entry.file_type().expect("its type").is_dir() {
+            copy(&entry.path(), &to);
+        } else {
+            fs::copy(entry.path(), to).expect("copied");
         }
     }
 }
@@ -324,9 +325,10 @@ async fn a_command_that_is_killed_leaves_nothing_half_done() {
             killed += 1;
         }
         // After the kill, the backup file is either complete or does not exist.
-        match Path::new(&file).exists() {
-            true => drop(directory.succeed(&["backup", "verify", &file])),
-            false => drop(directory.succeed(&backup)),
+        if Path::new(&file).exists() {
+            drop(directory.succeed(&["backup", "verify", &file]))
+        } else {
+            drop(directory.succeed(&backup))
         }
     }
     assert!(killed >= 5, "{killed} backups were killed");

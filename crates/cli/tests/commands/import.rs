@@ -326,9 +326,10 @@ async fn a_line_of_another_kind_than_its_account_is_rejected() {
             assert!(errors.contains(line), "{line} in {errors}");
         }
         let (exit, summary) = directory.import(&[options, &[&none]].concat());
-        let expected = match options.contains(&"--update") {
-            true => (Some(0), [0, 0, 1, 0]),
-            false => (Some(7), [0, 0, 0, 1]),
+        let expected = if options.contains(&"--update") {
+            (Some(0), [0, 0, 1, 0])
+        } else {
+            (Some(7), [0, 0, 0, 1])
         };
         assert_eq!((exit, counts(&summary)), expected, "{options:?}");
     }

@@ -258,9 +258,10 @@ async fn a_bit_that_flips_on_a_disk_is_found_or_of_no_effect() {
             flip.mend();
         }
         cluster.start(server).await.expect("started again");
-        match found {
-            true => count.found += 1,
-            false => count.harmless += 1,
+        if found {
+            count.found += 1
+        } else {
+            count.harmless += 1
         }
     }
     cluster.wait_ready(PATIENCE).await.expect("all are there");

@@ -55,9 +55,10 @@ impl Command {
             } => {
                 hash.tag(1).tag(kind.byte()).edits(edits);
                 hash.flag(verifier.is_some());
-                match members.is_empty() {
-                    true => &mut hash,
-                    false => hash.selectors(members),
+                if members.is_empty() {
+                    &mut hash
+                } else {
+                    hash.selectors(members)
                 }
             }
             Operation::Change {

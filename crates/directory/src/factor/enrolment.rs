@@ -31,11 +31,12 @@ pub fn check_factor_change(
     now: Time,
 ) -> Result<(), Rejection> {
     let is_recent = now < logged_in.after(CHANGE_WITHIN_MS) && !method.is_silent();
-    match is_recent && (method.used_factor() || !has_second_factor(account)) {
-        true => Ok(()),
-        false => Err(Rejection::FreshLoginNeeded {
+    if is_recent && (method.used_factor() || !has_second_factor(account)) {
+        Ok(())
+    } else {
+        Err(Rejection::FreshLoginNeeded {
             account: account.id,
-        }),
+        })
     }
 }
 
@@ -78,9 +79,10 @@ impl<V: StateView> OperationExecution<'_, V> {
         let replaces_app = tokens
             .iter()
             .any(|it| replaced(it) && it.second_factor().is_some_and(is_lasting));
-        let mut events = match is_first || replaces_app {
-            true => end_other_logins(view, self.stamp.time, &account.id, Some(*session))?,
-            false => Vec::new(),
+        let mut events = if is_first || replaces_app {
+            end_other_logins(view, self.stamp.time, &account.id, Some(*session))?
+        } else {
+            Vec::new()
         };
         // The session in which the first factor is added has just proved that factor.
         let own = tokens.iter().find(|it| it.id == *session);
@@ -125,14 +127,11 @@ impl<V: StateView> OperationExecution<'_, V> {
     ) -> RuleResult<V> {
         let view = self.view;
         let account = find(view, account)?;
-        match self.principal.account() == Some(account.id) {
-            true => {
-                check_own_change(view, self.stamp.time, self.principal, &account)?;
-            }
-            false => {
-                let action = Action::ChangeFactors(&account);
-                self.check_rights(action)?;
-            }
+        if self.principal.account() == Some(account.id) {
+            check_own_change(view, self.stamp.time, self.principal, &account)?;
+        } else {
+            let action = Action::ChangeFactors(&account);
+            self.check_rights(action)?;
         }
         let mut factors = view.tokens_of(&account.id)?;
         factors.retain(|token| token.second_factor().is_some());

@@ -91,12 +91,13 @@ impl MemoryState {
         } in &self.memberships
         {
             let kind_of = |id| self.objects.get(id).map(|object| object.kind);
-            match self.suspended.contains(group) {
-                true => assert!(
+            if self.suspended.contains(group) {
+                assert!(
                     kind.is_account(),
                     "the group {member} has a suspended membership"
-                ),
-                false => assert_eq!(kind_of(group), Some(ObjectKind::Group)),
+                )
+            } else {
+                assert_eq!(kind_of(group), Some(ObjectKind::Group))
             }
             assert_eq!(kind_of(member), Some(*kind));
             let Ok(outer) = all_groups_of(group, |id| self.groups_of(id));

@@ -60,9 +60,10 @@ fn check_session<O: ObjectView>(
     let is_allowed = is_always_allowed
         || session.login.is_multi_factor()
         || !LoginRequirement::SecondFactor.applies_to(objects, &account)?;
-    match is_allowed {
-        true => Ok(()),
-        false => reject(Rejection::SecondFactorNeeded { account }),
+    if is_allowed {
+        Ok(())
+    } else {
+        reject(Rejection::SecondFactorNeeded { account })
     }
 }
 
@@ -77,9 +78,10 @@ fn check_link<O: ObjectView>(
     if !sets {
         return reject(Rejection::OutOfScope { needed: None });
     }
-    match has_entitled_maker(objects, token)? {
-        true => Ok(()),
-        false => reject(Rejection::TokenEnded { token: token.id }),
+    if has_entitled_maker(objects, token)? {
+        Ok(())
+    } else {
+        reject(Rejection::TokenEnded { token: token.id })
     }
 }
 

@@ -7,9 +7,10 @@ use crate::value::AttributeValue;
 impl ValueError {
     /// Returns the text as a value to search for if it was refused only for such a character, otherwise this error.
     pub fn unless_searched(self, text: &str) -> Result<AttributeValue, Self> {
-        match matches!(self, Self::Invisible { .. } | Self::Damaged { .. }) {
-            true => Ok(AttributeValue::Text(text.trim().to_owned())),
-            false => Err(self),
+        if matches!(self, Self::Invisible { .. } | Self::Damaged { .. }) {
+            Ok(AttributeValue::Text(text.trim().to_owned()))
+        } else {
+            Err(self)
         }
     }
 

@@ -140,9 +140,10 @@ pub(crate) fn new_token_events<V: StateView>(
     let now = stamp.time;
     let has_own_idle_time =
         new.purpose == TokenPurpose::Session && view.level()? >= FeatureLevel::SSO;
-    let idle_max_ms = match has_own_idle_time {
-        true => Some(view.setting(DirectorySetting::SessionIdle)?),
-        false => None,
+    let idle_max_ms = if has_own_idle_time {
+        Some(view.setting(DirectorySetting::SessionIdle)?)
+    } else {
+        None
     };
     let mut grant = new.grant.clone();
     if let Some(grant) = &mut grant {
@@ -408,12 +409,13 @@ fn change(token: &AccountToken, created: bool) -> Option<TokenEffect> {
 }
 
 fn check_kind<E>(object: &DirectoryObject) -> Result<(), ExecutionError<E>> {
-    match object.kind.is_account() {
-        true => Ok(()),
-        false => reject(Rejection::WrongKind {
+    if object.kind.is_account() {
+        Ok(())
+    } else {
+        reject(Rejection::WrongKind {
             id: object.id,
             expected: ObjectKind::Person,
             actual: object.kind,
-        }),
+        })
     }
 }

@@ -235,9 +235,10 @@ fn a_disabled_or_expired_account_cannot_log_in() {
         let by_operator = |edit| change(by_login("ana"), vec![edit]);
         log.run(by_operator(set(name, text))).expect("changed");
         let changed = log.run_as(&logged_in(1, version.0), own_phone()).map(drop);
-        let expected = match may {
-            true => Ok(()),
-            false => Err(Rejection::PasswordChanged { account }),
+        let expected = if may {
+            Ok(())
+        } else {
+            Err(Rejection::PasswordChanged { account })
         };
         assert_eq!(changed, expected, "{name}={text}");
         log.run(by_operator(clear(name))).expect("changed");

@@ -318,9 +318,10 @@ fn a_membership_returns_in_whichever_order_group_and_member_are_restored() {
         for deleted_first in [by_login("ana"), by_group_name("dev")] {
             let mut log = log();
             let before = log.directory.memberships().clone();
-            let other = match deleted_first == by_login("ana") {
-                true => by_group_name("dev"),
-                false => by_login("ana"),
+            let other = if deleted_first == by_login("ana") {
+                by_group_name("dev")
+            } else {
+                by_login("ana")
             };
             log.run(delete(deleted_first)).expect("deleted");
             log.run(delete(other)).expect("deleted");

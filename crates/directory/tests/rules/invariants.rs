@@ -242,9 +242,10 @@ fn commands() -> impl Strategy<Value = Vec<Command>> {
             // Request ids contain a revision that the client has seen. The command with this index gets the revision
             // `index + 2`, so most request ids contain a recent revision.
             let seen = (index as u64 + 3).saturating_sub(behind);
-            let request = match timed {
-                true => request_timed(ms + 30 - 4 * behind.min(7), salt),
-                false => request_seen(seen, salt),
+            let request = if timed {
+                request_timed(ms + 30 - 4 * behind.min(7), salt)
+            } else {
+                request_seen(seen, salt)
             };
             let new = Command {
                 principal,

@@ -63,9 +63,10 @@ fn a_link_for_a_privileged_account_must_come_from_the_account_or_an_operator() {
         let set = change_verifier(by_login("ana"), HashChange::Set(verifier("new")));
         let answer = log.run_as(&with_token(9, 1), set).map(|_| ());
         let token = token_id(9);
-        let expected = match is_good {
-            true => Ok(()),
-            false => Err(Rejection::TokenEnded { token }),
+        let expected = if is_good {
+            Ok(())
+        } else {
+            Err(Rejection::TokenEnded { token })
         };
         assert_eq!(answer, expected, "{maker:?}");
     }

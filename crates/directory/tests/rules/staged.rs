@@ -133,9 +133,10 @@ impl CommandExecutingTestDirectory {
                 .map(|it| (it.member, it.added))
                 .chain(own)
             {
-                match added {
-                    true => members.insert(member),
-                    false => members.remove(&member),
+                if added {
+                    members.insert(member)
+                } else {
+                    members.remove(&member)
                 };
             }
         }

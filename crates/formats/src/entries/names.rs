@@ -173,9 +173,10 @@ impl<'s> AttributeMapping<'s> {
             Ok(row) => {
                 let field = AccountField::Attribute(row);
                 // If the import option `--map` names another source for an attribute of one value, only that is read.
-                match field.has_one_column() && self.columns.maps_to(field) {
-                    true => ImportTarget::Nothing,
-                    false => ImportTarget::Fields(vec![field]),
+                if field.has_one_column() && self.columns.maps_to(field) {
+                    ImportTarget::Nothing
+                } else {
+                    ImportTarget::Fields(vec![field])
                 }
             }
             Err(meaning) => meaning,

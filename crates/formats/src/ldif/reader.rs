@@ -260,12 +260,13 @@ impl PartialLdifRecord {
     fn add(&mut self, name: &str, value: Vec<u8>) -> Result<(), String> {
         let is_first = self.entry.attributes.is_empty();
         if is_first && name.eq_ignore_ascii_case("changetype") {
-            return match value.eq_ignore_ascii_case(b"add") {
-                true => Ok(()),
-                false => Err(format!(
+            return if value.eq_ignore_ascii_case(b"add") {
+                Ok(())
+            } else {
+                Err(format!(
                     "it is a change of the type `{}`; only complete entries are supported",
                     String::from_utf8_lossy(&value).escape_debug()
-                )),
+                ))
             };
         }
         if is_first && name.eq_ignore_ascii_case("control") {
@@ -323,9 +324,10 @@ fn attribute(line: &[u8]) -> Result<(String, Vec<u8>), String> {
         Some(_) | None => {
             let spaces = rest.iter().take_while(|byte| **byte == b' ').count();
             // A value that really ends with a space is written in base64 (RFC 2849, note 8). A password keeps it anyway.
-            match name.eq_ignore_ascii_case("userPassword") || rest.ends_with(b"\\ ") {
-                true => rest[spaces..].to_vec(),
-                false => rest[spaces..].trim_ascii_end().to_vec(),
+            if name.eq_ignore_ascii_case("userPassword") || rest.ends_with(b"\\ ") {
+                rest[spaces..].to_vec()
+            } else {
+                rest[spaces..].trim_ascii_end().to_vec()
             }
         }
     };

@@ -457,9 +457,10 @@ fn ids_are_read_for_updates_only() {
         .unwrap();
         let lines: Vec<_> = lines.map(|line| line.unwrap().content).collect();
         assert_eq!(lines[0].as_ref().unwrap().id.is_some(), update);
-        match update {
-            true => assert!(lines[1].as_ref().unwrap_err().message.starts_with("id: ")),
-            false => assert_eq!(lines[1], Ok(account("bo", "Bo", None))),
+        if update {
+            assert!(lines[1].as_ref().unwrap_err().message.starts_with("id: "))
+        } else {
+            assert_eq!(lines[1], Ok(account("bo", "Bo", None)))
         }
     }
 }

@@ -17,9 +17,10 @@ pub fn change(shown: &VisibleChange) -> proto::Change {
         revision: shown.revision.0,
         time: Some(timestamp(stamp.time)),
         actor: stamp.author(),
-        address: match shown.address {
-            true => stamp.client.to_string(),
-            false => String::new(),
+        address: if shown.address {
+            stamp.client.to_string()
+        } else {
+            String::new()
         },
         actor_login_name: shown.actor.clone(),
         ..proto::Change::default()

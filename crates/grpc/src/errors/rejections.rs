@@ -78,14 +78,20 @@ pub(super) fn describe(rejection: &Rejection) -> GrpcErrorInfo {
         | Rejection::FreshLoginNeeded { .. }
         | Rejection::FactorRefused { .. }
         | Rejection::CodesLocked { .. } => info(PermissionDenied, Reason::SecondFactorNeeded),
-        Rejection::NotFound { object } => match object.kind().is_account() {
-            true => info(NotFound, Reason::AccountNotFound).with("account", object),
-            false => info(NotFound, Reason::GroupNotFound).with("group", object),
-        },
-        Rejection::NotDeleted { object } => match object.kind().is_account() {
-            true => info(NotFound, Reason::DeletedNotFound).with("account", object),
-            false => info(NotFound, Reason::DeletedNotFound).with("group", object),
-        },
+        Rejection::NotFound { object } => {
+            if object.kind().is_account() {
+                info(NotFound, Reason::AccountNotFound).with("account", object)
+            } else {
+                info(NotFound, Reason::GroupNotFound).with("group", object)
+            }
+        }
+        Rejection::NotDeleted { object } => {
+            if object.kind().is_account() {
+                info(NotFound, Reason::DeletedNotFound).with("account", object)
+            } else {
+                info(NotFound, Reason::DeletedNotFound).with("group", object)
+            }
+        }
         Rejection::NotReserved { name } => {
             info(FailedPrecondition, Reason::NotReserved).with("login_name", name)
         }

@@ -116,9 +116,10 @@ impl LoadTestClient for EtcdClient {
             .call("/etcdserverpb.KV/Txn", request)
             .await
             .map_err(failed)?;
-        match done.succeeded {
-            true => Ok(()),
-            false => Err(wrong(format!("{login_name} already exists"))),
+        if done.succeeded {
+            Ok(())
+        } else {
+            Err(wrong(format!("{login_name} already exists")))
         }
     }
 
@@ -131,9 +132,10 @@ impl LoadTestClient for EtcdClient {
             .call("/etcdserverpb.KV/Range", request)
             .await
             .map_err(failed)?;
-        match found.kvs.is_empty() {
-            false => Ok(()),
-            true => Err(wrong(format!("{login_name} does not exist"))),
+        if found.kvs.is_empty() {
+            Err(wrong(format!("{login_name} does not exist")))
+        } else {
+            Ok(())
         }
     }
 }

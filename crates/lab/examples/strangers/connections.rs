@@ -165,9 +165,10 @@ impl UnauthenticatedTestClients {
             kind,
             server,
             tls: TlsConnector::from(Arc::new(tls)),
-            words: match kind.speaks_ldap() {
-                true => ldap::words(kind)?,
-                false => words(kind, revision)?,
+            words: if kind.speaks_ldap() {
+                ldap::words(kind)?
+            } else {
+                words(kind, revision)?
             },
         })
     }
@@ -232,12 +233,13 @@ fn words(
 ) -> anyhow::Result<TestClientTrafficScript> {
     // HTTP/2 flow-control windows for responses: `for_each` for a single request stream,
     // `more_for_all` for the whole connection.
-    let for_each = match matches!(
+    let for_each = if matches!(
         kind,
         UnauthenticatedTestClientBehavior::FirstByte | UnauthenticatedTestClientBehavior::Streams
     ) {
-        true => 1,
-        false => i32::MAX,
+        1
+    } else {
+        i32::MAX
     };
     let windows = [&[0, 4][..], &for_each.to_be_bytes()].concat();
     let more_for_all = (i32::MAX - 65_535).to_be_bytes();

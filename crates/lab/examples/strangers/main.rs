@@ -221,13 +221,15 @@ async fn visit(
     let quiet = memory(process)?;
     let status = cluster.status(leader).await?;
 
-    let server = match kind.speaks_ldap() {
-        true => cluster.ldap_address(leader).context("it speaks LDAP")?,
-        false => cluster.client_address(leader),
+    let server = if kind.speaks_ldap() {
+        cluster.ldap_address(leader).context("it speaks LDAP")?
+    } else {
+        cluster.client_address(leader)
     };
-    let server = match kind == UnauthenticatedTestClientBehavior::Elsewhere {
-        true => elsewhere()?,
-        false => server.parse()?,
+    let server = if kind == UnauthenticatedTestClientBehavior::Elsewhere {
+        elsewhere()?
+    } else {
+        server.parse()?
     };
     let strangers =
         UnauthenticatedTestClients::new(kind, server, &cluster.authority(), status.applied_index)?;

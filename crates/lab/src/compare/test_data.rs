@@ -100,9 +100,10 @@ impl ComparisonBenchmarkData {
         let mut random = rand::rng();
         let requests = (0..self.requests).map(|number| {
             // In a round of the comparison, each account is added to the large group or changed only once.
-            let index = match self.pair == ComparisonKind::Member {
-                true => number,
-                false => random.random_range(0..self.names.len()),
+            let index = if self.pair == ComparisonKind::Member {
+                number
+            } else {
+                random.random_range(0..self.names.len())
             };
             let (login_name, read) = (self.names[index].clone(), self.read);
             match (self.pair, side) {
@@ -157,9 +158,10 @@ impl ComparisonBenchmarkData {
     fn members(&self, names: &[String], add: bool) -> Vec<BenchmarkedRequest> {
         let some = names.chunks(MEMBERS_AT_ONCE).map(|names| {
             let accounts = names.iter().map(|name| account(name)).collect();
-            let (add, remove) = match add {
-                true => (accounts, Vec::new()),
-                false => (Vec::new(), accounts),
+            let (add, remove) = if add {
+                (accounts, Vec::new())
+            } else {
+                (Vec::new(), accounts)
             };
             BenchmarkedRequest::Members {
                 group: self.group.clone(),
@@ -202,9 +204,10 @@ async fn existing(
 ) -> LabResult<Vec<String>> {
     let (lister, _) = sessions.first().ok_or(LabError::NoAccounts)?;
     let names = known_names(lister, options.accounts).await?;
-    match names.is_empty() {
-        true => Err(LabError::NoAccounts),
-        false => Ok(names),
+    if names.is_empty() {
+        Err(LabError::NoAccounts)
+    } else {
+        Ok(names)
     }
 }
 

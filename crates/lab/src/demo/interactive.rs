@@ -63,9 +63,10 @@ pub(super) async fn run(
     };
     let leader = cluster.leader(Duration::from_secs(10)).await?;
     // Programs, which read JSON, expect an empty cluster.
-    let link = match out.json || has_operator_account(&cluster).await? {
-        true => None,
-        false => Some(cluster.operator()?.create_operator_link(None).await?.url),
+    let link = if out.json || has_operator_account(&cluster).await? {
+        None
+    } else {
+        Some(cluster.operator()?.create_operator_link(None).await?.url)
     };
     print_usage(&cluster, leader, program, out)?;
     if !out.json {

@@ -322,9 +322,12 @@ const LOAD_COLUMNS: &[TextColumn<DemoBenchmarkResult>] = &[
 ];
 
 const SERVER_COLUMNS: &[TextColumn<Footprint>] = &[
-    ("server", |it| match it.leads {
-        true => format!("{}, leads", it.name),
-        false => it.name.clone(),
+    ("server", |it| {
+        if it.leads {
+            format!("{}, leads", it.name)
+        } else {
+            it.name.clone()
+        }
     }),
     ("memory", |it| bytes(it.memory_bytes)),
     ("disk", |it| bytes(it.disk_bytes)),
@@ -337,8 +340,11 @@ const COMPARISON_COLUMNS: &[TextColumn<DemoBenchmarkResult>] = &[
     ("ratio", |run| format!("{:.2}", run.figure("/ratio"))),
     ("longer ms", |run| format!("{:.2}", run.figure("/extra_ms"))),
     ("bound", |run| run.text("/bound")),
-    ("held", |run| match run.found["within_bound"] == true {
-        true => "yes".to_owned(),
-        false => "no".to_owned(),
+    ("held", |run| {
+        if run.found["within_bound"] == true {
+            "yes".to_owned()
+        } else {
+            "no".to_owned()
+        }
     }),
 ];

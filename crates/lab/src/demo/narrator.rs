@@ -216,14 +216,15 @@ fn verdict(held: bool, claim: &str, space: usize, figure: &str) -> Vec<String> {
     let begin = format!("{INDENT}{word:<6}  ");
     let below = " ".repeat(begin.len());
     let width = begin.len() + claim.chars().count() + space + figure.chars().count();
-    let mut lines = match width <= WIDTH {
-        true => vec![format!(
+    let mut lines = if width <= WIDTH {
+        vec![format!(
             "{begin}{}{:space$}{}",
             escape(claim),
             "",
             escape(figure)
-        )],
-        false => [hanging(&begin, claim), hanging(&below, figure)].concat(),
+        )]
+    } else {
+        [hanging(&begin, claim), hanging(&below, figure)].concat()
     };
     lines[0] = lines[0].replacen(word, &format!("{style}{word}{style:#}"), 1);
     lines

@@ -208,9 +208,10 @@ impl TestbedFolderLayout {
     fn write_configs(&self) -> TestbedResult {
         for place in &self.places {
             let config = self.config(&place.server.name);
-            let before = match self.existed {
-                true => self.read_config(&place.server.name)?,
-                false => toml::Table::new(),
+            let before = if self.existed {
+                self.read_config(&place.server.name)?
+            } else {
+                toml::Table::new()
             };
             let settings = self.settings_of(place, before.clone());
             if settings != before {

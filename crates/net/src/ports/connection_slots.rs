@@ -137,9 +137,10 @@ impl ConnectionSlotPool {
         let mut taken = self.held.0.lock();
         // A client address that has recently sent a flood of frames may do one TLS handshake at a
         // time, because many handshakes would be another flood.
-        let (room, at_once) = match taken.is_barred(source) {
-            true => (Err(SlotRefusal::Barred), 1),
-            false => (taken.make_room(source), RESERVED_SLOTS / KEPT_SHARES),
+        let (room, at_once) = if taken.is_barred(source) {
+            (Err(SlotRefusal::Barred), 1)
+        } else {
+            (taken.make_room(source), RESERVED_SLOTS / KEPT_SHARES)
         };
         let kind = match room {
             Ok(()) => ConnectionSlotStatus::Revocable,

@@ -258,9 +258,10 @@ async fn opening<I: AsyncRead + Unpin>(
             return Err(io::ErrorKind::UnexpectedEof.into());
         }
     }
-    let frames_after = match read == HTTP2_PREFACE {
-        true => HTTP2_PREFACE.len(),
-        false => usize::MAX,
+    let frames_after = if read == HTTP2_PREFACE {
+        HTTP2_PREFACE.len()
+    } else {
+        usize::MAX
     };
     let at_once = match remote.holder {
         Holder::Other => AT_ONCE,

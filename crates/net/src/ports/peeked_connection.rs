@@ -50,9 +50,10 @@ impl ConnectionWithPeekedBytes<BoxedIo> {
 
     /// Returns the connection as a trait object. Its buffered bytes are still read first.
     pub fn into_io(self) -> BoxedIo {
-        match self.read.is_empty() {
-            true => self.io,
-            false => Box::new(self),
+        if self.read.is_empty() {
+            self.io
+        } else {
+            Box::new(self)
         }
     }
 }

@@ -217,9 +217,10 @@ fn is_issuer(authority: &CertificateDer<'_>, of: &CertificateDer<'_>) -> bool {
 /// documentation uses.
 fn authority_dir(ca: &Path) -> PathBuf {
     let beside = ca.parent().unwrap_or(Path::new(""));
-    match CertPaths::authority(beside).key.exists() {
-        true => beside.to_owned(),
-        false => PathBuf::from("certs"),
+    if CertPaths::authority(beside).key.exists() {
+        beside.to_owned()
+    } else {
+        PathBuf::from("certs")
     }
 }
 

@@ -24,13 +24,15 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 pub(super) struct FlakyTestNetwork {
     /// Connections that this server has accepted from other servers.
     accepted: Arc<Mutex<Vec<Arc<TestConnectionResetFlag>>>>,
-    /// Connections that this server has opened, each with the other server's address.
-    opened: Arc<Mutex<Vec<(String, Weak<TestConnectionResetFlag>)>>>,
+    opened: Arc<Mutex<Vec<Opened>>>,
     /// Addresses that refuse connections from this server.
     refusing: Arc<Mutex<BTreeSet<String>>>,
     /// True if all bytes that this server sends are dropped.
     mute: Arc<AtomicBool>,
 }
+
+/// A connection that this server has opened, with the other server's address.
+type Opened = (String, Weak<TestConnectionResetFlag>);
 
 impl FlakyTestNetwork {
     /// Resets all connections that this server has accepted. Returns how many of them were open.
@@ -64,9 +66,10 @@ impl FlakyTestNetwork {
     /// Sets whether connections from this server to `address` are refused.
     pub(super) fn set_refusing(&self, address: &str, refusing: bool) {
         let mut all = self.refusing.lock();
-        match refusing {
-            true => all.insert(address.to_owned()),
-            false => all.remove(address),
+        if refusing {
+            all.insert(address.to_owned())
+        } else {
+            all.remove(address)
         };
     }
 }
@@ -146,9 +149,10 @@ struct FlakyTestStream {
 
 impl FlakyTestStream {
     fn check(&self) -> io::Result<()> {
-        match self.reset.done.load(Ordering::SeqCst) {
-            true => Err(io::ErrorKind::ConnectionReset.into()),
-            false => Ok(()),
+        if self.reset.done.load(Ordering::SeqCst) {
+            Err(io::ErrorKind::ConnectionReset.into())
+        } else {
+            Ok(())
         }
     }
 }

@@ -356,9 +356,10 @@ pub(super) fn password(
 ) -> Result<PasswordSettings, ServerConfigError> {
     let preset = PasswordSettings::for_cores(cores());
     let nist = flags.nist.unwrap_or(preset.nist);
-    let (length_default, length_lowest) = match nist {
-        true => (NIST_LENGTH_MIN, NIST_LENGTH_MIN),
-        false => (preset.length_min, 1),
+    let (length_default, length_lowest) = if nist {
+        (NIST_LENGTH_MIN, NIST_LENGTH_MIN)
+    } else {
+        (preset.length_min, 1)
     };
     let memory_kib = flags.memory_kib.unwrap_or(preset.memory_kib);
     let server_memory_kib = u32::try_from(memory_bytes / 1024).unwrap_or(u32::MAX);

@@ -73,9 +73,10 @@ pub fn parse(path: &Path, text: &str) -> Result<ServerSettings, ServerConfigErro
 pub fn describe_toml_error(error: &toml::de::Error) -> String {
     let mut text = String::new();
     for character in error.to_string().trim_end().chars() {
-        match character.is_ascii() {
-            true => text.push(character),
-            false => text.extend(character.escape_debug()),
+        if character.is_ascii() {
+            text.push(character)
+        } else {
+            text.extend(character.escape_debug())
         }
     }
     text

@@ -109,11 +109,10 @@ pub(super) async fn bind(
         Ok::<_, std::io::Error>((listener, local))
     };
     bound.await.map_err(|error| {
-        let why = match error.kind() == std::io::ErrorKind::PermissionDenied {
-            true => {
-                "ports below 1024 are for root, and for programs with the capability CAP_NET_BIND_SERVICE"
-            }
-            false => "is it free?",
+        let why = if error.kind() == std::io::ErrorKind::PermissionDenied {
+            "ports below 1024 are for root, and for programs with the capability CAP_NET_BIND_SERVICE"
+        } else {
+            "is it free?"
         };
         let what = format!("cannot listen on {address}; {why}; the setting is {setting}");
         anyhow::Error::from(error).context(what)

@@ -96,9 +96,10 @@ impl<'s> ScimTestClient<'s> {
 
     pub(crate) async fn ask(&mut self, method: &str, path: &str, body: Json) -> ScimTestResponse {
         let kind = "Content-Type: application/scim+json\r\n";
-        let body = match body.is_null() {
-            true => String::new(),
-            false => body.to_string(),
+        let body = if body.is_null() {
+            String::new()
+        } else {
+            body.to_string()
         };
         self.send(method, path, kind, &body).await
     }

@@ -12,9 +12,10 @@ impl DirectoryService {
         let (Some(audit), Some(mut line)) = (&self.audit, line) else {
             return;
         };
-        line.outcome = match fits {
-            true => AuditedRequestOutcome::Done,
-            false => AuditedRequestOutcome::Refused,
+        line.outcome = if fits {
+            AuditedRequestOutcome::Done
+        } else {
+            AuditedRequestOutcome::Refused
         };
         audit.add(line);
     }

@@ -76,9 +76,10 @@ impl Factors<'_> {
         sealed: &str,
     ) -> Result<Zeroizing<Vec<u8>>, SecondFactorError> {
         let state = self.open_step(step, sealed)?;
-        match state.account == Some(user.account.id) {
-            true => Ok(state.data),
-            false => Err(SecondFactorError::Expired),
+        if state.account == Some(user.account.id) {
+            Ok(state.data)
+        } else {
+            Err(SecondFactorError::Expired)
         }
     }
 
@@ -218,9 +219,10 @@ impl Factors<'_> {
         user: &SessionUser,
         factor: Option<NewSecondFactor>,
     ) -> Result<RecoveryCodeTexts, SecondFactorError> {
-        let count = match factor.is_some() && has_second_factor(&user.account) {
-            true => 0,
-            false => RECOVERY_CODES,
+        let count = if factor.is_some() && has_second_factor(&user.account) {
+            0
+        } else {
+            RECOVERY_CODES
         };
         let codes: Vec<_> = (0..count)
             .map(|_| RecoveryCode::new(self.service.random_bytes()))

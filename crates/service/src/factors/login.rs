@@ -240,13 +240,15 @@ impl Factors<'_> {
         Ok(SecondFactorPrompt {
             has_totp: of_kind(&tokens, SecondFactorKind::Totp).next().is_some(),
             // Passkeys cannot work if the issuer has become an IP address. Codes still do.
-            passkey: match passkeys.is_empty() {
-                true => None,
-                false => self.passkey_prompt(Some(account.id), &passkeys).ok(),
+            passkey: if passkeys.is_empty() {
+                None
+            } else {
+                self.passkey_prompt(Some(account.id), &passkeys).ok()
             },
-            remembered_ms: match LoginRequirement::FreshLogin.applies_to(&view, &account.id)? {
-                true => 0,
-                false => view.setting(DirectorySetting::RememberedDevices)?,
+            remembered_ms: if LoginRequirement::FreshLogin.applies_to(&view, &account.id)? {
+                0
+            } else {
+                view.setting(DirectorySetting::RememberedDevices)?
             },
         })
     }

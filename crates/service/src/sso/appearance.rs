@@ -127,9 +127,10 @@ fn check_logo(file: &[u8]) -> Result<(), InvalidLoginPageAppearance> {
     if file.len() > SsoConfiguration::LOGO_BYTES_MAX {
         return Err(InvalidLoginPageAppearance::LogoSize { bytes: file.len() });
     }
-    match is_image_or_empty(file) {
-        true => Ok(()),
-        false => Err(InvalidLoginPageAppearance::LogoType),
+    if is_image_or_empty(file) {
+        Ok(())
+    } else {
+        Err(InvalidLoginPageAppearance::LogoType)
     }
 }
 

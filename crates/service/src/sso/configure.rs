@@ -138,13 +138,12 @@ impl Sso<'_> {
         threads: &Arc<dyn Executor>,
     ) -> Result<AtRevision<SsoConfigurationOverview>, SsoUpdateError> {
         // Only the leader can share a new cluster secret. The appearance needs none.
-        let principal = match change.issuer.is_some() || change.renews_keys {
-            true => self.service.authorize_cluster_change(caller).await?,
-            false => {
-                self.service
-                    .operator(caller, "changing the cluster")
-                    .await?
-            }
+        let principal = if change.issuer.is_some() || change.renews_keys {
+            self.service.authorize_cluster_change(caller).await?
+        } else {
+            self.service
+                .operator(caller, "changing the cluster")
+                .await?
         };
         for _ in 0..TRIES {
             self.service.read_barrier(caller).await?;

@@ -207,9 +207,10 @@ impl LogRecordDecoder<'_> {
             other => return Err(invalid(format!("record of unknown type {other}"))),
         };
         let checksum = crc32fast::hash(&self.content[start..self.at]);
-        match self.number()? == u64::from(checksum) {
-            true => Ok(record),
-            false => Err(invalid("wrong checksum".to_owned())),
+        if self.number()? == u64::from(checksum) {
+            Ok(record)
+        } else {
+            Err(invalid("wrong checksum".to_owned()))
         }
     }
 
@@ -285,9 +286,10 @@ impl LogRecordDecoder<'_> {
     fn advance(&mut self, bytes: usize) -> io::Result<usize> {
         let start = self.at;
         self.at = self.content.len().min(start + bytes);
-        match self.at == start + bytes {
-            true => Ok(start),
-            false => Err(io::ErrorKind::UnexpectedEof.into()),
+        if self.at == start + bytes {
+            Ok(start)
+        } else {
+            Err(io::ErrorKind::UnexpectedEof.into())
         }
     }
 }

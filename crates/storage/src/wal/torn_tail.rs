@@ -94,9 +94,10 @@ impl LogFileContent {
     /// Number of bytes from this offset on, without zeros at the end that may have been preallocated.
     pub(super) fn written_bytes_from(&self, at: usize) -> usize {
         let zeros = self.bytes.len() - self.zeros_from.max(at);
-        match zeros as u64 > LogOptions::default().preallocated_bytes {
-            true => self.bytes.len() - at,
-            false => self.zeros_from.saturating_sub(at),
+        if zeros as u64 > LogOptions::default().preallocated_bytes {
+            self.bytes.len() - at
+        } else {
+            self.zeros_from.saturating_sub(at)
         }
     }
 

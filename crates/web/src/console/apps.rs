@@ -374,9 +374,10 @@ pub(super) async fn change_secrets(
     visit: &Visit,
     named: &ObjectSelector,
 ) -> Result<Reply, ServiceError> {
-    match tokens::revoke(visit).await? {
-        true => Ok(Reply::To(objects::path_here(visit, named).done("saved"))),
-        false => with_secret(visit, named).await,
+    if tokens::revoke(visit).await? {
+        Ok(Reply::To(objects::path_here(visit, named).done("saved")))
+    } else {
+        with_secret(visit, named).await
     }
 }
 

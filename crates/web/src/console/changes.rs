@@ -60,9 +60,10 @@ pub(super) async fn history(visit: &Visit, named: &ObjectSelector) -> Result<Rep
             Url::History(Object::of(named.kind(), id)).with_query(query.join("&")),
         );
     }
-    let lead = match history.older_are_gone {
-        true => "Older changes are no longer kept.",
-        false => "",
+    let lead = if history.older_are_gone {
+        "Older changes are no longer kept."
+    } else {
+        ""
     };
     let section = PageSection::default()
         .lead(lead)
@@ -208,13 +209,14 @@ fn of_object(
         let row = change.schema.by_number(*number);
         let text = |values| of_values(visit, reading, row, values);
         let name = attribute_name(&change.schema, *number);
-        lines.push(match values.before.is_empty() {
-            true => format!("{name}: {}", text(&values.after)?),
-            false => format!(
+        lines.push(if values.before.is_empty() {
+            format!("{name}: {}", text(&values.after)?)
+        } else {
+            format!(
                 "{name}: {}, before: {}",
                 text(&values.after)?,
                 text(&values.before)?
-            ),
+            )
         });
     }
     match record.password {
@@ -227,9 +229,10 @@ fn of_object(
             "" => member.member.to_string(),
             name => name.to_owned(),
         };
-        lines.push(match member.added {
-            true => format!("New member: {name}"),
-            false => format!("Removed member: {name}"),
+        lines.push(if member.added {
+            format!("New member: {name}")
+        } else {
+            format!("Removed member: {name}")
         });
     }
     for (end, name) in record.ends.iter().zip(&change.ends) {
@@ -291,9 +294,10 @@ fn of_values(
         };
         texts.push(shortened(&text, VALUE_CHARS_MAX));
     }
-    Ok(match texts.is_empty() {
-        true => "no value".to_owned(),
-        false => texts.join(", "),
+    Ok(if texts.is_empty() {
+        "no value".to_owned()
+    } else {
+        texts.join(", ")
     })
 }
 
@@ -307,9 +311,10 @@ fn of_directory(change: &DirectoryWideChange) -> Vec<String> {
         DirectoryWideChange::Settings(records) => {
             let line = |it: &quorid_directory::SettingDiff| {
                 let [after, before] = [it.after, it.before].map(|value| {
-                    match it.setting.unit() == SettingValueUnit::Categories {
-                        true => VisibleAttributes(value).to_string(),
-                        false => value.to_string(),
+                    if it.setting.unit() == SettingValueUnit::Categories {
+                        VisibleAttributes(value).to_string()
+                    } else {
+                        value.to_string()
                     }
                 });
                 format!("Setting {}: {after}, before: {before}", it.setting)

@@ -156,10 +156,13 @@ fn role(
         ServerRole::Leader => "Former leader (not yet aware)",
         ServerRole::Candidate => "Candidate",
         ServerRole::Learner => "Learner (non-voter)",
-        ServerRole::Follower | ServerRole::Unspecified => match it.member.voter {
-            true => "Follower (voter)",
-            false => "Learner (non-voter)",
-        },
+        ServerRole::Follower | ServerRole::Unspecified => {
+            if it.member.voter {
+                "Follower (voter)"
+            } else {
+                "Learner (non-voter)"
+            }
+        }
     }
 }
 

@@ -372,14 +372,13 @@ async fn add_passkey(visit: &Visit) -> Result<Reply, SecondFactorError> {
         .lead(language.text("factors-add-passkey-lead"))
         .link(language.text("factors-back"), path(next(visit)))
         .section(section);
-    Ok(Reply::Page(match visit.is_form() {
-        true => {
-            let text = language.format("factors-passkey-impossible", &[("address", &issuer)]);
-            let page = page.error(StatusCode::UNPROCESSABLE_ENTITY, text);
-            let totp = with_next(Url::AddTotp, next(visit));
-            page.link(language.text("factors-add-app"), totp)
-        }
-        false => page,
+    Ok(Reply::Page(if visit.is_form() {
+        let text = language.format("factors-passkey-impossible", &[("address", &issuer)]);
+        let page = page.error(StatusCode::UNPROCESSABLE_ENTITY, text);
+        let totp = with_next(Url::AddTotp, next(visit));
+        page.link(language.text("factors-add-app"), totp)
+    } else {
+        page
     }))
 }
 

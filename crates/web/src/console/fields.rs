@@ -253,9 +253,10 @@ fn in_form(
         return Ok(ticked.collect::<Vec<_>>().join("\n"));
     }
     Ok(
-        match row.syntax == AttributeSyntax::Time && row.values_max == 1 {
-            true => zone.to_picker(&text),
-            false => text,
+        if row.syntax == AttributeSyntax::Time && row.values_max == 1 {
+            zone.to_picker(&text)
+        } else {
+            text
         },
     )
 }
@@ -292,12 +293,13 @@ pub(super) fn in_sections(schema: &Schema, fields: Vec<HtmlFormField>) -> Vec<Ht
     fields.sort_by_key(|(place, _)| *place);
     let mut last = None;
     let headed = fields.into_iter().map(|((section, _), field)| {
-        match last.replace(section) == Some(section) {
-            true => field,
-            false => HtmlFormField {
+        if last.replace(section) == Some(section) {
+            field
+        } else {
+            HtmlFormField {
                 legend: Some(SECTIONS[section].0),
                 ..field
-            },
+            }
         }
     });
     headed.collect()
@@ -513,9 +515,12 @@ pub(super) fn edits(
             _ => sent.lines().collect(),
         };
         let lines = lines.into_iter().filter(|line| !line.trim().is_empty());
-        let values = lines.map(|line| match row.syntax == AttributeSyntax::Time {
-            true => row.syntax.parse(&zone.of_picker(line)),
-            false => row.syntax.parse(line),
+        let values = lines.map(|line| {
+            if row.syntax == AttributeSyntax::Time {
+                row.syntax.parse(&zone.of_picker(line))
+            } else {
+                row.syntax.parse(line)
+            }
         });
         let action = match values.collect::<Result<Vec<_>, _>>() {
             Ok(values) if values.is_empty() => EditAction::Clear,
@@ -530,9 +535,10 @@ pub(super) fn edits(
             action,
         });
     }
-    Ok(match wrong.is_empty() {
-        true => Ok(edits),
-        false => Err(wrong),
+    Ok(if wrong.is_empty() {
+        Ok(edits)
+    } else {
+        Err(wrong)
     })
 }
 

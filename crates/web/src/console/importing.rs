@@ -249,12 +249,13 @@ async fn preview(visit: &Visit, upload: UploadedImportFile) -> Result<Reply, Ser
                    others. Try again later.";
         return refuse(StatusCode::SERVICE_UNAVAILABLE, why);
     }
-    Ok(match is_planned {
-        true => Reply::To(Url::Import.into()),
-        false => Reply::Page(Page {
+    Ok(if is_planned {
+        Reply::To(Url::Import.into())
+    } else {
+        Reply::Page(Page {
             status: StatusCode::UNPROCESSABLE_ENTITY,
             ..page(visit)
-        }),
+        })
     })
 }
 

@@ -84,9 +84,10 @@ pub(super) async fn search(visit: &Visit, is_group: bool) -> Result<Reply, Servi
 
 /// Creates the search form, with a filter for each column that the visitor sees.
 fn form(query: &ListQuery, columns: &[ListColumn]) -> PageForm {
-    let label = match columns.contains(&ListColumn::Mail) {
-        true => "Name, mail address",
-        false => "Name",
+    let label = if columns.contains(&ListColumn::Mail) {
+        "Name, mail address"
+    } else {
+        "Name"
     };
     let mut fields = vec![HtmlFormField::new("q", label, &query.text)];
     let suggested = |name, label, value: &str, kind| HtmlFormField {

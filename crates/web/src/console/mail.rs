@@ -34,9 +34,10 @@ pub(super) async fn answer(visit: &Visit) -> Result<Reply, ServiceError> {
     let Some(settings) = &visit.web.shared.mail else {
         return Ok(Reply::Page(page.section(how_to_set_up(visit))));
     };
-    let page = match visit.is_form() {
-        true => send(visit, page).await?,
-        false => page,
+    let page = if visit.is_form() {
+        send(visit, page).await?
+    } else {
+        page
     };
     let page = page.section(facts(visit, settings));
     Ok(Reply::Page(page.section(test_form(visit))))

@@ -184,9 +184,12 @@ fn question(
 /// authority, which no server has, so the web console cannot invite servers itself.
 fn invite(visit: &Visit) -> Result<Reply, ServiceError> {
     let is_form = visit.is_form();
-    let text = |name| match is_form {
-        true => visit.form.get(name).trim(),
-        false => visit.query.get(name).trim(),
+    let text = |name| {
+        if is_form {
+            visit.form.get(name).trim()
+        } else {
+            visit.query.get(name).trim()
+        }
     };
     let (name, lost, votes) = (text("name"), text("replace"), text("votes"));
     let mut name_field = HtmlFormField {

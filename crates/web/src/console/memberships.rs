@@ -99,9 +99,10 @@ pub(super) fn groups(
     };
     let table = HtmlTable::new(head, empty, rows.into_iter().take(GROUPS_MAX));
     let section = PageSection::new("Groups and roles").lead(lead).table(table);
-    Ok(match manages {
-        true => section.form(add_form(to, "Add to a group", "", SuggestionKind::Groups)),
-        false => section,
+    Ok(if manages {
+        section.form(add_form(to, "Add to a group", "", SuggestionKind::Groups))
+    } else {
+        section
     })
 }
 
@@ -416,15 +417,18 @@ pub(super) async fn find_changeable_group(
         format!("You may not change the members of \"{typed}\"."),
     );
     Ok(match find_group(reading, typed)? {
-        Some(group) => match visit
-            .service()
-            .allowed_actions(&visit.caller, &group)
-            .await?
-            .members
-        {
-            true => Ok(ObjectSelector::GroupId(group.id)),
-            false => Err(forbidden),
-        },
+        Some(group) => {
+            if visit
+                .service()
+                .allowed_actions(&visit.caller, &group)
+                .await?
+                .members
+            {
+                Ok(ObjectSelector::GroupId(group.id))
+            } else {
+                Err(forbidden)
+            }
+        }
         None if visit.has(Role::UserManager) => Err((
             StatusCode::NOT_FOUND,
             format!("No group is called \"{typed}\"."),

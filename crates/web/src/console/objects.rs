@@ -376,9 +376,10 @@ async fn new_page(
     wrong: FormFieldErrors,
 ) -> Result<Page, ServiceError> {
     let reading = visit.reading().await?;
-    let names: &[&str] = match is_group {
-        true => &["group_name", "description"],
-        false => &["login_name", "real_name", "mail"],
+    let names: &[&str] = if is_group {
+        &["group_name", "description"]
+    } else {
+        &["login_name", "real_name", "mail"]
     };
     let rows = names
         .iter()
@@ -398,9 +399,10 @@ async fn new_page(
             field
         })
         .collect();
-    let (title, to) = match is_group {
-        true => ("New group", Url::NewGroup),
-        false => ("New account", Url::NewAccount),
+    let (title, to) = if is_group {
+        ("New group", Url::NewGroup)
+    } else {
+        ("New account", Url::NewAccount)
     };
     if is_group {
         fields.push(HtmlFormField {

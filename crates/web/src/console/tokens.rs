@@ -98,21 +98,18 @@ pub(super) async fn table(
         }
         row
     });
-    Ok(match is_client_secret {
-        true => {
-            let head = &["Client secret", "Created", "Expires", "Last use", "Action"];
-            HtmlTable::new(
-                head,
-                "There is none, so the app cannot log anybody in yet.",
-                rows,
-            )
-        }
-        false => {
-            let head = &[
-                "Token", "Access", "Created", "Expires", "Last use", "Action",
-            ];
-            HtmlTable::new(head, "This account has no tokens.", rows)
-        }
+    Ok(if is_client_secret {
+        let head = &["Client secret", "Created", "Expires", "Last use", "Action"];
+        HtmlTable::new(
+            head,
+            "There is none, so the app cannot log anybody in yet.",
+            rows,
+        )
+    } else {
+        let head = &[
+            "Token", "Access", "Created", "Expires", "Last use", "Action",
+        ];
+        HtmlTable::new(head, "This account has no tokens.", rows)
     })
 }
 

@@ -83,11 +83,12 @@ pub(super) async fn accept(
         request: valid,
         received_at_ms: request.now_ms(),
     };
-    match request.is_post {
+    if request.is_post {
         // Browsers send no session cookie with a cross-site POST, so the authorization request
         // continues by GET.
-        true => Ok(BrowserReply::Next(resume_path(request, &pending))),
-        false => proceed(request, &pending, app).await,
+        Ok(BrowserReply::Next(resume_path(request, &pending)))
+    } else {
+        proceed(request, &pending, app).await
     }
 }
 
@@ -362,12 +363,13 @@ async fn proceed(
                 .sso()
                 .has_consented(app, person, asked.scopes, api.as_ref())?;
     if must_ask {
-        return Ok(match is_silent {
-            true => fails(
+        return Ok(if is_silent {
+            fails(
                 OauthErrorCode::ConsentRequired,
                 "The person must allow access.",
-            ),
-            false => consent::page(request, pending, app, api.as_ref(), &visitor),
+            )
+        } else {
+            consent::page(request, pending, app, api.as_ref(), &visitor)
         });
     }
     grant(request, pending, app, &visitor, api).await

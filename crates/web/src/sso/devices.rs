@@ -130,11 +130,11 @@ pub(super) async fn page(request: &SsoHttpRequest) -> Result<BrowserReply, Servi
                 allow,
             )
             .await?;
-        return Ok(BrowserReply::Page(match allow {
-            true => Page::translated(language, "device-allowed")
-                .lead(language.format("device-allowed-lead", &values)),
-            false => Page::translated(language, "device-refused")
-                .lead(language.text("device-refused-lead")),
+        return Ok(BrowserReply::Page(if allow {
+            Page::translated(language, "device-allowed")
+                .lead(language.format("device-allowed-lead", &values))
+        } else {
+            Page::translated(language, "device-refused").lead(language.text("device-refused-lead"))
         }));
     }
     let form = |answer: &str, submit, is_quiet| PageForm {

@@ -121,19 +121,21 @@ pub(super) fn for_app(answer: Result<Json, GrantError>) -> Response {
                 error,
                 ServiceError::Unavailable(ServerUnavailable::OutcomeUnknown)
             );
-            let text = match is_unknown {
-                true => "The outcome is not known yet. Send the same request again to learn it; a client_assertion must be new."
-                    .to_owned(),
-                false => error.to_string(),
+            let text = if is_unknown {
+                "The outcome is not known yet. Send the same request again to learn it; a client_assertion must be new."
+                    .to_owned()
+            } else {
+                error.to_string()
             };
             (problem::status(error), text)
         }
     };
     // RFC 6749 has no "retry later" error for the token endpoint, so `temporarily_unavailable` is
     // borrowed from the authorization endpoint.
-    let error = match status.is_server_error() {
-        true => "temporarily_unavailable",
-        false => "invalid_request",
+    let error = if status.is_server_error() {
+        "temporarily_unavailable"
+    } else {
+        "invalid_request"
     };
     let document = json!({ "error": error, "error_description": text });
     (

@@ -102,9 +102,10 @@ pub(super) async fn answer(request: &SsoHttpRequest) -> Result<BrowserReply, Ser
     }
     if request.parameter("request").is_empty() {
         let text = language.text("login-no-app");
-        return Ok(match has_console {
-            true => BrowserReply::To(Url::ConsoleLogin.into()),
-            false => BrowserReply::Page(Page::translated(language, "login-title").lead(text)),
+        return Ok(if has_console {
+            BrowserReply::To(Url::ConsoleLogin.into())
+        } else {
+            BrowserReply::Page(Page::translated(language, "login-title").lead(text))
         });
     }
     let (pending, app) = match authorize::pending(request)? {

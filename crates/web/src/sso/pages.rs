@@ -186,9 +186,10 @@ pub(super) fn image(file: &[u8]) -> Response {
 /// pages.
 pub(super) fn color(color: &str) -> Response {
     let style = RgbColor::parse(color).map_or_else(String::new, |accent| {
-        let on_accent = match accent.contrast(RgbColor::BLACK) > accent.contrast(RgbColor::WHITE) {
-            true => RgbColor::BLACK,
-            false => RgbColor::WHITE,
+        let on_accent = if accent.contrast(RgbColor::BLACK) > accent.contrast(RgbColor::WHITE) {
+            RgbColor::BLACK
+        } else {
+            RgbColor::WHITE
         };
         let on_light = accent.readable_on(LIGHT_GROUND, RgbColor::BLACK);
         let on_dark = accent.readable_on(DARK_GROUND, RgbColor::WHITE);
@@ -233,9 +234,10 @@ impl RgbColor {
     fn luminance(self) -> f64 {
         let [red, green, blue] = self.0.map(|part| {
             let value = f64::from(part) / 255.0;
-            match value <= 0.04045 {
-                true => value / 12.92,
-                false => ((value + 0.055) / 1.055).powf(2.4),
+            if value <= 0.04045 {
+                value / 12.92
+            } else {
+                ((value + 0.055) / 1.055).powf(2.4)
             }
         });
         0.2126 * red + 0.7152 * green + 0.0722 * blue

@@ -129,9 +129,12 @@ impl DirectoryModelFromCommittedLog {
         // answer's revision can be later than that of the change.
         let reads_after = matches!(operation.request, TestClientRequest::ChangeRetention { .. })
             && matches!(answered, TestClientResponse::Directory { .. });
-        let is_told = |it: &&ModelCommandOutcome| match reads_after {
-            true => Some(it.revision.0) <= answered.revision(),
-            false => Some(it.revision.0) == answered.revision(),
+        let is_told = |it: &&ModelCommandOutcome| {
+            if reads_after {
+                Some(it.revision.0) <= answered.revision()
+            } else {
+                Some(it.revision.0) == answered.revision()
+            }
         };
         let Some(outcome) = outcomes.iter().find(is_told) else {
             return Err(format!(

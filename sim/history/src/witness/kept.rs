@@ -32,9 +32,10 @@ impl DeletedObjectRetentionModel {
         // The directory's clock does not go back if a command's time is a little behind it. If the command is far
         // behind, the clock was wrong, and the command sets it back.
         let behind = self.clock.0.saturating_sub(command.time.0);
-        self.clock = match behind > Retention::STANDARD.behind_max_ms {
-            true => command.time,
-            false => self.clock.max(command.time),
+        self.clock = if behind > Retention::STANDARD.behind_max_ms {
+            command.time
+        } else {
+            self.clock.max(command.time)
         };
         // A deleted object or reserved login name whose retention has expired stays expired, even if a wrong clock
         // ended the retention.

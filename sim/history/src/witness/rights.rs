@@ -204,9 +204,10 @@ impl DirectoryModelFromCommittedLog {
         let Some(target) = self.at(target, at) else {
             return false;
         };
-        match target.id == id {
-            true => !owners,
-            false => !self.has_role(&id, role, at) || self.has_role(&target.id, ANY, at),
+        if target.id == id {
+            !owners
+        } else {
+            !self.has_role(&id, role, at) || self.has_role(&target.id, ANY, at)
         }
     }
 }

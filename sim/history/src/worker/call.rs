@@ -207,9 +207,10 @@ impl TestClientRequestSender {
                 joins,
             } => {
                 let member = vec![MemberName::Account(account_name(account))];
-                let (add, remove) = match joins {
-                    true => (member, Vec::new()),
-                    false => (Vec::new(), member),
+                let (add, remove) = if *joins {
+                    (member, Vec::new())
+                } else {
+                    (Vec::new(), member)
                 };
                 let change = ChangeMembers {
                     group: GroupName::Name(group.as_str().to_owned()),

@@ -63,9 +63,10 @@ impl StorageSimulationHarness {
         self.log.flush();
         flushing.log_bytes = log.disk_bytes();
         opened.flushing.push(flushing);
-        match wait {
-            true => self.wait_for(opened, is_vote),
-            false => Ok(()),
+        if wait {
+            self.wait_for(opened, is_vote)
+        } else {
+            Ok(())
         }
     }
 

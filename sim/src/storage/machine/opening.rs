@@ -160,9 +160,10 @@ impl StorageSimulationHarness {
         let missing: Vec<_> = missing
             .map(|(at, payload)| SimRaftLogWrite::Entry(at, payload))
             .collect();
-        match missing.is_empty() {
-            true => Ok(()),
-            false => self.write_log(opened, missing, true),
+        if missing.is_empty() {
+            Ok(())
+        } else {
+            self.write_log(opened, missing, true)
         }
     }
 }

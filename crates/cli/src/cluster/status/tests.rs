@@ -205,9 +205,12 @@ fn a_leader_without_a_majority_is_marked() {
 fn a_lost_majority_is_distinguished_from_an_election() {
     let (mut view, _) = members();
     let answers = |silent: u64| {
-        let status = |id| match id <= silent {
-            true => Err("refused".to_owned()),
-            false => Ok(status(ServerRole::Follower, 100)),
+        let status = |id| {
+            if id <= silent {
+                Err("refused".to_owned())
+            } else {
+                Ok(status(ServerRole::Follower, 100))
+            }
         };
         (1..=3).map(|id| member(id, status(id))).collect::<Vec<_>>()
     };

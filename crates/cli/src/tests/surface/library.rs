@@ -201,9 +201,10 @@ impl PublicRustItemCollector {
             let name = last_name(of);
             let mut items = self.modules.values().flatten();
             let is_own = items.any(|item| matches!(item, Item::Trait(it) if it.ident == name));
-            return match is_own && !self.exported.contains_key(&name) {
-                true => Vec::new(),
-                false => vec![format!("impl {} for {path}", text(&of.segments.last()))],
+            return if is_own && !self.exported.contains_key(&name) {
+                Vec::new()
+            } else {
+                vec![format!("impl {} for {path}", text(&of.segments.last()))]
             };
         }
         let items = block.items.iter().filter_map(|item| match item {
@@ -225,9 +226,10 @@ fn of_struct(it: &syn::ItemStruct, path: &str, has_maker: bool) -> Vec<String> {
     let derived = derived(&it.attrs);
     let may_grow = is_open(&it.attrs) || has_maker || derived.iter().any(|it| it == "Default");
     let is_written_out = !may_grow && it.fields.iter().all(|field| is_public(&field.vis));
-    let whole = match is_written_out {
-        true => format!("struct {path}{} {}", text(&it.generics), names(&it.fields)),
-        false => format!("struct {path}{}", text(&it.generics)),
+    let whole = if is_written_out {
+        format!("struct {path}{} {}", text(&it.generics), names(&it.fields))
+    } else {
+        format!("struct {path}{}", text(&it.generics))
     };
     let public = it.fields.members().zip(&it.fields);
     let public = public.filter(|(_, field)| is_public(&field.vis));
@@ -241,9 +243,10 @@ fn of_struct(it: &syn::ItemStruct, path: &str, has_maker: bool) -> Vec<String> {
 /// enum is `non_exhaustive`.
 fn of_enum(it: &syn::ItemEnum, path: &str) -> Vec<String> {
     let names: Vec<_> = it.variants.iter().map(|it| it.ident.to_string()).collect();
-    let whole = match is_open(&it.attrs) {
-        true => format!("enum {path}"),
-        false => format!("enum {path} {{ {} }}", names.join(", ")),
+    let whole = if is_open(&it.attrs) {
+        format!("enum {path}")
+    } else {
+        format!("enum {path} {{ {} }}", names.join(", "))
     };
     let variants = it.variants.iter().map(|variant| {
         let fields = variant.fields.iter().map(|field| match &field.ident {
@@ -309,9 +312,10 @@ fn of_function(signature: &Signature, path: &str) -> String {
 
 fn names(fields: &Fields) -> String {
     let names: Vec<_> = fields.members().map(|name| text(&name)).collect();
-    match names.is_empty() {
-        true => String::new(),
-        false => format!("{{ {} }}", names.join(", ")),
+    if names.is_empty() {
+        String::new()
+    } else {
+        format!("{{ {} }}", names.join(", "))
     }
 }
 

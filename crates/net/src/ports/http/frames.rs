@@ -173,9 +173,10 @@ impl<I: AsyncRead + Unpin> AsyncRead for ThrottledStream<I> {
         }
         let rest = this.read.over(&buffer.filled()[before..], |header| {
             let frame = Http2FrameHeader::of(header);
-            this.idle = match frame.carries() {
-                true => this.idle.saturating_sub(1),
-                false => this.idle + 1,
+            this.idle = if frame.carries() {
+                this.idle.saturating_sub(1)
+            } else {
+                this.idle + 1
             };
             this.given += usize::from(frame.kind == HEADERS);
             (frame.payload, this.given <= this.at_once)

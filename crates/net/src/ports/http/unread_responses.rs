@@ -108,9 +108,10 @@ impl Remote {
     /// Reserves a slot for an endless stream of responses. Clients with a certificate need no slot.
     /// The error value is the maximum number of such streams on one connection.
     pub fn begin_stream(&self, is_watch: bool) -> Result<Option<OwnedSemaphorePermit>, usize> {
-        let (places, most) = match is_watch {
-            true => (&self.untaken.watches, WATCHES_OF_ONE),
-            false => (&self.untaken.streams, STREAMS_OF_ONE),
+        let (places, most) = if is_watch {
+            (&self.untaken.watches, WATCHES_OF_ONE)
+        } else {
+            (&self.untaken.streams, STREAMS_OF_ONE)
         };
         match self.holder {
             Holder::Other => {
@@ -334,9 +335,10 @@ impl HttpBody for SmallChunksResponseBody {
                 Err(trailers) => return Poll::Ready(Some(Ok(trailers))),
             }
         }
-        let last = match self.sent.is_taken() {
-            true => PIECE_BYTES,
-            false => LAST_PIECE_BYTES,
+        let last = if self.sent.is_taken() {
+            PIECE_BYTES
+        } else {
+            LAST_PIECE_BYTES
         };
         let piece = match self.rest.len() {
             short if short <= last => short,

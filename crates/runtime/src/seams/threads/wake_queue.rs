@@ -77,9 +77,10 @@ impl Wake for WakeQueueWaker {
             let lane = lane.as_ref();
             lane.is_some_and(|lane| Arc::ptr_eq(lane, &self.lane))
         });
-        match here {
-            true => self.task.wake_by_ref(),
-            false => self.lane.add(self.task.clone()),
+        if here {
+            self.task.wake_by_ref()
+        } else {
+            self.lane.add(self.task.clone())
         }
     }
 }

@@ -86,9 +86,10 @@ impl FormatV1TestDataDirectory {
     /// Removes a file or a folder from the data directory of format version 1.
     fn remove(&self, name: &str) {
         let path = self.old().join(name);
-        match path.is_dir() {
-            true => fs::remove_dir_all(path).expect("removed"),
-            false => fs::remove_file(path).expect("removed"),
+        if path.is_dir() {
+            fs::remove_dir_all(path).expect("removed")
+        } else {
+            fs::remove_file(path).expect("removed")
         }
     }
 

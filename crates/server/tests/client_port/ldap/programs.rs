@@ -63,9 +63,10 @@ async fn a_certificate_binds_as_its_operator_only() {
             .await
             .code;
         let found = operator.search(LDAP_BASE, "(uid=ana)").await.entries.len();
-        let expected = match is_own {
-            true => (LdapResultCode::Success, 1),
-            false => (LdapResultCode::InvalidCredentials, 0),
+        let expected = if is_own {
+            (LdapResultCode::Success, 1)
+        } else {
+            (LdapResultCode::InvalidCredentials, 0)
         };
         assert_eq!((code, found), expected, "{identity}");
     }

@@ -96,15 +96,12 @@ async fn walk_table(visible: &str) {
                 "join" => client.modify(&dn, &[(LdapModifyType::Add, change)]).await,
                 _ => client.ask(LdapOp::DelRequest(dn.clone())).await.code,
             };
-            let expected = match may.contains(column) {
-                true => LdapResultCode::Success,
-                false
-                    if code == LdapResultCode::NoSuchObject
-                        && is_hidden(entry, column, visible) =>
-                {
-                    continue;
-                }
-                false => LdapResultCode::InsufficentAccessRights,
+            let expected = if may.contains(column) {
+                LdapResultCode::Success
+            } else if code == LdapResultCode::NoSuchObject && is_hidden(entry, column, visible) {
+                continue;
+            } else {
+                LdapResultCode::InsufficentAccessRights
             };
             assert_eq!(code, expected, "{operation} {dn} {change:?} by {column}");
         }

@@ -78,9 +78,10 @@ async fn published_keys(http: &SsoTestHttpClient) -> Value {
             .keys()
             .map(String::as_str)
             .collect();
-        let public = match key["alg"] == "ES256" {
-            true => BTreeSet::from(["alg", "crv", "kid", "kty", "use", "x", "y"]),
-            false => BTreeSet::from(["alg", "e", "kid", "kty", "n", "use"]),
+        let public = if key["alg"] == "ES256" {
+            BTreeSet::from(["alg", "crv", "kid", "kty", "use", "x", "y"])
+        } else {
+            BTreeSet::from(["alg", "e", "kid", "kty", "n", "use"])
         };
         assert_eq!(members, public, "no private part");
     }

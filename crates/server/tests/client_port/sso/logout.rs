@@ -80,9 +80,10 @@ async fn a_logout_returns_to_registered_addresses_and_asks_without_an_id_token()
             let hint = Some(("id_token_hint", hint)).filter(|(_, hint)| !hint.is_empty());
             let form: Vec<_> = hint.into_iter().chain(others.iter().copied()).collect();
             let form = encoded(&form);
-            let mut arrived = match is_post {
-                true => browser.submit_from_app("/oauth2/logout", &form).await,
-                false => browser.open(&format!("/oauth2/logout?{form}")).await,
+            let mut arrived = if is_post {
+                browser.submit_from_app("/oauth2/logout", &form).await
+            } else {
+                browser.open(&format!("/oauth2/logout?{form}")).await
             };
             let mut expected = &expected;
             if let Question(after) = expected {

@@ -43,9 +43,10 @@ async fn an_app_can_demand_a_new_login() {
     ] {
         testbed.pass_s(2);
         let path = testbed.gitea.authorization(changes);
-        let code = match asks {
-            true => browser.log_in(&path, "ana").await.code(),
-            false => browser.open(&path).await.code(),
+        let code = if asks {
+            browser.log_in(&path, "ana").await.code()
+        } else {
+            browser.open(&path).await.code()
         };
         let (_, tokens) = testbed.gitea.redeem(testbed.http(), &code).await;
         let (_, claims) = verified(&tokens["id_token"], &keys).expect("a published key");

@@ -37,9 +37,10 @@ pub(super) async fn section(
         });
     }
     if Kind::all_of(app) != [Kind::Machine] {
-        let help = match is_app(app) {
-            true => "A login name.",
-            false => "A login name. Leave it empty for the token of a machine.",
+        let help = if is_app(app) {
+            "A login name."
+        } else {
+            "A login name. Leave it empty for the token of a machine."
         };
         fields.push(HtmlFormField {
             help: Some(help.to_owned()),

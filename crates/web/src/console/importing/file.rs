@@ -116,14 +116,15 @@ impl UploadedImportFile {
 
 /// Creates the API request that creates an account from a line of an import file.
 fn request(line: ParsedAccount) -> CreateAccountRequest {
+    let kind = if line.is_new_service() {
+        SERVICE
+    } else {
+        PERSON
+    };
     CreateAccountRequest {
         account: Some(Account {
             real_name: line.new_real_name(),
-            kind: match line.is_new_service() {
-                true => SERVICE,
-                false => PERSON,
-            }
-            .to_owned(),
+            kind: kind.to_owned(),
             login_name: line.login_name,
             attributes: line.attributes,
             ..Account::default()

@@ -213,8 +213,9 @@ fn list(title: &str, lines: &RejectedImportLines) -> PageSection {
     });
     let section =
         PageSection::new(title).table(HtmlTable::new(&["Line", "Login name", "Reason"], "", rows));
-    match lines.count() > SHOWN_MAX {
-        true => section.lead(format!("The first {SHOWN_MAX}.")),
-        false => section,
+    if lines.count() > SHOWN_MAX {
+        section.lead(format!("The first {SHOWN_MAX}."))
+    } else {
+        section
     }
 }

@@ -173,12 +173,18 @@ impl AccountState {
     /// The state of an account. `None` for a group, and if the visitor may not see it.
     pub(in crate::console) fn of(reading: &Reader, object: &DirectoryObject) -> Option<Self> {
         let is_visible = object.kind.is_account() && reading.shows(object, DISABLED);
-        is_visible.then(|| match has_credential(object) {
-            _ if object.text(DISABLED) == "true" => Self::Disabled,
-            _ if !reading.lets_in(object) => Self::OutsideValidity,
-            _ if object.is_locked(reading.now()) => Self::Locked,
-            false => Self::WithoutPassword,
-            true => Self::Active,
+        is_visible.then(|| {
+            if object.text(DISABLED) == "true" {
+                Self::Disabled
+            } else if !reading.lets_in(object) {
+                Self::OutsideValidity
+            } else if object.is_locked(reading.now()) {
+                Self::Locked
+            } else if has_credential(object) {
+                Self::Active
+            } else {
+                Self::WithoutPassword
+            }
         })
     }
 

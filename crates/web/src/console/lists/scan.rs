@@ -204,9 +204,12 @@ impl ListScan<'_> {
         after: Option<ListPosition>,
     ) -> Result<FoundPage, ServiceError> {
         let is_descending = self.query.is_descending;
-        let compare = |one: &ListPosition, other: &ListPosition| match is_descending {
-            true => other.cmp(one),
-            false => one.cmp(other),
+        let compare = |one: &ListPosition, other: &ListPosition| {
+            if is_descending {
+                other.cmp(one)
+            } else {
+                one.cmp(other)
+            }
         };
         let mut first: Vec<(ListPosition, DirectoryObject)> = Vec::new();
         while self.goes_on() {

@@ -122,9 +122,10 @@ pub(in crate::console) async fn act(visit: &Visit) -> Result<Reply, ServiceError
         return refuse(page, StatusCode::UNPROCESSABLE_ENTITY, "choose an action");
     };
     let (reading, is_all) = (visit.reading().await?, form.get("scope") == "all");
-    let accounts = match is_all {
-        true => all_matching(&reading, &query).await?,
-        false => selected(&reading, form)?,
+    let accounts = if is_all {
+        all_matching(&reading, &query).await?
+    } else {
+        selected(&reading, form)?
     };
     let group = find_group(&reading, form.get("to-group"))?
         .filter(|_| action == SelectionAction::AddToGroup);
@@ -316,26 +317,23 @@ async fn change(
         return Err("This is your own account. Use its page for that.".to_owned());
     }
     let (service, target) = (visit.service(), ObjectSelector::AccountId(account.id));
-    let changed = match action == SelectionAction::Delete {
-        true => {
-            let removal = DeleteRequest {
-                target,
-                expected_version: None,
-                current_password: None,
-                request: None,
-            };
-            service.delete(&visit.caller, removal).await
-        }
-        false => {
-            let value = AttributeValue::Text((action == SelectionAction::Disable).to_string());
-            let edit = AttributeEdit {
-                attribute: DISABLED,
-                action: EditAction::Replace(vec![value]),
-            };
-            service
-                .modify(&visit.caller, ChangeRequest::new(target, vec![edit]))
-                .await
-        }
+    let changed = if action == SelectionAction::Delete {
+        let removal = DeleteRequest {
+            target,
+            expected_version: None,
+            current_password: None,
+            request: None,
+        };
+        service.delete(&visit.caller, removal).await
+    } else {
+        let value = AttributeValue::Text((action == SelectionAction::Disable).to_string());
+        let edit = AttributeEdit {
+            attribute: DISABLED,
+            action: EditAction::Replace(vec![value]),
+        };
+        service
+            .modify(&visit.caller, ChangeRequest::new(target, vec![edit]))
+            .await
     };
     changed.map(drop).map_err(|error| problem::text(&error))
 }

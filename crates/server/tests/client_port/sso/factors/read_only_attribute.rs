@@ -124,9 +124,10 @@ async fn scim_ignores_second_factors_in_resources_and_refuses_their_path() {
         (patch(json!({"op": "remove", "path": path})), true),
     ] {
         let answer = scim.ask(method, &ana, body.clone()).await;
-        match is_refused {
-            true => assert_eq!(answer.body["scimType"], "mutability", "{body}"),
-            false => assert!(answer.status < 300, "{body}: {answer:?}"),
+        if is_refused {
+            assert_eq!(answer.body["scimType"], "mutability", "{body}")
+        } else {
+            assert!(answer.status < 300, "{body}: {answer:?}")
         }
         let stored = scim.get(&ana).await.body;
         assert_eq!(

@@ -189,9 +189,10 @@ async fn a_fresh_login_lasts_five_minutes_and_ignores_remembered_devices() {
         let code = app.next_code(&testbed);
         let fields = [("code", code.as_str()), ("remember", "yes")];
         browser.press(&page, "Continue", &fields).await.code();
-        match of_app {
-            true => testbed.set("gitea", "needs_fresh_login", "true").await,
-            false => require_of_ana(&testbed, "needs_fresh_login").await,
+        if of_app {
+            testbed.set("gitea", "needs_fresh_login", "true").await
+        } else {
+            require_of_ana(&testbed, "needs_fresh_login").await
         }
         browser.open(&gitea).await.code();
 
