@@ -13,6 +13,9 @@
 //! - A voter that has granted a pre-vote skips its turns for a while.
 //! - A voter that has voted asks for no pre-vote until the candidate has had time for its fsyncs.
 //!
+//! A new leader answers nobody until it has applied its log. So a voter that is far behind with that, as after a restart,
+//! lets the others go first.
+//!
 //! Safety does not depend on this order, because votes follow the rules of Raft.
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
@@ -36,6 +39,11 @@ use super::{
 /// Minimum delay between the elections of two followers. The delay is enough for some round trips
 /// between servers in one data center.
 const ELECTION_DELAY_MIN: Duration = Duration::from_millis(15);
+
+/// Number of entries that a voter may have left to apply and still take its usual turn: about a tenth of a second of work.
+const BACKLOG_MAX: u64 = 1_000;
+/// Time that a voter with a larger backlog leaves to the others.
+const BACKLOG_DELAY: Duration = Duration::from_millis(100);
 
 /// Delay between the elections of two followers. The first one's pre-vote and its request for votes must arrive within
 /// it, or both become candidates.
@@ -94,6 +102,8 @@ pub(crate) struct Succession {
 struct Turns {
     /// End of the time in which this server seeks to succeed the leader.
     claims_until: Option<Instant>,
+    /// End of the time that it leaves to all others because of its backlog.
+    defers_until: Option<Instant>,
     /// End of the time that it leaves to a voter whose pre-vote it has granted.
     yields_until: Option<Instant>,
 }
@@ -121,9 +131,13 @@ impl Succession {
         if own_clock.is_wrong() {
             return Ok(());
         }
+        let backlog = raft.data_metrics().pick(|now| {
+            let [logged, applied] =
+                [now.last_log, now.last_applied].map(|id| id.map_or(0, |id| id.index));
+            logged.saturating_sub(applied)
+        });
         let end = Instant::now() + Duration::from_millis(self.timing.election_max_ms);
-        self.turns.lock().claims_until = Some(end);
-        let mut pause = turn * leader.position;
+        let mut pause = self.claim(end, backlog, turn * leader.successors) + turn * leader.position;
         loop {
             let _elapsed = timeout(pause, self.outranked.notified()).await;
             let vote = raft.server_metrics().pick(|now| now.vote);
@@ -138,6 +152,20 @@ impl Succession {
         }
     }
 
+    /// Begins to seek the succession until `end`. Returns the delay of this server's turns. `round` is the time in which all
+    /// voters have had a turn.
+    fn claim(&self, end: Instant, backlog: u64, round: Duration) -> Duration {
+        let delay = if backlog > BACKLOG_MAX {
+            BACKLOG_DELAY.max(round)
+        } else {
+            Duration::ZERO
+        };
+        let mut turns = self.turns.lock();
+        turns.claims_until = Some(end);
+        turns.defers_until = Some(Instant::now() + delay);
+        delay
+    }
+
     /// Applies the order to the engine's answer to a pre-vote. `is_later`: the candidate's turn follows this server's.
     pub(super) fn judge_pre_vote(
         &self,
@@ -147,8 +175,9 @@ impl Succession {
     ) {
         let now = Instant::now();
         let mut turns = self.turns.lock();
+        let wins_tie = is_later && turns.defers_until <= Some(now);
         let outranks =
-            answer.last_log_id > candidate_log || is_later && answer.last_log_id == candidate_log;
+            answer.last_log_id > candidate_log || wins_tie && answer.last_log_id == candidate_log;
         if outranks && turns.claims_until > Some(now) {
             answer.vote_granted = false;
             self.outranked.notify_waiters();
