@@ -1,7 +1,8 @@
 mod documentation;
 mod surface;
 
-use super::{cluster::ClusterCliCommand, *};
+use super::*;
+use crate::commands::cluster::ClusterCliCommand;
 
 #[test]
 fn command_line_is_consistent() {

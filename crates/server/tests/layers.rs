@@ -209,6 +209,16 @@ fn is_in(path: &str, layer: &str) -> bool {
 }
 
 #[test]
+fn what_commands_share_imports_no_command() {
+    let mut shared = sources("cli");
+    shared.retain(|source| is_in(&source.path, "shared"));
+    assert!(shared.len() > 20, "{} files", shared.len());
+    for source in shared {
+        assert!(!source.names("crate::commands"), "{}", source.path);
+    }
+}
+
+#[test]
 fn modules_are_laid_out_in_one_way() {
     let top = crates().parent().expect("the repository").to_owned();
     let mut seen = 0;

@@ -17,7 +17,7 @@ use rustls_pki_types::{CertificateDer, pem::PemObject as _};
 use tempfile::TempDir;
 
 use super::server_answers::assert_harmless;
-use crate::{installation::LocalServerInstallation, join};
+use crate::{commands::join, shared::installation::LocalServerInstallation};
 
 /// Name of the invited server in all invitations of this fuzz target.
 const NAME: &str = "s4";

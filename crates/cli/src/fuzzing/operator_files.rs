@@ -17,12 +17,13 @@ use rustls_pki_types::{CertificateDer, pem::PemObject as _};
 use serde_json::Value;
 
 use crate::{
-    app::document::Document,
-    apply,
-    options::{ConnectionOptions, parse_duration},
-    password,
-    reverse_lookup::parse_uuid,
-    settings::{EnvironmentVariables, ResolvedCliClientSettings, parse_config},
+    commands::apply,
+    shared::{
+        app::document::Document,
+        options::{ConnectionOptions, parse_duration},
+        password,
+        settings::{EnvironmentVariables, ResolvedCliClientSettings, parse_config},
+    },
 };
 
 const DOCUMENT_KIND: u8 = 7;
@@ -134,7 +135,7 @@ fn option(text: &str) {
         let again: NamedServer = server.to_string().parse().expect("an initial server");
         assert_eq!(again, server);
     }
-    if let Ok(id) = parse_uuid(text) {
+    if let Ok(id) = quorid_formats::parse_uuid(text) {
         assert_eq!(id.to_string(), text.to_ascii_lowercase());
     }
     assert_endpoint(text);

@@ -11,14 +11,16 @@ use quorid_lab::terminal::acts_on_terminals;
 use serde::Serialize;
 
 use crate::{
-    cluster::{
+    commands::cluster::{
         members::{view_json, view_table},
         status::{self, ClusterMemberStatus},
     },
-    errors::CommandFailure,
-    export::{csv_line, json_line},
-    record::AccountCliOutput,
-    terminal::{STRONG, to_json},
+    shared::{
+        destination::{csv_line, json_line},
+        errors::CommandFailure,
+        record::AccountCliOutput,
+        terminal::{STRONG, to_json},
+    },
 };
 
 /// Checks that no answer of a server makes the client panic or sends control characters to the terminal.

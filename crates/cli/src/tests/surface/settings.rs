@@ -15,7 +15,7 @@ use serde::{
 };
 
 use super::PublicApiSnapshotLines;
-use crate::{
+use crate::shared::{
     options::ConnectionOptions,
     settings::{ClientConfigFile, ResolvedCliClientSettings},
 };

@@ -1,0 +1,277 @@
+//! The commands, with a file or a folder for each.
+
+pub(crate) mod account;
+pub(crate) mod app;
+pub(crate) mod apply;
+pub(crate) mod backup;
+pub(crate) mod bench;
+pub(crate) mod cert;
+pub(crate) mod changes;
+pub(crate) mod check;
+pub(crate) mod cluster;
+pub(crate) mod completions;
+pub(crate) mod deleted;
+pub(crate) mod delivery;
+pub(crate) mod export;
+pub(crate) mod factor;
+pub(crate) mod get;
+pub(crate) mod group;
+pub(crate) mod health;
+pub(crate) mod import;
+pub(crate) mod init;
+pub(crate) mod invitation;
+pub(crate) mod join;
+pub(crate) mod logins;
+pub(crate) mod mail;
+pub(crate) mod man_pages;
+pub(crate) mod migrate;
+pub(crate) mod provider;
+pub(crate) mod recover;
+pub(crate) mod restore;
+pub(crate) mod salvage;
+pub(crate) mod schema;
+pub(crate) mod serve;
+pub(crate) mod service;
+pub(crate) mod sso;
+pub(crate) mod token;
+
+use std::process::ExitCode;
+
+use clap::Subcommand;
+use quorid_lab::demo;
+use quorid_server::config::ServeArgs;
+
+use crate::shared::{
+    options::ConnectionOptions,
+    run::{ClientArgs, OfflineCommandArgs, client, local, offline},
+};
+use account::{
+    check_password, create, delete, disable, lookup, modify, password_link, reverse_lookup,
+    ssh_keys,
+};
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum CliCommand {
+    /// Runs a server until it is stopped
+    #[command(after_help = serve::EXAMPLES)]
+    Serve(Box<ServeArgs>),
+    /// Creates an account and prints its UUID
+    #[command(after_help = create::EXAMPLES)]
+    Create(ClientArgs<create::CreateAccountArgs>),
+    /// Shows the account with a login name
+    #[command(after_help = lookup::EXAMPLES)]
+    Lookup(ClientArgs<lookup::LookupAccountArgs>),
+    /// Shows the account with a UUID
+    #[command(after_help = reverse_lookup::EXAMPLES)]
+    ReverseLookup(ClientArgs<reverse_lookup::LookupByUuidArgs>),
+    /// Prints the SSH keys of an account that may log in, for sshd
+    #[command(after_help = ssh_keys::EXAMPLES)]
+    SshKeys(ClientArgs<ssh_keys::ShowSshKeysArgs>),
+    /// Changes an account: names, attributes or password
+    #[command(after_help = modify::EXAMPLES)]
+    Modify(Box<ClientArgs<modify::ModifyAccountArgs>>),
+    /// Prints a link to set a new password in a browser
+    #[command(after_help = password_link::EXAMPLES)]
+    PasswordLink(ClientArgs<password_link::PasswordLinkArgs>),
+    /// Invites persons by mail, and lists who has not answered
+    #[command(subcommand)]
+    Invitation(invitation::InvitationCommand),
+    /// Lets people and workloads log in by other providers
+    #[command(subcommand)]
+    Provider(provider::ProviderCommand),
+    /// Sends changes to apps by SCIM and webhooks
+    #[command(subcommand)]
+    Delivery(delivery::DeliveryCommand),
+    /// Disables an account and ends its sessions
+    #[command(after_help = disable::DISABLE_EXAMPLES)]
+    Disable(ClientArgs<disable::DisableArgs>),
+    /// Lets a disabled account log in again
+    #[command(after_help = disable::ENABLE_EXAMPLES)]
+    Enable(ClientArgs<disable::ActivationArgs>),
+    /// Deletes an account
+    #[command(after_help = delete::EXAMPLES)]
+    Delete(ClientArgs<delete::DeleteAccountArgs>),
+    /// Lists accounts, groups or deleted objects
+    #[command(after_help = get::EXAMPLES)]
+    Get(ClientArgs<get::ListObjectsArgs>),
+    /// Shows changes of the directory with their authors
+    #[command(after_help = changes::CHANGES_EXAMPLES)]
+    Changes(ClientArgs<changes::ListChangesArgs>),
+    /// Shows the changes of one account or group
+    #[command(after_help = changes::HISTORY_EXAMPLES)]
+    History(ClientArgs<changes::ShowObjectHistoryArgs>),
+    /// Shows recent and failed logins, with their reasons
+    #[command(after_help = logins::EXAMPLES)]
+    Logins(ClientArgs<logins::LoginsArgs>),
+    /// Undoes one change, unless a later change depends on it
+    #[command(after_help = changes::REVERT_EXAMPLES)]
+    Revert(ClientArgs<changes::RevertChangeArgs>),
+    /// Restores a deleted account or group, or a backup
+    #[command(after_help = deleted::RESTORE_EXAMPLES)]
+    Restore(Box<ClientArgs<deleted::RestoreArgs>>),
+    /// Permanently erases a deleted account or group
+    #[command(after_help = deleted::PURGE_EXAMPLES)]
+    Purge(ClientArgs<deleted::PurgeObjectArgs>),
+    /// Makes a reserved login name available again
+    #[command(after_help = deleted::FREE_NAME_EXAMPLES)]
+    FreeName(ClientArgs<deleted::ReleaseArgs>),
+    /// Creates, changes and shows groups of accounts
+    #[command(subcommand)]
+    Group(group::GroupCliCommand),
+    /// Creates and shows service accounts, for programs
+    #[command(subcommand)]
+    Service(service::ServiceAccountCliCommand),
+    /// Creates, lists and revokes access tokens for programs
+    #[command(subcommand)]
+    Token(token::AccessTokenSubcommand),
+    /// Lists, resets and requires second factors of persons
+    #[command(subcommand)]
+    Factor(factor::FactorCliCommand),
+    /// Registers and manages apps, APIs and machines
+    #[command(subcommand)]
+    App(app::SsoAppSubcommand),
+    /// Sets up single sign-on (OpenID Connect)
+    #[command(subcommand)]
+    Sso(sso::SsoCliCommand),
+    /// Lists and adds attributes of accounts and groups
+    #[command(subcommand)]
+    Schema(schema::SchemaCliCommand),
+    /// Checks whether a password is correct for an account
+    #[command(after_help = check_password::EXAMPLES)]
+    CheckPassword(ClientArgs<check_password::CheckPasswordArgs>),
+    /// Creates accounts from a CSV, JSON lines or LDIF file
+    #[command(after_help = import::EXAMPLES)]
+    Import(ClientArgs<import::ImportAccountsArgs>),
+    /// Writes all accounts to a CSV, JSON lines or LDIF file
+    #[command(after_help = export::EXAMPLES)]
+    Export(ClientArgs<export::ExportAccountsArgs>),
+    /// Makes settings, groups and apps equal to a file
+    #[command(after_help = apply::EXAMPLES)]
+    Apply(ClientArgs<apply::ApplyArgs>),
+    /// Copies an LDAP server, or a realm of Keycloak
+    #[command(subcommand)]
+    Migrate(migrate::MigrateCliCommand),
+    /// Writes the whole directory to a backup file, for `restore`
+    #[command(after_help = backup::EXAMPLES)]
+    Backup(Box<backup::BackupCliCommand>),
+    /// Creates a new cluster, with its first server on this machine
+    #[command(after_help = init::EXAMPLES)]
+    Init(Box<OfflineCommandArgs<init::InitClusterArgs>>),
+    /// Joins a cluster as a server or an operator, by invitation
+    #[command(after_help = join::EXAMPLES)]
+    Join(Box<OfflineCommandArgs<join::JoinClusterArgs>>),
+    /// Shows and changes the servers of the cluster
+    #[command(subcommand)]
+    Cluster(cluster::ClusterCliCommand),
+    /// Invites operators, who administer the cluster
+    #[command(subcommand)]
+    Operator(cluster::invite::OperatorCliCommand),
+    /// Tests the mail settings of the servers
+    #[command(subcommand)]
+    Mail(mail::MailCliCommand),
+    /// Creates and shows the cluster's certificates
+    #[command(subcommand)]
+    Cert(cert::CertCliCommand),
+    /// Reports whether the server on this machine is ready
+    #[command(after_help = health::EXAMPLES)]
+    Health(Box<ServeArgs>),
+    /// Checks the data directory of a stopped server
+    #[command(after_help = check::EXAMPLES)]
+    Check(OfflineCommandArgs<check::CheckDataDirectoryArgs>),
+    /// Rebuilds a cluster from one server after a majority is lost
+    #[command(after_help = recover::EXAMPLES)]
+    Recover(OfflineCommandArgs<recover::RecoverClusterArgs>),
+    /// Lists and reapplies changes that only a stopped server has
+    #[command(after_help = salvage::EXAMPLES)]
+    Salvage(ClientArgs<salvage::SalvageChangesArgs>),
+    /// Starts three servers on this machine, to try Quorid
+    #[command(after_help = demo::EXAMPLES)]
+    Demo(OfflineCommandArgs<demo::DemoCommandArgs>),
+    /// Measures requests per second and their latencies
+    #[command(after_help = bench::EXAMPLES)]
+    Bench(ClientArgs<bench::BenchArgs>),
+    /// Prints a shell completion script
+    #[command(after_help = completions::EXAMPLES)]
+    Completions(completions::ShellCompletionsArgs),
+    /// Writes a manual page for each command
+    #[command(after_help = man_pages::EXAMPLES)]
+    ManPages(man_pages::GenerateManPagesArgs),
+}
+
+impl CliCommand {
+    /// `outer` are the options before the command's name. `definition` makes the definition of the whole command line.
+    pub(crate) fn run(
+        self,
+        outer: ConnectionOptions,
+        definition: fn() -> clap::Command,
+    ) -> ExitCode {
+        match self {
+            Self::Serve(c) => local(&outer, None, |_| serve::run(*c)),
+            Self::Create(c) => client(outer, c, create::run),
+            Self::Lookup(c) => client(outer, c, lookup::run),
+            Self::SshKeys(c) => client(outer, c, ssh_keys::run),
+            Self::ReverseLookup(c) => client(outer, c, reverse_lookup::run),
+            Self::Modify(c) => client(outer, *c, modify::run),
+            Self::Disable(c) => client(outer, c, disable::disable),
+            Self::Enable(c) => client(outer, c, disable::enable),
+            Self::PasswordLink(c) => client(outer, c, password_link::run),
+            Self::Delete(c) => client(outer, c, delete::run),
+            Self::Get(c) => client(outer, c, get::run),
+            Self::Changes(c) => client(outer, c, changes::changes),
+            Self::Revert(c) => client(outer, c, changes::revert),
+            Self::History(c) => client(outer, c, changes::history),
+            Self::Logins(c) => client(outer, c, logins::run),
+            Self::Restore(c) if c.args.server.are_given() => {
+                let options = c.options.over(outer);
+                local(&options, None, |out| {
+                    restore::run(&c.args.of, &c.args.server, out)
+                })
+            }
+            Self::Restore(c) => client(outer, *c, deleted::restore),
+            Self::Purge(c) => client(outer, c, deleted::purge),
+            Self::FreeName(c) => client(outer, c, deleted::free_name),
+            Self::CheckPassword(c) => client(outer, c, check_password::run),
+            Self::Import(c) => client(outer, c, import::run),
+            Self::Migrate(migrate::MigrateCliCommand::Ldap(c)) => client(outer, *c, migrate::ldap),
+            Self::Migrate(migrate::MigrateCliCommand::Keycloak(c)) => {
+                client(outer, *c, import::keycloak::run)
+            }
+            Self::Apply(c) if c.args.schema => {
+                local(&outer, None, |out| out.line(apply::SCHEMA.trim_end()))
+            }
+            Self::Apply(c) => client(outer, c, apply::run),
+            Self::Export(c) => client(outer, c, export::run),
+            Self::Bench(c) => client(outer, c, bench::run),
+            Self::Backup(command) => command.run(outer),
+            Self::Cluster(command) => command.run(outer),
+            Self::Group(command) => command.run(outer),
+            Self::Service(command) => command.run(outer),
+            Self::Token(command) => command.run(outer),
+            Self::Invitation(command) => command.run(outer),
+            Self::Provider(command) => command.run(outer),
+            Self::Delivery(command) => command.run(outer),
+            Self::Factor(command) => command.run(outer),
+            Self::App(command) => command.run(outer),
+            Self::Sso(command) => command.run(outer),
+            Self::Schema(command) => command.run(outer),
+            Self::Cert(command) => command.run(&outer),
+            Self::Operator(cluster::invite::OperatorCliCommand::Invite(c)) => {
+                client(outer, c, cluster::invite::operator)
+            }
+            Self::Mail(mail::MailCliCommand::Test(c)) => client(outer, c, mail::test),
+            Self::Init(c) => offline(&outer, *c, init::run),
+            Self::Join(c) => offline(&outer, *c, join::run),
+            Self::Check(c) => offline(&outer, c, check::run),
+            Self::Recover(c) => offline(&outer, c, recover::run),
+            Self::Salvage(c) => client(outer, c, salvage::run),
+            Self::Health(args) => local(&outer, None, |out| health::run(&args, out)),
+            Self::Demo(c) => local(&outer, Some(c.display), |out| {
+                Ok(demo::run(c.args, out.screen())?)
+            }),
+            Self::Completions(args) => {
+                local(&outer, None, |_| completions::run(&args, definition()))
+            }
+            Self::ManPages(args) => local(&outer, None, |_| man_pages::run(&args, definition())),
+        }
+    }
+}

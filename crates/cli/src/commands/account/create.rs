@@ -1,0 +1,143 @@
+//! `quorid create`: creates an account.
+
+use clap::Args;
+use quorid_api::{AccountName, NewAccount};
+
+use crate::{
+    commands::{
+        account::operating_user,
+        invitation::{self, SendOptions},
+    },
+    shared::{
+        assignment::{InitialAttributes, looks_like_assignment},
+        context::Context,
+        errors::{CommandFailure, CommandResult},
+        password::{self, PasswordInputCliOptions, PasswordPrompt},
+        record::{AccountCliOutput, values},
+    },
+};
+
+pub(crate) const EXAMPLES: &str = "\
+Examples:
+  quorid create ana \"Ana Lima\"               prints the new account's UUID
+  quorid create ana \"Ana Lima\" --set mail=ana@example.org --set department=Sales
+  quorid create ana \"Ana Lima\" --set mail=ana@example.org --invite
+  quorid create ana \"Ana Lima\" --posix --set home=/home/ana --set shell=/bin/bash
+  quorid create gitea --service --set description=\"Code hosting\"
+  quorid create ana --password               asks for a password
+  pass show ana | quorid create ana \"Ana Lima\" --password-stdin
+  quorid create ana \"Ana Lima\" --output json | jq -r .revision";
+
+#[derive(Args, Debug)]
+pub(crate) struct CreateAccountArgs {
+    /// Login name of the new account, unique in the directory without regard to case
+    login_name: String,
+    /// The owner's real name [default: your name on this system; for an account that you create as an operator or with
+    /// --user, its login name]
+    real_name: Option<String>,
+    /// Create a service account, for a program; it has no real name
+    #[arg(long, conflicts_with = "real_name")]
+    service: bool,
+    #[command(flatten)]
+    password: PasswordInputCliOptions,
+    #[command(flatten)]
+    attributes: InitialAttributes,
+    /// Mail an invitation, with which the owner chooses a passkey or a password; needs --set mail=ADDRESS
+    #[arg(long, conflicts_with_all = ["service", "password-source"])]
+    invite: bool,
+    /// Change nothing, and print what would be done
+    #[arg(long)]
+    dry_run: bool,
+}
+
+impl CreateAccountArgs {
+    /// Arguments of `quorid create` that create a service account, for a program.
+    pub(crate) fn service(
+        login_name: String,
+        password: PasswordInputCliOptions,
+        attributes: InitialAttributes,
+    ) -> Self {
+        Self {
+            login_name,
+            real_name: None,
+            service: true,
+            password,
+            attributes,
+            invite: false,
+            dry_run: false,
+        }
+    }
+}
+
+pub(crate) async fn run(args: CreateAccountArgs, context: &Context) -> CommandResult {
+    if let Some(given) = args
+        .real_name
+        .as_ref()
+        .filter(|it| looks_like_assignment(it))
+    {
+        let why = format!("`{given}` would become the real name, but looks like ATTRIBUTE=VALUE");
+        return Err(CommandFailure::usage(why).hint(format!("--set {given}")));
+    }
+    let real_name = match args.real_name {
+        Some(name) => name,
+        None if args.service => String::new(),
+        None => operating_user::real_name(&args.login_name, context.is_authenticated())?,
+    };
+    let (assign_posix_number, attributes) = (args.attributes.posix, args.attributes.values());
+    if args.invite {
+        if values(&attributes, "mail").is_empty() {
+            let failure = CommandFailure::usage("--invite needs a mail address");
+            return Err(failure.hint("--set mail=ADDRESS"));
+        }
+        invitation::check_possible(context).await?;
+    }
+    let prompt = PasswordPrompt {
+        text: &format!(
+            "Password for {}: ",
+            crate::shared::terminal::escape(&args.login_name)
+        ),
+        twice: true,
+        option: "--password",
+    };
+    let password = args
+        .password
+        .source()
+        .map(|source| password::read(source, prompt, context.out))
+        .transpose()?;
+    let account = context
+        .client(args.dry_run)
+        .create_account(NewAccount {
+            login_name: args.login_name,
+            real_name,
+            service: args.service,
+            assign_posix_number,
+            attributes,
+            password,
+            ..NewAccount::default()
+        })
+        .await?;
+    account.warnings.iter().for_each(|it| context.out.warn(it));
+    let record = AccountCliOutput::from(account);
+    if context.out.is_json() || args.dry_run {
+        record.show(context)?;
+    } else {
+        context.out.line(record.id())?;
+    }
+    if !args.invite || args.dry_run {
+        return Ok(());
+    }
+    let options = SendOptions {
+        waits: true,
+        is_named: true,
+        ..SendOptions::default()
+    };
+    let invited = async {
+        let account = [AccountName::meant_by(record.id())];
+        let report = invitation::invite(&account, options, context).await?;
+        report.into_result()
+    };
+    let failed = |failure: CommandFailure| failure.after("the account was created");
+    invited.await.map_err(failed)?;
+    context.out.note("the invitation was sent");
+    Ok(())
+}

@@ -1,0 +1,68 @@
+//! `quorid delete`: deletes an account.
+
+use clap::Args;
+use quorid_api::{AccountName, DeleteAccount};
+
+use crate::{
+    commands::account::modify::{read_current_password, with_current_password},
+    shared::{
+        context::Context, errors::CommandResult, password::PasswordInputCliOptions,
+        terminal::escape,
+    },
+};
+
+pub(crate) const EXAMPLES: &str = "\
+Examples:
+  quorid delete ana                          asks for the account's password if it is needed
+  quorid delete ana --password-file ana.pw
+  quorid delete ana --etag 12f3              only if nobody changed it since";
+
+#[derive(Args, Debug)]
+pub(crate) struct DeleteAccountArgs {
+    /// Login name or UUID of the account to delete
+    login_name: String,
+    #[command(flatten)]
+    password: PasswordInputCliOptions,
+    /// Delete the account only if it still has this etag, as `lookup` shows it
+    #[arg(long)]
+    etag: Option<String>,
+    /// Change nothing, and print what would be done
+    #[arg(long)]
+    dry_run: bool,
+}
+
+impl DeleteAccountArgs {
+    /// Arguments of `quorid delete` that delete the account with this login name, whatever its etag.
+    pub(crate) fn of(login_name: String) -> Self {
+        Self {
+            login_name,
+            password: PasswordInputCliOptions::default(),
+            etag: None,
+            dry_run: false,
+        }
+    }
+}
+
+pub(crate) async fn run(args: DeleteAccountArgs, context: &Context) -> CommandResult {
+    let (name, client) = (&args.login_name, context.client(args.dry_run));
+    let source = args.password.source();
+    let password = source.map(|source| read_current_password(source, name, context));
+    let send = async |password| {
+        let mut removal = DeleteAccount::of(AccountName::meant_by(name));
+        removal.etag = args.etag.clone();
+        removal.current_password = password;
+        client.delete_account(removal).await
+    };
+    with_current_password(password.transpose()?, name, context, send).await?;
+    deleted(&args.login_name, args.dry_run, context)
+}
+
+/// Prints that an account or a group was deleted, or would be deleted.
+pub(crate) fn deleted(name: &str, dry_run: bool, context: &Context) -> CommandResult {
+    let (key, done) = if dry_run {
+        ("would_delete", "would delete")
+    } else {
+        ("deleted", "deleted")
+    };
+    context.report(key, name, format!("{done} {}", escape(name)))
+}

@@ -1,0 +1,141 @@
+//! `quorid modify`: changes the names, attributes or password of an account.
+
+use clap::Args;
+use quorid_api::{AccountName, Error, Password, PasswordChange, Reason, UpdateAccount};
+
+use crate::{
+    commands::factor::{LoginRequirementScope, LoginRequirementWarnings},
+    shared::{
+        assignment::AttributeChangeCliOptions,
+        context::Context,
+        errors::{CommandFailure, CommandResult},
+        password::{
+            self, NewPasswordOptions, PasswordInputCliOptions, PasswordInputSource, PasswordPrompt,
+        },
+        record::AccountCliOutput,
+        terminal::escape,
+    },
+};
+
+pub(crate) const EXAMPLES: &str = "\
+Examples:
+  quorid modify ana ana.lima                 renames; the UUID stays
+  quorid modify ana --real-name \"Ana Lima-Cruz\"
+  quorid modify ana --set mail=ana@example.org --add phone=\"+351 21 000 0000\" --clear title
+  quorid modify ana --new-password           asks for the new one, and for the old one if needed
+  quorid modify ana ana.lima --etag \"$(quorid lookup ana --output json | jq -r .etag)\"
+  printf '%s\\n' \"$OLD\" \"$NEW\" | quorid modify ana --password-stdin --new-password-stdin";
+
+#[derive(Args, Debug)]
+pub(crate) struct ModifyAccountArgs {
+    /// Current login name of the account, or its UUID
+    old_login_name: String,
+    /// New login name of the account; required unless another option changes the account
+    new_login_name: Option<String>,
+    /// New real name of the account's owner
+    #[arg(long, value_name = "NAME")]
+    real_name: Option<String>,
+    #[command(flatten)]
+    attributes: AttributeChangeCliOptions,
+    #[command(flatten)]
+    password: PasswordInputCliOptions,
+    #[command(flatten)]
+    new_password: NewPasswordOptions,
+    /// Change the account only if it still has this etag, as `lookup` shows it
+    #[arg(long)]
+    etag: Option<String>,
+    /// Change nothing, and print what would be done
+    #[arg(long)]
+    dry_run: bool,
+}
+
+pub(crate) async fn run(args: ModifyAccountArgs, context: &Context) -> CommandResult {
+    if let Some(name) = args.new_login_name.as_ref().filter(|it| it.contains('=')) {
+        let why = format!("`{name}` cannot be the new login name, because it contains `=`");
+        return Err(CommandFailure::usage(why).hint(format!("--set {name}")));
+    }
+    let current_password = args
+        .password
+        .source()
+        .map(|source| read_current_password(source, &args.old_login_name, context))
+        .transpose()?;
+    let password = match args.new_password.source() {
+        _ if args.new_password.remove_password => PasswordChange::Remove,
+        Some(source) => PasswordChange::Set(new(source, &args.old_login_name, context)?),
+        None => PasswordChange::Keep,
+    };
+    let edits = args.attributes.edits();
+    if args.new_login_name.is_none()
+        && args.real_name.is_none()
+        && edits.is_empty()
+        && password == PasswordChange::Keep
+    {
+        return Err(CommandFailure::usage("no change is given")
+            .hint("a new login name, --real-name, --set, --new-password or --remove-password"));
+    }
+    let mut change = UpdateAccount::of(AccountName::meant_by(&args.old_login_name));
+    change.login_name = args.new_login_name;
+    change.real_name = args.real_name;
+    change.edits = edits;
+    change.password = password;
+    change.etag = args.etag;
+    let scope = LoginRequirementScope::App(change.account.clone());
+    let warnings = LoginRequirementWarnings::of_edits(context, &change.edits, scope).await;
+    let client = context.client(args.dry_run);
+    let send = async |password| {
+        let mut change = change.clone();
+        change.current_password = password;
+        client.update_account(change).await
+    };
+    let account =
+        with_current_password(current_password, &args.old_login_name, context, send).await?;
+    account.warnings.iter().for_each(|it| context.out.warn(it));
+    warnings.print(context.out);
+    crate::shared::app::after_renaming(&args.old_login_name, &account, context).await;
+    AccountCliOutput::from(account).show(context)
+}
+
+/// Sends a change of an account with its current password, if one is given. If the server requires the password and
+/// there is a terminal, asks for it and sends the change again.
+pub(crate) async fn with_current_password<T>(
+    given: Option<Password>,
+    login_name: &str,
+    context: &Context,
+    send: impl AsyncFn(Option<Password>) -> Result<T, Error>,
+) -> CommandResult<T> {
+    let may_ask = given.is_none() && password::can_ask();
+    match send(given).await {
+        Err(Error::Rejected(why)) if may_ask && why.reason == Reason::PasswordNeeded => {
+            let password = read_current_password(PasswordInputSource::Ask, login_name, context)?;
+            Ok(send(Some(password)).await?)
+        }
+        result => Ok(result?),
+    }
+}
+
+/// Reads the account's current password from the given source.
+pub(crate) fn read_current_password(
+    source: PasswordInputSource,
+    login_name: &str,
+    context: &Context,
+) -> CommandResult<Password> {
+    let prompt = PasswordPrompt {
+        text: &format!("Password of {}: ", escape(login_name)),
+        twice: false,
+        option: "--password",
+    };
+    password::read(source, prompt, context.out)
+}
+
+fn new(
+    source: PasswordInputSource,
+    login_name: &str,
+    context: &Context,
+) -> CommandResult<Password> {
+    let prompt = PasswordPrompt {
+        text: &format!("New password for {}: ", escape(login_name)),
+        twice: true,
+        option: "--new-password",
+    };
+    password::read(source, prompt, context.out)
+}

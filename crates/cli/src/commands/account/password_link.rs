@@ -1,0 +1,86 @@
+//! `quorid password-link`: prints a link with which a user sets a new password in a browser.
+
+use std::time::Duration;
+
+use clap::Args;
+use quorid_api::{AccountName, NewPasswordLink};
+use serde_json::json;
+
+use crate::{
+    commands::token::lifetime,
+    shared::{context::Context, errors::CommandResult, record::time, terminal::escape},
+};
+
+pub(crate) const EXAMPLES: &str = "\
+Examples:
+  quorid password-link ana                   prints a link for Ana, valid for a day
+  quorid password-link ana --expires 1h
+  quorid password-link --new-operator        for a new operator who has no account yet
+
+The link works once, for anybody who has it, so send it only to the owner of the account. A newer link invalidates it.";
+
+const WEEK: Duration = Duration::from_secs(7 * 24 * 60 * 60);
+
+#[derive(Args, Debug)]
+pub(crate) struct PasswordLinkArgs {
+    /// Login name of the account whose password the link sets
+    #[arg(required_unless_present = "new_operator")]
+    account: Option<String>,
+    /// Validity of the password link, such as 1h or 3d, at most a week [default: a day]
+    #[arg(long, value_name = "TIME", value_parser = within_a_week)]
+    expires: Option<Duration>,
+    /// Create an account with the role operator, whose owner chooses its name in the browser
+    #[arg(long, conflicts_with = "account")]
+    new_operator: bool,
+}
+
+/// Parses the validity of a password link. The maximum is checked by the client, so that no account is created for a
+/// link that a server would refuse.
+fn within_a_week(text: &str) -> Result<Duration, String> {
+    let span = lifetime(text)?;
+    if span <= WEEK {
+        Ok(span)
+    } else {
+        Err(format!(
+            "`{text}` is more than a week; make another link when it is needed"
+        ))
+    }
+}
+
+pub(crate) async fn run(args: PasswordLinkArgs, context: &Context) -> CommandResult {
+    let lifetime = args.expires;
+    let link = match args.account {
+        Some(account) => {
+            let new = NewPasswordLink {
+                lifetime,
+                ..NewPasswordLink::of(AccountName::meant_by(&account))
+            };
+            context.client.create_password_link(new).await?
+        }
+        None => context.client.create_operator_link(lifetime).await?,
+    };
+    let expires = time(link.expire_time);
+    if context.out.is_json() {
+        return context.out.json(&json!({
+            "url": link.url,
+            "expire_time": expires,
+            "revision": context.client.session_revision(),
+        }));
+    }
+    let note = format!("the link works once, until {expires}, for anybody who has it");
+    context.out.note(&note);
+    context.out.line(escape(&link.url))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn links_are_good_for_a_week_at_most() {
+        assert_eq!(within_a_week("7d"), Ok(WEEK));
+        for text in ["8d", "7d 1s", "soon"] {
+            assert!(within_a_week(text).is_err(), "{text}");
+        }
+    }
+}

@@ -1,0 +1,209 @@
+//! `quorid app`: registers applications that log people in by single sign-on, and prints their settings.
+//!
+//! An app is a service account with redirect URIs. The same commands manage APIs, which have an address, and machines,
+//! which only call APIs. The client id of each is its login name, or an alias.
+
+mod add;
+mod apply;
+mod icon;
+mod preview;
+mod secret;
+mod show;
+
+use std::process::ExitCode;
+
+use clap::{Args, Subcommand};
+use futures_util::{TryStreamExt as _, stream};
+use quorid_api::{AccountKinds, DeleteAccount, Read};
+use quorid_lab::table::TextColumn;
+
+use crate::{
+    commands::account::delete::deleted,
+    shared::{
+        app::{
+            record::{self, AppGroups, SsoAppCliOutput, find},
+            warnings,
+        },
+        builtin::Names,
+        consistency::ConsistencyOptions,
+        context::Context,
+        errors::CommandResult,
+        options::ConnectionOptions,
+        record::if_empty,
+        run::{ClientArgs, client},
+    },
+};
+use add::AddAppArgs;
+use apply::ApplyAppsArgs;
+use icon::IconArgs;
+use preview::PreviewArgs;
+use secret::SecretArgs;
+use show::ShowAppArgs;
+
+const ADD_EXAMPLES: &str = "\
+Examples:
+  quorid app add gitea --url https://git.example.org --group engineers
+  quorid app add wiki --redirect-uri https://wiki.example.org/oidc/callback --display-name \"Our wiki\"
+  quorid app add wiki --flow authorization_code --flow refresh_token --pkce
+  quorid app add wiki --everybody            takes it from its groups, and opens it to all
+  quorid app add kubelogin                   an app without a client secret
+  quorid app add crm --metadata crm.xml      an app that uses SAML
+  quorid app add gitea --url https://git.example.org --output json | jq -r .client_secret
+  quorid app add billing --api https://billing.example.org --scope billing:read=staff
+  quorid app add reports --calls billing     a machine, which gets tokens for that API
+  quorid app add wiki --calls billing --role admin=engineers --claim dept=department
+  quorid app add assistant --document https://assistant.example.org/client.json --calls billing
+
+The command prints the settings to paste into the app. If it was interrupted, run it again: it continues.";
+
+const APPLY_EXAMPLES: &str = "\
+Examples:
+  quorid app apply apps.toml --dry-run
+  quorid app apply apps.toml
+
+A file with two apps and an API:
+
+  [[app]]
+  name = \"gitea\"
+  url = \"https://git.example.org\"
+  groups = [\"engineers\"]
+
+  [[app]]
+  name = \"wiki\"
+  redirect_uris = [\"https://wiki.example.org/oidc/callback\"]
+  calls = [\"billing\"]
+  roles = { admin = [\"engineers\"] }
+  claims = { dept = \"department\" }
+
+  [[app]]
+  name = \"billing\"
+  api = \"https://billing.example.org\"
+  scopes = { \"billing:read\" = [\"staff\"] }";
+
+const LIST_EXAMPLES: &str = "\
+Examples:
+  quorid app list
+  quorid app list --output json | jq -r 'select(.everybody).name'";
+
+const SHOW_EXAMPLES: &str = "\
+Examples:
+  quorid app show gitea                      also its client secrets, and when they were last used
+  quorid app show wiki --preset nginx        with the lines for this reverse proxy";
+
+const PREVIEW_EXAMPLES: &str = "\
+Examples:
+  quorid app preview wiki ana                her claims, or why she may not open the app
+  quorid app preview wiki ana --scope \"openid billing:read\"
+  quorid app preview reports                 the token that this machine gets
+  quorid app preview wiki ana --output json | jq -e .allowed";
+
+const ICON_EXAMPLES: &str = "\
+Examples:
+  quorid app icon gitea gitea.svg
+  quorid app icon gitea --remove";
+
+const REMOVE_EXAMPLES: &str = "\
+Examples:
+  quorid app remove gitea                    nobody can log in to it any more
+  quorid restore gitea                       restores it, without its client secrets";
+
+const SECRET_EXAMPLES: &str = "\
+Examples:
+  quorid app secret gitea                    adds a client secret; the old one still works
+  quorid app secret gitea --revoke 3f9c2a7b1d0e4c55
+
+To replace a client secret without an interruption: add one, put it into the app, and revoke the old one.";
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum SsoAppSubcommand {
+    /// Registers an app, an API or a machine, and prints the settings to paste into it
+    #[command(after_help = ADD_EXAMPLES)]
+    Add(Box<ClientArgs<AddAppArgs>>),
+    /// Registers or updates the apps listed in a TOML or JSON file
+    #[command(after_help = APPLY_EXAMPLES)]
+    Apply(ClientArgs<ApplyAppsArgs>),
+    /// Lists all apps, APIs and machines, with the groups that may open them
+    #[command(after_help = LIST_EXAMPLES)]
+    List(ClientArgs<ConsistencyOptions>),
+    /// Shows an app, the settings to paste into it, and its client secrets without their values
+    #[command(after_help = SHOW_EXAMPLES)]
+    Show(ClientArgs<ShowAppArgs>),
+    /// Shows the claims that a person would get from an app, or why they may not open it
+    #[command(after_help = PREVIEW_EXAMPLES)]
+    Preview(ClientArgs<PreviewArgs>),
+    /// Sets or removes the icon that people see for an app
+    #[command(after_help = ICON_EXAMPLES)]
+    Icon(ClientArgs<IconArgs>),
+    /// Deletes an app with its service account
+    #[command(after_help = REMOVE_EXAMPLES)]
+    Remove(ClientArgs<RemoveAppArgs>),
+    /// Adds a client secret to an app, or revokes one
+    #[command(after_help = SECRET_EXAMPLES)]
+    Secret(ClientArgs<SecretArgs>),
+}
+
+#[derive(Args, Debug)]
+pub(crate) struct RemoveAppArgs {
+    /// Name of the app, which is its client id
+    name: String,
+    /// Change nothing, and print what would be done
+    #[arg(long)]
+    dry_run: bool,
+}
+
+impl SsoAppSubcommand {
+    pub(crate) fn run(self, outer: ConnectionOptions) -> ExitCode {
+        match self {
+            Self::Add(c) => client(outer, *c, add::run),
+            Self::Apply(c) => client(outer, c, apply::run),
+            Self::List(c) => client(outer, c, list),
+            Self::Show(c) => client(outer, c, show::run),
+            Self::Preview(c) => client(outer, c, preview::run),
+            Self::Icon(c) => client(outer, c, icon::run),
+            Self::Remove(c) => client(outer, c, remove),
+            Self::Secret(c) => client(outer, c, secret::run),
+        }
+    }
+}
+
+/// Columns of `quorid app list`.
+const COLUMNS: &[TextColumn<SsoAppCliOutput>] = &[
+    ("name", |it| it.name.clone()),
+    ("display name", |it| if_empty(&it.display_name, "-").into()),
+    ("address", |it| {
+        if_empty(&it.address, if_empty(&it.api, "-")).into()
+    }),
+    ("open to", SsoAppCliOutput::open_to),
+];
+
+async fn list(read: ConsistencyOptions, context: &Context) -> CommandResult {
+    let read = read.read(context)?;
+    let access = AppGroups::read(context, read).await?;
+    let names = Names::read(&context.client, read).await?;
+    // A filter would name attributes that older servers do not know.
+    let services = context.client.accounts_of(AccountKinds::Services, "", read);
+    let mut services: Vec<_> = services.try_collect().await?;
+    for service in &mut services {
+        names.normalize(&mut service.attributes);
+    }
+    let apps = services.iter().filter(|it| record::is_client(it));
+    for warning in apps
+        .clone()
+        .flat_map(|app| warnings::of_stored(app, &services))
+    {
+        context.out.warn(&warning);
+    }
+    let apps = apps.map(|app| Ok(SsoAppCliOutput::new(app.clone(), &access, &services)));
+    context.out.table(stream::iter(apps), COLUMNS).await
+}
+
+async fn remove(args: RemoveAppArgs, context: &Context) -> CommandResult {
+    let account = find(&args.name, Read::Linearizable, context).await?;
+    for warning in warnings::of_stored(&account, &[]) {
+        context.out.warn(&warning);
+    }
+    let client = context.client(args.dry_run);
+    let removal = DeleteAccount::of(record::account_name(&account));
+    client.delete_account(removal).await?;
+    deleted(&account.login_name, args.dry_run, context)
+}

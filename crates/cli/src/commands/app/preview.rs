@@ -1,0 +1,117 @@
+//! `quorid app preview`: prints the claims that somebody would get from an app, or why they get none.
+
+use clap::Args;
+use quorid_api::{AccountName, Read, proto::PreviewClaimsRequest};
+use serde::Serialize;
+use serde_json::{Map, Value};
+
+use crate::shared::{
+    app::record::{REDIRECT_URI, account_name, find, values},
+    context::Context,
+    errors::{CommandFailure, CommandResult, IntoCommandFailure as _},
+    record::Fields,
+    terminal::{STRONG, escape},
+};
+
+#[derive(Args, Debug)]
+pub(crate) struct PreviewArgs {
+    /// Name of the app or machine
+    name: String,
+    /// Login name or id of the person who logs in [default: nobody; the client gets a token for itself]
+    person: Option<String>,
+    /// Scopes that the app asks for, separated by spaces [default for a person: openid profile email phone groups]
+    #[arg(long, value_name = "SCOPES")]
+    scope: Option<String>,
+    /// Address of the API for which the app asks for a token
+    #[arg(long, value_name = "URL")]
+    resource: Option<String>,
+}
+
+type Claims = Map<String, Value>;
+
+#[derive(Serialize)]
+struct Preview {
+    name: String,
+    login_name: String,
+    allowed: bool,
+    /// Why there are no tokens. Empty if there are some.
+    refusal: String,
+    /// The requirements of a login besides the password.
+    requirements: Vec<String>,
+    id_token: Option<Claims>,
+    access_token: Option<Claims>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    assertion: Option<Claims>,
+}
+
+pub(super) async fn run(args: PreviewArgs, context: &Context) -> CommandResult {
+    let app = find(&args.name, Read::Linearizable, context).await?;
+    let account = match &args.person {
+        Some(person) => {
+            let name = AccountName::meant_by(person);
+            let account = context.client.get_account(&name, Read::Linearizable);
+            account.await?
+        }
+        None => app.clone(),
+    };
+    if args.person.is_none() && !values(&app, REDIRECT_URI).is_empty() {
+        let name = &app.login_name;
+        let failure = CommandFailure::usage(format!("people log in to `{name}`: name one of them"));
+        return Err(failure.hint(format!("quorid app preview {name} PERSON")));
+    }
+    let request = PreviewClaimsRequest {
+        app: account_name(&app).to_string(),
+        account: account_name(&account).to_string(),
+        scope: args.scope.unwrap_or_default(),
+        resource: args.resource.unwrap_or_default(),
+    };
+    let answer = context.client.preview_claims(request).await?;
+    let preview = Preview {
+        name: app.login_name,
+        login_name: account.login_name,
+        allowed: answer.refusal.is_empty(),
+        refusal: answer.refusal,
+        requirements: answer.requirements,
+        assertion: claims(&answer.assertion_json)?,
+        id_token: claims(&answer.id_token_json)?,
+        access_token: claims(&answer.access_token_json)?,
+    };
+    context.show(&preview, preview.to_text())
+}
+
+fn claims(json: &str) -> CommandResult<Option<Claims>> {
+    let claims = (!json.is_empty()).then(|| serde_json::from_str(json));
+    let claims = claims.transpose();
+    claims.or_failure(CommandFailure::fault, "the server sent invalid claims")
+}
+
+impl Preview {
+    fn to_text(&self) -> String {
+        let (app, person) = (&self.name, &self.login_name);
+        let verdict = match (self.allowed, app == person) {
+            (true, true) => format!("{app} gets a token"),
+            (true, false) => format!("{person} may open {app}"),
+            (false, true) => format!("{app} gets no token"),
+            (false, false) => format!("{person} may not open {app}"),
+        };
+        let lines = [&verdict, &self.refusal]
+            .into_iter()
+            .chain(&self.requirements);
+        let lines = lines.filter(|it| !it.is_empty()).map(|it| escape(it));
+        let mut text = Vec::from_iter(lines).join("\n");
+        for (title, claims) in [
+            ("SAML assertion", &self.assertion),
+            ("ID token", &self.id_token),
+            ("Access token", &self.access_token),
+        ] {
+            let Some(claims) = claims else { continue };
+            let mut rows = Fields::default();
+            for (name, value) in claims {
+                let json = value.to_string();
+                rows.push(name, value.as_str().unwrap_or(&json));
+            }
+            text += &format!("\n\n{STRONG}{title}:{STRONG:#}\n\n{}", rows.to_text());
+        }
+        text
+    }
+}

@@ -1,0 +1,122 @@
+//! `quorid app show`: prints an app, and the settings of its preset.
+//!
+//! The directory does not store the preset. It is recognised by the addresses that it has registered.
+
+use clap::Args;
+use quorid_api::{Account, Read};
+use quorid_presets::{Snippet, SsoAppPreset};
+use serde::Serialize;
+
+use crate::shared::{
+    app::{
+        record::{
+            APP_ADDRESS, AppGroups, REDIRECT_URI, SAML_ENTITY, SsoAppCliOutput, called_apis, find,
+            values,
+        },
+        saml,
+        secrets::{self, SecretRecord},
+        snippet::{self, Issuer},
+        spec,
+    },
+    builtin::Names,
+    consistency::ConsistencyOptions,
+    context::Context,
+    errors::{CommandFailure, CommandResult},
+};
+
+#[derive(Args, Debug)]
+pub(crate) struct ShowAppArgs {
+    /// Name of the app, which is its client id
+    name: String,
+    /// Print the settings of this program [default: of those that fit the app's addresses]
+    #[arg(long, value_parser = spec::preset_names())]
+    preset: Option<String>,
+    #[command(flatten)]
+    read: ConsistencyOptions,
+}
+
+#[derive(Serialize)]
+struct Output {
+    #[serde(flatten)]
+    record: SsoAppCliOutput,
+    secrets: Vec<SecretRecord>,
+    /// Names of the presets that fit.
+    presets: Vec<&'static str>,
+    /// Empty unless exactly one preset fits.
+    #[serde(flatten)]
+    snippet: Snippet,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    saml: Option<saml::Settings>,
+}
+
+pub(super) async fn run(args: ShowAppArgs, context: &Context) -> CommandResult {
+    let read = args.read.read(context)?;
+    let app = find(&args.name, read, context).await?;
+    let access = AppGroups::read(context, read).await?;
+    let secrets = secrets::list(&app, read, context).await?;
+    let url = values(&app, APP_ADDRESS).first();
+    let url = url
+        .and_then(|it| spec::address(it).ok())
+        .unwrap_or_default();
+    let presets = presets(&app, &url, args.preset.as_deref())?;
+    // Reading the issuer takes an operator and a majority. The rest is shown without them.
+    let issuer = if args.preset.is_some() {
+        Some(Issuer::read(context).await?)
+    } else if !presets.is_empty() && matches!(read, Read::Linearizable) {
+        Issuer::read(context).await.ok()
+    } else {
+        None
+    };
+    let fill = |preset: &&SsoAppPreset| Some(issuer.as_ref()?.fill(preset, &app, &url, ""));
+    let snippets: Vec<_> = presets.iter().filter_map(fill).collect();
+    let presets: Vec<_> = presets.iter().map(|it| it.name).collect();
+    let names = Names::read(&context.client, read).await?;
+    let apis = called_apis(&app, read, &names, &context.client).await?;
+    let mut saml = None;
+    if !values(&app, SAML_ENTITY).is_empty() && matches!(read, Read::Linearizable) {
+        saml = context
+            .client
+            .sso()
+            .await
+            .ok()
+            .and_then(|sso| saml::Settings::of(&app, &sso));
+    }
+    let record = SsoAppCliOutput::new(app, &access, &apis);
+    let mut rows = record.rows(&secrets);
+    rows.push("fits --preset", &presets.join(", "));
+    let mut text = rows.to_text();
+    text.extend(snippets.iter().map(snippet::to_text));
+    text.extend(saml.iter().map(|it| format!("\n\n{}", it.to_text())));
+    let [snippet] = <[Snippet; 1]>::try_from(snippets).unwrap_or_default();
+    context.show(
+        &Output {
+            record,
+            secrets,
+            presets,
+            snippet,
+            saml,
+        },
+        text,
+    )
+}
+
+/// Returns the presets that fit the app. Fails if the `wanted` one does not.
+fn presets(
+    app: &Account,
+    url: &str,
+    wanted: Option<&str>,
+) -> CommandResult<Vec<&'static SsoAppPreset>> {
+    let name = app.login_name.as_str();
+    let mut presets = SsoAppPreset::fitting(name, url, values(app, REDIRECT_URI), wanted);
+    presets.retain(|_| values(app, SAML_ENTITY).is_empty());
+    match wanted.filter(|_| presets.is_empty()) {
+        None => Ok(presets),
+        Some(wanted) => {
+            let why =
+                format!("the app `{name}` does not have the addresses of the preset {wanted}");
+            let hint =
+                format!("quorid app add NAME --preset {wanted} --url https://app.example.org");
+            Err(CommandFailure::usage(why).hint(hint))
+        }
+    }
+}

@@ -1,0 +1,264 @@
+//! `quorid backup`: writes the whole directory to one file, and verifies such files.
+
+use std::{
+    collections::BTreeMap,
+    fs::File,
+    io,
+    path::{Path, PathBuf},
+    process::ExitCode,
+};
+
+use clap::{Args, Subcommand};
+use indicatif::{HumanBytes, ProgressBar};
+use quorid_api::{Code, Reason, Rejected, proto::backup_part::Part};
+use quorid_node::BackupError;
+use quorid_server::backup::{
+    BackupDecryptionKeys, BackupFileError, BackupPublicKey, BackupWriter, VerifiedBackupSummary,
+    check,
+};
+use quorid_state::DirectoryStore;
+use serde_json::{Value, json};
+use tokio::task::spawn_blocking;
+
+use crate::shared::{
+    consistency::ConsistencyOptions,
+    context::Context,
+    destination::{CliOutputDestination, not_written},
+    errors::{Cause, CommandFailure, CommandResult, IntoCommandFailure as _},
+    options::ConnectionOptions,
+    record::time_of_ms,
+    run::{ClientArgs, OfflineCommandArgs, client, offline},
+    terminal::{CliOutputWriter, escape},
+};
+
+pub(crate) const EXAMPLES: &str = "\
+Examples:
+  quorid backup monday.backup
+  quorid backup monday.backup --recipient age1...     encrypted: see `age-keygen`
+  quorid backup - | ssh archive 'cat > monday.backup'
+  quorid backup verify monday.backup
+  quorid restore monday.backup --server-config s1.toml
+
+A backup contains ids, password hashes, groups and history, but no private keys of servers. Only an encrypted backup
+contains the cluster secret, which decrypts the keys of single sign-on. The cluster keeps serving requests during a
+backup. A follower sends the backup, if one is available.";
+
+const VERIFY_EXAMPLES: &str = "\
+Examples:
+  quorid backup verify monday.backup
+  quorid backup verify monday.backup --identity key.txt
+  quorid backup verify - < monday.backup
+
+Reads the whole backup and changes nothing. The printed digest equals the one that `quorid check` or a server reports
+at the same revision.";
+
+#[derive(Args, Debug)]
+#[command(args_conflicts_with_subcommands = true, subcommand_negates_reqs = true)]
+pub(crate) struct BackupCliCommand {
+    #[command(subcommand)]
+    pub(crate) task: Option<OfflineBackupSubcommand>,
+    #[command(flatten)]
+    pub(crate) args: CreateBackupArgs,
+    #[command(flatten)]
+    pub(crate) options: ConnectionOptions,
+}
+
+impl BackupCliCommand {
+    pub(crate) fn run(self, outer: ConnectionOptions) -> ExitCode {
+        let (args, options) = (self.args, self.options);
+        match self.task {
+            Some(OfflineBackupSubcommand::Verify(c)) => offline(&outer, c, verify),
+            None => client(outer, ClientArgs { args, options }, run),
+        }
+    }
+}
+
+/// Subcommands of `quorid backup` that need no running cluster.
+#[derive(Debug, Subcommand)]
+pub(crate) enum OfflineBackupSubcommand {
+    /// Checks whether a backup file is complete and intact
+    #[command(after_help = VERIFY_EXAMPLES)]
+    Verify(OfflineCommandArgs<BackupVerifyArgs>),
+}
+
+#[derive(Args, Debug)]
+pub(crate) struct CreateBackupArgs {
+    /// File for the backup, which gets this name when it is complete and verified; `-` for standard output
+    #[arg(value_name = "FILE", required = true)]
+    file: Option<PathBuf>,
+    /// Encrypt the backup for this age public key; may be given several times
+    #[arg(long = "recipient", value_name = "AGE1...")]
+    recipients: Vec<BackupPublicKey>,
+    /// Leave the cluster secret out of an encrypted backup, which otherwise fails if no server has it
+    #[arg(long)]
+    without_secret: bool,
+    /// Replace the backup file if it exists
+    #[arg(long)]
+    replace: bool,
+    #[command(flatten)]
+    read: ConsistencyOptions,
+}
+
+#[derive(Args, Debug)]
+pub(crate) struct BackupVerifyArgs {
+    /// Backup file to verify; `-` for standard input
+    #[arg(value_name = "FILE")]
+    file: PathBuf,
+    #[command(flatten)]
+    keys: BackupDecryptionOptions,
+}
+
+/// Options with the private keys that decrypt a backup.
+#[derive(Args, Debug, Default)]
+pub(crate) struct BackupDecryptionOptions {
+    /// File with the age private key of a recipient, as `age-keygen` writes it, if the backup is encrypted; may be
+    /// given several times
+    #[arg(long = "identity", value_name = "FILE")]
+    identities: Vec<PathBuf>,
+}
+
+impl BackupDecryptionOptions {
+    pub(crate) fn keys(&self) -> Result<BackupDecryptionKeys, CommandFailure> {
+        let mut keys = BackupDecryptionKeys::default();
+        for path in &self.identities {
+            keys.add_file(path).map_err(|error| {
+                CommandFailure::input(format!(
+                    "cannot read keys from `{}`: {error}",
+                    path.display()
+                ))
+            })?;
+        }
+        Ok(keys)
+    }
+}
+
+pub(crate) async fn run(args: CreateBackupArgs, context: &Context) -> CommandResult {
+    let file = args.file.filter(|file| file != Path::new("-"));
+    let read = args.read.read(context)?;
+    let failed = |error| not_written(file.as_deref(), error);
+    let to = CliOutputDestination::open(file.as_deref(), args.replace).await?;
+    let wants_secret = !args.recipients.is_empty() && !args.without_secret;
+    let mut backup = if wants_secret {
+        context.client.backup_with_secret(read).await?
+    } else {
+        context.client.backup(read).await?
+    };
+    let (mut writer, keys) = BackupWriter::new(to, &args.recipients).map_err(failed)?;
+    let progress = ProgressBar::new_spinner();
+    let (mut rows, mut ended, mut lacks_secret) = (0, false, false);
+    while let Some(part) = backup.next().await? {
+        writer.write(&part).map_err(failed)?;
+        match part.part {
+            Some(Part::Head(head)) => lacks_secret = wants_secret && head.cluster_secret.is_none(),
+            // A server of version 0.2.0 does not refuse by itself.
+            Some(Part::Rows(more)) if lacks_secret && DirectoryStore::names_secret(more.table) => {
+                return Err(CommandFailure::from(Rejected {
+                    code: Code::FailedPrecondition,
+                    reason: Reason::SecretMissing,
+                    message: BackupError::SecretMissing.to_string(),
+                    metadata: BTreeMap::new(),
+                }));
+            }
+            Some(Part::Rows(more)) => rows += more.keys.len(),
+            Some(Part::Tail(_)) => ended = true,
+            None => {}
+        }
+        progress.set_message(format!("{rows} rows"));
+        progress.tick();
+    }
+    if !ended {
+        let message = format!("server {} ended the backup early", backup.server());
+        return Err(CommandFailure::unavailable(Cause::Unavailable, message).hint("again"));
+    }
+    let mut to = writer.finish().map_err(failed)?;
+    let checked = match &mut to {
+        CliOutputDestination::Stdout(_) | CliOutputDestination::Special(..) => None,
+        CliOutputDestination::File(file) => {
+            progress.set_message("verifying the backup");
+            let written = file.read_back().map_err(failed)?;
+            let bytes = written.metadata().map_err(failed)?.len();
+            // Verifying the backup blocks the thread, so it runs in a separate one and Ctrl-C still ends the command.
+            let checked = spawn_blocking(move || check(written, &keys));
+            let checked = checked
+                .await
+                .or_failure(CommandFailure::fault, "checking the backup")?;
+            let checked =
+                checked.or_failure(CommandFailure::io, "the written backup is damaged")?;
+            Some((checked, bytes))
+        }
+    };
+    to.finish()?;
+    progress.finish_and_clear();
+    let (Some(path), Some((checked, bytes))) = (&file, checked) else {
+        return Ok(());
+    };
+    let out = context.out;
+    if out.is_json() {
+        let mut shown = to_json(&checked);
+        shown["file"] = json!(path);
+        shown["file_bytes"] = json!(bytes);
+        return out.json(&shown);
+    }
+    out.line(format!(
+        "{}\n{} written to {} and checked",
+        to_text(&checked),
+        HumanBytes(bytes),
+        escape(&path.display().to_string())
+    ))
+}
+
+pub(crate) fn verify(args: &BackupVerifyArgs, out: CliOutputWriter) -> CommandResult {
+    let (keys, path) = (args.keys.keys()?, args.file.display().to_string());
+    let checked = if args.file == Path::new("-") {
+        check(io::stdin().lock(), &keys)
+    } else {
+        let opened = File::open(&args.file).map_err(BackupFileError::Io);
+        opened.and_then(|file| check(file, &keys))
+    };
+    let checked = checked
+        .map_err(|error| CommandFailure::input(format!("`{path}`: {error}")).hints(error.hint()))?;
+    let whole = if checked.is_encrypted && checked.lacks_secret {
+        "the rest"
+    } else {
+        "all"
+    };
+    let text = format!("{}\n{whole} is whole", to_text(&checked));
+    out.result(&to_json(&checked), text)
+}
+
+fn to_text(backup: &VerifiedBackupSummary) -> String {
+    let head = &backup.head;
+    let secret = if backup.is_encrypted && backup.lacks_secret {
+        "\nMISSING   the cluster secret: this backup alone restores no signing keys and no authenticator apps"
+    } else {
+        ""
+    };
+    format!(
+        "backup    of cluster {} by {}, {}\nstate     revision {}, {} accounts, {} groups, digest {}{secret}",
+        escape(&head.cluster_id),
+        escape(&head.server),
+        time_of_ms(head.time_ms),
+        head.revision,
+        head.accounts,
+        head.groups,
+        backup.digest
+    )
+}
+
+fn to_json(backup: &VerifiedBackupSummary) -> Value {
+    let head = &backup.head;
+    json!({
+        "cluster_id": head.cluster_id,
+        "server": head.server,
+        "time": time_of_ms(head.time_ms),
+        "revision": head.revision,
+        "level": head.level,
+        "accounts": head.accounts,
+        "groups": head.groups,
+        "rows": backup.totals.rows,
+        "bytes": backup.bytes,
+        "digest": backup.digest,
+        "has_cluster_secret": backup.cluster_secret().is_some(),
+        "lacks_cluster_secret": backup.lacks_secret,
+    })
+}

@@ -1,0 +1,250 @@
+//! `quorid bench`: measures the throughput and the latencies of a cluster.
+
+mod comparison;
+mod report;
+
+use std::time::Duration;
+
+use clap::{Args, ValueEnum};
+use quorid_lab::{
+    compare::{self, ComparisonBenchmarkOptions, ComparisonKind},
+    load::{
+        LoadTestConnections, LoadTestLookupOptions, LoadTestOptions, LoadTestRequestKind,
+        PreparedLoadTest,
+    },
+};
+use quorid_server::serve::allow_open_files;
+
+use crate::shared::{
+    consistency::ConsistencyOptions,
+    context::Context,
+    errors::{Cause, CommandFailure, CommandResult},
+    options::{parse_duration, value_name},
+};
+
+pub(crate) const EXAMPLES: &str = "\
+Examples:
+  quorid bench create --clients 64 --seconds 10
+  quorid bench create --count 100000 --prefix load
+  quorid bench lookup --clients 1            latency without other requests
+  quorid bench lookup --clients 256 --connections 4
+  quorid bench lookup --consistency stale
+  quorid bench mixed --reads 90 --output json
+  quorid bench member --names 100000         adds members to a large group, compared with changes of accounts
+  quorid bench groups                        lookups with 1,000 groups, compared with lookups without them
+  quorid bench mail --names 1000000          lookups by mail address, compared with lookups by login name
+  quorid bench title --names 100000          searches by title, compared with lookups by login name
+
+The accounts it creates stay. They have about 250 bytes, and names <prefix>-<key> in random order.
+`member`, `groups`, `mail` and `title` need an operator. They compare two kinds of requests in
+alternating rounds. RATIO is the time of the second kind over that of the first, the median of the rounds.
+LONGEST GAP is the longest time in which no request at all succeeded.";
+
+/// Kind of requests that `quorid bench` sends.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+enum BenchmarkWorkloadKind {
+    /// Create accounts without password
+    Create,
+    /// Look up accounts chosen at random by login name
+    Lookup,
+    /// Look up accounts and create others, in the proportion that --reads gives
+    Mixed,
+    /// Compare adding members to a large group with changing accounts
+    Member,
+    /// Compare lookups of an account with its groups and lookups without them
+    Groups,
+    /// Compare lookups by mail address with lookups by login name
+    Mail,
+    /// Compare searches by title, which an index answers, with lookups by login name
+    Title,
+}
+
+#[derive(Args, Debug)]
+pub(crate) struct BenchArgs {
+    /// Kind of requests to measure
+    #[arg(value_enum, default_value_t = BenchmarkWorkloadKind::Create)]
+    kind: BenchmarkWorkloadKind,
+    /// Number of concurrent clients; each has its own session and sends one request after another
+    #[arg(long, value_name = "NUMBER", default_value_t = 64,
+        value_parser = clap::value_parser!(u32).range(1..=100_000))]
+    clients: u32,
+    /// Duration of the benchmark, after which no new requests are sent [default: 10, or no limit with --count]
+    #[arg(long, value_name = "SECONDS", value_parser = parse_duration)]
+    seconds: Option<Duration>,
+    /// Number of requests to send; if two kinds of requests are compared, the number of each kind in a round
+    #[arg(long, value_name = "NUMBER", value_parser = clap::value_parser!(u64).range(1..))]
+    count: Option<u64>,
+    /// Number of rounds of a comparison; each round measures both kinds of requests [default: 11]
+    #[arg(long, value_name = "NUMBER", value_parser = clap::value_parser!(u32).range(1..=1_000))]
+    rounds: Option<u32>,
+    /// Number of connections that all clients share [default: one for every 16 clients]
+    #[arg(long, value_name = "NUMBER", value_parser = clap::value_parser!(u32).range(1..=16_384))]
+    connections: Option<u32>,
+    /// Prefix of the login names of created accounts
+    #[arg(long, default_value = "bench")]
+    prefix: String,
+    /// Percentage of lookups among the requests of `mixed`
+    #[arg(long, value_name = "PERCENT", default_value_t = 90,
+        value_parser = clap::value_parser!(u8).range(0..=100))]
+    reads: u8,
+    /// Number of accounts that lookups choose from; for the workload `member`, size of the group
+    #[arg(long, value_name = "NUMBER", default_value_t = 10_000,
+        value_parser = clap::value_parser!(u32).range(1..=10_000_000))]
+    names: u32,
+    #[command(flatten)]
+    read: ConsistencyOptions,
+}
+
+/// Number of benchmark clients that share a connection, unless `--connections` is given.
+const CLIENTS_PER_CONNECTION: u32 = 16;
+/// Maximum number of requests of each kind in a round, when a benchmark compares two kinds of requests. All of them are
+/// prepared in memory before the measurement starts.
+const COMPARED_MAX: u64 = 1_000_000;
+/// Default number of rounds in which a benchmark compares two kinds of requests.
+const USUAL_ROUNDS: u32 = 11;
+
+impl BenchArgs {
+    /// Number of connections that the benchmark opens, which is at most the number of its clients.
+    fn connections(&self) -> u32 {
+        self.connections
+            .unwrap_or_else(|| self.clients.div_ceil(CLIENTS_PER_CONNECTION))
+            .min(self.clients)
+    }
+}
+
+pub(crate) async fn run(args: BenchArgs, context: &Context) -> CommandResult {
+    allow_open_files();
+    let connections = (0..args.connections())
+        .map(|_| context.another_client())
+        .collect::<Result<Vec<_>, _>>()?;
+    let connections = LoadTestConnections::new(connections)?;
+    let run_load = |kind| load(&args, kind, &connections, context);
+    let run_comparison = |pair| compare(&args, pair, &connections, context);
+    match args.kind {
+        BenchmarkWorkloadKind::Create => run_load(LoadTestRequestKind::Create).await,
+        BenchmarkWorkloadKind::Lookup => run_load(LoadTestRequestKind::Lookup).await,
+        BenchmarkWorkloadKind::Mixed => run_load(LoadTestRequestKind::Mixed).await,
+        BenchmarkWorkloadKind::Member => run_comparison(ComparisonKind::Member).await,
+        BenchmarkWorkloadKind::Groups => run_comparison(ComparisonKind::Groups).await,
+        BenchmarkWorkloadKind::Mail => run_comparison(ComparisonKind::Mail).await,
+        BenchmarkWorkloadKind::Title => run_comparison(ComparisonKind::Title).await,
+    }
+}
+
+async fn load(
+    args: &BenchArgs,
+    kind: LoadTestRequestKind,
+    connections: &LoadTestConnections,
+    context: &Context,
+) -> CommandResult {
+    if args.rounds.is_some() {
+        return Err(CommandFailure::usage(
+            "--rounds is for `member`, `groups`, `mail` and `title`, which compare two kinds of requests; \
+             give --seconds or --count",
+        ));
+    }
+    let options = LoadTestOptions {
+        kind,
+        clients: args.clients,
+        duration: args.seconds,
+        count: args.count,
+        prefix: args.prefix.clone(),
+        reads_percent: args.reads,
+    };
+    let reading = LoadTestLookupOptions {
+        read: args.read.read(context)?,
+        names_max: args.names as usize,
+        name_error: |error| Cause::of(error).to_string(),
+    };
+    let load = PreparedLoadTest::prepare(options, reading, &context.client, connections).await?;
+    let progress = report::progress(context.out);
+    let measured = load
+        .run(|done| {
+            progress.set_message(done);
+            progress.tick();
+        })
+        .await?;
+    progress.finish_and_clear();
+    report::show(args, &measured, context.out)?;
+    if connections.created_names_only() {
+        context.out.warn(
+            "the accounts were created without attributes, which is faster; \
+             run `bench` as an operator to measure whole accounts",
+        );
+    }
+    measured
+        .into_result()
+        .map_err(|error| CommandFailure::from(error).after("not a single request succeeded"))
+}
+
+async fn compare(
+    args: &BenchArgs,
+    pair: ComparisonKind,
+    connections: &LoadTestConnections,
+    context: &Context,
+) -> CommandResult {
+    if args.seconds.is_some() {
+        return Err(CommandFailure::usage(format!(
+            "--seconds is not for `{}`, which makes as many requests of one kind as of the other; \
+             give --count and --rounds",
+            value_name(&args.kind)
+        )));
+    }
+    let count = args.count.unwrap_or_else(|| pair.usual_requests());
+    if count > COMPARED_MAX {
+        return Err(CommandFailure::usage(format!(
+            "--count {count} is more than the {COMPARED_MAX} requests that a round may have; \
+             give fewer and more --rounds"
+        )));
+    }
+    let options = ComparisonBenchmarkOptions {
+        pair,
+        clients: args.clients,
+        rounds: args.rounds.unwrap_or(USUAL_ROUNDS),
+        requests: usize::try_from(count).unwrap_or(usize::MAX),
+        accounts: args.names as usize,
+        prefix: args.prefix.clone(),
+        read: args.read.read(context)?,
+    };
+    let progress = report::progress(context.out);
+    let compared = compare::run(&options, connections, |step| {
+        progress.set_message(step);
+        progress.tick();
+    })
+    .await?;
+    progress.finish_and_clear();
+    comparison::show(&value_name(&args.kind), &options, &compared, context.out)
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::Parser;
+
+    use super::*;
+
+    #[derive(Parser)]
+    struct BenchArgsTestParser {
+        #[command(flatten)]
+        args: BenchArgs,
+    }
+
+    #[test]
+    fn sixteen_clients_share_a_connection_unless_the_connections_are_given() {
+        for (line, connections) in [
+            ("bench", 4),
+            ("bench lookup --clients 1", 1),
+            ("bench lookup --clients 16", 1),
+            ("bench mixed --clients 17", 2),
+            ("bench create --clients 256", 16),
+            ("bench create --clients 256 --connections 256", 256),
+            ("bench create --clients 3 --connections 4", 3),
+        ] {
+            match BenchArgsTestParser::try_parse_from(line.split_whitespace()) {
+                Ok(BenchArgsTestParser { args }) => {
+                    assert_eq!(args.connections(), connections, "{line}")
+                }
+                Err(error) => panic!("{line}: {error}"),
+            }
+        }
+    }
+}

@@ -1,0 +1,269 @@
+//! `quorid cert`: creates and shows the TLS certificates of a cluster.
+
+use std::{
+    env,
+    path::{Path, PathBuf},
+    process::ExitCode,
+};
+
+use clap::{Args, Subcommand};
+use quorid_net::certs::{
+    self, AUTHORITY_DAYS, CertError, CertOptions, CertPaths, CertificateDetails, DAYS_MAX,
+    LEAF_DAYS,
+};
+use serde_json::{Value, json};
+
+use crate::shared::{
+    errors::{CommandFailure, CommandResult},
+    options::ConnectionOptions,
+    record::{Fields, now_ms, time_of_seconds},
+    run::{OfflineCommandArgs, offline},
+    settings::{self, dir_of},
+    terminal::CliOutputWriter,
+};
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum CertCliCommand {
+    /// Creates a cluster's certificate authority (CA)
+    #[command(after_help = CA_EXAMPLES)]
+    Ca(OfflineCommandArgs<CreateCaCertificateArgs>),
+    /// Creates a server's certificate
+    #[command(after_help = SERVER_EXAMPLES)]
+    Server(OfflineCommandArgs<ServerCertArgs>),
+    /// Creates an operator's certificate
+    #[command(after_help = OPERATOR_EXAMPLES)]
+    Operator(OfflineCommandArgs<OperatorCertArgs>),
+    /// Shows the names, role, expiry and fingerprint in a certificate
+    #[command(after_help = SHOW_EXAMPLES)]
+    Show(OfflineCommandArgs<ShowCertificateArgs>),
+}
+
+const CA_EXAMPLES: &str = "\
+Examples:
+  quorid cert ca --out certs                 certs/ca.crt and certs/ca.key
+
+Keep ca.key away from the servers: anyone who has it can issue certificates for servers and operators.";
+const SERVER_EXAMPLES: &str = "\
+Examples:
+  quorid cert server s1 --host s1.example --host 10.0.0.1 --ca certs --out certs
+  quorid cert server s1 --ca certs --force                       renews it, with the same hosts";
+const OPERATOR_EXAMPLES: &str = "\
+Examples:
+  quorid cert operator admin --ca certs
+  quorid cluster status --cert certs/admin.crt --key certs/admin.key";
+const SHOW_EXAMPLES: &str = "\
+Examples:
+  quorid cert show certs/s1.crt";
+
+#[derive(Args, Debug)]
+pub(crate) struct CreateCaCertificateArgs {
+    /// Directory for the authority's certificate ca.crt and private key ca.key
+    #[arg(long, value_name = "DIR")]
+    out: PathBuf,
+    /// Days until the authority's certificate expires
+    #[arg(long, value_name = "NUMBER", default_value_t = AUTHORITY_DAYS,
+        value_parser = clap::value_parser!(u32).range(1..=i64::from(DAYS_MAX)))]
+    days: u32,
+}
+
+/// Arguments that `quorid cert server` and `quorid cert operator` share.
+#[derive(Args, Debug)]
+pub(crate) struct SharedLeafCertificateArgs {
+    /// Directory with the certificate authority's ca.crt and ca.key [default: the current one if it has ca.crt, else that
+    /// of QUORID_CA, else ~/.config/quorid]
+    #[arg(long, value_name = "DIR")]
+    ca: Option<PathBuf>,
+    /// Directory for the new certificate and its private key [default: that of --ca]
+    #[arg(long, value_name = "DIR")]
+    out: Option<PathBuf>,
+    /// Days until the new certificate expires; never longer than the authority is valid
+    #[arg(long, value_name = "NUMBER", default_value_t = LEAF_DAYS,
+        value_parser = clap::value_parser!(u32).range(1..=i64::from(DAYS_MAX)))]
+    days: u32,
+    /// Replace an existing certificate for the same name
+    #[arg(long)]
+    force: bool,
+}
+
+#[derive(Args, Debug)]
+pub(crate) struct ServerCertArgs {
+    /// Name of the server, as given to `quorid serve`
+    name: String,
+    /// A host name or IP address under which clients reach the server; may be given more than once [default with
+    /// --force: those of the certificate that is replaced]
+    #[arg(long = "host", value_name = "HOST", required_unless_present = "force")]
+    hosts: Vec<String>,
+    #[command(flatten)]
+    leaf: SharedLeafCertificateArgs,
+}
+
+#[derive(Args, Debug)]
+pub(crate) struct OperatorCertArgs {
+    /// Name of the operator, which appears in logs
+    name: String,
+    #[command(flatten)]
+    leaf: SharedLeafCertificateArgs,
+}
+
+#[derive(Args, Debug)]
+pub(crate) struct ShowCertificateArgs {
+    /// Certificate file to show (PEM)
+    file: PathBuf,
+}
+
+impl CertCliCommand {
+    pub(crate) fn run(self, outer: &ConnectionOptions) -> ExitCode {
+        match self {
+            Self::Ca(c) => offline(outer, c, |args, out| {
+                made(&certs::make_ca(&args.out, args.days)?, out)
+            }),
+            Self::Server(c) => offline(outer, c, |args, out| {
+                args.leaf.create(out, |options| {
+                    certs::make_server(&args.name, &args.hosts, options)
+                })
+            }),
+            Self::Operator(c) => offline(outer, c, |args, out| {
+                args.leaf
+                    .create(out, |options| certs::make_operator(&args.name, options))
+            }),
+            Self::Show(c) => offline(outer, c, |args, out| {
+                show(&certs::inspect(&args.file)?, out)
+            }),
+        }
+    }
+}
+
+impl SharedLeafCertificateArgs {
+    /// Creates a certificate by `sign`, with the authority that `--ca` names or that this user has.
+    fn create(
+        &self,
+        out: CliOutputWriter,
+        sign: impl FnOnce(&CertOptions) -> Result<CertPaths, CertError>,
+    ) -> CommandResult {
+        let own = own_authority_dir();
+        let ca_dir = match &self.ca {
+            // All other commands take the authority's certificate for --ca.
+            Some(file) if file.is_file() => dir_of(file).to_owned(),
+            Some(dir) => dir.clone(),
+            None => own.clone().unwrap_or_else(|| ".".into()),
+        };
+        let options = CertOptions {
+            out_dir: self.out.as_ref().unwrap_or(&ca_dir).clone(),
+            ca_dir,
+            days: self.days,
+            force: self.force,
+        };
+        match sign(&options) {
+            Ok(files) => made(&files, out),
+            Err(error @ CertError::Authority { .. }) => {
+                Err(CommandFailure::from(error)
+                    .hint(authority_hint(&options.ca_dir, own.as_deref())))
+            }
+            Err(error) => Err(error.into()),
+        }
+    }
+}
+
+/// The directory in which this user has the certificate of an authority.
+fn own_authority_dir() -> Option<PathBuf> {
+    let of_client = env::var_os("QUORID_CA").map(|file| dir_of(Path::new(&file)).to_owned());
+    let usual = settings::usual_dir(&|name| env::var_os(name));
+    let mut dirs = [Some(".".into()), of_client, usual].into_iter().flatten();
+    dirs.find(|dir| has_authority(dir))
+}
+
+fn has_authority(dir: &Path) -> bool {
+    CertPaths::authority(dir).certificate.exists()
+}
+
+/// Hint for an authority that cannot sign. It advises a new authority only to a user who has none, because the cluster
+/// would refuse its certificates.
+fn authority_hint(tried: &Path, own: Option<&Path>) -> String {
+    if has_authority(tried) {
+        return "run this where the authority's ca.key is, or name its directory with --ca"
+            .to_owned();
+    }
+    let Some(own) = own else {
+        let hint = "--ca DIR, with the directory of your cluster's ca.crt and ca.key";
+        return format!("{hint}; only for a new cluster, quorid cert ca");
+    };
+    format!(
+        "the same without --ca: your authority is in {}",
+        own.display()
+    )
+}
+
+fn made(files: &CertPaths, out: CliOutputWriter) -> CommandResult {
+    let json = json!({ "certificate": files.certificate, "key": files.key });
+    let text = format!("{}\n{}", files.certificate.display(), files.key.display());
+    out.result(&json, text)
+}
+
+fn show(certificates: &[CertificateDetails], out: CliOutputWriter) -> CommandResult {
+    let now = (now_ms() / 1_000).cast_signed();
+    for (index, facts) in certificates.iter().enumerate() {
+        out.record(index == 0, &to_json(facts, now), || to_text(facts, now))?;
+    }
+    Ok(())
+}
+
+fn to_json(facts: &CertificateDetails, now: i64) -> Value {
+    json!({
+        "name": facts.name,
+        "role": facts.purpose.as_str(),
+        "hosts": facts.hosts,
+        "issuer": facts.issuer,
+        "not_before": time_of_seconds(facts.not_before),
+        "not_after": time_of_seconds(facts.not_after),
+        "expired": facts.not_after < now,
+        "fingerprint_sha256": facts.fingerprint,
+    })
+}
+
+fn to_text(facts: &CertificateDetails, now: i64) -> String {
+    let left = facts.not_after - now;
+    let validity = if left < 0 {
+        "EXPIRED".to_owned()
+    } else {
+        format!("{} days left", left / 86_400)
+    };
+    let valid_to = time_of_seconds(facts.not_after);
+    let mut rows = Fields::default();
+    rows.push("name", &facts.name);
+    rows.push("role", facts.purpose.as_str());
+    rows.push("hosts", &facts.hosts.join(", "));
+    rows.push("issuer", &facts.issuer);
+    rows.push("valid from", &time_of_seconds(facts.not_before));
+    rows.push("valid to", &format!("{valid_to} ({validity})"));
+    rows.push("SHA-256", &facts.fingerprint);
+    rows.to_text()
+}
+
+#[cfg(test)]
+mod tests {
+    use quorid_net::certs::CertificatePurpose;
+
+    use super::*;
+
+    #[test]
+    fn certificate_is_shown_with_role_hosts_and_expiry() {
+        let facts = CertificateDetails {
+            name: "s1".to_owned(),
+            purpose: CertificatePurpose::Server,
+            hosts: vec!["10.0.0.1".to_owned(), "s1.server.quorid".to_owned()],
+            issuer: "Quorid cluster CA".to_owned(),
+            not_before: 1_795_000_000,
+            not_after: 1_795_000_000 + 20 * 86_400,
+            fingerprint: "ab:cd".to_owned(),
+            public_key: Vec::new(),
+        };
+        let text = to_text(&facts, 1_795_000_000 + 86_400);
+        let text = anstream::adapter::strip_str(&text).to_string();
+        assert!(text.contains("role        server"), "{text}");
+        assert!(text.contains("10.0.0.1, s1.server.quorid"), "{text}");
+        assert!(text.contains("(19 days left)"), "{text}");
+        let late = facts.not_after + 1;
+        assert!(to_text(&facts, late).contains("EXPIRED"));
+        assert_eq!(to_json(&facts, late)["expired"], true);
+    }
+}

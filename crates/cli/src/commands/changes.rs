@@ -1,0 +1,594 @@
+//! `quorid changes`, `quorid history` and `quorid revert`: show changes of the directory with their authors and the
+//! earlier values, and undo a change.
+
+use std::pin::pin;
+
+use clap::Args;
+use futures_util::StreamExt as _;
+use quorid_api::{
+    AccountName, AttributeChange, Change, Error, GroupName, HistoryOf, Read, Reason, Since,
+    proto::TokenChange,
+    proto::change::{Done, Password},
+};
+use quorid_directory::{DirectorySetting, SettingValueUnit, VisibleAttributes};
+use serde::Serialize;
+
+use crate::{
+    commands::cluster::settings::span,
+    shared::{
+        consistency::ConsistencyOptions,
+        context::Context,
+        errors::{CommandFailure, CommandResult},
+        record::{author, if_empty, time, with_remark},
+        terminal::{STRONG, escape},
+    },
+};
+
+pub(crate) const CHANGES_EXAMPLES: &str = "\
+Examples:
+  quorid changes                             all retained changes, one per line, oldest first
+  quorid changes --since 4711 --output json  one JSON object per line
+  quorid changes --follow                    new changes, until Ctrl-C
+  quorid changes --since 4711 --follow       continues at another server if one stops";
+
+pub(crate) const HISTORY_EXAMPLES: &str = "\
+Examples:
+  quorid history ana                         the newest change first
+  quorid history group:staff
+  quorid history 0199e0f2-7c3a-7b52-9a4e-0c5f3f1f2a10   also long after it was deleted
+  quorid history ana --limit 10 --output json";
+
+pub(crate) const REVERT_EXAMPLES: &str = "\
+Examples:
+  quorid history ana                         shows the revisions of her changes
+  quorid revert 4711                         undoes this change, and prints the reverting change";
+
+#[derive(Args, Debug)]
+pub(crate) struct ListChangesArgs {
+    /// Show only changes after this revision of the directory
+    #[arg(long, value_name = "REVISION")]
+    since: Option<u64>,
+    /// Keep running and show each new change; without --since, show only changes made from now on
+    #[arg(long)]
+    follow: bool,
+    #[command(flatten)]
+    read: ConsistencyOptions,
+}
+
+#[derive(Args, Debug)]
+pub(crate) struct ShowObjectHistoryArgs {
+    /// Account or group whose changes are shown: a login name, `group:` with the name of a group, or a UUID
+    #[arg(value_name = "NAME")]
+    of: String,
+    /// Maximum number of changes to show
+    #[arg(long, value_name = "NUMBER")]
+    limit: Option<usize>,
+    #[command(flatten)]
+    read: ConsistencyOptions,
+}
+
+#[derive(Args, Debug)]
+pub(crate) struct RevertChangeArgs {
+    /// Revision of the change to undo, as `history` and `changes` show it
+    revision: u64,
+}
+
+pub(crate) async fn revert(args: RevertChangeArgs, context: &Context) -> CommandResult {
+    let made = context.client.revert_change(args.revision, None).await?;
+    let json = DirectoryChangeJson::of(&made);
+    context.out.result(&json, block(&made))
+}
+
+pub(crate) async fn changes(args: ListChangesArgs, context: &Context) -> CommandResult {
+    let read = args.read.read(context)?;
+    if args.follow {
+        if read != Read::Linearizable {
+            return Err(CommandFailure::usage(
+                "--follow cannot be used with --min-revision, or with --consistency session or stale; \
+                 give --since to begin at a revision",
+            ));
+        }
+        return follow(args.since, context).await;
+    }
+    let mut since = args.since.unwrap_or(0);
+    loop {
+        let page = context.client.list_changes(since, 0, read).await?;
+        for change in &page.changes {
+            line(change, context)?;
+        }
+        since = page.revision;
+        if !page.more {
+            return context.out.flush();
+        }
+    }
+}
+
+async fn follow(since: Option<u64>, context: &Context) -> CommandResult {
+    let since = since.map_or(Since::Now, Since::Revision);
+    let mut batches = pin!(context.client.watch_changes(since));
+    while let Some(batch) = batches.next().await {
+        for change in &batch?.changes {
+            line(change, context)?;
+        }
+        context.out.flush()?;
+    }
+    Ok(())
+}
+
+pub(crate) async fn history(args: ShowObjectHistoryArgs, context: &Context) -> CommandResult {
+    let read = args.read.read(context)?;
+    let mut left = args.limit.unwrap_or(usize::MAX);
+    let mut of = parse_object_name(&args.of);
+    let mut token = String::new();
+    let (mut first, mut refused) = (true, None);
+    while left > 0 {
+        let size = u32::try_from(left.min(1000)).unwrap_or(1000);
+        let page = match context.client.list_history(&of, size, &token, read).await {
+            // No account has this UUID. It may be that of a group, so the request is repeated for the group.
+            Err(Error::Rejected(no))
+                if matches!(no.reason, Reason::AccountNotFound | Reason::WrongKind)
+                    && let HistoryOf::Account(AccountName::Id(id)) = of =>
+            {
+                of = HistoryOf::Group(GroupName::Id(id));
+                refused = Some(no);
+                continue;
+            }
+            // If the request for the group fails too, the error for the account is reported, because a UUID is more
+            // often that of an account.
+            Err(error) => return Err(refused.map_or_else(|| error.into(), CommandFailure::from)),
+            Ok(page) => page,
+        };
+        for change in &page.changes {
+            let json = DirectoryChangeJson::of(change);
+            context.out.record(first, &json, || block(change))?;
+            first = false;
+        }
+        left -= page.changes.len().min(left);
+        token = page.next_page_token;
+        if token.is_empty() {
+            if page.older_are_gone {
+                context.out.note("older changes are not kept any more");
+            }
+            break;
+        }
+    }
+    context.out.flush()
+}
+
+/// Parses the name of an account or group on the command line: a login name, `group:` with the name of a group, or a
+/// UUID. A UUID is returned as that of an account, although it may be that of a group.
+pub(crate) fn parse_object_name(of: &str) -> HistoryOf {
+    if let Some(group) = of.strip_prefix("group:") {
+        return HistoryOf::Group(GroupName::meant_by(group));
+    }
+    HistoryOf::Account(AccountName::meant_by(of))
+}
+
+/// JSON output for a change of the directory. The fields have the same names as in the API.
+#[derive(Debug, Serialize)]
+struct DirectoryChangeJson<'a> {
+    revision: u64,
+    time: String,
+    actor: &'a str,
+    actor_login_name: &'a str,
+    address: &'a str,
+    done: &'static str,
+    /// Kind of the changed object: `account` or `group`. For a change of the directory as a whole: `settings`,
+    /// `attribute`, `level`, `reserved name` or `certificates`.
+    kind: &'static str,
+    id: &'a str,
+    display_name: &'a str,
+    attributes: Vec<AttributeChangeJson<'a>>,
+    password: &'static str,
+    members: Vec<GroupMemberChangeJson<'a>>,
+    groups_left: Vec<&'a str>,
+    groups_joined: Vec<&'a str>,
+    tokens: Vec<AccessTokenChangeJson<'a>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    reverts: Option<u64>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    ends: Vec<EndChangeJson<'a>>,
+    #[serde(skip_serializing_if = "str::is_empty")]
+    reason: &'a str,
+}
+
+#[derive(Debug, Serialize)]
+struct EndChangeJson<'a> {
+    id: &'a str,
+    display_name: &'a str,
+    before: String,
+    after: String,
+}
+
+#[derive(Debug, Serialize)]
+struct AttributeChangeJson<'a> {
+    attribute: &'a str,
+    before: &'a [String],
+    after: &'a [String],
+}
+
+#[derive(Debug, Serialize)]
+struct GroupMemberChangeJson<'a> {
+    kind: &'static str,
+    id: &'a str,
+    display_name: &'a str,
+    added: bool,
+}
+
+#[derive(Debug, Serialize)]
+struct AccessTokenChangeJson<'a> {
+    id: &'a str,
+    label: &'a str,
+    created: bool,
+    purpose: &'a str,
+}
+
+impl<'a> DirectoryChangeJson<'a> {
+    fn of(change: &'a Change) -> Self {
+        Self {
+            revision: change.revision,
+            time: time(change.time),
+            actor: &change.actor,
+            actor_login_name: &change.actor_login_name,
+            address: &change.address,
+            done: done(change),
+            kind: kind(&change.name),
+            id: &change.id,
+            display_name: &change.display_name,
+            attributes: change
+                .attributes
+                .iter()
+                .map(|it| AttributeChangeJson {
+                    attribute: &it.attribute,
+                    before: &it.before,
+                    after: &it.after,
+                })
+                .collect(),
+            password: match change.password() {
+                Password::Unspecified | Password::Kept => "kept",
+                Password::Set => "set",
+                Password::Removed => "removed",
+            },
+            members: change
+                .members
+                .iter()
+                .map(|it| GroupMemberChangeJson {
+                    kind: kind(&it.name),
+                    id: &it.id,
+                    display_name: &it.display_name,
+                    added: it.added,
+                })
+                .collect(),
+            groups_left: group_ids(&change.groups_left),
+            groups_joined: group_ids(&change.groups_joined),
+            tokens: change
+                .tokens
+                .iter()
+                .map(|it| AccessTokenChangeJson {
+                    id: &it.id,
+                    label: &it.label,
+                    created: it.created,
+                    purpose: &it.purpose,
+                })
+                .collect(),
+            reverts: (change.reverts != 0).then_some(change.reverts),
+            ends: change
+                .ends
+                .iter()
+                .map(|it| EndChangeJson {
+                    id: &it.id,
+                    display_name: &it.display_name,
+                    before: time(it.before),
+                    after: time(it.after),
+                })
+                .collect(),
+            reason: &change.reason,
+        }
+    }
+}
+
+fn group_ids(names: &[String]) -> Vec<&str> {
+    let ids = names.iter().map(|name| name.trim_start_matches("groups/"));
+    ids.collect()
+}
+
+/// Kind of the object that a resource name of the API refers to: `groups/0199...` is a group.
+fn kind(name: &str) -> &'static str {
+    match name.split_once('/').map_or(name, |(list, _)| list) {
+        "groups" => "group",
+        "schema" => "attribute",
+        "reserved_names" => "reserved name",
+        "settings" => "settings",
+        "level" => "level",
+        "certificates" => "certificates",
+        _ => "account",
+    }
+}
+
+fn done(change: &Change) -> &'static str {
+    match change.done() {
+        Done::Created => "created",
+        Done::Deleted => "deleted",
+        Done::Restored => "restored",
+        Done::Purged => "purged",
+        Done::Changed | Done::Unspecified => "changed",
+    }
+}
+
+/// Prints a change of the directory on one line, as text or JSON.
+pub(crate) fn line(change: &Change, context: &Context) -> CommandResult {
+    if context.out.is_json() {
+        return context.out.json(&DirectoryChangeJson::of(change));
+    }
+    let details = details(change).join("; ");
+    let details = match details.as_str() {
+        "" => String::new(),
+        details => format!(": {details}"),
+    };
+    context.out.line(format!(
+        "{}  {}  {}  {}{details}",
+        change.revision,
+        time(change.time),
+        escape(&by(change)),
+        escape(&what(change)),
+    ))
+}
+
+/// Describes a change of the directory in several lines of text.
+fn block(change: &Change) -> String {
+    let head = format!(
+        "{STRONG}{}{STRONG:#}  {} by {}",
+        time(change.time),
+        escape(&what(change)),
+        escape(&by(change))
+    );
+    let revision = format!("  revision {}", change.revision);
+    let details = details(change).into_iter().map(|it| format!("  {it}"));
+    let lines: Vec<String> = [head, revision].into_iter().chain(details).collect();
+    lines.join("\n")
+}
+
+pub(crate) fn by(change: &Change) -> String {
+    let actor = author(&change.actor, &change.actor_login_name);
+    match change.address.as_str() {
+        "" => actor,
+        address => format!("{actor} from {address}"),
+    }
+}
+
+pub(crate) fn what(change: &Change) -> String {
+    let name = if_empty(&change.display_name, &change.id);
+    let done = done(change);
+    match kind(&change.name) {
+        "settings" | "level" | "reserved name" => format!("{name} {done}"),
+        "certificates" => format!("{name} revoked"),
+        kind => format!("{kind} {name} {done}"),
+    }
+}
+
+/// Describes each attribute, password, group membership and token that one change of the directory affected. Control
+/// characters are escaped, so the texts are safe on a terminal.
+fn details(change: &Change) -> Vec<String> {
+    let of_settings = kind(&change.name) == "settings";
+    let attributes = change.attributes.iter().map(|it| {
+        if of_settings {
+            values(&in_its_unit(it))
+        } else {
+            values(it)
+        }
+    });
+    let mut details: Vec<String> = attributes.collect();
+    match change.password() {
+        Password::Set => details.push("password set".to_owned()),
+        Password::Removed => details.push("password removed".to_owned()),
+        Password::Unspecified | Password::Kept => {}
+    }
+    for member in &change.members {
+        let sign = if member.added { '+' } else { '-' };
+        let name = escape(if_empty(&member.display_name, &member.id));
+        details.push(format!("member {sign} {} {name}", kind(&member.name)));
+    }
+    for end in &change.ends {
+        let name = escape(if_empty(&end.display_name, &end.id));
+        if end.after.is_some() {
+            details.push(format!("{name} until {}", time(end.after)));
+        } else if change.members.iter().all(|it| it.id != end.id) {
+            details.push(format!("{name} permanently"));
+        }
+    }
+    if !change.reason.is_empty() {
+        details.push(format!("reason: {}", escape(&change.reason)));
+    }
+    for (what, groups) in [
+        ("left group", &change.groups_left),
+        ("is in group", &change.groups_joined),
+    ] {
+        let groups = group_ids(groups).into_iter();
+        details.extend(groups.map(|group| format!("{what} {}", escape(group))));
+    }
+    let tokens = change.tokens.iter().map(token_detail);
+    details.extend(tokens.map(|text| escape(&text).into_owned()));
+    if change.reverts != 0 {
+        details.push(format!("reverts {}", change.reverts));
+    }
+    details
+}
+
+/// Describes a token or a second factor that a change has created or revoked.
+pub(crate) fn token_detail(token: &TokenChange) -> String {
+    let (done, factor_done) = if token.created {
+        ("created", "added")
+    } else {
+        ("revoked", "removed")
+    };
+    let name = with_remark(&token.id, &token.label);
+    match token.purpose.as_str() {
+        "passkey" => format!("passkey {name} {factor_done}"),
+        "totp" => format!("authenticator app {factor_done}"),
+        "recovery_code" => format!("recovery codes {done}"),
+        "remembered_device" => format!("remembered device {name} {factor_done}"),
+        "password_link" => format!("link for a new password {name} {done}"),
+        _ => format!("token {name} {done}"),
+    }
+}
+
+/// Formats the values of a changed directory setting as `quorid cluster settings` does: `30d` instead of 2592000000 ms.
+fn in_its_unit(change: &AttributeChange) -> AttributeChange {
+    let setting = DirectorySetting::parse(&change.attribute);
+    let unit = setting.map(DirectorySetting::unit);
+    let shown = |value: &String| match (value.parse(), &unit) {
+        (Ok(ms), Ok(SettingValueUnit::Milliseconds)) => span(ms),
+        (Ok(bits), Ok(SettingValueUnit::Categories)) => VisibleAttributes(bits).to_string(),
+        _ => value.clone(),
+    };
+    AttributeChange {
+        attribute: change.attribute.clone(),
+        before: change.before.iter().map(shown).collect(),
+        after: change.after.iter().map(shown).collect(),
+    }
+}
+
+/// Describes the old and new values of a changed attribute, as in `phone: +351 21 -> +351 22`. If the old values are
+/// unknown, only the new ones are shown.
+fn values(change: &AttributeChange) -> String {
+    let name = change.attribute.replace('_', " ");
+    let name = escape(&name);
+    let shown = |values: &[String]| {
+        let values: Vec<_> = values.iter().map(|value| escape(value)).collect();
+        values.join(", ")
+    };
+    match (change.before.as_slice(), change.after.as_slice()) {
+        ([], after) => format!("{name}: {}", shown(after)),
+        (before, []) => format!("{name}: {} -> nothing", shown(before)),
+        (before, after) => format!("{name}: {} -> {}", shown(before), shown(after)),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use quorid_api::proto::MemberChange;
+    use uuid::Uuid;
+
+    use super::*;
+
+    fn change() -> Change {
+        let attribute = |name: &str, before: &[&str], after: &[&str]| AttributeChange {
+            attribute: name.to_owned(),
+            before: before.iter().map(ToString::to_string).collect(),
+            after: after.iter().map(ToString::to_string).collect(),
+        };
+        Change {
+            revision: 17,
+            time: Some(prost_types::Timestamp {
+                seconds: 1_795_000_000,
+                nanos: 0,
+            }),
+            actor: "operator olga".to_owned(),
+            address: "127.0.0.1:50000".to_owned(),
+            done: Done::Changed.into(),
+            name: "accounts/0199".to_owned(),
+            id: "0199".to_owned(),
+            display_name: "ana\u{1b}[2J".to_owned(),
+            attributes: vec![
+                attribute("phone", &["+351 21"], &["+351 22", "+351 23"]),
+                attribute("real_name", &[], &["Ana"]),
+                attribute("title", &["Head"], &[]),
+            ],
+            password: Password::Set.into(),
+            members: vec![MemberChange {
+                name: "groups/0200".to_owned(),
+                id: "0200".to_owned(),
+                display_name: "staff".to_owned(),
+                added: true,
+            }],
+            tokens: vec![TokenChange {
+                id: "3f9c".to_owned(),
+                label: "web1".to_owned(),
+                created: true,
+                purpose: "program".to_owned(),
+            }],
+            ..Change::default()
+        }
+    }
+
+    #[test]
+    fn a_change_is_shown_with_earlier_values_and_escaped_control_characters() {
+        let text = anstream::adapter::strip_str(&block(&change())).to_string();
+        assert_eq!(
+            text,
+            "2026-11-18T11:06:40Z  account ana\\u{1b}[2J changed by operator certificate \"olga\" from \
+             127.0.0.1:50000\n\
+             \x20 revision 17\n\
+             \x20 phone: +351 21 -> +351 22, +351 23\n\
+             \x20 real name: Ana\n\
+             \x20 title: Head -> nothing\n\
+             \x20 password set\n\
+             \x20 member + group staff\n\
+             \x20 token 3f9c (web1) created"
+        );
+    }
+
+    #[test]
+    fn changed_settings_are_shown_in_readable_units() {
+        let whole = |name: &str, attribute: &str, before: &[&str], after: &str| Change {
+            name: name.to_owned(),
+            display_name: name.to_owned(),
+            attributes: vec![AttributeChange {
+                attribute: attribute.to_owned(),
+                before: before.iter().map(ToString::to_string).collect(),
+                after: vec![after.to_owned()],
+            }],
+            ..Change::default()
+        };
+        for (change, done, values) in [
+            (
+                whole("settings", "history", &["34560000000"], "7776000000"),
+                "settings changed",
+                "history: 400d -> 90d",
+            ),
+            (
+                whole("settings", "history_bytes", &["1073741824"], "1048576"),
+                "settings changed",
+                "history bytes: 1073741824 -> 1048576",
+            ),
+            (
+                whole("certificates", "issued_until", &[], "2026-11-18T11:06:40Z"),
+                "certificates revoked",
+                "issued until: 2026-11-18T11:06:40Z",
+            ),
+        ] {
+            assert_eq!(what(&change), done);
+            assert_eq!(details(&change), [values]);
+        }
+    }
+
+    #[test]
+    fn json_has_what_the_text_has() {
+        let json = serde_json::to_value(DirectoryChangeJson::of(&change())).expect("JSON");
+        assert_eq!(json["revision"], 17);
+        assert_eq!(json["kind"], "account");
+        assert_eq!(json["password"], "set");
+        assert_eq!(json["attributes"][0]["before"][0], "+351 21");
+        assert_eq!(json["members"][0]["added"], true);
+        assert_eq!(json.get("reverts"), None);
+    }
+
+    #[test]
+    fn login_names_group_names_and_uuids_are_told_apart() {
+        let id = "0199e0f2-7c3a-7b52-9a4e-0c5f3f1f2a10";
+        let uuid = Uuid::try_parse(id).expect("a UUID");
+        for (of, expected) in [
+            (
+                "ana",
+                HistoryOf::Account(AccountName::Login("ana".to_owned())),
+            ),
+            (
+                "group:Head office",
+                HistoryOf::Group(GroupName::Name("Head office".to_owned())),
+            ),
+            (id, HistoryOf::Account(AccountName::Id(uuid))),
+        ] {
+            assert_eq!(parse_object_name(of), expected);
+        }
+    }
+}

@@ -1,0 +1,80 @@
+//! `quorid cluster`: shows the servers and the leader, and changes the membership, the settings and the feature level.
+
+pub(crate) mod catch_up;
+mod digest;
+pub(crate) mod invite;
+mod leader;
+pub(crate) mod level;
+pub(crate) mod members;
+mod revoke;
+pub(crate) mod settings;
+pub(crate) mod status;
+mod verify;
+
+use std::process::ExitCode;
+
+use clap::Subcommand;
+
+use crate::shared::{
+    options::ConnectionOptions,
+    run::{ClientArgs, NoArgs, client},
+};
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum ClusterCliCommand {
+    /// Shows the status of every server
+    #[command(after_help = status::EXAMPLES)]
+    Status(ClientArgs<status::ClusterStatusArgs>),
+    /// Shows the leader of the cluster; with --watch, also each change of leader
+    #[command(after_help = leader::EXAMPLES)]
+    Leader(ClientArgs<leader::ShowLeaderArgs>),
+    /// Adds a server to the cluster, after it was started with --join
+    #[command(after_help = members::ADD_EXAMPLES)]
+    Add(ClientArgs<members::AddServerArgs>),
+    /// Invites a new server to the cluster, and prints the `join` command for it
+    #[command(after_help = invite::SERVER_EXAMPLES)]
+    Invite(ClientArgs<invite::InviteServerArgs>),
+    /// Permanently removes a server from the cluster
+    #[command(after_help = members::REMOVE_EXAMPLES)]
+    Remove(ClientArgs<members::RemoveServerArgs>),
+    /// Replaces a lost server by a new one
+    #[command(after_help = members::REPLACE_EXAMPLES)]
+    Replace(ClientArgs<members::ReplaceServerArgs>),
+    /// Records new addresses of a server that has moved to another host or port
+    #[command(after_help = members::MOVE_EXAMPLES)]
+    Move(ClientArgs<members::ChangeServerAddressesArgs>),
+    /// Makes another server the leader of the cluster
+    #[command(after_help = members::TRANSFER_EXAMPLES)]
+    Transfer(ClientArgs<members::TransferLeadershipArgs>),
+    /// Checks every server's copy of the directory, and compares them
+    #[command(after_help = verify::EXAMPLES)]
+    Verify(ClientArgs<NoArgs>),
+    /// Shows and changes the settings of the directory, which apply to all servers
+    #[command(after_help = settings::EXAMPLES)]
+    Settings(ClientArgs<settings::SettingsArgs>),
+    /// Revokes certificates of servers and operators, and shows which ones are revoked
+    #[command(after_help = revoke::EXAMPLES)]
+    Revoke(ClientArgs<revoke::RevokeCertificatesArgs>),
+    /// Raises the feature level after an upgrade, which enables the new version's features
+    #[command(after_help = level::EXAMPLES)]
+    RaiseLevel(ClientArgs<level::RaiseFeatureLevelArgs>),
+}
+
+impl ClusterCliCommand {
+    pub(crate) fn run(self, outer: ConnectionOptions) -> ExitCode {
+        match self {
+            Self::Status(c) => client(outer, c, status::run),
+            Self::Leader(c) => client(outer, c, leader::run),
+            Self::Add(c) => client(outer, c, members::add),
+            Self::Invite(c) => client(outer, c, invite::server),
+            Self::Remove(c) => client(outer, c, members::remove),
+            Self::Replace(c) => client(outer, c, members::replace),
+            Self::Move(c) => client(outer, c, members::move_server),
+            Self::Transfer(c) => client(outer, c, members::transfer),
+            Self::Verify(c) => client(outer, c, async |_, context| verify::run(context).await),
+            Self::Settings(c) => client(outer, c, settings::run),
+            Self::Revoke(c) => client(outer, c, revoke::run),
+            Self::RaiseLevel(c) => client(outer, c, level::run),
+        }
+    }
+}

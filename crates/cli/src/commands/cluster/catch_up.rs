@@ -1,0 +1,153 @@
+//! Waiting for a new server until it has the whole directory.
+
+use std::{convert::Infallible, time::Duration};
+
+use indicatif::HumanBytes;
+use quorid_api::{AddServerRequest, Client, ClusterView, Error, ReplaceServerRequest};
+use tokio::time::{Instant, sleep};
+
+use crate::shared::{context::Context, terminal::escape};
+
+/// Time-out of one request. It is longer than the 30 s after which the leader reports that the server is still catching
+/// up.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(60);
+/// Interval of the notes about the progress of a new server.
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
+
+/// Adds a server to the cluster, and waits until it has caught up or `timeout` is over. A request for a learner is not
+/// repeated, because the leader would refuse it: the server is a learner already.
+pub(crate) async fn add(
+    request: AddServerRequest,
+    timeout: Option<Duration>,
+    context: &Context,
+) -> Result<ClusterView, Error> {
+    let add = async |time_left| {
+        let client = context.client.with_deadline(time_left);
+        client.add_server(request.clone()).await
+    };
+    let added = async {
+        if request.learner {
+            add(timeout.unwrap_or(REQUEST_TIMEOUT)).await
+        } else {
+            repeated(&add, timeout).await
+        }
+    };
+    with_progress(added, &request.server_name, context).await
+}
+
+/// Replaces a lost server, and waits until the new server has taken its place or `timeout` is over.
+pub(crate) async fn replace(
+    request: ReplaceServerRequest,
+    timeout: Option<Duration>,
+    context: &Context,
+) -> Result<ClusterView, Error> {
+    let name = match request.new_server_name.as_str() {
+        "" => &request.server_name,
+        name => name,
+    };
+    let replace = async |time_left| {
+        let client = context.client.with_deadline(time_left);
+        client.replace_server(request.clone()).await
+    };
+    with_progress(repeated(replace, timeout), name, context).await
+}
+
+/// Repeats a request while the leader answers that the new server is catching up, at most for `timeout`. The argument of
+/// `request` is its own time-out.
+async fn repeated(
+    request: impl AsyncFn(Duration) -> Result<ClusterView, Error>,
+    timeout: Option<Duration>,
+) -> Result<ClusterView, Error> {
+    let began = Instant::now();
+    let time_left = || timeout.map_or(REQUEST_TIMEOUT, |it| it.saturating_sub(began.elapsed()));
+    loop {
+        match request(time_left()).await {
+            Err(error) if is_catching_up(&error) && !time_left().is_zero() => {}
+            result => return result,
+        }
+    }
+}
+
+/// Whether a change of members was refused only because the new server, a learner by now, has not caught up yet.
+pub(crate) fn is_catching_up(error: &Error) -> bool {
+    matches!(error, Error::Rejected(why) if why.metadata.contains_key("catching_up"))
+}
+
+/// Prints the progress of the learner `name` at intervals, until `change` is complete.
+async fn with_progress<T>(change: impl Future<Output = T>, name: &str, context: &Context) -> T {
+    tokio::select! {
+        result = change => result,
+        never = print_progress(name, context) => match never {},
+    }
+}
+
+async fn print_progress(name: &str, context: &Context) -> Infallible {
+    loop {
+        sleep(PROGRESS_INTERVAL).await;
+        if let Some(note) = progress_note(&context.client, name).await {
+            context.out.note(&escape(&note));
+        }
+    }
+}
+
+/// Describes how far the learner `name` is. Its revision stands still during a snapshot, but its disk fills. `None` if
+/// the learner or the leader does not answer.
+async fn progress_note(client: &Client, name: &str) -> Option<String> {
+    let view = client.cluster().await.ok()?;
+    let learner = view
+        .servers
+        .iter()
+        .rfind(|it| !it.voter && it.name == name)?;
+    let leader = view.servers.iter().find(|it| it.id == view.leader_id)?;
+    let learner = client.server_status(&learner.client_address, false, 0);
+    let leader = client.server_status(&leader.client_address, false, 0);
+    let (learner, leader) = tokio::try_join!(learner, leader).ok()?;
+    Some(format!(
+        "{name} is catching up: revision {} of {}, {} on its disk",
+        learner.applied_index,
+        leader.applied_index,
+        HumanBytes(learner.disk_bytes)
+    ))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::cell::RefCell;
+
+    use quorid_api::{Code, Reason, Rejected};
+
+    use super::*;
+
+    fn not_ready(metadata: &[&str]) -> Result<ClusterView, Error> {
+        let metadata = metadata
+            .iter()
+            .map(|key| ((*key).to_owned(), "s4".to_owned()));
+        Err(Error::from(Rejected {
+            code: Code::FailedPrecondition,
+            reason: Reason::ServerNotReady,
+            message: String::new(),
+            metadata: metadata.collect(),
+        }))
+    }
+
+    #[tokio::test]
+    async fn a_request_is_repeated_only_while_the_server_catches_up() {
+        for (last, succeeds) in [(Ok(ClusterView::default()), true), (not_ready(&[]), false)] {
+            let catching_up = || not_ready(&["catching_up"]);
+            let answers = RefCell::new(vec![last, catching_up(), catching_up()]);
+            let result = repeated(
+                async |_| answers.borrow_mut().pop().expect("an answer"),
+                None,
+            )
+            .await;
+            assert_eq!(result.is_ok(), succeeds);
+            assert!(answers.borrow().is_empty());
+        }
+    }
+
+    #[tokio::test]
+    async fn a_time_out_ends_the_wait() {
+        let waited = repeated(async |_| not_ready(&["catching_up"]), Some(Duration::ZERO)).await;
+        assert!(waited.is_err_and(|error| is_catching_up(&error)));
+    }
+}

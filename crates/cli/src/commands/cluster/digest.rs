@@ -1,0 +1,266 @@
+//! Compares the servers' copies of the directory, by their digests at one revision.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
+
+use quorid_api::ClusterView;
+use serde_json::{Value, json};
+
+use super::status::{ClusterMemberStatus, answers, request_statuses};
+use crate::shared::{
+    context::Context,
+    errors::{Cause, CommandFailure, CommandResult},
+    terminal::escape,
+};
+
+/// Maximum number of times that all servers are asked for digests of the directory. A server that has just started does
+/// not know the digests of earlier revisions, so the next attempt asks for a later revision.
+const TRIES: u32 = 20;
+const PAUSE: Duration = Duration::from_millis(200);
+
+/// Digests of the servers' copies of the directory at one revision.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) struct DirectoryDigestsByServer {
+    revision: u64,
+    /// Name of each server that answered, with the digest of its copy of the directory. The digest is the one that
+    /// `quorid check` prints. If clients changed the directory during the comparison, it is a checksum over all rows
+    /// instead, which servers remember for earlier revisions.
+    of: Vec<(String, String)>,
+    /// Whether the servers were compared by checksums over all rows, and not by the digests that `quorid check` prints.
+    are_sums: bool,
+    /// Whether two servers that were both past the requested revision reported different digests
+    /// for the same later revision.
+    differ_later: bool,
+    /// Name of each server that sent no digest of its copy of the directory, and the reason.
+    missing: Vec<(String, String)>,
+}
+
+/// Asks all servers for digests of the directory, until all reachable servers answer for the same revision.
+pub(super) async fn compare(
+    view: &ClusterView,
+    members: &[ClusterMemberStatus],
+    context: &Context,
+) -> CommandResult<DirectoryDigestsByServer> {
+    let mut revision = highest(members);
+    for attempt in 0..TRIES {
+        if attempt > 0 {
+            tokio::time::sleep(PAUSE).await;
+        }
+        let asked = request_statuses(view, context, Some(revision)).await;
+        if answers(&asked).next().is_none() {
+            break;
+        }
+        if answers(&asked).all(|(_, status)| !status.row_sum.is_empty()) {
+            return Ok(collect(&asked, revision));
+        }
+        revision = highest(&asked);
+    }
+    let refused = refusal(view, context, revision).await;
+    Err(refused.unwrap_or_else(|| {
+        CommandFailure::unavailable(
+            Cause::RevisionsDiffer,
+            format!(
+                "the servers could not be compared: in {TRIES} tries they never answered for the same \
+                 revision"
+            ),
+        )
+        .hint("again, once all servers are up")
+    }))
+}
+
+/// Asks the servers for their digests again and returns the first refusal, for example because the client is not an
+/// operator. None if a server sends its digest.
+async fn refusal(view: &ClusterView, context: &Context, revision: u64) -> Option<CommandFailure> {
+    for server in &view.servers {
+        let status = context
+            .client
+            .server_status(&server.client_address, true, revision);
+        match status.await {
+            Ok(_) => return None,
+            Err(quorid_api::Error::Rejected(rejected)) => return Some(rejected.into()),
+            Err(_) => {}
+        }
+    }
+    None
+}
+
+fn highest(members: &[ClusterMemberStatus]) -> u64 {
+    let indexes = answers(members).map(|(_, status)| status.applied_index);
+    indexes.max().unwrap_or(0)
+}
+
+fn collect(members: &[ClusterMemberStatus], revision: u64) -> DirectoryDigestsByServer {
+    let mut digests = DirectoryDigestsByServer {
+        revision,
+        of: Vec::new(),
+        are_sums: answers(members).any(|(_, it)| it.applied_index != revision),
+        differ_later: false,
+        missing: Vec::new(),
+    };
+    let mut later = BTreeMap::new();
+    for member in members {
+        let name = member.server.name.clone();
+        match &member.status {
+            Ok(status) => {
+                let digest = later.entry(status.applied_index).or_insert(&status.digest);
+                digests.differ_later |= **digest != status.digest;
+                let shown = if digests.are_sums {
+                    &status.row_sum
+                } else {
+                    &status.digest
+                };
+                digests.of.push((name, shown.clone()));
+            }
+            Err(reason) => digests.missing.push((name, reason.clone())),
+        }
+    }
+    digests
+}
+
+impl DirectoryDigestsByServer {
+    fn equal(&self) -> bool {
+        let different: BTreeSet<_> = self.of.iter().map(|(_, digest)| digest).collect();
+        different.len() == 1
+            && !self.differ_later
+            && !self.of.iter().any(|(_, digest)| digest.is_empty())
+    }
+
+    /// Fails unless every server sent a digest and all digests are equal.
+    pub(super) fn check_equal(&self) -> CommandResult {
+        let names = |list: &[(String, String)]| {
+            let names: Vec<_> = list.iter().map(|(name, _)| name.as_str()).collect();
+            names.join(", ")
+        };
+        if !self.equal() {
+            return Err(CommandFailure::check_failed(
+                Cause::DigestsDiffer,
+                format!(
+                    "the directories of {} differ at revision {}",
+                    names(&self.of),
+                    self.revision
+                ),
+            ));
+        }
+        if !self.missing.is_empty() {
+            return Err(CommandFailure::unavailable(
+                Cause::NotCompared,
+                format!(
+                    "{} could not be compared; the others have the same data at revision {}",
+                    names(&self.missing),
+                    self.revision
+                ),
+            ));
+        }
+        Ok(())
+    }
+
+    pub(super) fn to_text(&self) -> String {
+        let mut text = if self.are_sums {
+            format!(
+                "sums at revision {}, as changes went on meanwhile:",
+                self.revision
+            )
+        } else {
+            format!("digests at revision {}:", self.revision)
+        };
+        for (name, digest) in &self.of {
+            text.push_str(&format!("\n  {}  {}", escape(name), escape(digest)));
+        }
+        for (name, reason) in &self.missing {
+            text.push_str(&format!("\n  {}  none: {}", escape(name), escape(reason)));
+        }
+        text.push_str(match (self.equal(), self.missing.is_empty()) {
+            (true, true) => "\nall equal",
+            (true, false) => "\nequal, as far as they could be compared",
+            (false, _) => "\nNOT EQUAL",
+        });
+        text
+    }
+
+    pub(super) fn to_json(&self) -> Value {
+        let answered = self.of.iter().map(|(name, digest)| (name, Some(digest)));
+        let missing = self.missing.iter().map(|(name, _)| (name, None));
+        let servers: BTreeMap<_, _> = answered.chain(missing).collect();
+        json!({"revision": self.revision, "equal": self.equal(), "servers": servers})
+    }
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used, reason = "a test that cannot go on fails")]
+mod tests {
+    use quorid_api::ServerStatus;
+
+    use super::*;
+    use crate::{commands::cluster::status::tests::member, shared::errors::CliExitCode};
+
+    fn digests(of: &[Option<&str>]) -> DirectoryDigestsByServer {
+        let members: Vec<_> = of
+            .iter()
+            .zip(1..)
+            .map(|(digest, id)| {
+                let status = digest.map(|digest| ServerStatus {
+                    applied_index: 7,
+                    digest: digest.to_owned(),
+                    row_sum: digest.to_owned(),
+                    ..ServerStatus::default()
+                });
+                member(id, status.ok_or_else(|| "gone".to_owned()))
+            })
+            .collect();
+        collect(&members, 7)
+    }
+
+    #[test]
+    fn only_equal_digests_of_all_servers_are_a_success() {
+        assert!(
+            digests(&[Some("a"), Some("a"), Some("a")])
+                .check_equal()
+                .is_ok()
+        );
+        let differ = digests(&[Some("a"), Some("b"), Some("a")]);
+        assert_eq!(
+            differ.check_equal().unwrap_err().exit,
+            CliExitCode::Rejected
+        );
+        assert!(differ.to_text().ends_with("NOT EQUAL"));
+        let missing = digests(&[Some("a"), None, Some("a")]);
+        let failure = missing.check_equal().unwrap_err();
+        assert_eq!(failure.exit, CliExitCode::Unavailable);
+        assert!(failure.message.starts_with("s2 "), "{}", failure.message);
+        assert!(digests(&[Some(""), Some("")]).check_equal().is_err());
+    }
+
+    #[test]
+    fn the_digests_are_those_of_quorid_check_unless_changes_went_on() {
+        let status = |applied_index| ServerStatus {
+            applied_index,
+            digest: format!("all at {applied_index}"),
+            row_sum: "sum at 7".to_owned(),
+            ..ServerStatus::default()
+        };
+        for (applied, shown) in [
+            ([7, 7], "digests at revision 7:\n  s1  all at 7"),
+            ([7, 9], "sums at revision 7"),
+        ] {
+            let members = [(1, applied[0]), (2, applied[1])];
+            let members = members.map(|(id, applied)| member(id, Ok(status(applied))));
+            let digests = collect(&members, 7);
+            assert!(
+                digests.to_text().starts_with(shown),
+                "{}",
+                digests.to_text()
+            );
+            assert!(digests.check_equal().is_ok());
+        }
+    }
+
+    #[test]
+    fn json_names_revision_and_servers() {
+        let json = digests(&[Some("a"), None]).to_json();
+        assert_eq!(json["revision"], 7);
+        assert_eq!(json["servers"]["s1"], "a");
+        assert_eq!(json["servers"]["s2"], Value::Null);
+    }
+}

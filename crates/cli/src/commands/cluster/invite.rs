@@ -1,0 +1,228 @@
+//! `quorid cluster invite` and `quorid operator invite`: print an invitation token, and sign a certificate for the
+//! machine that uses it.
+//!
+//! The command runs until the invitation has been used, because only this machine has the key that signs certificates.
+//! See docs/decisions/certificates.md.
+
+mod inviter;
+
+use std::{path::PathBuf, time::Duration};
+
+use clap::{Args, Subcommand};
+use quorid_api::{
+    AddServerRequest, ClusterView, Error, Reason, ReplaceServerRequest,
+    proto::{InvitedRequest, invitation::Invited, invited_answer::Refusal},
+};
+use quorid_net::certs::{self, DAYS_MAX, LEAF_DAYS, NewCertificateSubject};
+use serde_json::json;
+
+pub(crate) use self::inviter::host_of;
+use self::inviter::{InviterSession, refused};
+use crate::{
+    commands::cluster::{catch_up, members},
+    shared::{
+        confirmation::ConfirmationOption,
+        context::Context,
+        errors::{CommandFailure, CommandResult},
+        options::parse_duration,
+        run::ClientArgs,
+        terminal::escape,
+    },
+};
+
+pub(crate) const SERVER_EXAMPLES: &str = "\
+Examples:
+  quorid cluster invite s4                   prints the command for the new machine, and waits for it
+  quorid cluster invite s4 --replace s3      s4 replaces s3, which is lost
+
+Needs an operator's certificate, and the key of the cluster's authority, which signs the new certificate here.";
+const OPERATOR_EXAMPLES: &str = "\
+Examples:
+  quorid operator invite ana --days 30       prints the command for Ana, and waits for her to run it
+
+Needs an operator's certificate, and the key of the cluster's authority, which signs the new certificate here.";
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum OperatorCliCommand {
+    /// Invites somebody to be an operator, and prints the `join` command
+    #[command(after_help = OPERATOR_EXAMPLES)]
+    Invite(ClientArgs<InviteOperatorArgs>),
+}
+
+#[derive(Args, Debug)]
+pub(crate) struct InviteOperatorArgs {
+    /// Name of the invited operator, which appears in logs
+    name: String,
+    #[command(flatten)]
+    invitation: InviteCommandOptions,
+}
+
+#[derive(Args, Debug)]
+pub(crate) struct InviteServerArgs {
+    /// Name of the invited server
+    name: String,
+    /// Name of a lost server that the new one replaces; the new server may have the same name
+    #[arg(long, value_name = "LOST")]
+    replace: Option<String>,
+    /// Add the server as a learner, which gets every change and serves reads, but never votes
+    #[arg(long, conflicts_with = "replace")]
+    learner: bool,
+    #[command(flatten)]
+    invitation: InviteCommandOptions,
+    #[command(flatten)]
+    confirmation: ConfirmationOption,
+}
+
+/// Options of all commands that create invitations.
+#[derive(Args, Debug)]
+pub(crate) struct InviteCommandOptions {
+    /// Validity of the invitation token, such as 10m or 2h
+    #[arg(long, value_name = "DURATION", default_value = "1h", value_parser = parse_duration)]
+    valid: Duration,
+    /// Directory with the certificate authority's ca.crt and ca.key [default: that of --ca]
+    #[arg(long, value_name = "DIR")]
+    authority: Option<PathBuf>,
+    /// Days until the invited machine's certificate expires; never longer than the authority is valid
+    #[arg(long, value_name = "NUMBER", default_value_t = LEAF_DAYS,
+        value_parser = clap::value_parser!(u32).range(1..=i64::from(DAYS_MAX)))]
+    days: u32,
+}
+
+/// How an invited server becomes a member of the cluster: as an additional server, or in place of a lost one.
+enum JoinMode {
+    Added { learner: bool },
+    InPlaceOf(String),
+}
+
+impl JoinMode {
+    fn of(args: &InviteServerArgs, view: &ClusterView) -> CommandResult<Self> {
+        let is_there = |name: &str| view.servers.iter().any(|it| it.name == name);
+        let name = &args.name;
+        match &args.replace {
+            Some(lost) if !is_there(lost) => {
+                let why = format!("no server of the cluster is named {lost}");
+                Err(CommandFailure::usage(why).hint("quorid cluster status"))
+            }
+            Some(lost) if lost != name && is_there(name) => Err(taken(name)),
+            Some(lost) => Ok(Self::InPlaceOf(lost.clone())),
+            None if is_there(name) => Err(taken(name)),
+            None => Ok(Self::Added {
+                learner: args.learner,
+            }),
+        }
+    }
+
+    /// Command with which the user can add the invited server to the cluster later.
+    fn command(&self, name: &str, request: &InvitedRequest) -> String {
+        let what = match self {
+            Self::Added { learner: false } => format!("add {name}"),
+            Self::Added { learner: true } => format!("add {name} --learner"),
+            Self::InPlaceOf(lost) => format!("replace {lost} --name {name}"),
+        };
+        let (client, peers) = (&request.client_address, &request.peer_address);
+        format!("quorid cluster {what} --client-address {client} --peer-address {peers}")
+    }
+}
+
+fn taken(name: &str) -> CommandFailure {
+    let why = format!("the cluster has a server named {name} already");
+    CommandFailure::usage(why).hint(format!(
+        "another name; or, if that server is lost, --replace {name}"
+    ))
+}
+
+pub(crate) async fn server(args: InviteServerArgs, context: &Context) -> CommandResult {
+    let view = context.client.cluster().await?;
+    let place = JoinMode::of(&args, &view)?;
+    // An unsuitable server name is refused before the invitation is printed.
+    let hosts = ["localhost".to_owned()];
+    certs::check_applicant(&NewCertificateSubject::Server {
+        name: &args.name,
+        hosts: &hosts,
+    })?;
+    if let Some(lost) = &args.replace {
+        members::confirm_replacement(lost, &args.confirmation, context).await?;
+    }
+    let name = args.name.clone();
+    let mut inviter =
+        InviterSession::new(Invited::Server(args.name), &args.invitation, &view, context)?;
+    if let JoinMode::InPlaceOf(lost) = &place {
+        inviter.allow_hosts_of(lost);
+    }
+    loop {
+        let request = inviter.certify().await?;
+        if request.starts_later {
+            inviter.confirm_joined().await;
+            let command = place.command(&name, &request);
+            let next = json!({ "server": name, "member": false, "next": command });
+            let line = format!("{name} has its certificate; once it runs: {command}");
+            return context.out.result(&next, escape(&line));
+        }
+        let joined = inviter.while_held(join(&place, &name, &request, context));
+        let error = match joined.await {
+            Ok(view) => {
+                inviter.confirm_joined().await;
+                return members::show(&view, context);
+            }
+            Err(error) => error,
+        };
+        let is_taken = matches!(&error, Error::Rejected(why) if why.reason == Reason::ServerExists);
+        let failure = CommandFailure::from(error);
+        if is_taken {
+            let why = failure.message.clone();
+            inviter.end(&refused(Refusal::Over, why)).await;
+            return Err(failure);
+        }
+        // The invitation stays open after a failure, because the user may start the server again with another address,
+        // or open a firewall for it.
+        context.out.warn(&failure.message);
+        let answer = refused(Refusal::NotReady, failure.message);
+        inviter.answer(&answer).await;
+    }
+}
+
+pub(crate) async fn operator(args: InviteOperatorArgs, context: &Context) -> CommandResult {
+    certs::check_applicant(&NewCertificateSubject::Operator(&args.name))?;
+    let view = context.client.cluster().await?;
+    let name = args.name.clone();
+    let invited = Invited::Operator(args.name);
+    let mut inviter = InviterSession::new(invited, &args.invitation, &view, context)?;
+    inviter.certify().await?;
+    inviter.confirm_joined().await;
+    let text = format!("{} is an operator now", escape(&name));
+    context.out.result(&json!({ "operator": name }), text)
+}
+
+/// Adds a running server to the cluster. Returns when the server has received the whole directory.
+async fn join(
+    place: &JoinMode,
+    name: &str,
+    request: &InvitedRequest,
+    context: &Context,
+) -> Result<ClusterView, Error> {
+    let (client_address, peer_address) =
+        (request.client_address.clone(), request.peer_address.clone());
+    match place {
+        JoinMode::Added { learner } => {
+            let request = AddServerRequest {
+                server_name: name.to_owned(),
+                client_address,
+                peer_address,
+                learner: *learner,
+            };
+            match catch_up::add(request, None, context).await {
+                Err(error) if catch_up::is_catching_up(&error) => context.client.cluster().await,
+                added => added,
+            }
+        }
+        JoinMode::InPlaceOf(lost) => {
+            let request = ReplaceServerRequest {
+                server_name: lost.clone(),
+                new_server_name: name.to_owned(),
+                client_address,
+                peer_address,
+            };
+            catch_up::replace(request, None, context).await
+        }
+    }
+}

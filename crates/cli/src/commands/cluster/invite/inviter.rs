@@ -1,0 +1,367 @@
+//! Keeps an invitation open, and signs a certificate for the machine that uses it.
+
+use std::{
+    path::PathBuf,
+    time::{Duration, SystemTime, UNIX_EPOCH},
+};
+
+use quorid_api::{
+    ClusterView, Endpoint, Error, pem,
+    proto::{
+        HoldRequest, HoldResponse, Invitation, InvitedAnswer, InvitedRequest, invitation::Invited,
+        invited_answer::Refusal,
+    },
+};
+use quorid_net::{
+    certs::{self, CertError, NewCertificateSubject},
+    named_server::NamedServer,
+};
+use serde_json::json;
+use sha2::{Digest as _, Sha256};
+use tokio::time::{Instant, sleep};
+
+use super::InviteCommandOptions;
+use crate::shared::{
+    context::Context,
+    errors::{Cause, CommandFailure, CommandResult, IntoCommandFailure as _},
+    record::time_of_seconds,
+};
+
+/// Interval at which the inviting command asks the leader for requests of the invited machine.
+const ASK_EVERY: Duration = Duration::from_millis(300);
+
+/// Interval at which the inviting command renews its invitation at the leader while it waits for
+/// other work, such as adding the server.
+const HOLD_EVERY: Duration = Duration::from_secs(3);
+
+/// An invitation that the running command keeps open at the leader.
+pub(super) struct InviterSession<'a> {
+    context: &'a Context,
+    invitation: Invitation,
+    invited: Invited,
+    /// Directory with the key of the certificate authority, which signs the invited machine's certificate.
+    authority: PathBuf,
+    days: u32,
+    valid: Duration,
+    until: Instant,
+    /// Name of each server in the cluster, and the host at which clients reach it.
+    others: Vec<(String, String)>,
+    /// The machine that has used the invitation. None if no machine has used it yet.
+    taken: Option<Invitee>,
+    /// The last request of the invited machine and the answer to it, each authenticated with the invitation's secret.
+    answered: (Vec<u8>, Vec<u8>),
+}
+
+struct Invitee {
+    public_key: Vec<u8>,
+    from: String,
+}
+
+/// Answer that refuses a request of the invited machine.
+pub(super) fn refused(refusal: Refusal, why: String) -> InvitedAnswer {
+    InvitedAnswer {
+        refusal: refusal.into(),
+        why,
+        ..InvitedAnswer::default()
+    }
+}
+
+impl<'a> InviterSession<'a> {
+    /// Checks that the certificate authority can sign certificates, and prints the invitation token.
+    pub(super) fn new(
+        invited: Invited,
+        args: &InviteCommandOptions,
+        view: &ClusterView,
+        context: &'a Context,
+    ) -> CommandResult<Self> {
+        let beside = || context.authority_dir().to_owned();
+        let authority = args.authority.clone().unwrap_or_else(beside);
+        certs::can_sign(&authority).map_err(unable_to_sign)?;
+        let authorities =
+            pem::authorities(&context.ca).or_failure(CommandFailure::input, "cannot invite")?;
+        let now = SystemTime::now().duration_since(UNIX_EPOCH);
+        let fingerprints = authorities.iter().map(|it| Sha256::digest(it).to_vec());
+        let servers = view.servers.iter();
+        let invitation = Invitation {
+            authorities: fingerprints.collect(),
+            servers: servers
+                .clone()
+                .map(|it| it.client_address.clone())
+                .collect(),
+            cluster_id: view.cluster_id.clone(),
+            expires: (now.unwrap_or_default() + args.valid).as_secs(),
+            ..Invitation::new(invited.clone())
+        };
+        let inviter = Self {
+            context,
+            invitation,
+            invited,
+            authority,
+            days: args.days,
+            valid: args.valid,
+            until: Instant::now() + args.valid,
+            others: servers
+                .map(|it| (it.name.clone(), host_of(&it.client_address)))
+                .collect(),
+            taken: None,
+            answered: (Vec::new(), Vec::new()),
+        };
+        inviter.print_token()?;
+        Ok(inviter)
+    }
+
+    /// Allows the invited server's certificate to have the host names of the lost server that it
+    /// replaces.
+    pub(super) fn allow_hosts_of(&mut self, lost: &str) {
+        self.others.retain(|(name, _)| name != lost);
+    }
+
+    fn print_token(&self) -> CommandResult {
+        let token = self.invitation.token();
+        let expires = time_of_seconds(self.invitation.expires);
+        if self.context.out.is_json() {
+            let invited = self.invited.to_string();
+            let told = json!({ "invited": invited, "token": token, "expires": expires });
+            return self.context.out.json(&told);
+        }
+        let whose = match &self.invited {
+            Invited::Server(_) => "on the new machine, as root",
+            Invited::Operator(_) => "on that person's machine",
+        };
+        self.context.out.note(&format!(
+            "run the next line {whose}: it works once, until {expires}, while this command runs"
+        ));
+        self.context.out.line(format!("quorid join {token}"))
+    }
+
+    /// Issues a certificate to the first machine that uses the invitation token, again on each
+    /// retry, and refuses all other machines. Returns the machine's last request, which it sends
+    /// when it has written all its files.
+    pub(super) async fn certify(&mut self) -> CommandResult<InvitedRequest> {
+        loop {
+            let (request, from) = self.next_request().await?;
+            let is_theirs = |taken: &Invitee| taken.public_key == request.public_key;
+            let answer = if request.settled && self.taken.as_ref().is_some_and(is_theirs) {
+                match self.unusable_addresses(&request) {
+                    None => return Ok(request),
+                    Some(why) => refused(Refusal::Hosts, why),
+                }
+            } else {
+                self.certificate_for(&request, from)?
+            };
+            self.answer(&answer).await;
+        }
+    }
+
+    /// Explains why the invited server's addresses are invalid. None if they are valid. The addresses are checked
+    /// because they are part of commands that users paste into a shell.
+    fn unusable_addresses(&self, request: &InvitedRequest) -> Option<String> {
+        let Invited::Server(name) = &self.invited else {
+            return None;
+        };
+        let server = NamedServer {
+            name: name.clone(),
+            client_address: request.client_address.clone(),
+            peer_address: request.peer_address.clone(),
+        };
+        server.check().err().map(|why| why.to_string())
+    }
+
+    fn certificate_for(
+        &mut self,
+        request: &InvitedRequest,
+        from: String,
+    ) -> CommandResult<InvitedAnswer> {
+        let invited = &self.invited;
+        if let Some(taken) = &self.taken
+            && taken.public_key != request.public_key
+        {
+            let first = &taken.from;
+            self.context.out.warn(&format!(
+                "{from} has the token of {invited} too, which was already used from {first}; if one of these addresses is unknown \
+                 to you, run: quorid cluster revoke {invited}"
+            ));
+            let why = format!("it was already used from {first}");
+            return Ok(refused(Refusal::Over, why));
+        }
+        if let Some(why) = host_of_another(&self.others, &request.hosts, &from) {
+            return Ok(refused(Refusal::Hosts, why));
+        }
+        let applicant = match invited {
+            Invited::Server(name) => NewCertificateSubject::Server {
+                name,
+                hosts: &request.hosts,
+            },
+            Invited::Operator(name) => NewCertificateSubject::Operator(name),
+        };
+        let signed = certs::sign_for(&applicant, &request.public_key, &self.authority, self.days);
+        let certificate = match signed {
+            Ok(certificate) => certificate,
+            Err(error) => return Ok(refused(Refusal::Hosts, error.to_string())),
+        };
+        let authorities = std::fs::read_to_string(&self.context.ca);
+        let authorities = authorities.or_failure(
+            CommandFailure::input,
+            "cannot read the authority's certificate",
+        )?;
+        let hosts = match request.hosts.as_slice() {
+            [] => String::new(),
+            hosts => format!(" for {}", hosts.join(", ")),
+        };
+        self.context.out.note(&format!(
+            "{invited} is at {from}, and has a certificate{hosts}"
+        ));
+        // Restart the invitation's validity period, so that the invited machine has time to
+        // complete its installation.
+        self.until = Instant::now() + self.valid;
+        self.taken = Some(Invitee {
+            public_key: request.public_key.clone(),
+            from,
+        });
+        Ok(InvitedAnswer {
+            certificate,
+            authorities,
+            ..InvitedAnswer::default()
+        })
+    }
+
+    /// Waits for a new request of the invited machine. Returns it with the address from which it was sent.
+    async fn next_request(&mut self) -> CommandResult<(InvitedRequest, String)> {
+        loop {
+            match self.exchange(false).await {
+                Ok(waiting) if waiting.request != self.answered.0 => {
+                    if let Some(request) = self.invitation.open_request(&waiting.request) {
+                        self.answered = (waiting.request, Vec::new());
+                        return Ok((request, host_of(&waiting.client_address)));
+                    }
+                }
+                // No request has arrived, or the cluster is unavailable, for example without a leader. The invited
+                // machine's request may still arrive later.
+                Ok(_) | Err(Error::Unavailable(_)) => {}
+                Err(error) => return Err(error.into()),
+            }
+            if Instant::now() >= self.until {
+                let _ = self.exchange(true).await;
+                return Err(self.expired());
+            }
+            sleep(ASK_EVERY).await;
+        }
+    }
+
+    fn expired(&self) -> CommandFailure {
+        let invited = &self.invited;
+        match &self.taken {
+            None => {
+                let why = format!("nobody has used the invitation of {invited} in time");
+                CommandFailure::check_failed(Cause::Invitation, why).hint("invite again")
+            }
+            Some(Invitee { from, .. }) => {
+                let why = format!(
+                    "{invited} has a certificate, but `quorid join` did not finish at {from}"
+                );
+                CommandFailure::check_failed(Cause::Invitation, why).hint(format!(
+                    "quorid cluster revoke {invited}, and then invite again"
+                ))
+            }
+        }
+    }
+
+    /// Runs a future, and keeps the invitation open at the leader until the future completes.
+    pub(super) async fn while_held<T>(&self, something: impl Future<Output = T>) -> T {
+        let holding = async {
+            loop {
+                // A failed renewal of the invitation is ignored, because the next round of the loop tries again.
+                let _ = self.exchange(false).await;
+                sleep(HOLD_EVERY).await;
+            }
+        };
+        tokio::select! {
+            done = something => done,
+            never = holding => never,
+        }
+    }
+
+    /// Tells the invited machine that it has joined the cluster. If this message is lost, the machine finds out by
+    /// itself.
+    pub(super) async fn confirm_joined(self) {
+        self.end(&InvitedAnswer::default()).await;
+    }
+
+    /// Answers the last request of the invited machine, and ends the invitation.
+    pub(super) async fn end(mut self, answer: &InvitedAnswer) {
+        self.seal(answer);
+        let _ = self.exchange(true).await;
+    }
+
+    /// Answers the last request of the invited machine.
+    pub(super) async fn answer(&mut self, answer: &InvitedAnswer) {
+        self.seal(answer);
+        // Ignore a failure to send the answer for the invited machine to the leader: the next
+        // renewal of the invitation sends it again.
+        let _ = self.exchange(false).await;
+    }
+
+    fn seal(&mut self, answer: &InvitedAnswer) {
+        self.answered.1 = self.invitation.seal_answer(&self.answered.0, answer);
+    }
+
+    /// Renews the invitation at the leader, and sends the last answer for the invited machine. A newly elected leader
+    /// learns of the invitation from this message.
+    async fn exchange(&self, last: bool) -> Result<HoldResponse, Error> {
+        let (request, answer) = self.answered.clone();
+        let hold = HoldRequest {
+            invitation_id: self.invitation.id(),
+            invited: self.invited.to_string(),
+            request,
+            answer,
+            last,
+        };
+        self.context.client.hold_invitation(hold).await
+    }
+}
+
+/// Explains why a new server gets no certificate for these hosts: clients reach another server at one of them, so it
+/// could impersonate that server. Servers on the same machine may share its address. None if the hosts are allowed.
+fn host_of_another(others: &[(String, String)], hosts: &[String], from: &str) -> Option<String> {
+    let asked = |host: &String| hosts.iter().any(|it| it.eq_ignore_ascii_case(host));
+    let mut others = others.iter();
+    let (name, host) =
+        others.find(|(_, host)| asked(host) && host != from && host != "localhost")?;
+    Some(format!("clients reach server {name} at {host}"))
+}
+
+/// Host name or IP address in the address of a server, without the port.
+pub(crate) fn host_of(address: &str) -> String {
+    let endpoint = address.parse::<Endpoint>();
+    endpoint.map_or_else(|_| address.to_owned(), |it| it.host().to_owned())
+}
+
+fn unable_to_sign(error: CertError) -> CommandFailure {
+    CommandFailure::usage(format!("cannot sign a certificate here: {error}"))
+        .hint("run this where the authority's key is, or name its directory with --authority")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_another_server_itself_gets_a_certificate_for_its_host() {
+        let others = [
+            ("s1".to_owned(), host_of("10.0.0.1:7400")),
+            ("s2".to_owned(), host_of("[fd00::2]:7400")),
+            ("s3".to_owned(), host_of("S3.lan:7400")),
+        ];
+        for (host, from, is_refused) in [
+            ("10.0.0.1", "10.0.0.4", true),
+            ("10.0.0.1", "10.0.0.1", false),
+            ("fd00::2", "fd00::4", true),
+            ("s3.lan", "10.0.0.4", true),
+            ("10.0.0.4", "10.0.0.4", false),
+        ] {
+            let hosts = ["s4.lan".to_owned(), host.to_owned()];
+            let refused = host_of_another(&others, &hosts, from);
+            assert_eq!(refused.is_some(), is_refused, "{host} from {from}");
+        }
+    }
+}

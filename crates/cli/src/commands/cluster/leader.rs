@@ -1,0 +1,182 @@
+//! `quorid cluster leader`: shows the leader of the cluster and, with `--watch`, each change of leader.
+
+use std::pin::pin;
+
+use clap::Args;
+use futures_util::StreamExt as _;
+use quorid_api::{ClusterView, Server};
+use serde::Serialize;
+
+use super::status::{explain_missing_leader, request_statuses};
+use crate::shared::{
+    context::Context,
+    errors::{Cause, CommandFailure, CommandResult},
+    record::{now_ms, time_of_ms},
+    terminal::escape,
+};
+
+pub(crate) const EXAMPLES: &str = "\
+Examples:
+  quorid cluster leader
+  quorid cluster leader --watch              one line per election, until Ctrl-C
+  quorid cluster leader --output json | jq -r .address";
+
+#[derive(Args, Debug)]
+pub(crate) struct ShowLeaderArgs {
+    /// Keep running, and show each change of leader
+    #[arg(long)]
+    watch: bool,
+}
+
+pub(super) async fn run(args: ShowLeaderArgs, context: &Context) -> CommandResult {
+    if args.watch {
+        return watch(context).await;
+    }
+    let view = context.client.cluster().await?;
+    let Some(leader) = leader_of(&view) else {
+        let members = request_statuses(&view, context, None).await;
+        let leaderless = explain_missing_leader(&view, &members);
+        return Err(leaderless.unwrap_or_else(|| {
+            let term = view.term;
+            CommandFailure::unavailable(
+                Cause::NoLeader,
+                format!("the leader of term {term} was removed"),
+            )
+        }));
+    };
+    let (name, address) = (escape(&leader.name), escape(&leader.client_address));
+    let text = format!("{name} {address} (term {})", view.term);
+    let report = LeaderCommandOutputLine::new(&view, LeaderInformationSource::Asked, None);
+    context.out.result(&report, text)
+}
+
+async fn watch(context: &Context) -> CommandResult {
+    let mut changes = pin!(context.client.leader_changes());
+    let mut told_by = None;
+    while let Some(view) = changes.next().await {
+        let how = match told_by {
+            None => LeaderInformationSource::Asked,
+            Some(before) if before == view.answered_by => LeaderInformationSource::Pushed,
+            Some(before) => LeaderInformationSource::AfterLossOf(server_name(&view, before)),
+        };
+        told_by = Some(view.answered_by);
+        // Milliseconds only: more digits would suggest a precision that the clock does not have.
+        let report = LeaderCommandOutputLine::new(&view, how, Some(time_of_ms(now_ms())));
+        context.out.result(&report, report.to_text())?;
+    }
+    Ok(())
+}
+
+/// How the client learned which server is the leader of the cluster.
+#[derive(Debug)]
+enum LeaderInformationSource {
+    /// A server named the leader when the client first asked it.
+    Asked,
+    /// The server that the client watches reported the change of leader without a further request.
+    Pushed,
+    /// The client lost its connection to the server with this name, and asked another server for
+    /// the leader.
+    AfterLossOf(String),
+}
+
+/// One line of output of `quorid cluster leader`: the leader at a given time, and the server that reported it.
+#[derive(Debug, Serialize)]
+struct LeaderCommandOutputLine {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    time: Option<String>,
+    term: u64,
+    /// Name of the server that leads the cluster. None if no leader is known.
+    leader: Option<String>,
+    address: Option<String>,
+    told_by: String,
+    how: String,
+}
+
+impl LeaderCommandOutputLine {
+    fn new(view: &ClusterView, how: LeaderInformationSource, time: Option<String>) -> Self {
+        let leader = leader_of(view);
+        Self {
+            time,
+            term: view.term,
+            leader: leader.map(|server| server.name.clone()),
+            address: leader.map(|server| server.client_address.clone()),
+            told_by: server_name(view, view.answered_by),
+            how: match how {
+                LeaderInformationSource::Asked => "asked".to_owned(),
+                LeaderInformationSource::Pushed => "pushed".to_owned(),
+                LeaderInformationSource::AfterLossOf(name) => {
+                    format!("asked after {name} fell silent")
+                }
+            },
+        }
+    }
+
+    fn to_text(&self) -> String {
+        let time = self.time.as_deref().unwrap_or_default();
+        let leader = match (&self.leader, &self.address) {
+            (Some(name), Some(address)) => {
+                format!("leader {} ({})", escape(name), escape(address))
+            }
+            _ => "no leader".to_owned(),
+        };
+        format!(
+            "{time}  term {}  {leader}  told by {} ({})",
+            self.term,
+            escape(&self.told_by),
+            escape(&self.how)
+        )
+    }
+}
+
+fn leader_of(view: &ClusterView) -> Option<&Server> {
+    let known = |server: &&Server| view.leader_id != 0 && server.id == view.leader_id;
+    view.servers.iter().find(known)
+}
+
+fn server_name(view: &ClusterView, id: u64) -> String {
+    view.servers
+        .iter()
+        .find(|server| server.id == id)
+        .map_or_else(|| format!("#{id}"), |server| server.name.clone())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn view(leader_id: u64, answered_by: u64) -> ClusterView {
+        ClusterView {
+            cluster_id: "c".to_owned(),
+            term: 4,
+            leader_id,
+            servers: vec![Server {
+                id: 1,
+                name: "s1".to_owned(),
+                client_address: "one:7400".to_owned(),
+                peer_address: "one:7401".to_owned(),
+                voter: true,
+            }],
+            answered_by,
+        }
+    }
+
+    #[test]
+    fn a_line_has_time_term_leader_and_source() {
+        let time = || Some("2026-11-22T11:00:00Z".to_owned());
+        let told =
+            LeaderCommandOutputLine::new(&view(1, 1), LeaderInformationSource::Pushed, time());
+        assert_eq!(
+            told.to_text(),
+            "2026-11-22T11:00:00Z  term 4  leader s1 (one:7400)  told by s1 (pushed)"
+        );
+        let told = LeaderCommandOutputLine::new(
+            &view(0, 9),
+            LeaderInformationSource::AfterLossOf("s1".to_owned()),
+            time(),
+        );
+        assert_eq!(
+            told.to_text(),
+            "2026-11-22T11:00:00Z  term 4  no leader  told by #9 (asked after s1 fell silent)"
+        );
+    }
+}

@@ -1,0 +1,137 @@
+//! `quorid cluster revoke`: revokes the certificates of a server or an operator.
+
+use std::{
+    path::{Path, PathBuf},
+    time::Duration,
+};
+
+use clap::{Args, ValueEnum};
+use quorid_api::{Revocation, pem, proto::revocation::Holder};
+use quorid_lab::table::TextTable;
+use quorid_net::tls;
+use serde_json::json;
+
+use crate::shared::{
+    confirmation::ConfirmationOption,
+    context::Context,
+    errors::{CommandFailure, CommandResult},
+    options::value_name,
+    record::{now_ms, time_of_seconds},
+    terminal::escape,
+};
+
+pub(crate) const EXAMPLES: &str = "\
+Examples:
+  quorid cluster revoke                                  lists the revocations
+  quorid cluster revoke operator ana
+  quorid cluster revoke server s2 --except certs/s2.crt  after s2 has switched to this certificate
+
+Revokes all certificates issued for this name so far or, with --except, those issued before that certificate. Later
+ones are valid. A server whose own certificate is revoked stops. Without --except, the command asks first. Needs an
+operator's certificate.";
+
+#[derive(Args, Debug)]
+pub(crate) struct RevokeCertificatesArgs {
+    /// Role of the server or operator whose certificates are revoked
+    #[arg(requires = "name")]
+    role: Option<RevokedHolderRoleOption>,
+    /// Name of the server or operator in the revoked certificates
+    name: Option<String>,
+    /// Do not revoke this certificate, nor those issued after it
+    #[arg(long, value_name = "FILE", requires = "name")]
+    except: Option<PathBuf>,
+    #[command(flatten)]
+    confirmation: ConfirmationOption,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+enum RevokedHolderRoleOption {
+    Server,
+    Operator,
+}
+
+impl RevokedHolderRoleOption {
+    fn of(self, name: String) -> Holder {
+        match self {
+            Self::Server => Holder::Server(name),
+            Self::Operator => Holder::Operator(name),
+        }
+    }
+}
+
+pub(super) async fn run(args: RevokeCertificatesArgs, context: &Context) -> CommandResult {
+    let revoked = match (args.role, args.name) {
+        (Some(role), Some(name)) => {
+            if args.except.is_none() {
+                let effect = match role {
+                    RevokedHolderRoleOption::Server => "stops",
+                    RevokedHolderRoleOption::Operator => "is locked out",
+                };
+                let consequence = format!("{name} {effect} until it has a new certificate");
+                args.confirmation.require(&consequence, context).await?;
+            }
+            let issued_until_ms = match &args.except {
+                Some(file) => issued_before(file, &format!("{} {name}", value_name(&role)))?,
+                None => now_ms(),
+            };
+            let revocation = Revocation {
+                holder: Some(role.of(name)),
+                issued_until_ms,
+            };
+            let revoked = context.client.revoke_certificates(revocation, None).await?;
+            // Certificates state their time of issue in whole seconds. Wait for the next second, so that a certificate
+            // that is issued after this command is not revoked too.
+            while now_ms() / 1_000 == issued_until_ms / 1_000 {
+                let left = 1_000 - now_ms() % 1_000;
+                tokio::time::sleep(Duration::from_millis(left)).await;
+            }
+            revoked
+        }
+        (_, _) => context.client.revocations().await?,
+    };
+    show(&revoked, context)
+}
+
+/// Time in ms just before the certificate in a file was issued. Fails if the certificate belongs to another server or
+/// operator.
+fn issued_before(file: &Path, holder: &str) -> CommandResult<u64> {
+    let chain = pem::certificates("the certificate of --except", file)
+        .map_err(|error| CommandFailure::usage(error.to_string()))?;
+    let issued = chain.first().and_then(tls::issued);
+    match issued {
+        Some(issued) if issued.holder.to_string() == holder => Ok(issued.at.0.saturating_sub(1)),
+        Some(issued) => Err(CommandFailure::usage(format!(
+            "{} is the certificate of {}, not of {holder}",
+            file.display(),
+            escape(&issued.holder.to_string())
+        ))),
+        None => Err(CommandFailure::usage(format!(
+            "{} is neither a server's nor an operator's certificate",
+            file.display()
+        ))),
+    }
+}
+
+fn show(revoked: &[Revocation], context: &Context) -> CommandResult {
+    let rows = revoked.iter().filter_map(|it| {
+        let (role, name) = match it.holder.as_ref()? {
+            Holder::Server(name) => ("server", name),
+            Holder::Operator(name) => ("operator", name),
+        };
+        Some((role, name, time_of_seconds(it.issued_until_ms / 1_000)))
+    });
+    if context.out.is_json() {
+        let rows = rows.map(
+            |(role, name, until)| json!({ "role": role, "name": name, "issued_until": until }),
+        );
+        return context.out.json(&rows.collect::<Vec<_>>());
+    }
+    if revoked.is_empty() {
+        return context.out.line("no certificate was revoked");
+    }
+    let mut table = TextTable::new(&["role", "name", "refused if made until"]);
+    for (role, name, until) in rows {
+        table.row([role, name, &until]);
+    }
+    context.out.line(table.to_string())
+}

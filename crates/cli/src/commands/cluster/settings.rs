@@ -1,0 +1,187 @@
+//! `quorid cluster settings`: shows and changes the settings of the directory, which apply to all servers.
+
+use std::time::Duration;
+
+use clap::Args;
+use quorid_api::{Setting, SettingChange};
+use quorid_directory::VisibleAttributes;
+use quorid_lab::table::{TextColumn, TextTable};
+use serde_json::json;
+
+use crate::{
+    commands::factor::LoginRequirementWarnings,
+    shared::{
+        context::Context,
+        errors::{CommandFailure, CommandResult, IntoCommandFailure as _},
+        terminal::escape,
+    },
+};
+
+pub(crate) const EXAMPLES: &str = "\
+Examples:
+  quorid cluster settings
+  quorid cluster settings --set history=90d
+  quorid cluster settings --set history_bytes=268435456
+  quorid cluster settings --set lockout_failures=5 --set lockout=30min
+  quorid cluster settings --set visible_attributes=mail,title,groups
+  quorid cluster settings --reset history            back to the default
+
+Changes need an operator's certificate. They apply to all servers at once.";
+
+#[derive(Args, Debug)]
+pub(crate) struct SettingsArgs {
+    /// Change a setting of the directory: to a duration such as 30d, 12h or 0s, a number, or a list
+    #[arg(long, value_name = "NAME=VALUE", value_parser = assignment)]
+    set: Vec<(String, String)>,
+    /// Reset a setting of the directory to its default
+    #[arg(long, value_name = "NAME")]
+    reset: Vec<String>,
+}
+
+const COLUMNS: &[TextColumn<Setting>] = &[
+    ("setting", |it| it.name.clone()),
+    ("value", |it| shown(it, it.value)),
+    ("default", |it| shown(it, it.default_value)),
+    ("meaning", |it| it.description.clone()),
+];
+
+pub(super) async fn run(args: SettingsArgs, context: &Context) -> CommandResult {
+    let mut settings = context.client.settings().await?;
+    if !(args.set.is_empty() && args.reset.is_empty()) {
+        let changes = changes(args, &settings)?;
+        let warnings = LoginRequirementWarnings::of_settings(context, &changes).await;
+        settings = context.client.change_settings(changes, None).await?;
+        warnings.print(context.out);
+    }
+    if context.out.is_json() {
+        let values = settings.iter().map(|setting| {
+            json!({
+                "name": setting.name,
+                "value": setting.value,
+                "unit": setting.unit,
+                "default": setting.default_value,
+            })
+        });
+        return context.out.json(&values.collect::<Vec<_>>());
+    }
+    let table = TextTable::of(&settings, COLUMNS);
+    context.out.line(table.to_string())
+}
+
+/// Parses the new values of directory settings, each in the unit that the servers report for its setting.
+fn changes(args: SettingsArgs, known: &[Setting]) -> CommandResult<Vec<SettingChange>> {
+    let mut changes = Vec::new();
+    for (name, text) in args.set {
+        let value = Some(parse(&name, &text, known)?);
+        changes.push(SettingChange { name, value });
+    }
+    let resets = args.reset.into_iter();
+    changes.extend(resets.map(|name| SettingChange { name, value: None }));
+    Ok(changes)
+}
+
+/// Parses the value of one setting.
+pub(crate) fn parse(name: &str, text: &str, known: &[Setting]) -> CommandResult<u64> {
+    let found = known.iter().find(|setting| setting.name == name);
+    let setting = found.ok_or_else(|| unknown(name, known))?;
+    let (value, example) = match setting.unit.as_str() {
+        "ms" => (milliseconds(text), "a duration such as 30d, 12h or 0s"),
+        "bytes" => (text.parse().ok(), "a whole number of bytes"),
+        "categories" => {
+            let parsed = text.parse::<VisibleAttributes>();
+            (Some(parsed.or_failure(CommandFailure::usage, name)?.0), "")
+        }
+        _ => (text.parse().ok(), "a whole number"),
+    };
+    value.ok_or_else(|| {
+        let text = escape(text);
+        CommandFailure::usage(format!(
+            "`{text}` is not a valid value of {name}: give {example}"
+        ))
+    })
+}
+
+fn unknown(name: &str, known: &[Setting]) -> CommandFailure {
+    let known: Vec<_> = known.iter().map(|setting| escape(&setting.name)).collect();
+    let (name, known) = (escape(name), known.join(", "));
+    CommandFailure::usage(format!("there is no setting `{name}`; there are {known}"))
+}
+
+fn assignment(text: &str) -> Result<(String, String), String> {
+    let (name, value) = text
+        .split_once('=')
+        .ok_or_else(|| format!("`{text}` is not NAME=VALUE; write it as in history=90d"))?;
+    Ok((name.replace('-', "_"), value.to_owned()))
+}
+
+fn milliseconds(text: &str) -> Option<u64> {
+    let span = humantime::parse_duration(text).ok()?;
+    u64::try_from(span.as_millis()).ok()
+}
+
+pub(crate) fn shown(setting: &Setting, value: u64) -> String {
+    match setting.unit.as_str() {
+        "ms" => span(value),
+        "categories" => VisibleAttributes(value).to_string(),
+        _ => value.to_string(),
+    }
+}
+
+/// Formats a duration, in days if it is a whole number of days. `humantime` would print months and years, whose lengths
+/// vary.
+pub(crate) fn span(ms: u64) -> String {
+    const DAY_MS: u64 = 24 * 3_600 * 1_000;
+    match (ms / DAY_MS, ms % DAY_MS) {
+        (days @ 1.., 0) => format!("{days}d"),
+        _ => humantime::format_duration(Duration::from_millis(ms)).to_string(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn setting(name: &str, unit: &str) -> Setting {
+        Setting {
+            name: name.to_owned(),
+            unit: unit.to_owned(),
+            ..Setting::default()
+        }
+    }
+
+    #[test]
+    fn values_are_read_by_their_unit_and_shown_in_it() {
+        let known = [
+            setting("time", "ms"),
+            setting("space", "bytes"),
+            setting("tries", "count"),
+            setting("visible", "categories"),
+        ];
+        let args = |name: &str, value: &str| SettingsArgs {
+            set: vec![(name.to_owned(), value.to_owned())],
+            reset: Vec::new(),
+        };
+        for (name, text, value, again) in [
+            ("time", "30d", 2_592_000_000, "30d"),
+            ("time", "36h", 129_600_000, "1day 12h"),
+            ("time", "0s", 0, "0s"),
+            ("space", "1048576", 1_048_576, "1048576"),
+            ("tries", "5", 5, "5"),
+            ("visible", "title,mail", 5, "mail,title"),
+        ] {
+            let changes = changes(args(name, text), &known).expect("read");
+            assert_eq!(changes[0].value, Some(value), "{text}");
+            let of = known.iter().find(|it| it.name == name).expect("known");
+            assert_eq!(shown(of, value), again);
+        }
+        for (name, text) in [
+            ("time", "30"),
+            ("time", ""),
+            ("space", "1 GiB"),
+            ("space", "-1"),
+            ("visible", "salary"),
+        ] {
+            assert!(changes(args(name, text), &known).is_err(), "{name}={text}");
+        }
+    }
+}

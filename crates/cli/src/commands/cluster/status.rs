@@ -1,0 +1,463 @@
+//! `quorid cluster status`: shows the status of each server, as the server itself reports it.
+
+use std::{collections::BTreeSet, path::Path};
+
+use clap::Args;
+use futures_util::future::join_all;
+use quorid_api::{ClusterView, Error, Reason, Server, ServerRole, ServerStatus};
+use quorid_lab::table::{TextTable, bytes};
+use quorid_net::certs::CertPaths;
+use serde_json::{Value, json};
+
+use super::digest::{self, DirectoryDigestsByServer};
+use crate::{
+    commands::cluster::invite::host_of,
+    shared::{
+        context::Context,
+        errors::{Cause, CommandFailure, CommandResult, hints},
+        record::{time_of_ms, with_remark},
+        terminal::escape,
+    },
+};
+
+pub(crate) const EXAMPLES: &str = "\
+Examples:
+  quorid cluster status
+  quorid cluster status --digest             exit code 0 only if all servers have the same data
+  watch -n 1 quorid cluster status
+
+LAG is the number of committed log entries that a server has not applied yet. The feature level determines which
+features are enabled: see `quorid cluster raise-level`.";
+
+#[derive(Args, Debug)]
+pub(crate) struct ClusterStatusArgs {
+    /// Also compare the servers' copies of the directory, by their digests at one revision; needs an operator's
+    /// certificate
+    #[arg(long)]
+    digest: bool,
+}
+
+/// A member of the cluster with the status that it reported, or the reason why it reported none.
+#[derive(Debug)]
+pub(crate) struct ClusterMemberStatus {
+    pub(crate) server: Server,
+    pub(crate) status: Result<ServerStatus, String>,
+    /// Whether the server is reachable but its certificate is not valid: it has expired or was issued by another
+    /// certificate authority.
+    pub(crate) is_untrusted: bool,
+}
+
+pub(super) async fn run(args: ClusterStatusArgs, context: &Context) -> CommandResult {
+    let view = context.client.cluster().await?;
+    let members = request_statuses(&view, context, None).await;
+    let digests = if args.digest {
+        Some(digest::compare(&view, &members, context).await?)
+    } else {
+        None
+    };
+    let mut text = to_text(&view, &members, context.authority_dir());
+    text.extend(digests.iter().map(|it| format!("\n{}", it.to_text())));
+    let json = to_json(&view, &members, digests.as_ref());
+    context.out.result(&json, text)?;
+    digests.map_or(Ok(()), |digests| digests.check_equal())
+}
+
+impl ClusterMemberStatus {
+    /// Text in the ROLE column of `quorid cluster status` for a server that did not report its status.
+    fn silence(&self) -> &'static str {
+        if self.is_untrusted {
+            "untrusted"
+        } else {
+            "unreachable"
+        }
+    }
+}
+
+/// Asks every member of the cluster for its status. If a revision is given, each answer also has a digest of the
+/// member's copy of the directory, once the member has applied that revision.
+pub(super) async fn request_statuses(
+    view: &ClusterView,
+    context: &Context,
+    digest_at: Option<u64>,
+) -> Vec<ClusterMemberStatus> {
+    let asked = view.servers.iter().map(|server| async move {
+        let (address, deadline) = (&server.client_address, context.deadline());
+        let (digest, revision) = (digest_at.is_some(), digest_at.unwrap_or(0));
+        let asked = context.client.server_status(address, digest, revision);
+        let answer = tokio::time::timeout(deadline, asked).await;
+        ClusterMemberStatus {
+            server: server.clone(),
+            is_untrusted: matches!(answer, Ok(Err(Error::Tls(_)))),
+            status: match answer {
+                Ok(Ok(status)) => Ok(status),
+                Ok(Err(ref error @ Error::Tls(ref tls))) => {
+                    Err(format!("{}; {}", error.problem(), hints::of_tls(tls)))
+                }
+                Ok(Err(error)) => Err(error.problem()),
+                Err(_) => Err(format!("no answer within {:.1} s", deadline.as_secs_f64())),
+            },
+        }
+    });
+    join_all(asked).await
+}
+
+/// Explains from the members' answers why the cluster has no known leader. None if a leader is known.
+pub(super) fn explain_missing_leader(
+    view: &ClusterView,
+    members: &[ClusterMemberStatus],
+) -> Option<CommandFailure> {
+    if view.leader_id != 0 {
+        return None;
+    }
+    let voters = || members.iter().filter(|member| member.server.voter);
+    let silent = voters().filter(|member| member.status.is_err());
+    let silent: Vec<_> = silent.map(|member| member.server.name.as_str()).collect();
+    if 2 * silent.len() < voters().count() {
+        let message = format!(
+            "no server leads in term {}, though a majority answers: an election is under way",
+            view.term
+        );
+        let failure = CommandFailure::unavailable(Cause::NoLeader, message);
+        return Some(failure.hint("quorid cluster leader --watch shows when one is elected"));
+    }
+    let message = format!(
+        "no leader is known: {} of {} voters do not answer ({}), and changes and linearizable reads need a \
+         majority",
+        silent.len(),
+        voters().count(),
+        silent.join(", ")
+    );
+    Some(CommandFailure::unavailable(Reason::NoQuorum, message).hint(hints::STALE))
+}
+
+/// Role of a server, as shown to people. A leader that has lost its majority is marked as such.
+fn role_text(status: &ServerStatus) -> &'static str {
+    if status.role() == ServerRole::Leader && status.leader_id == 0 {
+        return "leader (no majority)";
+    }
+    role_name(status.role())
+}
+
+/// Version of a server, with the commit if it reports one: `0.2.0 (d7c6f7ed5)`.
+fn version_text(status: &ServerStatus) -> String {
+    with_remark(&escape(&status.version), &escape(&status.commit))
+}
+
+fn role_name(role: ServerRole) -> &'static str {
+    match role {
+        ServerRole::Unspecified => "unknown",
+        ServerRole::Leader => "leader",
+        ServerRole::Follower => "follower",
+        ServerRole::Candidate => "candidate",
+        ServerRole::Learner => "learner",
+    }
+}
+
+/// The members that reported their status, each with that status.
+pub(super) fn answers(
+    members: &[ClusterMemberStatus],
+) -> impl Iterator<Item = (&Server, &ServerStatus)> {
+    members
+        .iter()
+        .filter_map(|it| Some((&it.server, it.status.as_ref().ok()?)))
+}
+
+/// Highest log index that any server knows to be committed.
+fn committed(members: &[ClusterMemberStatus]) -> u64 {
+    let indexes = answers(members).map(|(_, status)| status.committed_index);
+    indexes.max().unwrap_or(0)
+}
+
+/// Formats the output of `quorid cluster status`: a table of the servers, then warnings. `authority_dir` is the
+/// directory where the private key of the cluster's certificate authority is expected.
+pub(crate) fn to_text(
+    view: &ClusterView,
+    members: &[ClusterMemberStatus],
+    authority_dir: &Path,
+) -> String {
+    let committed = committed(members);
+    let versions: BTreeSet<_> = answers(members).map(|(_, it)| version_text(it)).collect();
+    // If all servers have the same version, it is shown above the table of servers, which then fits into 80 columns.
+    let version = versions.first().filter(|_| versions.len() == 1);
+    let columns = [
+        "server", "role", "term", "applied", "lag", "accounts", "disk", "address", "version",
+    ];
+    let shown = columns.len() - usize::from(version.is_some());
+    let mut table = TextTable::new(&columns[..shown]);
+    for member in members {
+        let (name, address) = (&*member.server.name, &*member.server.client_address);
+        let row: [&str; 9] = match &member.status {
+            Ok(status) => [
+                name,
+                role_text(status),
+                &status.term.to_string(),
+                &status.applied_index.to_string(),
+                &committed.saturating_sub(status.applied_index).to_string(),
+                &status.accounts.to_string(),
+                &bytes(status.disk_bytes),
+                address,
+                &version_text(status),
+            ],
+            Err(_) => [
+                name,
+                member.silence(),
+                "-",
+                "-",
+                "-",
+                "-",
+                "-",
+                address,
+                "-",
+            ],
+        };
+        table.row(&row[..shown]);
+    }
+    let levels = FeatureLevels::of(members);
+    let level = levels.map(|levels| format!(", feature level {}", levels.level));
+    let version = version.map(|version| format!(", version {version}"));
+    let mut lines = vec![format!(
+        "cluster {}{}{}\n{table}",
+        escape(&view.cluster_id),
+        version.unwrap_or_default(),
+        level.unwrap_or_default()
+    )];
+    for member in members {
+        if let Err(reason) = &member.status {
+            let (name, reason) = (escape(&member.server.name), escape(reason));
+            lines.push(format!("{name} is {}: {reason}", member.silence()));
+        }
+    }
+    for (server, status) in answers(members).filter(|(_, it)| it.clock_is_wrong) {
+        let (name, ahead) = (escape(&server.name), status.clock_ahead_ms());
+        lines.push(format!(
+            "the clock of {name} is {} s {} compared with those of the other servers, and {name} cannot \
+             lead until it is right; on its machine, run: timedatectl",
+            ahead.unsigned_abs() / 1000,
+            if ahead < 0 { "behind" } else { "ahead" },
+        ));
+    }
+    lines.extend(explain_missing_leader(view, members).map(|it| it.to_text()));
+    lines.extend(timing_warning(members));
+    lines.extend(disk_warnings(members));
+    lines.extend(expiry_warnings(members, authority_dir));
+    lines.extend(levels.and_then(|levels| levels.to_text(members)));
+    lines.join("\n")
+}
+
+/// Warning about time-outs that are too short for the distance between the servers, with the preset to take.
+fn timing_warning(members: &[ClusterMemberStatus]) -> Option<String> {
+    let advising = answers(members).filter(|(_, it)| !it.advised_timing.is_empty());
+    let (server, status) = advising.max_by_key(|(_, it)| it.round_trip_ms)?;
+    Some(format!(
+        "a round trip from {} to another server takes {} ms, too long for its time-outs, so leaders may change without \
+         need; set timing = \"{}\" on all servers",
+        escape(&server.name),
+        status.round_trip_ms(),
+        escape(&status.advised_timing),
+    ))
+}
+
+/// Warnings about servers with too little free disk space, and about requests that the cluster refuses for this reason.
+/// Empty if all disks have space.
+fn disk_warnings(members: &[ClusterMemberStatus]) -> Vec<String> {
+    let mut warnings = Vec::new();
+    for (server, status) in answers(members).filter(|(_, it)| it.disk_is_low) {
+        let name = escape(&server.name);
+        let (free, reserve) = (
+            bytes(status.disk_free_bytes),
+            bytes(status.disk_reserve_bytes),
+        );
+        warnings.push(format!(
+            "the disk of {name} has {free} free, and needs a quarter more than its reserve of {reserve}: make it \
+             larger, or free space on it"
+        ));
+    }
+    if answers(members).any(|(_, status)| status.creates_refused) {
+        let refused = "new accounts, groups and members are refused until a majority of the servers has enough free disk \
+                       space; everything else still works, also deleting and purging";
+        warnings.push(refused.to_owned());
+    }
+    warnings
+}
+
+/// Warnings about server certificates that expire soon, with the commands that make new ones. Empty if no certificate
+/// expires soon.
+fn expiry_warnings(members: &[ClusterMemberStatus], authority_dir: &Path) -> Vec<String> {
+    let mut warnings = Vec::new();
+    let mut authority_ends = None;
+    for (server, status) in answers(members) {
+        let name = escape(&server.name);
+        if status.public_certificate_expires_soon {
+            let at = time_of_ms(status.public_certificate_expires_ms);
+            warnings.push(format!(
+                "the public certificate of {name} expires at {at}, and browsers refuse it after that; renew it where it \
+                 came from, and copy it to the server"
+            ));
+        }
+        let (own, authority) = (status.certificate_expires_ms, status.authority_expires_ms);
+        if !status.certificate_expires_soon {
+            continue;
+        }
+        if authority <= own {
+            authority_ends = Some(authority);
+            continue;
+        }
+        let at = time_of_ms(own);
+        // `quorid cert server --force` takes the host names from the existing certificate. If that file is missing, the
+        // suggested command must name the hosts.
+        let made = CertPaths::named(authority_dir, &server.name);
+        let authority = CertPaths::authority(authority_dir);
+        let is_first = authority.key.exists() && !made.certificate.exists();
+        let (hosts, others) = if is_first {
+            (
+                format!(" --host {}", escape(&host_of(&server.client_address))),
+                ", and --host for each other name that clients use",
+            )
+        } else {
+            (String::new(), "")
+        };
+        warnings.push(format!(
+            "the certificate of {name} expires at {at}, and nobody can connect to {name} after that; make a new one \
+             where the authority's key is, and copy it to {name}: quorid cert server {name}{hosts} --ca {} --force{others}",
+            escape(&authority_dir.display().to_string())
+        ));
+    }
+    if let Some(at) = authority_ends.map(time_of_ms) {
+        warnings.push(format!(
+            "the authority of the cluster expires at {at}, and no certificate that it signs is valid for longer; \
+             replace it, beginning with: quorid cert ca --out new-certs"
+        ));
+    }
+    warnings
+}
+
+/// Feature level of the directory, and feature levels that the servers support.
+#[derive(Debug, Clone, Copy)]
+struct FeatureLevels {
+    /// Current feature level of the directory.
+    level: u32,
+    /// Highest feature level that all servers support.
+    all: u32,
+    /// Highest feature level that at least one server supports.
+    any: u32,
+}
+
+impl FeatureLevels {
+    /// Collects the feature levels that the members reported. None if no server reported one, as in versions without
+    /// feature levels.
+    fn of(members: &[ClusterMemberStatus]) -> Option<Self> {
+        let answered = || answers(members).map(|(_, it)| it).filter(|it| it.level > 0);
+        let supported = || answered().map(|status| status.supported_level);
+        Some(Self {
+            level: answered().map(|status| status.level).max()?,
+            all: supported().min()?,
+            any: supported().max()?,
+        })
+    }
+
+    /// Explains how the directory can get a higher feature level. None if no server supports a higher one.
+    fn to_text(self, members: &[ClusterMemberStatus]) -> Option<String> {
+        let answered = members.iter().all(|member| member.status.is_ok());
+        if self.all > self.level && answered {
+            return Some(format!(
+                "all servers support feature level {}; to use it: quorid cluster raise-level",
+                self.all
+            ));
+        }
+        if self.any <= self.level {
+            return None;
+        }
+        let older = answers(members).filter(|(_, status)| status.supported_level < self.any);
+        let names: Vec<_> = older.map(|(server, _)| escape(&server.name)).collect();
+        (!names.is_empty()).then(|| {
+            format!(
+                "some servers support feature level {}; install that version on {} too",
+                self.any,
+                names.join(", ")
+            )
+        })
+    }
+}
+
+/// Formats a time from a server's status, in ms since 1970. None for 0, which means that the server did not report the
+/// time.
+fn optional_time(ms: u64) -> Option<String> {
+    (ms > 0).then(|| time_of_ms(ms))
+}
+
+pub(crate) fn to_json(
+    view: &ClusterView,
+    members: &[ClusterMemberStatus],
+    digests: Option<&DirectoryDigestsByServer>,
+) -> Value {
+    let committed = committed(members);
+    let servers: Vec<_> = members
+        .iter()
+        .map(|member| {
+            let mut server = json!({
+                "id": member.server.id,
+                "name": member.server.name,
+                "client_address": member.server.client_address,
+                "peer_address": member.server.peer_address,
+                "voter": member.server.voter,
+                "reachable": member.status.is_ok(),
+            });
+            let more = match &member.status {
+                Ok(status) => json!({
+                    "role": role_name(status.role()),
+                    "term": status.term,
+                    "leader_id": status.leader_id,
+                    "last_log": status.last_log_index,
+                    "committed": status.committed_index,
+                    "applied": status.applied_index,
+                    "lag": committed.saturating_sub(status.applied_index),
+                    "checkpoint": status.checkpoint_index,
+                    "purged": status.purged_index,
+                    "accounts": status.accounts,
+                    "groups": status.groups,
+                    "disk_bytes": status.disk_bytes,
+                    "uptime_seconds": status.uptime_seconds,
+                    "supported_level": status.supported_level,
+                    "clock_ahead_ms": status.clock_ahead_ms,
+                    "clock_is_wrong": status.clock_is_wrong,
+                    "round_trip_ms": status.round_trip_ms,
+                    "advised_timing": status.advised_timing,
+                    "disk_free_bytes": status.disk_free_bytes,
+                    "disk_reserve_bytes": status.disk_reserve_bytes,
+                    "disk_is_low": status.disk_is_low,
+                    "creates_refused": status.creates_refused,
+                    "certificate_expires": optional_time(status.certificate_expires_ms),
+                    "authority_expires": optional_time(status.authority_expires_ms),
+                    "certificate_expires_soon": status.certificate_expires_soon,
+                    "public_certificate_expires": optional_time(status.public_certificate_expires_ms),
+                    "public_certificate_expires_soon": status.public_certificate_expires_soon,
+                    "backup_time": optional_time(status.backup_time_ms),
+                    "backup_bytes": status.backup_bytes,
+                    "backups_failed": status.backups_failed,
+                    "version": status.version,
+                    "commit": status.commit,
+                }),
+                Err(reason) => json!({"error": reason}),
+            };
+            if let (Value::Object(server), Value::Object(more)) = (&mut server, more) {
+                server.extend(more);
+            }
+            server
+        })
+        .collect();
+    let mut status = json!({
+        "cluster_id": view.cluster_id,
+        "term": view.term,
+        "leader_id": view.leader_id,
+        "level": FeatureLevels::of(members).map(|levels| levels.level),
+        "supported_level": FeatureLevels::of(members).map(|levels| levels.all),
+        "servers": servers,
+    });
+    if let Some(digests) = digests {
+        status["digest"] = digests.to_json();
+    }
+    status
+}
+
+#[cfg(test)]
+pub(super) mod tests;

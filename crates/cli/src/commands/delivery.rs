@@ -1,0 +1,298 @@
+//! `quorid delivery`: sends changes to apps by SCIM and webhooks, and shows how far each has come.
+
+mod add;
+mod receipt;
+mod show;
+
+use std::process::ExitCode;
+
+use clap::{Args, Subcommand};
+use quorid_api::{
+    AccountName, AttributeEdit, Read, Receiver, UpdateAccount,
+    proto::control_receiver_request::Control,
+};
+use quorid_directory::delivery::Protocol;
+
+pub(crate) use self::receipt::Receipt;
+use crate::shared::{
+    builtin::Names,
+    context::Context,
+    errors::{Cause, CommandFailure, CommandResult},
+    options::ConnectionOptions,
+    run::{ClientArgs, client},
+    terminal::escape,
+};
+
+const ADD_EXAMPLES: &str = "\
+Examples:
+  quorid delivery add wiki --scim https://wiki.example.org/scim/v2 --secret-file token
+  quorid delivery add wiki --scim https://wiki.example.org/scim/v2 --secret-file token --adopt --paused
+  quorid delivery add audit --webhook https://audit.example.org/hook    prints the secret once
+
+By SCIM, an app gets everybody who may open it, and the groups that open it. A webhook gets every change of the directory.";
+
+const LIST_EXAMPLES: &str = "\
+Examples:
+  quorid delivery list
+  quorid delivery list --output json | jq -r 'select(.state != \"current\").app'";
+
+const SHOW_EXAMPLES: &str = "\
+Examples:
+  quorid delivery show wiki                  with the last error and the failed objects";
+
+const PLAN_EXAMPLES: &str = "\
+Examples:
+  quorid delivery plan wiki                  a dry run, as before `resume` or `approve`";
+
+const TEST_EXAMPLES: &str = "\
+Examples:
+  quorid delivery test wiki                  works while the receiver is paused";
+
+const PAUSE_EXAMPLES: &str = "\
+Examples:
+  quorid delivery pause wiki
+  quorid delivery resume wiki                also tries failed objects again";
+
+const COMPARE_EXAMPLES: &str = "\
+Examples:
+  quorid delivery compare wiki               otherwise this happens once a day";
+
+const APPROVE_EXAMPLES: &str = "\
+Examples:
+  quorid delivery approve wiki 140           the number that `quorid delivery show` prints";
+
+const REWIND_EXAMPLES: &str = "\
+Examples:
+  quorid delivery rewind audit 1200          the next webhook is the first change after revision 1200";
+
+const SECRET_EXAMPLES: &str = "\
+Examples:
+  quorid delivery secret wiki --secret-file token
+  quorid delivery secret audit               prints a new secret; the old one signs too for a day";
+
+const REMOVE_EXAMPLES: &str = "\
+Examples:
+  quorid delivery remove wiki                the accounts at the app stay as they are";
+
+const RECEIPT_EXAMPLES: &str = "\
+Examples:
+  quorid delivery receipt ana
+  quorid delivery receipt ana --wait         as `quorid disable --wait` does; also after a deletion";
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum DeliveryCommand {
+    /// Begins to send changes to an app
+    #[command(after_help = ADD_EXAMPLES)]
+    Add(ClientArgs<add::AddArgs>),
+    /// Lists all receivers with their state
+    #[command(after_help = LIST_EXAMPLES)]
+    List(ClientArgs<show::ListArgs>),
+    /// Shows the receivers of an app
+    #[command(after_help = SHOW_EXAMPLES)]
+    Show(ClientArgs<Selection>),
+    /// Lists what a receiver would get next, and sends nothing
+    #[command(after_help = PLAN_EXAMPLES)]
+    Plan(ClientArgs<Selection>),
+    /// Sends a request that changes nothing at the receiver
+    #[command(after_help = TEST_EXAMPLES)]
+    Test(ClientArgs<Selection>),
+    /// Stops the deliveries to an app
+    #[command(after_help = PAUSE_EXAMPLES)]
+    Pause(ClientArgs<Selection>),
+    /// Continues the deliveries to an app
+    #[command(after_help = PAUSE_EXAMPLES)]
+    Resume(ClientArgs<Selection>),
+    /// Reads a SCIM receiver's users and groups, and repairs the differences
+    #[command(after_help = COMPARE_EXAMPLES)]
+    Compare(ClientArgs<AppArgs>),
+    /// Allows the deactivations that the brake holds
+    #[command(after_help = APPROVE_EXAMPLES)]
+    Approve(ClientArgs<ApproveArgs>),
+    /// Sends webhooks again from a revision on, or skips to it
+    #[command(after_help = REWIND_EXAMPLES)]
+    Rewind(ClientArgs<RewindArgs>),
+    /// Replaces the secret of a receiver
+    #[command(after_help = SECRET_EXAMPLES)]
+    Secret(ClientArgs<add::SecretArgs>),
+    /// Ends the deliveries to an app
+    #[command(after_help = REMOVE_EXAMPLES)]
+    Remove(ClientArgs<Selection>),
+    /// Says which apps have confirmed the present state of an account
+    #[command(after_help = RECEIPT_EXAMPLES)]
+    Receipt(ClientArgs<receipt::ReceiptArgs>),
+}
+
+#[derive(Args, Debug)]
+pub(crate) struct AppArgs {
+    /// Client ID or UUID of the app
+    app: String,
+}
+
+/// The receivers of an app, or one of them.
+#[derive(Args, Debug)]
+pub(crate) struct Selection {
+    #[command(flatten)]
+    app: AppArgs,
+    /// Only the receiver of this protocol, if the app has both
+    #[arg(long, value_parser = ["scim", "webhook"])]
+    protocol: Option<String>,
+}
+
+#[derive(Args, Debug)]
+pub(crate) struct ApproveArgs {
+    #[command(flatten)]
+    app: AppArgs,
+    /// Highest number of deactivations to allow
+    count: u64,
+}
+
+#[derive(Args, Debug)]
+pub(crate) struct RewindArgs {
+    #[command(flatten)]
+    app: AppArgs,
+    /// Last revision that the receiver need not get
+    revision: u64,
+}
+
+impl DeliveryCommand {
+    pub(crate) fn run(self, outer: ConnectionOptions) -> ExitCode {
+        match self {
+            Self::Add(c) => client(outer, c, add::add),
+            Self::List(c) => client(outer, c, show::list),
+            Self::Show(c) => client(outer, c, show::show),
+            Self::Plan(c) => client(outer, c, show::plan),
+            Self::Test(c) => client(outer, c, test),
+            Self::Pause(c) => client(outer, c, async |args, context| {
+                control(args, Control::Pause(()), context).await
+            }),
+            Self::Resume(c) => client(outer, c, async |args, context| {
+                control(args, Control::Resume(()), context).await
+            }),
+            Self::Compare(c) => client(outer, c, async |args, context| {
+                control(args.of(Protocol::Scim), Control::Compare(()), context).await
+            }),
+            Self::Approve(c) => client(outer, c, approve),
+            Self::Rewind(c) => client(outer, c, async |args, context| {
+                control(
+                    args.app.of(Protocol::Webhook),
+                    Control::Rewind(args.revision),
+                    context,
+                )
+                .await
+            }),
+            Self::Secret(c) => client(outer, c, add::replace_secret),
+            Self::Remove(c) => client(outer, c, remove),
+            Self::Receipt(c) => client(outer, c, receipt::show),
+        }
+    }
+}
+
+impl AppArgs {
+    fn name(&self) -> AccountName {
+        AccountName::meant_by(&self.app)
+    }
+
+    fn of(self, protocol: Protocol) -> Selection {
+        Selection {
+            app: self,
+            protocol: Some(protocol.to_string()),
+        }
+    }
+}
+
+impl Selection {
+    /// Reads the selected receivers. There is one at least.
+    async fn receivers(&self, context: &Context) -> CommandResult<Vec<Receiver>> {
+        let mut receivers = context.client.receivers(Some(&self.app.name())).await?;
+        receivers.retain(|it| {
+            self.protocol
+                .as_ref()
+                .is_none_or(|wanted| *wanted == it.protocol)
+        });
+        if receivers.is_empty() {
+            let kind = self
+                .protocol
+                .as_ref()
+                .map_or(String::new(), |it| format!("{it} "));
+            let message = format!("{} has no {kind}receiver", self.app.app);
+            return Err(
+                CommandFailure::not_found(Cause::NoReceiver, message).hint("quorid delivery list")
+            );
+        }
+        Ok(receivers)
+    }
+}
+
+async fn control(selection: Selection, control: Control, context: &Context) -> CommandResult {
+    for receiver in selection.receivers(context).await? {
+        let (app, protocol) = (selection.app.name(), &receiver.protocol);
+        show::summary(
+            context
+                .client
+                .control_receiver(&app, protocol, control.clone())
+                .await?,
+            context,
+        )?;
+    }
+    Ok(())
+}
+
+async fn approve(args: ApproveArgs, context: &Context) -> CommandResult {
+    let selection = args.app.of(Protocol::Scim);
+    let held = selection.receivers(context).await?[0].held;
+    if held == 0 || held > args.count {
+        let hint = format!("quorid delivery plan {}", selection.app.app);
+        return Err(CommandFailure::usage(format!(
+            "{held} deactivations wait, not {}",
+            args.count
+        ))
+        .hint(hint));
+    }
+    control(selection, Control::Approve(args.count), context).await
+}
+
+async fn test(selection: Selection, context: &Context) -> CommandResult {
+    for Receiver { app, protocol, .. } in selection.receivers(context).await? {
+        if let Err(why) = context
+            .client
+            .test_receiver(&selection.app.name(), &protocol)
+            .await?
+        {
+            return Err(CommandFailure::check_failed(
+                Cause::NotDelivered,
+                format!("{app} ({protocol}): {why}"),
+            ));
+        }
+        let text = format!(
+            "{} ({protocol}): the receiver has accepted the test",
+            escape(&app)
+        );
+        context.show(
+            &serde_json::json!({"app": app, "protocol": protocol, "accepted": true}),
+            text,
+        )?;
+    }
+    Ok(())
+}
+
+async fn remove(selection: Selection, context: &Context) -> CommandResult {
+    let (receivers, names) = (
+        selection.receivers(context).await?,
+        Names::read(&context.client, Read::Stale).await?,
+    );
+    let mut change = UpdateAccount::of(selection.app.name());
+    for protocol in receivers
+        .iter()
+        .filter_map(|it| Protocol::parse(&it.protocol))
+    {
+        change
+            .edits
+            .push(AttributeEdit::clear(names.of(protocol.address())));
+    }
+    let app = context.client.update_account(change).await?.login_name;
+    context.report(
+        "removed",
+        &app,
+        format!("the deliveries to {} have ended", escape(&app)),
+    )
+}

@@ -1,0 +1,227 @@
+//! `quorid export`: writes all accounts to a file that can be imported again.
+
+mod entries;
+mod groups;
+
+use std::{
+    path::{Path, PathBuf},
+    pin::pin,
+};
+
+use clap::{Args, ValueEnum};
+use futures_util::StreamExt as _;
+use indicatif::ProgressBar;
+use quorid_api::Attribute;
+use quorid_formats::{AccountFileFormat, is_read_only_attribute, with_text_mark};
+
+use crate::{
+    commands::{apply, schema},
+    shared::{
+        consistency::ConsistencyOptions,
+        context::Context,
+        destination::{CliOutputDestination, csv_line, json_line},
+        errors::CommandFailure,
+        record::AccountCliOutput,
+    },
+};
+use entries::LdifExporter;
+pub(crate) use groups::with_members;
+
+pub(crate) const EXAMPLES: &str = "\
+Examples:
+  quorid export > accounts.csv
+  quorid export --out accounts.jsonl         the file appears when it is complete
+  quorid export --for-spreadsheet            no value is run as a formula
+  quorid export --consistency stale          any server answers, not only the leader
+  quorid export --out all.ldif --base dc=example,dc=org
+  quorid export --format toml > quorid.toml  the configuration, for `quorid apply`
+
+An LDIF export also contains the groups, and other LDAP servers can load it. Password hashes and second factors are not
+exported: only `quorid backup` saves them.";
+
+/// Format of an exported file.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+enum ExportFormat {
+    /// Comma-separated values by RFC 4180, with a header line
+    Csv,
+    /// One JSON object on each line
+    Jsonl,
+    /// Entries of an LDAP server by RFC 2849: accounts and groups
+    Ldif,
+    /// The configuration for `quorid apply`, without persons
+    Toml,
+}
+
+/// Options of the commands that export accounts or groups to a file.
+#[derive(Args, Debug)]
+pub(crate) struct ExportFileCliOptions {
+    /// Format of the exported file [default: by the extension of --out; on standard output csv, for groups jsonl]
+    #[arg(long, value_enum)]
+    format: Option<ExportFormat>,
+    /// Write the export to this file, which is replaced when the export is complete, or to this device or pipe; `-` for
+    /// standard output
+    #[arg(long, value_name = "FILE")]
+    pub(crate) out: Option<PathBuf>,
+    /// Put an apostrophe before CSV values that a spreadsheet would run as a formula; an import removes it
+    #[arg(long)]
+    for_spreadsheet: bool,
+    #[command(flatten)]
+    pub(crate) read: ConsistencyOptions,
+}
+
+#[derive(Args, Debug)]
+pub(crate) struct ExportAccountsArgs {
+    /// Base DN of an LDIF export: all entries are below this name
+    #[arg(long, value_name = "DN", default_value = "dc=example,dc=org")]
+    base: String,
+    #[command(flatten)]
+    file: ExportFileCliOptions,
+}
+
+impl ExportFileCliOptions {
+    /// Formats the values of an account or group as a line of CSV.
+    pub(crate) fn csv_record(&self, values: &[impl AsRef<str>]) -> Vec<u8> {
+        let cells = values.iter().map(|value| {
+            if self.for_spreadsheet {
+                with_text_mark(value.as_ref())
+            } else {
+                value.as_ref().to_owned()
+            }
+        });
+        csv_line(&cells.collect::<Vec<_>>())
+    }
+
+    /// Format of the exported file: the one of `--format`, or else that of the file's extension, or else `usual`. Fails
+    /// if the extension is that of a spreadsheet, such as `.xlsx`, because exports do not write spreadsheets.
+    pub(crate) fn format(
+        &self,
+        usual: AccountFileFormat,
+    ) -> Result<AccountFileFormat, CommandFailure> {
+        let out = self.out.as_deref();
+        if self.format.is_none()
+            && let Some(out) = out.filter(|it| is_spreadsheet(it))
+        {
+            let why = format!("`{}` would not be a valid spreadsheet", out.display());
+            let csv = out.with_extension("csv");
+            return Err(CommandFailure::usage(why)
+                .hint(format!("--out {}, which spreadsheets open", csv.display())));
+        }
+        Ok(match self.format {
+            Some(ExportFormat::Csv) => AccountFileFormat::Csv,
+            Some(ExportFormat::Jsonl) => AccountFileFormat::Jsonl,
+            Some(ExportFormat::Ldif) => AccountFileFormat::Ldif,
+            Some(ExportFormat::Toml) => {
+                return Err(CommandFailure::usage(
+                    "TOML has the whole configuration, not only groups",
+                )
+                .hint("quorid export --format toml"));
+            }
+            None => out.and_then(AccountFileFormat::of).unwrap_or(usual),
+        })
+    }
+
+    fn is_toml(&self) -> bool {
+        let extension = self.out.as_deref().and_then(Path::extension);
+        self.format
+            .map_or(extension.is_some_and(|it| it == "toml"), |it| {
+                it == ExportFormat::Toml
+            })
+    }
+}
+
+fn is_spreadsheet(file: &Path) -> bool {
+    let extension = file.extension().unwrap_or_default();
+    ["xlsx", "xls", "ods"]
+        .iter()
+        .any(|it| extension.eq_ignore_ascii_case(it))
+}
+
+pub(crate) async fn run(args: ExportAccountsArgs, context: &Context) -> Result<(), CommandFailure> {
+    let ExportAccountsArgs { file: args, base } = args;
+    if args.is_toml() {
+        let text = apply::export(context).await?;
+        let mut to = CliOutputDestination::open(args.out.as_deref(), true).await?;
+        to.add(text.as_bytes())?;
+        return to.finish().map(drop);
+    }
+    let usual = if context.out.is_json() {
+        AccountFileFormat::Jsonl
+    } else {
+        AccountFileFormat::Csv
+    };
+    let format = args.format(usual)?;
+    let read = args.read.read(context)?;
+    let schema = match format {
+        AccountFileFormat::Csv | AccountFileFormat::Ldif => schema::load_schema(context).await?,
+        AccountFileFormat::Jsonl => schema::read_schema(context, read).await?,
+    };
+    if format == AccountFileFormat::Ldif {
+        let entries = LdifExporter::new(context, read, schema, &base)?;
+        let mut to = CliOutputDestination::open(args.out.as_deref(), true).await?;
+        let [accounts, groups] = entries.write(&mut to).await?;
+        if let Some(path) = to.finish()? {
+            let path = path.display();
+            let text = format!("exported {accounts} accounts and {groups} groups to {path}");
+            context.out.note(&text);
+        }
+        return Ok(());
+    }
+    let mut to = CliOutputDestination::open(args.out.as_deref(), true).await?;
+    let mut accounts = pin!(context.client.accounts(read));
+    let progress = ProgressBar::new_spinner();
+    let mut count = 0;
+    if format == AccountFileFormat::Csv {
+        to.add(&csv_line(&AccountCliOutput::columns(schema)))?;
+    }
+    while let Some(account) = accounts.next().await {
+        let mut account = account?;
+        let is_exported = |it: &Attribute| !is_read_only_attribute(schema, &it.name);
+        account.attributes.retain(is_exported);
+        let record = AccountCliOutput::from(account);
+        to.add(&match format {
+            AccountFileFormat::Csv => args.csv_record(&record.values(schema)),
+            AccountFileFormat::Jsonl | AccountFileFormat::Ldif => json_line(&record)?,
+        })?;
+        count += 1;
+        if count % 1_000 == 0 {
+            progress.set_message(format!("{count} accounts"));
+            progress.tick();
+        }
+    }
+    let written = to.finish()?;
+    progress.finish_and_clear();
+    if let Some(path) = written {
+        context
+            .out
+            .note(&format!("exported {count} accounts to {}", path.display()));
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used, reason = "a test that cannot go on fails")]
+mod tests {
+    use super::*;
+    use crate::shared::record::tests::account;
+
+    #[test]
+    fn csv_keeps_every_value_exactly() {
+        let record = AccountCliOutput::from(account("=ana", "A \"B\", C"));
+        let line = String::from_utf8(csv_line(
+            &record.values(quorid_directory::Schema::builtin()),
+        ))
+        .unwrap();
+        assert!(
+            line.starts_with("=ana,\"A \"\"B\"\", C\",") && line.contains(",,0199,2026-"),
+            "{line}"
+        );
+        assert!(line.contains(",true,7,"), "{line}");
+    }
+
+    #[test]
+    fn json_is_one_line() {
+        let line = json_line(&AccountCliOutput::from(account("ana", "A\nB"))).unwrap();
+        assert_eq!(line.iter().filter(|byte| **byte == b'\n').count(), 1);
+        assert!(line.ends_with(b"}\n"));
+    }
+}

@@ -1,0 +1,302 @@
+//! Writes accounts and groups as LDIF entries that other LDAP servers can load.
+
+use std::{
+    collections::{HashMap, HashSet},
+    pin::pin,
+};
+
+use futures_util::StreamExt as _;
+use quorid_api::{Account, AccountName, Error, Read, Reason};
+use quorid_directory::{ObjectKind, POSIX_NUMBER, Schema, SchemaAttribute};
+use quorid_formats::{
+    groups::ParsedGroup,
+    ldap::{LdapValueFormat, dn::Dn},
+    ldif::LdifWriter,
+};
+use quorid_ldap::LdapTreeLayout;
+
+use crate::{
+    commands::export::with_members,
+    shared::{
+        context::Context, destination::CliOutputDestination, errors::CommandFailure,
+        record::SERVICE,
+    },
+};
+
+/// LDAP attribute that OpenLDAP knows only with an additional schema.
+const NEEDS_SCHEMA: &str = "sshPublicKey";
+/// LDAP attributes for which other LDAP servers accept only ASCII values.
+const ASCII: [&str; 3] = ["mail", "homeDirectory", "loginShell"];
+/// LDAP attributes of the object class `posixAccount`. An account without a number for POSIX systems has the class
+/// `extensibleObject` instead, which allows them.
+const OF_POSIX: [&str; 3] = ["homeDirectory", "loginShell", "gecos"];
+
+/// Writes accounts and groups as LDIF entries below a base DN.
+pub(super) struct LdifExporter<'a> {
+    context: &'a Context,
+    read: Read,
+    schema: &'static Schema,
+    tree: LdapTreeLayout,
+    text: LdifWriter,
+    /// DN of each account that another LDAP entry refers to, by account id. None if the account does not exist.
+    referenced: HashMap<String, Option<String>>,
+    /// Login names of all service accounts, which are needed for the DNs of group members. A directory has few service
+    /// accounts.
+    services: HashSet<String>,
+}
+
+/// Name and value of an LDAP attribute.
+type AttributeLine = (String, String);
+
+impl<'a> LdifExporter<'a> {
+    pub(super) fn new(
+        context: &'a Context,
+        read: Read,
+        schema: &'static Schema,
+        base: &str,
+    ) -> Result<Self, CommandFailure> {
+        let tree = LdapTreeLayout::below(base).map_err(|why| {
+            let why = format!("`{base}` is not a distinguished name: {why}");
+            CommandFailure::usage(why).hint("--base dc=example,dc=org")
+        })?;
+        let mut entries = Self {
+            context,
+            read,
+            schema,
+            tree,
+            text: LdifWriter::file(),
+            referenced: HashMap::new(),
+            services: HashSet::new(),
+        };
+        entries.units(base)?;
+        Ok(entries)
+    }
+
+    /// Writes all accounts and groups as LDIF. Returns the number of accounts and the number of groups.
+    pub(super) async fn write(
+        mut self,
+        to: &mut CliOutputDestination,
+    ) -> Result<[u64; 2], CommandFailure> {
+        let mut counts = [0, 0];
+        let mut accounts = pin!(self.context.client.accounts(self.read));
+        while let Some(account) = accounts.next().await {
+            self.account(&account?).await?;
+            to.add(&self.text.take())?;
+            counts[0] += 1;
+        }
+        let mut groups = pin!(self.context.client.groups(self.read));
+        while let Some(group) = groups.next().await {
+            if let Some(group) = with_members(group?, self.read, self.context).await? {
+                self.group(&group).await?;
+                to.add(&self.text.take())?;
+                counts[1] += 1;
+            }
+        }
+        to.add(&self.text.take())?;
+        Ok(counts)
+    }
+
+    /// Writes the LDIF entries of the base DN and of the organizational units, which LDAP servers need before the
+    /// entries below them.
+    fn units(&mut self, base: &str) -> Result<(), CommandFailure> {
+        let dn = Dn::parse(base).ok();
+        let own = dn.as_ref().and_then(|dn| dn.parts().first());
+        let class = own.and_then(|own| match own.attribute.as_str() {
+            "dc" => Some("domain"),
+            "o" => Some("organization"),
+            "ou" => Some("organizationalUnit"),
+            _ => None,
+        });
+        let (Some(class), Some(own)) = (class, own) else {
+            let why = format!("`{base}` does not begin with dc=, o= or ou=");
+            return Err(CommandFailure::usage(why).hint("--base dc=example,dc=org"));
+        };
+        self.entry(&self.tree.to_string(), &[class]);
+        self.text.attribute(&own.attribute, &own.value);
+        self.text.end();
+        for unit in ["people", "services", "groups"] {
+            self.entry(&format!("ou={unit},{}", self.tree), &["organizationalUnit"]);
+            self.text.attribute("ou", unit);
+            self.text.end();
+        }
+        Ok(())
+    }
+
+    fn entry(&mut self, dn: &str, classes: &[&str]) {
+        self.text.entry(dn);
+        for class in classes {
+            self.text.attribute("objectClass", class);
+        }
+    }
+
+    async fn account(&mut self, account: &Account) -> Result<(), CommandFailure> {
+        let is_service = account.kind == SERVICE;
+        let kind = if is_service {
+            ObjectKind::Service
+        } else {
+            ObjectKind::Person
+        };
+        if is_service {
+            self.services.insert(account.login_name.clone());
+        }
+        let attributes = account.attributes.iter();
+        let attributes = attributes.map(|it| (it.name.as_str(), it.values.as_slice()));
+        let (said, own) = self.ldap_attributes(kind, attributes).await?;
+        let has = |name: &str| said.iter().any(|(there, _)| there == name);
+        let is_posix = has("uidNumber");
+        let is_extended = is_service && (has("mail") || has("manager"))
+            || !is_posix && OF_POSIX.into_iter().any(has);
+        let mut classes = if is_service {
+            vec!["account"]
+        } else {
+            vec!["inetOrgPerson"]
+        };
+        classes.extend(is_posix.then_some("posixAccount"));
+        classes.extend(is_extended.then_some("extensibleObject"));
+        let login_name = &account.login_name;
+        let mut filled_in = Vec::new();
+        if !is_service && !has("sn") {
+            let last = account.real_name.split_whitespace().last();
+            filled_in.push(("sn", last.unwrap_or(login_name).to_owned()));
+        }
+        if is_service && is_posix {
+            filled_in.push(("cn", login_name.clone()));
+        }
+        if is_posix && !has("homeDirectory") {
+            filled_in.push(("homeDirectory", format!("/home/{login_name}")));
+        }
+        self.entry(&self.tree.entry(kind, login_name), &classes);
+        self.text.attribute("uid", login_name);
+        if !is_service {
+            self.text.attribute("cn", &account.real_name);
+        }
+        self.end(&said, &own, &filled_in);
+        Ok(())
+    }
+
+    async fn group(&mut self, group: &ParsedGroup) -> Result<(), CommandFailure> {
+        let attributes = group.attributes.iter();
+        let attributes = attributes.map(|(name, values)| (name.as_str(), values.as_slice()));
+        let (mut said, own) = self.ldap_attributes(ObjectKind::Group, attributes).await?;
+        let is_posix = said.iter().any(|(name, _)| name == "gidNumber");
+        let is_service = |name: &String| self.services.contains(name);
+        let accounts = group.members.iter().map(|name| {
+            if is_service(name) {
+                self.tree.entry(ObjectKind::Service, name)
+            } else {
+                self.tree.entry(ObjectKind::Person, name)
+            }
+        });
+        let groups = group.member_groups.iter();
+        let groups = groups.map(|name| self.tree.entry(ObjectKind::Group, name));
+        let members = accounts.chain(groups).map(|dn| ("member".to_owned(), dn));
+        let members: Vec<AttributeLine> = members.collect();
+        let has_members = !members.is_empty();
+        said.extend(members);
+        let mut filled_in = Vec::new();
+        // OpenLDAP does not accept the object classes `posixGroup` and `groupOfNames` in one entry.
+        let classes = match (is_posix, has_members) {
+            (true, true) => &["posixGroup", "extensibleObject"][..],
+            (true, false) => &["posixGroup"],
+            (false, _) => &["groupOfNames"],
+        };
+        if is_posix {
+            let names = group.members.iter().filter(|name| name.is_ascii());
+            said.extend(names.map(|name| ("memberUid".to_owned(), name.clone())));
+        } else if !has_members {
+            filled_in.push(("member", String::new()));
+        }
+        self.entry(
+            &self.tree.entry(ObjectKind::Group, &group.group_name),
+            classes,
+        );
+        self.text.attribute("cn", &group.group_name);
+        self.end(&said, &own, &filled_in);
+        Ok(())
+    }
+
+    fn end(&mut self, said: &[AttributeLine], own: &[AttributeLine], filled_in: &[(&str, String)]) {
+        for (name, value) in said {
+            self.text.attribute(name, value);
+        }
+        for (name, value) in filled_in {
+            self.text.filled_in(name, value);
+        }
+        for (name, value) in own {
+            self.text.own(name, value);
+        }
+        self.text.end();
+    }
+
+    /// Converts attributes of an account or group to LDAP attributes. Returns the ones that other LDAP servers know,
+    /// then the ones that they may not know.
+    async fn ldap_attributes<'v>(
+        &mut self,
+        kind: ObjectKind,
+        attributes: impl Iterator<Item = (&'v str, &'v [String])>,
+    ) -> Result<(Vec<AttributeLine>, Vec<AttributeLine>), CommandFailure> {
+        let (mut said, mut own) = (Vec::new(), Vec::new());
+        for (name, values) in attributes {
+            // An attribute that only newer servers know has no syntax in this program's schema, so the LDIF export
+            // leaves it out.
+            let Ok(row) = self.schema.by_name(name) else {
+                continue;
+            };
+            if row.is_read_only() {
+                continue;
+            }
+            let mut names: Vec<_> = row.ldap_names().collect();
+            match (row.number, kind) {
+                (POSIX_NUMBER, ObjectKind::Person | ObjectKind::Service) => {}
+                _ => names.truncate(1),
+            }
+            for value in values {
+                let Some(value) = self.value(row, value).await? else {
+                    continue;
+                };
+                for name in &names {
+                    let is_known = !row.ldap.is_empty() && name != NEEDS_SCHEMA;
+                    let is_taken = value.is_ascii() || !ASCII.contains(&name.as_ref());
+                    let said = if is_known && is_taken {
+                        &mut said
+                    } else {
+                        &mut own
+                    };
+                    said.push((name.to_string(), value.clone()));
+                }
+            }
+        }
+        Ok((said, own))
+    }
+
+    /// Converts an attribute value to its form in LDAP. None if the value refers to an account that no longer exists.
+    async fn value(
+        &mut self,
+        row: &SchemaAttribute,
+        value: &str,
+    ) -> Result<Option<String>, CommandFailure> {
+        Ok(match LdapValueFormat::of(row.syntax) {
+            LdapValueFormat::Flag => Some(value.to_uppercase()),
+            LdapValueFormat::Time => Some(value.replace(['-', ':', 'T'], "")),
+            LdapValueFormat::Account => self.referenced(value).await?,
+            LdapValueFormat::Alike => Some(value.to_owned()),
+        })
+    }
+
+    async fn referenced(&mut self, id: &str) -> Result<Option<String>, CommandFailure> {
+        if let Some(known) = self.referenced.get(id) {
+            return Ok(known.clone());
+        }
+        let name = AccountName::meant_by(id);
+        let dn = match self.context.client.get_account(&name, self.read).await {
+            Ok(account) if account.kind == SERVICE => {
+                Some(self.tree.entry(ObjectKind::Service, &account.login_name))
+            }
+            Ok(account) => Some(self.tree.entry(ObjectKind::Person, &account.login_name)),
+            Err(Error::Rejected(why)) if why.reason == Reason::AccountNotFound => None,
+            Err(error) => return Err(error.into()),
+        };
+        self.referenced.insert(id.to_owned(), dn.clone());
+        Ok(dn)
+    }
+}

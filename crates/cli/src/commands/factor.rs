@@ -1,0 +1,204 @@
+//! `quorid factor`: lists and resets the second factors of persons, and sets requirements for their logins.
+
+mod affected_persons;
+mod require;
+
+use std::process::ExitCode;
+
+use clap::{Args, Subcommand};
+use quorid_api::{AccountName, ListFactorsResponse};
+use quorid_lab::table::TextTable;
+use serde_json::{Value, json};
+
+use crate::shared::{
+    consistency::ConsistencyOptions,
+    context::Context,
+    errors::CommandResult,
+    options::ConnectionOptions,
+    record::{Fields, if_empty, time, yes_or_no},
+    run::{ClientArgs, client},
+    terminal::escape,
+};
+pub(crate) use affected_persons::{LoginRequirementScope, LoginRequirementWarnings};
+use require::{RequireLoginArgs, RequirementOptions};
+
+const LIST_EXAMPLES: &str = "\
+Examples:
+  quorid factor list ana
+  quorid factor list ana --output json | jq .recovery_codes_left
+  quorid get users --where 'not second_factors=*'    persons without a second factor";
+
+const RESET_EXAMPLES: &str = "\
+Examples:
+  quorid factor reset ana --dry-run
+  quorid factor reset ana
+
+First verify that the request comes from the account's owner: after a reset, the password alone is enough to log in.
+The owner's sessions end, and the owner gets a mail. The help desk can reset accounts without a role; operators can
+reset all accounts. A person without a password then needs a link: quorid password-link ana";
+
+const REQUIRE_EXAMPLES: &str = "\
+Examples:
+  quorid factor require --group staff --dry-run      lists the affected persons
+  quorid factor require --group staff                asks first, if somebody is affected
+  quorid factor require --roles --yes
+  quorid factor require --everybody
+  quorid factor require --app vault --fresh-login
+
+Persons without a second factor must add one at their next login in a browser. Except with --app, LDAP, SCIM and
+the API refuse the passwords of the affected persons, who need tokens there. Needs an operator, and single sign-on.";
+
+const WAIVE_EXAMPLES: &str = "\
+Examples:
+  quorid factor waive --group staff
+  quorid factor waive --app vault --fresh-login
+
+Requirements of other groups, apps and roles stay. People keep their second factors, and are still asked for them.";
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum FactorCliCommand {
+    /// Lists the second factors and remembered devices of a person
+    #[command(after_help = LIST_EXAMPLES)]
+    List(ClientArgs<ListFactorsArgs>),
+    /// Removes all second factors of a person who has lost them
+    #[command(after_help = RESET_EXAMPLES)]
+    Reset(ClientArgs<ResetFactorsArgs>),
+    /// Requires a second factor or a fresh login for a group, an app or all roles
+    #[command(after_help = REQUIRE_EXAMPLES)]
+    Require(ClientArgs<RequireLoginArgs>),
+    /// Ends a requirement for a second factor or a fresh login
+    #[command(after_help = WAIVE_EXAMPLES)]
+    Waive(ClientArgs<RequirementOptions>),
+}
+
+#[derive(Args, Debug)]
+pub(crate) struct ListFactorsArgs {
+    /// Login name or UUID of the person whose second factors are listed
+    account: String,
+    #[command(flatten)]
+    read: ConsistencyOptions,
+}
+
+#[derive(Args, Debug)]
+pub(crate) struct ResetFactorsArgs {
+    /// Login name or UUID of the person whose second factors are removed
+    account: String,
+    /// Change nothing, and print what would be done
+    #[arg(long)]
+    dry_run: bool,
+}
+
+impl FactorCliCommand {
+    pub(crate) fn run(self, outer: ConnectionOptions) -> ExitCode {
+        match self {
+            Self::List(c) => client(outer, c, list),
+            Self::Reset(c) => client(outer, c, reset),
+            Self::Require(c) => client(outer, c, require::require),
+            Self::Waive(c) => client(outer, c, require::waive),
+        }
+    }
+}
+
+async fn list(args: ListFactorsArgs, context: &Context) -> CommandResult {
+    let read = args.read.read(context)?;
+    let account = AccountName::meant_by(&args.account);
+    let listed = context.client.list_factors(&account, read).await?;
+    let json = factors_json(&listed, context.client.session_revision());
+    context.out.result(&json, factors_text(&listed))
+}
+
+fn factors_json(listed: &ListFactorsResponse, revision: u64) -> Value {
+    let factors = listed.factors.iter().map(|factor| {
+        json!({
+            "id": factor.id,
+            "kind": factor.kind,
+            "label": factor.label,
+            "create_time": time(factor.create_time),
+            "last_use_time": time(factor.last_use_time),
+        })
+    });
+    let devices = listed.devices.iter().map(|device| {
+        json!({
+            "id": device.id,
+            "label": device.label,
+            "create_time": time(device.create_time),
+            "last_use_time": time(device.last_use_time),
+        })
+    });
+    json!({
+        "login_name": listed.login_name,
+        "factors": factors.collect::<Vec<_>>(),
+        "recovery_codes_left": listed.recovery_codes_left,
+        "codes_unlock_time": time(listed.codes_unlock_time),
+        "devices": devices.collect::<Vec<_>>(),
+        "required": listed.required,
+        "revision": revision,
+    })
+}
+
+fn factors_text(listed: &ListFactorsResponse) -> String {
+    let factor_count = match listed.factors.len() {
+        0 => "none".to_owned(),
+        number => number.to_string(),
+    };
+    let codes_left = format!("{} left", listed.recovery_codes_left);
+    let mut rows = Fields::default();
+    rows.push("login name", &listed.login_name);
+    rows.push("second factors", &factor_count);
+    rows.push("required", yes_or_no(listed.required));
+    rows.push("recovery codes", &codes_left);
+    rows.push("codes locked until", &time(listed.codes_unlock_time));
+    if listed.factors.is_empty() && listed.devices.is_empty() {
+        return rows.to_text();
+    }
+    let mut table = TextTable::new(&["kind", "name", "created", "last used"]);
+    let mut row = |kind: &str, label: &str, created, used| {
+        table.row([kind, label, &time(created), if_empty(&time(used), "never")]);
+    };
+    for it in &listed.factors {
+        row(&it.kind, &it.label, it.create_time, it.last_use_time);
+    }
+    for it in &listed.devices {
+        row(
+            "remembered device",
+            &it.label,
+            it.create_time,
+            it.last_use_time,
+        );
+    }
+    format!("{}\n\n{table}", rows.to_text())
+}
+
+async fn reset(args: ResetFactorsArgs, context: &Context) -> CommandResult {
+    let (client, account) = (
+        context.client(args.dry_run),
+        AccountName::meant_by(&args.account),
+    );
+    let reset = client.reset_factors(&account, None).await?;
+    if !reset.mail_error.is_empty() {
+        let (name, why) = (&reset.login_name, &reset.mail_error);
+        let warning = format!("no mail was sent: {why}; tell {name} about the reset yourself");
+        context.out.warn(&warning);
+    }
+    if context.out.is_json() {
+        return context.out.json(&json!({
+            "login_name": reset.login_name,
+            "had_factors": reset.had_factors,
+            "mail_address": reset.mail_address,
+            "mail_sent": reset.mail_sent,
+            "mail_error": reset.mail_error,
+            "dry_run": args.dry_run,
+            "revision": context.client.session_revision(),
+        }));
+    }
+    let (name, address) = (escape(&reset.login_name), escape(&reset.mail_address));
+    context.out.line(if !reset.had_factors {
+        format!("{name} has no second factor")
+    } else if args.dry_run {
+        format!("would reset the second factors of {name}")
+    } else if reset.mail_sent {
+        format!("reset the second factors of {name}, and sent a mail to {address}")
+    } else {
+        format!("reset the second factors of {name}")
+    })
+}

@@ -1,0 +1,274 @@
+//! `quorid factor require` and `quorid factor waive`: set and end requirements for the logins of persons.
+
+use clap::{ArgGroup, Args};
+use futures_util::stream;
+use quorid_api::{
+    AccountName, AttributeEdit, Client, Error, GroupName, MemberChanges, Read, SettingChange,
+    UpdateAccount, UpdateGroup,
+};
+use quorid_directory::{DirectorySetting, LoginRequirement, REDIRECT_URI};
+use quorid_lab::table::TextTable;
+use serde_json::{Value, json};
+
+use super::affected_persons::{Impact, LoginRequirementScope, WITHOUT_SSO};
+use crate::{
+    commands::token,
+    shared::{
+        builtin::Names,
+        context::Context,
+        errors::{CommandFailure, CommandResult},
+        password::can_ask,
+        record::yes_or_no,
+        terminal::{ask_interruptibly, escape, require_confirmation},
+    },
+};
+
+/// Options that select a requirement for logins, and the group, the app or the roles that it is for.
+#[derive(Args, Debug)]
+#[command(group(ArgGroup::new("holder").required(true).args(["group", "app", "roles", "everybody"])))]
+pub(crate) struct RequirementOptions {
+    /// The requirement is for the members of this group, also those of nested groups
+    #[arg(long, value_name = "GROUP_NAME")]
+    group: Option<String>,
+    /// The requirement is for logins to this app
+    #[arg(long, value_name = "NAME")]
+    app: Option<String>,
+    /// The requirement is for all persons with a role
+    #[arg(long)]
+    roles: bool,
+    /// The requirement is for all persons, also future ones
+    #[arg(long, conflicts_with = "fresh_login")]
+    everybody: bool,
+    /// The requirement is a fresh login before an app opens, instead of a second factor
+    #[arg(long)]
+    fresh_login: bool,
+    /// Change nothing, and print what would be done
+    #[arg(long)]
+    dry_run: bool,
+}
+
+#[derive(Args, Debug)]
+pub(crate) struct RequireLoginArgs {
+    #[command(flatten)]
+    requirement: RequirementOptions,
+    /// Do not ask for a confirmation, even if somebody is affected
+    #[arg(long)]
+    yes: bool,
+}
+
+pub(super) async fn require(args: RequireLoginArgs, context: &Context) -> CommandResult {
+    let (client, dry_run) = (&context.client, args.requirement.dry_run);
+    if client.sso().await?.issuer.is_empty() {
+        return Err(
+            CommandFailure::usage(WITHOUT_SSO).hint("quorid sso init https://id.example.org")
+        );
+    }
+    let stored = StoredLoginRequirement::read(&args.requirement, client).await?;
+    let affected = Impact::read(client, stored.requirement, &stored.scope()).await?;
+    if !context.out.is_json() && !affected.persons.is_empty() {
+        context.out.line(persons_table(&affected))?;
+    }
+    if !context.out.is_json() && !affected.tokens.is_empty() {
+        context.out.line("\nolder tokens:")?;
+        let tokens = stream::iter(affected.tokens.iter().cloned().map(Ok::<_, Error>));
+        context.out.table(tokens, token::COLUMNS).await?;
+    }
+    for warning in affected.warnings() {
+        context.out.warn(&warning);
+    }
+    if !stored.is_set {
+        if !(dry_run || args.yes || affected.persons.is_empty()) {
+            let question = format!("Require {}?", stored.description());
+            let refusal =
+                "nothing was changed: the requirement affects people, so it needs a confirmation";
+            require_confirmation(can_ask() && ask_interruptibly(question).await?, refusal)?;
+        }
+        stored.change(true, &context.client(dry_run)).await?;
+    }
+    let mut json = stored.json(true, dry_run, client);
+    json["persons"] = json!(affected.persons);
+    json["tokens"] = json!(affected.tokens);
+    json["tokens_needed"] = affected.need_tokens().into();
+    let done = match (stored.is_set, dry_run) {
+        (true, _) => "already required:",
+        (false, true) => "would require",
+        (false, false) => "required",
+    };
+    let text = format!("{done} {}", escape(&stored.description()));
+    context.out.result(&json, text)
+}
+
+pub(super) async fn waive(args: RequirementOptions, context: &Context) -> CommandResult {
+    let stored = StoredLoginRequirement::read(&args, &context.client).await?;
+    if stored.is_set {
+        stored.change(false, &context.client(args.dry_run)).await?;
+    }
+    let json = stored.json(false, args.dry_run, &context.client);
+    let done = match (stored.is_set, args.dry_run) {
+        (false, _) => "not required:",
+        (true, true) => "would waive",
+        (true, false) => "waived",
+    };
+    let text = format!("{done} {}", escape(&stored.description()));
+    context.out.result(&json, text)
+}
+
+fn persons_table(affected: &Impact) -> String {
+    let mut table = TextTable::new(&["affected person", "has a second factor"]);
+    for person in &affected.persons {
+        table.row([&*person.login_name, yes_or_no(person.has_second_factor)]);
+    }
+    table.to_string()
+}
+
+/// Group, app or setting of the directory that stores a requirement for logins.
+enum LoginRequirementHolder {
+    /// The group with this name stores the requirement in an attribute.
+    Group(String),
+    /// The app with this login name stores the requirement in an attribute.
+    App(String),
+    /// This setting of the directory stores the requirement for all persons with a role.
+    Roles(DirectorySetting),
+    /// This setting of the directory stores the requirement for all persons.
+    Everybody(DirectorySetting),
+}
+
+/// A requirement for logins as the directory stores it before the command's change.
+struct StoredLoginRequirement {
+    requirement: LoginRequirement,
+    holder: LoginRequirementHolder,
+    is_set: bool,
+    names: Names,
+}
+
+impl StoredLoginRequirement {
+    async fn read(options: &RequirementOptions, client: &Client) -> CommandResult<Self> {
+        let requirement = if options.fresh_login {
+            LoginRequirement::FreshLogin
+        } else {
+            LoginRequirement::SecondFactor
+        };
+        let names = Names::read(client, Read::Linearizable).await?;
+        let (holder, is_set) = if let Some(name) = &options.group {
+            let name = GroupName::meant_by(name);
+            let group = client.get_group(&name, Read::Linearizable).await?;
+            let is_set = names.values(&group.attributes, requirement.attribute()) == ["true"];
+            (LoginRequirementHolder::Group(group.group_name), is_set)
+        } else if let Some(name) = &options.app {
+            let app = AccountName::meant_by(name);
+            let app = client.get_account(&app, Read::Linearizable).await?;
+            if names.values(&app.attributes, REDIRECT_URI).is_empty() {
+                let why = format!("`{name}` is not an app, because it has no redirect URI");
+                return Err(CommandFailure::usage(why).hint("quorid app list"));
+            }
+            let is_set = names.values(&app.attributes, requirement.attribute()) == ["true"];
+            (LoginRequirementHolder::App(app.login_name), is_set)
+        } else {
+            let (setting, holder) = match requirement.setting_for_everybody() {
+                Some(setting) if options.everybody => {
+                    (setting, LoginRequirementHolder::Everybody(setting))
+                }
+                Some(_) | None => {
+                    let setting = requirement.setting_for_roles();
+                    (setting, LoginRequirementHolder::Roles(setting))
+                }
+            };
+            let (name, settings) = (setting.as_str(), client.settings().await?);
+            let is_set = settings.iter().any(|it| it.name == name && it.value != 0);
+            (holder, is_set)
+        };
+        Ok(Self {
+            requirement,
+            holder,
+            is_set,
+            names,
+        })
+    }
+
+    fn scope(&self) -> LoginRequirementScope {
+        match &self.holder {
+            LoginRequirementHolder::Group(name) => {
+                let name = GroupName::Name(name.clone());
+                LoginRequirementScope::Group(Some(name), MemberChanges::default())
+            }
+            LoginRequirementHolder::App(name) => {
+                LoginRequirementScope::App(AccountName::Login(name.clone()))
+            }
+            LoginRequirementHolder::Roles(_) => LoginRequirementScope::Roles,
+            LoginRequirementHolder::Everybody(_) => LoginRequirementScope::Everybody,
+        }
+    }
+
+    /// Sets or ends the requirement in the directory.
+    async fn change(&self, is_required: bool, client: &Client) -> Result<(), Error> {
+        let attribute = self.names.of(self.requirement.attribute());
+        let edits = vec![if is_required {
+            AttributeEdit::replace(attribute, ["true".to_owned()])
+        } else {
+            AttributeEdit::clear(attribute)
+        }];
+        match &self.holder {
+            LoginRequirementHolder::Group(name) => {
+                let change = UpdateGroup {
+                    group: GroupName::Name(name.clone()),
+                    etag: None,
+                    edits,
+                    request_id: None,
+                };
+                client.update_group(change).await.map(drop)
+            }
+            LoginRequirementHolder::App(name) => {
+                let unchanged = UpdateAccount::of(AccountName::Login(name.clone()));
+                let change = UpdateAccount { edits, ..unchanged };
+                client.update_account(change).await.map(drop)
+            }
+            LoginRequirementHolder::Roles(setting) | LoginRequirementHolder::Everybody(setting) => {
+                // Servers cannot validate a change of settings.
+                if client.is_dry_run() {
+                    return Ok(());
+                }
+                let change = SettingChange {
+                    name: setting.as_str().to_owned(),
+                    value: is_required.then_some(1),
+                };
+                client.change_settings(vec![change], None).await.map(drop)
+            }
+        }
+    }
+
+    /// Describes the requirement, as in "a second factor for the group staff".
+    fn description(&self) -> String {
+        let what = match self.requirement {
+            LoginRequirement::SecondFactor => "a second factor",
+            LoginRequirement::FreshLogin => "a fresh login",
+        };
+        match &self.holder {
+            LoginRequirementHolder::Group(name) => format!("{what} for the group {name}"),
+            LoginRequirementHolder::App(name) => format!("{what} for the app {name}"),
+            LoginRequirementHolder::Roles(_) => format!("{what} for all persons with a role"),
+            LoginRequirementHolder::Everybody(_) => format!("{what} for all persons"),
+        }
+    }
+
+    /// JSON output of a command that has set or ended the requirement.
+    fn json(&self, is_required: bool, dry_run: bool, client: &Client) -> Value {
+        let (kind, name) = match &self.holder {
+            LoginRequirementHolder::Group(name) => ("group", name.as_str()),
+            LoginRequirementHolder::App(name) => ("app", name.as_str()),
+            LoginRequirementHolder::Roles(_) => ("roles", ""),
+            LoginRequirementHolder::Everybody(_) => ("everybody", ""),
+        };
+        json!({
+            "requirement": match self.requirement {
+                LoginRequirement::SecondFactor => "second_factor",
+                LoginRequirement::FreshLogin => "fresh_login",
+            },
+            "of": kind,
+            "name": name,
+            "required": is_required,
+            "changed": is_required != self.is_set,
+            "dry_run": dry_run,
+            "revision": client.session_revision(),
+        })
+    }
+}

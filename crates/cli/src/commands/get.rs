@@ -1,0 +1,127 @@
+//! `quorid get`: lists accounts, groups, deleted objects or reserved login names.
+
+use std::{collections::BTreeMap, pin::pin};
+
+use clap::{Args, ValueEnum};
+use futures_util::{Stream, StreamExt as _, TryStreamExt as _};
+use quorid_api::{Account, AccountKinds, Error, Read};
+
+use crate::{
+    commands::{deleted, group::GroupCliOutput},
+    shared::{
+        consistency::ConsistencyOptions,
+        context::Context,
+        errors::{CommandFailure, CommandResult},
+        record::AccountCliOutput,
+        terminal::escape,
+    },
+};
+
+pub(crate) const EXAMPLES: &str = "\
+Examples:
+  quorid get users                           the login names, one per line
+  quorid get users --where mail=ana@example.org
+  quorid get all --where 'department=Sales and not (title=head* or phone=*)'
+  quorid get uuids | wc -l
+  quorid get all --output json               one JSON object per line
+  quorid get groups                          the names of the groups, one per line
+  quorid get deleted                         what can be restored, and until when
+  quorid get reserved                        reserved login names";
+
+#[derive(Args, Debug)]
+pub(crate) struct ListObjectsArgs {
+    /// Kind of objects to list
+    #[arg(value_enum)]
+    what: ListedObjectKind,
+    /// List only accounts that match this condition, such as mail=ana@example.org
+    #[arg(long = "where", value_name = "CONDITION")]
+    filter: Option<String>,
+    #[command(flatten)]
+    read: ConsistencyOptions,
+}
+
+impl ListObjectsArgs {
+    /// Arguments of `quorid get` that list the login names of the service accounts that match a condition.
+    pub(crate) fn services(filter: Option<String>, read: ConsistencyOptions) -> Self {
+        Self {
+            what: ListedObjectKind::Services,
+            filter,
+            read,
+        }
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+enum ListedObjectKind {
+    /// List the login names of persons
+    Users,
+    /// List the login names of service accounts
+    Services,
+    /// List the UUIDs of all accounts, of persons and of services
+    Uuids,
+    /// List all fields of the accounts, except the password hashes
+    All,
+    /// List the names of the groups; with --output json all fields except the members
+    Groups,
+    /// List accounts and groups that were deleted and can be restored
+    Deleted,
+    /// List reserved login names, which belong to no account
+    Reserved,
+}
+
+pub(crate) async fn run(args: ListObjectsArgs, context: &Context) -> CommandResult {
+    let read = args.read.read(context)?;
+    let filter = args.filter.as_deref().unwrap_or_default();
+    let accounts = |kinds| context.client.accounts_of(kinds, filter, read);
+    let login_names = |kinds| fields(accounts(kinds), context, |it| it.login_name, "login_name");
+    let all = || accounts(AccountKinds::Unspecified);
+    match args.what {
+        ListedObjectKind::Groups | ListedObjectKind::Deleted | ListedObjectKind::Reserved
+            if args.filter.is_some() =>
+        {
+            Err(CommandFailure::usage(
+                "--where selects accounts only; use it with users, services, uuids or all",
+            ))
+        }
+        ListedObjectKind::Groups => groups(read, context).await,
+        ListedObjectKind::Deleted => deleted::list(read, context).await,
+        ListedObjectKind::Reserved => deleted::list_reserved(read, context).await,
+        ListedObjectKind::Users => login_names(AccountKinds::Persons).await,
+        ListedObjectKind::Services => login_names(AccountKinds::Services).await,
+        ListedObjectKind::Uuids => fields(all(), context, |it| it.id, "id").await,
+        ListedObjectKind::All => records(all(), context).await,
+    }
+}
+
+/// Prints one field of each account, such as its login name.
+async fn fields(
+    found: impl Stream<Item = Result<Account, Error>>,
+    context: &Context,
+    field: fn(Account) -> String,
+    name: &str,
+) -> CommandResult {
+    let fields = found.map_ok(|account| BTreeMap::from([(name, field(account))]));
+    let text = |field: &BTreeMap<_, String>| escape(&field[name]).into_owned();
+    context.out.list(fields, text).await
+}
+
+async fn records(
+    found: impl Stream<Item = Result<Account, Error>>,
+    context: &Context,
+) -> CommandResult {
+    let out = context.out;
+    let mut accounts = pin!(found);
+    let mut first = true;
+    while let Some(account) = accounts.next().await {
+        let record = AccountCliOutput::from(account?);
+        out.record(first, &record, || record.to_text())?;
+        first = false;
+    }
+    out.flush()
+}
+
+async fn groups(read: Read, context: &Context) -> CommandResult {
+    let groups = context.client.groups(read).map_ok(GroupCliOutput::from);
+    let name = |group: &GroupCliOutput| escape(&group.group_name).into_owned();
+    context.out.list(groups, name).await
+}

@@ -1,0 +1,496 @@
+//! `quorid group`: creates, changes and shows groups and their members.
+
+mod files;
+
+use std::{collections::BTreeMap, convert::Infallible, process::ExitCode};
+
+use clap::{Args, Subcommand};
+use futures_util::TryStreamExt as _;
+use quorid_api::{
+    AccountName, AddTimedMembers, AttributeEdit, ChangeMembers, DeleteGroup, Error, Group,
+    GroupName, Member, MemberChanges, MemberName, NewGroup, Reason, UpdateGroup,
+    proto::ReferencedAccount,
+};
+use serde::Serialize;
+
+use crate::{
+    commands::{
+        account::delete::deleted,
+        export::ExportFileCliOptions,
+        factor::{LoginRequirementScope, LoginRequirementWarnings},
+        import::{ImportGroupsArgs, import_groups},
+    },
+    shared::{
+        assignment::{AttributeChangeCliOptions, InitialAttributes},
+        consistency::ConsistencyOptions,
+        context::Context,
+        errors::{CommandFailure, CommandResult},
+        options::ConnectionOptions,
+        record::{self, Fields},
+        run::{ClientArgs, client},
+        terminal::escape,
+    },
+};
+
+const CREATE_EXAMPLES: &str = "\
+Examples:
+  quorid group create staff                  prints the new group's UUID
+  quorid group create wheel --posix
+  quorid group create staff --member ana --member group:developers
+  quorid group create \"Head office\" --set description=\"Everybody in Lisbon\"";
+
+const SHOW_EXAMPLES: &str = "\
+Examples:
+  quorid group show staff                    with its direct members
+  quorid group show staff --output json | jq -r '.members[].login_name'";
+
+const MODIFY_EXAMPLES: &str = "\
+Examples:
+  quorid group modify staff --set description=\"All of us\"
+  quorid group modify staff --clear description
+  quorid group modify staff --set description=Sales --add-member ana --remove-member ben";
+
+const RENAME_EXAMPLES: &str = "\
+Examples:
+  quorid group rename staff \"Head office\"";
+
+const DELETE_EXAMPLES: &str = "\
+Examples:
+  quorid group delete staff
+  quorid group delete staff --etag 12f3      only if nobody changed it since";
+
+const MEMBERS_EXAMPLES: &str = "\
+Examples:
+  quorid group add staff ana ben
+  quorid group add admins ana --for 2h --reason 'ticket 4711'
+  quorid group add staff --group developers  all of that group's members, now and later
+  quorid group remove staff ana --group developers";
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum GroupCliCommand {
+    /// Creates a group and prints its UUID
+    #[command(after_help = CREATE_EXAMPLES)]
+    Create(ClientArgs<CreateGroupArgs>),
+    /// Renames a group; its UUID and its members stay
+    #[command(after_help = RENAME_EXAMPLES)]
+    Rename(ClientArgs<RenameGroupArgs>),
+    /// Changes a group's attributes and members atomically
+    #[command(after_help = MODIFY_EXAMPLES)]
+    Modify(ClientArgs<ModifyGroupArgs>),
+    /// Deletes a group, but not its members
+    #[command(after_help = DELETE_EXAMPLES)]
+    Delete(ClientArgs<DeleteGroupArgs>),
+    /// Shows a group and its members
+    #[command(after_help = SHOW_EXAMPLES)]
+    Show(ClientArgs<ShowGroupArgs>),
+    /// Adds members to a group atomically
+    #[command(after_help = MEMBERS_EXAMPLES)]
+    Add(ClientArgs<AddMembersArgs>),
+    /// Removes members from a group atomically
+    #[command(after_help = MEMBERS_EXAMPLES)]
+    Remove(ClientArgs<MembershipArgs>),
+    /// Writes all groups and their members to a CSV or JSON lines file
+    #[command(after_help = files::EXPORT_EXAMPLES)]
+    Export(ClientArgs<ExportFileCliOptions>),
+    /// Creates the groups of a CSV or JSON lines file and adds their members
+    #[command(after_help = files::IMPORT_EXAMPLES)]
+    Import(ClientArgs<ImportGroupsArgs>),
+}
+
+#[derive(Args, Debug)]
+pub(crate) struct CreateGroupArgs {
+    /// Name of the group, unique without regard to case
+    group_name: String,
+    #[command(flatten)]
+    attributes: InitialAttributes,
+    /// Login name of a member, or `group:` and the name of a group; may be given more than once
+    #[arg(long = "member", value_name = "NAME", value_parser = member_name)]
+    members: Vec<MemberName>,
+    /// Change nothing, and print what would be done
+    #[arg(long)]
+    dry_run: bool,
+}
+
+#[derive(Args, Debug)]
+pub(crate) struct RenameGroupArgs {
+    /// Current name of the group
+    old_group_name: String,
+    /// New name of the group
+    new_group_name: String,
+    #[command(flatten)]
+    only: GroupChangeOptions,
+}
+
+#[derive(Args, Debug)]
+pub(crate) struct ModifyGroupArgs {
+    /// The group's name
+    group_name: String,
+    #[command(flatten)]
+    attributes: AttributeChangeCliOptions,
+    /// Add this member: a login name, or `group:` and the name of a group; may be given more than once
+    #[arg(long = "add-member", value_name = "NAME", value_parser = member_name)]
+    add_members: Vec<MemberName>,
+    /// Remove this member: a login name, or `group:` and the name of a group; may be given more than once
+    #[arg(long = "remove-member", value_name = "NAME", value_parser = member_name)]
+    remove_members: Vec<MemberName>,
+    #[command(flatten)]
+    only: GroupChangeOptions,
+}
+
+#[derive(Args, Debug)]
+pub(crate) struct DeleteGroupArgs {
+    /// The group's name
+    group_name: String,
+    #[command(flatten)]
+    only: GroupChangeOptions,
+}
+
+#[derive(Args, Debug)]
+pub(crate) struct ShowGroupArgs {
+    /// The group's name
+    group_name: String,
+    #[command(flatten)]
+    read: ConsistencyOptions,
+}
+
+#[derive(Args, Debug)]
+pub(crate) struct MembershipArgs {
+    /// The group's name or UUID
+    group_name: String,
+    /// Login names or UUIDs of accounts
+    #[arg(value_name = "LOGIN_NAME", required_unless_present = "groups")]
+    accounts: Vec<String>,
+    /// Name or UUID of a nested group to add or remove; may be given more than once
+    #[arg(long = "group", value_name = "GROUP_NAME")]
+    groups: Vec<String>,
+    #[command(flatten)]
+    only: GroupChangeOptions,
+}
+
+#[derive(Args, Debug)]
+#[command(group(clap::ArgGroup::new("term").args(["seconds", "permanent"])))]
+pub(crate) struct AddMembersArgs {
+    #[command(flatten)]
+    members: MembershipArgs,
+    /// End the memberships after this time, such as 2h or 30d; also those that exist
+    #[arg(long = "for", value_name = "DURATION", value_parser = seconds)]
+    seconds: Option<u32>,
+    /// Remove the ends of these memberships. Without --for and --permanent, a member keeps its end
+    #[arg(long)]
+    permanent: bool,
+    /// One line for the history and the audit log
+    #[arg(long, value_name = "TEXT", requires = "term")]
+    reason: Option<String>,
+}
+
+fn seconds(text: &str) -> Result<u32, String> {
+    let seconds = humantime::parse_duration(text)
+        .ok()
+        .and_then(|it| u32::try_from(it.as_secs()).ok());
+    seconds
+        .filter(|it| *it > 0)
+        .ok_or_else(|| format!("`{text}` is not a duration: write it as in 90m, 2h or 30d"))
+}
+
+/// Options of the commands that change an existing group.
+#[derive(Args, Debug)]
+struct GroupChangeOptions {
+    /// Change the group only if it still has this etag, as `group show` shows it
+    #[arg(long)]
+    etag: Option<String>,
+    /// Change nothing, and print what would be done
+    #[arg(long)]
+    dry_run: bool,
+}
+
+impl GroupCliCommand {
+    pub(crate) fn run(self, outer: ConnectionOptions) -> ExitCode {
+        match self {
+            Self::Create(c) => client(outer, c, create),
+            Self::Rename(c) => client(outer, c, rename),
+            Self::Modify(c) => client(outer, c, modify),
+            Self::Delete(c) => client(outer, c, delete),
+            Self::Show(c) => client(outer, c, show),
+            Self::Add(c) => client(outer, c, add),
+            Self::Remove(c) => client(outer, c, async |args, context| {
+                let members = args.members();
+                change(args, Vec::new(), members, context).await
+            }),
+            Self::Export(c) => client(outer, c, files::export),
+            Self::Import(c) => client(outer, c, import_groups),
+        }
+    }
+}
+
+async fn rename(args: RenameGroupArgs, context: &Context) -> CommandResult {
+    let name = AttributeEdit::replace("group_name", [args.new_group_name]);
+    let members = MemberChanges::default();
+    update(args.old_group_name, vec![name], members, args.only, context).await
+}
+
+async fn modify(args: ModifyGroupArgs, context: &Context) -> CommandResult {
+    let edits = args.attributes.edits();
+    let members = MemberChanges {
+        add: args.add_members,
+        remove: args.remove_members,
+    };
+    if edits.is_empty() && members == MemberChanges::default() {
+        return Err(CommandFailure::usage("no change is given")
+            .hint("--set, --clear, --add-member or --remove-member"));
+    }
+    update(args.group_name, edits, members, args.only, context).await
+}
+
+impl MembershipArgs {
+    fn members(&self) -> Vec<MemberName> {
+        let accounts = self.accounts.iter().map(|it| AccountName::meant_by(it));
+        let groups = self.groups.iter().map(|it| GroupName::meant_by(it));
+        let accounts = accounts.map(MemberName::Account);
+        accounts.chain(groups.map(MemberName::Group)).collect()
+    }
+}
+
+/// Parses a group member from the command line: `group:NAME` is a group, any other text an account.
+/// Login names cannot contain a colon.
+fn member_name(text: &str) -> Result<MemberName, Infallible> {
+    Ok(match text.strip_prefix("group:") {
+        Some(group) => MemberName::Group(GroupName::meant_by(group)),
+        None => MemberName::Account(AccountName::meant_by(text)),
+    })
+}
+
+async fn create(args: CreateGroupArgs, context: &Context) -> CommandResult {
+    let new = NewGroup {
+        group_name: args.group_name,
+        assign_posix_number: args.attributes.posix,
+        attributes: args.attributes.values(),
+        request_id: None,
+    };
+    let edits = new.attributes.iter();
+    let edits = edits.map(|it| AttributeEdit::replace(&it.name, it.values.clone()));
+    let members = MemberChanges {
+        add: args.members.clone(),
+        remove: Vec::new(),
+    };
+    let (edits, scope): (Vec<_>, _) =
+        (edits.collect(), LoginRequirementScope::Group(None, members));
+    let warnings = LoginRequirementWarnings::of_edits(context, &edits, scope).await;
+    let client = context.client(args.dry_run);
+    let group = client.create_group_with_members(new, args.members).await?;
+    warnings.print(context.out);
+    if context.out.is_json() || args.dry_run {
+        return shown(group, context);
+    }
+    context.out.line(escape(&group.id))
+}
+
+async fn update(
+    group_name: String,
+    edits: Vec<AttributeEdit>,
+    members: MemberChanges,
+    only: GroupChangeOptions,
+    context: &Context,
+) -> CommandResult {
+    let change = UpdateGroup {
+        group: GroupName::Name(group_name),
+        etag: only.etag,
+        edits,
+        request_id: None,
+    };
+    let scope = LoginRequirementScope::Group(Some(change.group.clone()), members.clone());
+    let warnings = LoginRequirementWarnings::of_edits(context, &change.edits, scope).await;
+    let client = context.client(only.dry_run);
+    let changed = client.update_group_with_members(change, members).await?;
+    warnings.print(context.out);
+    shown(changed, context)
+}
+
+async fn add(args: AddMembersArgs, context: &Context) -> CommandResult {
+    let add = args.members.members();
+    if args.seconds.is_none() && !args.permanent {
+        return change(args.members, add, Vec::new(), context).await;
+    }
+    let change = AddTimedMembers {
+        group: GroupName::meant_by(&args.members.group_name),
+        etag: args.members.only.etag,
+        add,
+        seconds: args.seconds,
+        reason: args.reason.unwrap_or_default(),
+        request_id: None,
+    };
+    shown(
+        context
+            .client(args.members.only.dry_run)
+            .add_timed_members(change)
+            .await?,
+        context,
+    )
+}
+
+async fn change(
+    args: MembershipArgs,
+    add: Vec<MemberName>,
+    remove: Vec<MemberName>,
+    context: &Context,
+) -> CommandResult {
+    let change = ChangeMembers {
+        group: GroupName::meant_by(&args.group_name),
+        etag: args.only.etag,
+        add,
+        remove,
+        request_id: None,
+    };
+    let client = context.client(args.only.dry_run);
+    match client.change_members(change).await {
+        Ok(group) => shown(group, context),
+        // This program sends well-formed messages, so the message was too large.
+        Err(Error::Rejected(why)) if why.reason == Reason::InvalidMessage => {
+            Err(CommandFailure::from(why).hint(
+                "fewer names in each command, as with `xargs -n 1000`; `quorid group import` adds any number",
+            ))
+        }
+        Err(error) => Err(error.into()),
+    }
+}
+
+async fn delete(args: DeleteGroupArgs, context: &Context) -> CommandResult {
+    let removal = DeleteGroup {
+        group: GroupName::Name(args.group_name.clone()),
+        etag: args.only.etag,
+        request_id: None,
+    };
+    let client = context.client(args.only.dry_run);
+    client.delete_group(removal).await?;
+    deleted(&args.group_name, args.only.dry_run, context)
+}
+
+/// Shows a group and its members. The members are read after the group, page by page, so they may include changes that
+/// were made meanwhile.
+async fn show(args: ShowGroupArgs, context: &Context) -> CommandResult {
+    let read = args.read.read(context)?;
+    let name = GroupName::Name(args.group_name);
+    let group = context.client.get_group(&name, read).await?;
+    let members: Vec<_> = context.client.members(name, read).try_collect().await?;
+    show_with(group, Some(&members), context)
+}
+
+/// Shows a group after a change, without its members, because there may be many.
+pub(crate) fn shown(group: Group, context: &Context) -> CommandResult {
+    show_with(group, None, context)
+}
+
+fn show_with(group: Group, members: Option<&[Member]>, context: &Context) -> CommandResult {
+    let record = &GroupCliOutput::from(group);
+    let text = record.to_text(members);
+    let members = members.map(|members| members.iter().map(GroupMemberJson::of).collect());
+    context.show(&GroupJson { record, members }, text)
+}
+
+/// The fields of a group, with their names in the API.
+#[derive(Debug, Serialize)]
+pub(crate) struct GroupCliOutput {
+    pub(crate) group_name: String,
+    /// Values of each attribute except the group's name, by the name of the attribute.
+    attributes: BTreeMap<String, Vec<String>>,
+    #[serde(skip)]
+    referenced: Vec<ReferencedAccount>,
+    /// Names of the groups that this group is a member of, if they were requested.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    groups: Vec<String>,
+    /// Accounts that created the group and last changed it.
+    #[serde(skip)]
+    actors: Vec<ReferencedAccount>,
+    id: String,
+    create_time: String,
+    create_address: String,
+    create_actor: String,
+    update_time: String,
+    update_address: String,
+    update_actor: String,
+    etag: String,
+}
+
+/// JSON output for a group: its fields, its members if they were read, and the highest revision that the client has
+/// seen.
+#[derive(Serialize)]
+struct GroupJson<'a> {
+    #[serde(flatten)]
+    record: &'a GroupCliOutput,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    members: Option<Vec<GroupMemberJson<'a>>>,
+}
+
+#[derive(Serialize)]
+struct GroupMemberJson<'a> {
+    #[serde(skip_serializing_if = "str::is_empty")]
+    login_name: &'a str,
+    #[serde(skip_serializing_if = "str::is_empty")]
+    group_name: &'a str,
+    id: &'a str,
+    #[serde(skip_serializing_if = "String::is_empty")]
+    end_time: String,
+}
+
+impl<'a> GroupMemberJson<'a> {
+    fn of(member: &'a Member) -> Self {
+        Self {
+            login_name: &member.login_name,
+            group_name: &member.group_name,
+            id: &member.id,
+            end_time: record::time(member.end_time),
+        }
+    }
+}
+
+impl From<Group> for GroupCliOutput {
+    fn from(group: Group) -> Self {
+        Self {
+            group_name: group.group_name,
+            attributes: record::by_name(group.attributes),
+            referenced: group.referenced,
+            groups: group.groups,
+            id: group.id,
+            create_time: record::time(group.create_time),
+            create_address: group.create_address,
+            create_actor: group.create_actor,
+            update_time: record::time(group.update_time),
+            update_address: group.update_address,
+            update_actor: group.update_actor,
+            actors: group.actors,
+            etag: group.etag,
+        }
+    }
+}
+
+impl GroupCliOutput {
+    /// Describes the group in a block of text, with one line for each of the given members.
+    pub(crate) fn to_text(&self, members: Option<&[Member]>) -> String {
+        let mut rows = Fields::default();
+        rows.push("id", &self.id);
+        rows.push("group name", &self.group_name);
+        rows.attributes(&self.attributes, &self.referenced);
+        rows.all("member of", &self.groups);
+        rows.stamps(
+            [
+                [&self.create_time, &self.create_actor, &self.create_address],
+                [&self.update_time, &self.update_actor, &self.update_address],
+            ],
+            &self.actors,
+        );
+        rows.push("etag", &self.etag);
+        for member in members.into_iter().flatten() {
+            let until = member.end_time.map_or_else(String::new, |_| {
+                format!("until {}", record::time(member.end_time))
+            });
+            if member.group_name.is_empty() {
+                rows.push("member", &record::with_remark(&member.login_name, &until));
+            } else {
+                rows.push(
+                    "member group",
+                    &record::with_remark(&member.group_name, &until),
+                );
+            }
+        }
+        rows.to_text()
+    }
+}

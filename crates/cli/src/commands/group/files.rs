@@ -1,0 +1,85 @@
+//! `quorid group export`: writes all groups with their members to a file. Also the examples of `quorid group import`.
+
+use std::pin::pin;
+
+use futures_util::StreamExt as _;
+use quorid_directory::Schema;
+use quorid_formats::{AccountFileFormat, groups::GroupField};
+
+use crate::{
+    commands::{
+        export::{ExportFileCliOptions, with_members},
+        schema,
+    },
+    shared::{
+        context::Context,
+        destination::{CliOutputDestination, csv_line, json_line},
+        errors::CommandFailure,
+    },
+};
+
+pub(super) const EXPORT_EXAMPLES: &str = "\
+Examples:
+  quorid group export > groups.jsonl
+  quorid group export --out groups.csv       the file appears when it is complete
+
+Accounts are exported by `quorid export`. Import them first: members are named by their login names.";
+
+pub(super) const IMPORT_EXAMPLES: &str = "\
+Examples:
+  quorid group import groups.jsonl
+  quorid group import groups.csv
+  quorid group import groups.csv --update --dry-run
+  quorid group export | quorid group import - --servers other:7400 --ca other/ca.crt
+
+Missing groups are created, and missing members are added. Nothing else changes without --update, so an import can be
+repeated. With --dry-run, the servers validate each line and change nothing.
+
+A CSV file begins with a header: group_name and, optionally, members, member_groups and attributes such as description.
+Write several values on separate lines within one quoted field. A JSON file has one object per line, with group_name,
+members, member_groups and attributes, or an array of such objects.
+
+Exit code 7 if something was rejected; the rest is imported.";
+
+pub(super) async fn export(
+    args: ExportFileCliOptions,
+    context: &Context,
+) -> Result<(), CommandFailure> {
+    let format = args.format(AccountFileFormat::Jsonl)?;
+    let read = args.read.read(context)?;
+    let schema = match format {
+        AccountFileFormat::Csv => schema::load_schema(context).await?,
+        // Each exported line names its attributes, so the custom attributes of the schema are not needed.
+        AccountFileFormat::Jsonl => Schema::builtin(),
+        AccountFileFormat::Ldif => {
+            let why = "groups cannot be exported alone as LDIF: an LDIF file contains accounts too";
+            return Err(CommandFailure::usage(why).hint("quorid export"));
+        }
+    };
+    let fields: Vec<_> = GroupField::all(schema).collect();
+    let mut to = CliOutputDestination::open(args.out.as_deref(), true).await?;
+    if format == AccountFileFormat::Csv {
+        let names: Vec<_> = fields.iter().map(|field| field.name()).collect();
+        to.add(&csv_line(&names))?;
+    }
+    let mut groups = pin!(context.client.groups(read));
+    let mut count = 0;
+    while let Some(group) = groups.next().await {
+        let Some(line) = with_members(group?, read, context).await? else {
+            continue;
+        };
+        to.add(&match format {
+            AccountFileFormat::Csv => {
+                let texts: Vec<_> = fields.iter().map(|field| field.text(&line)).collect();
+                args.csv_record(&texts)
+            }
+            AccountFileFormat::Jsonl | AccountFileFormat::Ldif => json_line(&line)?,
+        })?;
+        count += 1;
+    }
+    if let Some(path) = to.finish()? {
+        let text = format!("exported {count} groups to {}", path.display());
+        context.out.note(&text);
+    }
+    Ok(())
+}

@@ -1,0 +1,434 @@
+//! `quorid import`: creates and updates accounts from a file.
+//!
+//! The file is read during the import, a limited number of requests is sent at the same time, and results are reported
+//! in the order of the lines. An existing account that has the values of its line counts as unchanged, so an
+//! interrupted import can be repeated.
+
+mod absent_persons;
+mod bad_line;
+mod difference;
+mod dry_run;
+#[cfg(any(test, feature = "fuzzing"))]
+pub mod fuzzing;
+mod groups;
+mod importer;
+pub(crate) mod keycloak;
+mod memberships;
+mod pace;
+mod references;
+mod report;
+pub(crate) mod source;
+mod spool;
+
+use std::{
+    collections::HashSet,
+    hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher},
+    io::BufRead,
+    path::PathBuf,
+    pin::pin,
+    sync::Arc,
+};
+
+use clap::Args;
+use futures_util::{Stream, StreamExt as _};
+use quorid_api::AccountName;
+use quorid_directory::{LoginName, Schema};
+pub(crate) use quorid_formats::{AccountFileFormat, FilePosition, lines::AccountImportFileReader};
+use quorid_formats::{
+    columns::{ImportColumnMapping, ImportColumnRules, mapping},
+    lines::{ImportReadError, ParsedImportLine},
+};
+use quorid_lab::interrupted;
+use tokio::sync::{Mutex, mpsc};
+
+use crate::{
+    commands::{
+        invitation::{self, SendOptions},
+        schema,
+    },
+    shared::{
+        context::Context,
+        destination::{CliOutputDestination, check_not_overwritten},
+        errors::{Cause, CommandFailure, IntoCommandFailure as _},
+    },
+};
+use dry_run::DryRunCreatedObjects;
+use groups::GroupImporter;
+pub(crate) use groups::{ImportGroupsArgs, import_groups};
+use importer::{AccountImporter, ImportLineOutcome, ObjectImportEffect};
+use memberships::ImportedMemberships;
+use references::DeferredReferences;
+pub(crate) use report::ENTRIES;
+use report::{ImportProgressReporter, LINES, Noun};
+pub(crate) use spool::EncryptedSpool;
+
+pub(crate) const EXAMPLES: &str = "\
+Examples:
+  quorid import samples/accounts.csv
+  quorid import people.jsonl --rejected rejected.csv
+  quorid import people.csv --ignore floor --ignore room
+  quorid import people.csv --map Konto=login_name --map 'Voller Name=real_name'
+  quorid import google-users.csv --ignore-others
+  quorid import people.csv --map 'Hash=password_hash'
+  quorid import people.csv --update          also changes existing accounts
+  quorid import people.csv --update --dry-run
+  quorid import people.csv --invite          mails an invitation to each person
+  quorid import slapcat.ldif --ignore jpegPhoto
+  quorid import .htpasswd                    also Authelia's users, and JSON of Auth0 and Okta
+  quorid export | quorid import - --servers other:7400 --ca other/ca.crt
+
+A CSV file begins with a header that names the columns: login_name, real_name and, optionally, password and
+attributes such as mail, in any order. Write several values of an attribute on separate lines within one quoted field.
+Commas, semicolons or tabs separate the columns. A JSON file has one object per line, or an array of objects, with
+login_name, real_name, password and attributes. Files are UTF-8 or UTF-16.
+
+Special columns:
+  real_name                 if it is missing, the given and family name, or the login name
+  posix_number              the POSIX user id (UID), or auto for the next free one
+  password_hash             argon2, bcrypt, yescrypt, pbkdf2, {SSHA} and the like
+  totp_seed                 seed of an authenticator app, in base32
+  former_subject            the claim sub at an earlier identity server
+  groups                    names separated by semicolons; missing groups are created
+  active, Enabled, Status   whether the account may log in
+
+Common column names such as E-mail and First Name are recognised. The read-only columns of an export are ignored. So is
+second_factors: only a backup restores second factors. Any other column is an error without --map, --ignore or
+--ignore-others. --map compares column names without regard to case and surrounding spaces. A column whose name
+suggests that it says who must not log in needs --map to active, disabled or expires. If it means something else,
+--ignore skips it with a warning. --ignore-others also skips columns such as subject and managed_by, unless --map names
+them or the file is an export of Quorid.
+
+An LDIF file has the entries of an LDAP server. Its people become accounts, and its groups become groups with their
+members. Other entries are ignored. Attributes use their LDAP names.
+
+With --update, a line changes the account with its id, or else with its login name. Empty fields do not change the
+account, and a password is set only if the account has none.
+
+With --invite, the persons of the file are invited as by `quorid invitation send`, after their groups are set. A repeated
+import mails nobody twice. A dry run invites nobody.
+
+With --dry-run, the servers validate each line and change nothing. The command prints what an import would do, and
+exits with the same code.
+
+An invalid descriptive value, such as a telephone number, is left out, and the account is imported without it. Exit
+code 7 if lines were rejected or values left out; the rest is imported.";
+
+#[derive(Args, Debug)]
+pub(crate) struct ImportAccountsArgs {
+    /// Import file; `-` for standard input
+    file: PathBuf,
+    /// The file's format [default: by the file's extension, or else by its content]
+    #[arg(long, value_enum)]
+    format: Option<AccountFileFormat>,
+    #[command(flatten)]
+    how: AccountImportOptions,
+    /// Change existing accounts to the values of the file
+    #[arg(long)]
+    update: bool,
+    /// Mail an invitation to each person of the file who cannot log in yet
+    #[arg(long)]
+    invite: bool,
+    /// With --invite, end as soon as the invitations are in the queue
+    #[arg(long, requires = "invite")]
+    no_wait: bool,
+}
+
+/// Options of the commands that import accounts, from a file or from an LDAP server.
+#[derive(Args, Debug)]
+pub(crate) struct AccountImportOptions {
+    /// Number of accounts that are created at the same time
+    #[arg(long, value_name = "NUMBER", default_value_t = 64,
+        value_parser = clap::value_parser!(u16).range(1..=4096))]
+    in_flight: u16,
+    /// Read this column, JSON key or LDAP attribute as the field after the `=`; may be given more than once
+    #[arg(long = "map", value_name = "COLUMN=FIELD", value_parser = mapping)]
+    maps: Vec<ImportColumnMapping>,
+    /// Ignore this column, JSON key or LDAP attribute; may be given more than once
+    #[arg(long = "ignore", value_name = "COLUMN")]
+    ignored: Vec<String>,
+    /// Ignore all unknown columns, JSON keys and LDAP attributes, except those that may mark an account as disabled or
+    /// locked
+    #[arg(long)]
+    ignore_others: bool,
+    /// Change nothing, and print what would be done for each line
+    #[arg(long)]
+    dry_run: bool,
+    /// Write rejected lines to this file, as CSV, and not to standard error; `-` for standard output
+    #[arg(long, value_name = "FILE")]
+    rejected: Option<PathBuf>,
+}
+
+/// Description of an import's source, for messages and the progress bar.
+pub(crate) struct SourceInfo {
+    /// Name of the imported file or LDAP server in messages.
+    pub(crate) name: String,
+    /// Size of the imported file in bytes. None if it is unknown.
+    pub(crate) bytes: Option<u64>,
+    /// Name of an imported item in messages: a line of a file, or an entry of an LDAP server.
+    pub(crate) unit: Noun,
+}
+
+impl AccountImportOptions {
+    /// Returns the rules for reading the columns of the import file, from the options `--map` and `--ignore`.
+    pub(crate) fn columns(
+        &self,
+        schema: &'static Schema,
+        update: bool,
+    ) -> Result<ImportColumnRules<'static>, CommandFailure> {
+        let columns =
+            ImportColumnRules::new(schema, self.maps.clone(), self.ignored.clone(), update);
+        let columns =
+            columns.map_err(|why| CommandFailure::usage(why).hint("name each column once"))?;
+        Ok(columns.ignoring_others(self.ignore_others))
+    }
+}
+
+pub(crate) async fn run(args: ImportAccountsArgs, context: &Context) -> Result<(), CommandFailure> {
+    if let Some(rejected) = &args.how.rejected {
+        check_not_overwritten(&args.file, rejected, "--rejected")?;
+    }
+    let source = source::open(&args.file, args.format, AccountFileFormat::Csv)?;
+    if args.invite {
+        invitation::check_possible(context).await?;
+    }
+    let schema = schema::load_schema(context).await?;
+    let columns = args.how.columns(schema, args.update)?;
+    let lines = AccountImportFileReader::open_with_storage(
+        source.input,
+        source.format,
+        columns.clone(),
+        EncryptedSpool::new(),
+    )
+    .or_failure(CommandFailure::usage, &source.name)?;
+    let origin = SourceInfo {
+        name: source.name,
+        bytes: source.bytes,
+        unit: LINES,
+    };
+    let invite = (args.invite && !args.how.dry_run).then_some(SendOptions {
+        waits: !args.no_wait,
+        ..SendOptions::default()
+    });
+    import_lines(lines, origin, args.how, &columns, invite, context).await
+}
+
+/// Imports all accounts of a source, then its groups, and prints the summary. With `invite`, it invites the accounts.
+pub(crate) async fn import_lines(
+    mut lines: AccountImportFileReader<'static, Box<dyn BufRead + Send>>,
+    origin: SourceInfo,
+    how: AccountImportOptions,
+    columns: &ImportColumnRules<'static>,
+    invite: Option<SendOptions>,
+    context: &Context,
+) -> Result<(), CommandFailure> {
+    let (schema, update) = (columns.schema, columns.update);
+    let in_flight = usize::from(how.in_flight);
+    let rejected = match &how.rejected {
+        Some(path) => Some(CliOutputDestination::open(Some(path), true).await?),
+        None => None,
+    };
+    if let Some((line, text)) = lines.others.as_ref().and_then(|it| it.warning) {
+        context.out.warn(&format!("line {line}: {text}"));
+    }
+    columns.warnings().for_each(|it| context.out.warn(&it));
+    let ledger = how
+        .dry_run
+        .then(|| DryRunCreatedObjects::new(schema, update));
+    let mut report = ImportProgressReporter::new(context.out, &origin, rejected, ledger)?;
+    report.imported = invite.map(|_| Vec::new());
+    let client = context.client(how.dry_run);
+    let others = lines.others.take();
+
+    // A thread reads the import file. If the import stops early, the thread ends when it sends its
+    // next line, or when the process exits.
+    let (sender, receiver) = mpsc::channel(in_flight);
+    let reader = std::thread::spawn(move || send_lines(lines, &sender));
+    let importer = Arc::new(AccountImporter::new(
+        client.clone(),
+        schema,
+        update,
+        in_flight,
+    ));
+    let turns = LocksByLoginName::new();
+    let import = async {
+        let outcomes = tokio_stream::wrappers::ReceiverStream::new(receiver)
+            .map(|item| process(&turns, Arc::clone(&importer), item))
+            .buffered(in_flight);
+        let (deferred, mut memberships) = report_lines(outcomes, schema, &mut report).await?;
+        reader
+            .join()
+            .map_err(|_| CommandFailure::fault("the thread that reads the file panicked"))?;
+        references::set_all(&importer, &turns, deferred, in_flight, &mut report).await?;
+        let mut groups = GroupImporter {
+            client: &client,
+            schema,
+            in_flight,
+            update,
+            remove: false,
+        };
+        let Some(mut others) = others else {
+            return memberships.import(&groups, &mut report).await;
+        };
+        memberships
+            .add_primary_groups(&client, others.primary_groups, &mut others.passed_over)
+            .await?;
+        importer.leave_out_namesakes(&mut others.groups);
+        report.begin_groups();
+        report.passed_over = others.passed_over;
+        groups.remove = others.only.is_some();
+        groups.import(others.groups, &mut report).await?;
+        groups.remove = false;
+        memberships.import(&groups, &mut report).await?;
+        match others.only {
+            Some(only) => absent_persons::delete(&client, &only, &mut report).await,
+            None => Ok(()),
+        }
+    };
+    let ended = tokio::select! {
+        ended = import => ended,
+        () = interrupted() => Err(CommandFailure::interrupted()),
+    };
+    report.ignored = columns.ignored_others();
+    let (Some(options), Some(accounts), Ok(())) = (invite, report.imported.take(), &ended) else {
+        return report.finish(&origin.name, ended.err());
+    };
+    report.stop_clock();
+    let invited = invitation::invite(&accounts, options, context).await;
+    let imported = report.finish_with(&origin.name, None, invited.as_ref().ok());
+    let failed = |failure: CommandFailure| failure.after("the accounts were imported");
+    let invited = invited.map_err(failed)?.into_result();
+    imported.and(invited)
+}
+
+/// Reports the results of imported lines in the order of the file. Returns the references and memberships of the lines,
+/// which are set when all accounts exist.
+async fn report_lines(
+    outcomes: impl Stream<Item = (FilePosition, ImportLineOutcome)>,
+    schema: &Schema,
+    report: &mut ImportProgressReporter,
+) -> Result<(Vec<DeferredReferences>, ImportedMemberships), CommandFailure> {
+    let mut outcomes = pin!(outcomes);
+    let (mut deferred, mut memberships) = (Vec::new(), ImportedMemberships::default());
+    let mut waiting_names = HashSet::new();
+    while let Some((position, outcome)) = outcomes.next().await {
+        let (mut object, line, mut references) = match outcome {
+            ImportLineOutcome::Done(object, line, references) => (object, line, references),
+            ImportLineOutcome::Rejected(line) => {
+                memberships.rejected.insert(position.line);
+                report.rejected(position, &line)?;
+                continue;
+            }
+            ImportLineOutcome::Stopped(failure) => return Err(failure),
+        };
+        let login_name = object.name.clone();
+        if let Some(imported) = &mut report.imported {
+            imported.push(AccountName::Login(login_name.clone()));
+        }
+        for warning in object
+            .warnings
+            .iter()
+            .map(String::as_str)
+            .chain(line.warning())
+        {
+            report.warn(position, &login_name, warning);
+        }
+        for message in line.left_out {
+            report.left_out(position, &login_name, message)?;
+        }
+        memberships.add(position, &login_name, line.groups);
+        // References of an earlier line of the account are set later, and must not replace those of this line.
+        if waiting_names.contains(&login_name) {
+            let mut own = line.attributes;
+            own.retain(|it| difference::is_reference(schema, it) && !references.contains(it));
+            references.extend(own);
+        }
+        // Whether an existing account changes is known only when its references are compared.
+        let mut unreported = None;
+        if references.is_empty() || object.effect == ObjectImportEffect::Created {
+            references.iter().for_each(|it| object.adds(&it.name));
+            report.done(position, object)?;
+        } else {
+            unreported = Some(object);
+        }
+        if !references.is_empty() {
+            waiting_names.insert(login_name.clone());
+            deferred.push(DeferredReferences {
+                position,
+                login_name,
+                references,
+                unreported,
+            });
+        }
+    }
+    Ok((deferred, memberships))
+}
+
+fn send_lines(
+    lines: AccountImportFileReader<'_, Box<dyn BufRead + Send>>,
+    sender: &mpsc::Sender<Result<ParsedImportLine, ImportReadError>>,
+) {
+    for line in lines {
+        if sender.blocking_send(line).is_err() {
+            break;
+        }
+    }
+}
+
+/// Locks by login name, so that lines with the same login name are imported one after the other, in the order of the
+/// file.
+struct LocksByLoginName(Vec<Mutex<()>>);
+
+impl LocksByLoginName {
+    const STRIPES: usize = 1024;
+
+    fn new() -> Self {
+        Self((0..Self::STRIPES).map(|_| Mutex::default()).collect())
+    }
+
+    fn of(&self, login_name: &str) -> &Mutex<()> {
+        let normal = LoginName::parse(login_name).map(|it| it.folded());
+        let name = normal.as_ref().map_or(login_name, LoginName::as_str);
+        let hash = BuildHasherDefault::<DefaultHasher>::new().hash_one(name);
+        let stripe = usize::try_from(hash % Self::STRIPES as u64).unwrap_or_default();
+        &self.0[stripe]
+    }
+}
+
+async fn process(
+    turns: &LocksByLoginName,
+    importer: Arc<AccountImporter>,
+    item: Result<ParsedImportLine, ImportReadError>,
+) -> (FilePosition, ImportLineOutcome) {
+    let line = match item {
+        Ok(line) => line,
+        Err(error) => {
+            let position = FilePosition {
+                line: error.line,
+                bytes: 0,
+            };
+            let cause = if error.is_truncated {
+                Cause::TruncatedFile
+            } else {
+                Cause::Io
+            };
+            let failure = CommandFailure::partly_done(cause, error.to_string());
+            return (position, ImportLineOutcome::Stopped(failure));
+        }
+    };
+    let position = FilePosition {
+        line: line.number,
+        bytes: line.bytes,
+    };
+    let line = match line.content {
+        Ok(line) => line,
+        Err(bad) => return (position, ImportLineOutcome::Rejected(bad.into())),
+    };
+    let _turn = turns.of(&line.login_name).lock().await;
+    // Each line of the import file is processed in a task of its own, so that several lines are processed in parallel
+    // on all cores.
+    let task = tokio::spawn(async move { importer.import(line).await });
+    let outcome = task.await.unwrap_or_else(|error| {
+        ImportLineOutcome::Stopped(CommandFailure::fault(format!("a task ended: {error}")))
+    });
+    (position, outcome)
+}

@@ -1,0 +1,242 @@
+//! The files of an export, and the choice of its realm.
+
+use std::{
+    collections::{BTreeMap, HashSet},
+    fs::{self, File},
+    io::BufReader,
+    ops::ControlFlow,
+    path::{Path, PathBuf},
+};
+
+use quorid_formats::{
+    FilePosition,
+    entries::normal_name,
+    keycloak::{self, Realm, User, UserSink},
+};
+
+use crate::{
+    commands::import::dry_run::content_hash,
+    shared::errors::{CommandFailure, CommandResult, IntoCommandFailure as _},
+};
+
+const WHOLE_EXPORT: &str = "kc.sh export --realm NAME --dir DIRECTORY, and then that directory";
+
+/// One realm of an export.
+pub(super) struct Export {
+    pub(super) realm: Realm,
+    /// Name of the realm's file in messages.
+    pub(super) name: String,
+    /// The files with its users, each with the index of the realm in it, and its size.
+    parts: Vec<(PathBuf, usize, u64)>,
+}
+
+/// The facts about a realm's users that its translation needs.
+#[derive(Default)]
+pub(super) struct Survey {
+    /// Hashes of the login names.
+    names: HashSet<u64>,
+    /// Whether anybody has a security key, and whether a passkey.
+    pub(super) passkey_kinds: [bool; 2],
+}
+
+impl Survey {
+    pub(super) fn has_person(&self, login_name: &str) -> bool {
+        self.names.contains(&content_hash(login_name))
+    }
+
+    fn add(&mut self, other: Self) {
+        self.names.extend(other.names);
+        self.note(other.passkey_kinds);
+    }
+
+    fn note(&mut self, kinds: [bool; 2]) {
+        self.passkey_kinds = [0, 1].map(|at| self.passkey_kinds[at] || kinds[at]);
+    }
+}
+
+/// All that the files have of one realm.
+#[derive(Default)]
+struct Found {
+    realm: Option<(Realm, String)>,
+    parts: Vec<(PathBuf, usize, u64)>,
+    survey: Survey,
+}
+
+impl Export {
+    /// Reads every file to its end, and chooses the realm.
+    pub(super) fn open(path: &Path, wanted: Option<&str>) -> CommandResult<(Self, Survey)> {
+        let mut all = BTreeMap::<String, Found>::new();
+        for file in files(path)? {
+            let mut surveys = BTreeMap::<usize, Survey>::new();
+            let realms = read(&file, &mut |index, _, user| {
+                if user.is_person() {
+                    let survey = surveys.entry(index).or_default();
+                    survey
+                        .names
+                        .insert(content_hash(normal_name(&user.username).as_str()));
+                    survey.note(user.passkey_kinds());
+                }
+                ControlFlow::Continue(())
+            })?;
+            for (index, realm) in realms.into_iter().enumerate() {
+                let found = all.entry(realm.name.clone()).or_default();
+                if let Some(survey) = surveys.remove(&index) {
+                    found.survey.add(survey);
+                    found.parts.push((
+                        file.clone(),
+                        index,
+                        fs::metadata(&file).map_or(0, |it| it.len()),
+                    ));
+                }
+                if !realm.is_frame()
+                    && let Some((_, first)) = found.realm.replace((realm, shown(&file)))
+                {
+                    return Err(CommandFailure::input(format!(
+                        "{first} and {} have the same realm",
+                        shown(&file)
+                    ))
+                    .hint("a directory with one export"));
+                }
+            }
+        }
+        let (
+            name,
+            Found {
+                realm,
+                parts,
+                survey,
+            },
+        ) = choose(all, wanted).map_err(|it| it.after(&shown(path)))?;
+        let refuse = |why: &str| {
+            Err(
+                CommandFailure::input(format!("{}: the realm `{name}` {why}", shown(path)))
+                    .hint(WHOLE_EXPORT),
+            )
+        };
+        match realm {
+            None => refuse("has users, but the file with its groups and clients is missing"),
+            Some(_) if parts.is_empty() => refuse(
+                "has no users: they are in other files, or the export comes from Keycloak's console",
+            ),
+            Some((realm, name)) => {
+                check_numbers(&parts)?;
+                Ok((Self { realm, name, parts }, survey))
+            }
+        }
+    }
+
+    /// Size of the files with users.
+    pub(super) fn bytes(&self) -> u64 {
+        self.parts.iter().map(|it| it.2).sum()
+    }
+
+    /// Passes each person to `take`, with the name of the file. Positions count the bytes of all files.
+    pub(super) fn persons(
+        &self,
+        mut take: impl FnMut(&str, FilePosition, User) -> CommandResult,
+    ) -> CommandResult {
+        let mut before = 0;
+        for (file, wanted, bytes) in &self.parts {
+            let (name, mut result) = (shown(file), Ok(()));
+            let read = read(file, &mut |index, position, user| {
+                if index == *wanted && user.is_person() {
+                    result = take(
+                        &name,
+                        FilePosition {
+                            bytes: before + position.bytes,
+                            ..position
+                        },
+                        user,
+                    );
+                }
+                if result.is_ok() {
+                    ControlFlow::Continue(())
+                } else {
+                    ControlFlow::Break(())
+                }
+            });
+            result.and(read)?;
+            before += bytes;
+        }
+        Ok(())
+    }
+}
+
+fn choose(
+    mut all: BTreeMap<String, Found>,
+    wanted: Option<&str>,
+) -> CommandResult<(String, Found)> {
+    let names = Vec::from_iter(all.keys().cloned()).join(", ");
+    if wanted.is_none() && all.len() > 1 {
+        all.remove("master");
+    }
+    let found = match wanted {
+        Some(name) => all.remove_entry(name),
+        None if all.len() == 1 => all.pop_first(),
+        None => None,
+    };
+    found.ok_or_else(|| match names.as_str() {
+        "" => CommandFailure::input("it has no realm").hint(WHOLE_EXPORT),
+        _ => CommandFailure::usage(format!("its realms are: {names}"))
+            .hint("--realm with one of them"),
+    })
+}
+
+/// Keycloak numbers the files of users from 0. With a gap, `--delete` would delete those of the missing one.
+fn check_numbers(parts: &[(PathBuf, usize, u64)]) -> CommandResult {
+    let number = |path: &PathBuf| {
+        path.file_stem()?
+            .to_str()?
+            .rsplit_once("-users-")?
+            .1
+            .parse::<usize>()
+            .ok()
+    };
+    let numbers: HashSet<_> = parts.iter().filter_map(|it| number(&it.0)).collect();
+    match (0..numbers.len()).find(|it| !numbers.contains(it)) {
+        Some(missing) => Err(CommandFailure::input(format!(
+            "the export lacks its file of users with the number {missing}"
+        ))),
+        None => Ok(()),
+    }
+}
+
+fn files(path: &Path) -> CommandResult<Vec<PathBuf>> {
+    let doing = format!("cannot read {}", shown(path));
+    let metadata = fs::metadata(path).or_failure(CommandFailure::input, &doing)?;
+    if metadata.is_file() {
+        return Ok(vec![path.to_owned()]);
+    }
+    if !metadata.is_dir() {
+        return Err(CommandFailure::input(format!(
+            "{doing} several times; save the export as a file"
+        )));
+    }
+    let entries = fs::read_dir(path).and_then(|it| {
+        it.map(|it| Ok(it?.path()))
+            .collect::<Result<Vec<_>, std::io::Error>>()
+    });
+    let mut files = entries.or_failure(CommandFailure::input, &doing)?;
+    // macOS adds hidden files to archives.
+    files.retain(|it| {
+        it.extension().is_some_and(|it| it == "json")
+            && it
+                .file_name()
+                .is_some_and(|it| !it.as_encoded_bytes().starts_with(b"."))
+    });
+    files.sort_by_key(|it| (it.as_os_str().len(), it.clone()));
+    Ok(files)
+}
+
+fn read(file: &Path, sink: &mut UserSink<'_>) -> CommandResult<Vec<Realm>> {
+    let input = File::open(file).or_failure(
+        CommandFailure::input,
+        format!("cannot read {}", shown(file)),
+    )?;
+    keycloak::read(BufReader::with_capacity(64 << 10, input), sink)
+        .or_failure(CommandFailure::input, shown(file))
+}
+
+fn shown(path: &Path) -> String {
+    format!("`{}`", path.display())
+}

@@ -1,0 +1,577 @@
+//! Report of an import: progress bar, rejected lines and summary.
+
+use std::{fmt, io::Write as _, time::Instant};
+
+use indicatif::{ProgressBar, ProgressStyle};
+use quorid_api::AccountName;
+use quorid_formats::{entries::IgnoredLdifItemCounts, without_hashes};
+use serde::Serialize;
+use serde_json::{Value, json};
+
+use super::{
+    FilePosition, SourceInfo,
+    bad_line::RejectedLineWithReason,
+    dry_run::DryRunCreatedObjects,
+    groups::GROUP,
+    importer::{ObjectImportEffect, ObjectImportResult},
+};
+use crate::{
+    commands::invitation,
+    shared::{
+        destination::{CliOutputDestination, csv_line},
+        errors::{Cause, CommandFailure},
+        terminal::{CliOutputWriter, escape, to_json},
+    },
+};
+
+/// Singular and plural of the noun by which messages call imported items, such as `line` and
+/// `lines`.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Noun {
+    one: &'static str,
+    many: &'static str,
+}
+
+/// The word for lines of an import file in messages, in the singular and in the plural.
+pub(crate) const LINES: Noun = Noun {
+    one: "line",
+    many: "lines",
+};
+/// The word for entries of an LDAP server in messages, in the singular and in the plural.
+pub(crate) const ENTRIES: Noun = Noun {
+    one: "entry",
+    many: "entries",
+};
+
+/// Numbers of accounts or groups that an import has created, updated, left unchanged and rejected.
+#[derive(Clone, Copy, Debug, Default, Serialize)]
+struct ImportOutcomeCounts {
+    created: u64,
+    updated: u64,
+    unchanged: u64,
+    rejected: u64,
+}
+
+impl fmt::Display for ImportOutcomeCounts {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self {
+            created,
+            updated,
+            unchanged,
+            rejected,
+        } = self;
+        write!(
+            f,
+            "{created} created, {updated} updated, {unchanged} unchanged, {rejected} rejected"
+        )
+    }
+}
+
+/// Counts the results of an import and prints them.
+pub(super) struct ImportProgressReporter {
+    out: CliOutputWriter,
+    progress: ProgressBar,
+    began: Instant,
+    /// Duration of the import in seconds, once it has ended.
+    seconds: Option<f64>,
+    /// Accounts of the lines that were not rejected. `None` unless they are to be invited.
+    pub(super) imported: Option<Vec<AccountName>>,
+    accounts: ImportOutcomeCounts,
+    /// Counts of the imported groups. None while accounts are imported, and for sources without groups.
+    groups: Option<ImportOutcomeCounts>,
+    pub(super) passed_over: IgnoredLdifItemCounts,
+    /// Unknown columns that were ignored because of `--ignore-others`.
+    pub(super) ignored: Vec<String>,
+    /// Number of invalid values that accounts were imported without.
+    invalid_values: u64,
+    /// Number of persons that the import deleted because the migrated LDAP server does not have them. None if nobody
+    /// was deleted.
+    deleted: Option<u64>,
+    unit: Noun,
+    /// Whether the import source has only groups. Then the report's main counts are of groups, not
+    /// of accounts.
+    pub(super) only_groups: bool,
+    /// Accounts, groups and unique values that the import would create. `None` unless this is a dry
+    /// run.
+    ledger: Option<DryRunCreatedObjects>,
+    last_line: u64,
+    /// End of each message about a line, which names its file if the source has several.
+    pub(super) place: String,
+    /// Output for the rejected lines of the import. None for standard error.
+    file: Option<CliOutputDestination>,
+}
+
+impl ImportProgressReporter {
+    pub(super) fn new(
+        out: CliOutputWriter,
+        origin: &SourceInfo,
+        mut file: Option<CliOutputDestination>,
+        ledger: Option<DryRunCreatedObjects>,
+    ) -> Result<Self, CommandFailure> {
+        if let Some(file) = &mut file {
+            file.add(&csv_line(&["line", "login_name", "reason", "message"]))?;
+        }
+        Ok(Self {
+            out,
+            progress: progress(origin.bytes),
+            began: Instant::now(),
+            seconds: None,
+            imported: None,
+            accounts: ImportOutcomeCounts::default(),
+            groups: None,
+            passed_over: IgnoredLdifItemCounts::default(),
+            ignored: Vec::new(),
+            invalid_values: 0,
+            deleted: None,
+            unit: origin.unit,
+            only_groups: false,
+            ledger,
+            last_line: 0,
+            place: String::new(),
+            file,
+        })
+    }
+
+    /// Whether the import would create the account with this login name. Always false outside a dry
+    /// run.
+    pub(super) fn would_create(&self, login_name: &str) -> bool {
+        let ledger = self.ledger.as_ref();
+        ledger.is_some_and(|ledger| ledger.creates(login_name))
+    }
+
+    /// Switches the import report from counting accounts to counting groups.
+    pub(super) fn begin_groups(&mut self) {
+        self.groups.get_or_insert_default();
+    }
+
+    /// Reports the deletion of a person who is not on the migrated LDAP server.
+    pub(super) fn deleted(&mut self, login_name: &str) -> Result<(), CommandFailure> {
+        *self.deleted.get_or_insert_default() += 1;
+        let text = match (self.out.is_json(), self.ledger.is_some()) {
+            (true, _) => to_json(&json!({"login_name": login_name, "action": "delete"}))?,
+            (false, true) => format!("{} would be deleted", escape(login_name)),
+            (false, false) => format!("{} was deleted", escape(login_name)),
+        };
+        self.progress.suspend(|| self.show(&text))
+    }
+
+    fn counted(&mut self) -> &mut ImportOutcomeCounts {
+        self.groups.as_mut().unwrap_or(&mut self.accounts)
+    }
+
+    /// Reports the result of one line of the import file. A dry run also prints what importing the
+    /// line would do.
+    pub(super) fn done(
+        &mut self,
+        position: FilePosition,
+        object: ObjectImportResult,
+    ) -> Result<(), CommandFailure> {
+        let Some(ledger) = &mut self.ledger else {
+            self.count(position, object.effect);
+            return Ok(());
+        };
+        let object = match ledger.enter(position.line, object) {
+            Ok(object) => object,
+            Err(line) => return self.rejected(position, &line),
+        };
+        self.count(position, object.effect);
+        let text = if self.out.is_json() {
+            to_json(&json!({
+                "line": position.line,
+                "login_name": object.name,
+                "action": match object.effect {
+                    ObjectImportEffect::Created => "create",
+                    ObjectImportEffect::Updated => "update",
+                    ObjectImportEffect::Unchanged => "none",
+                },
+                "fields": object.fields,
+            }))?
+        } else {
+            planned_text(self.unit, position.line, &object)
+        };
+        self.progress.suspend(|| self.show(&text))
+    }
+
+    /// Counts a line that needs no request.
+    pub(super) fn unchanged(&mut self, position: FilePosition) {
+        self.count(position, ObjectImportEffect::Unchanged);
+    }
+
+    fn count(&mut self, position: FilePosition, effect: ObjectImportEffect) {
+        let counts = self.counted();
+        match effect {
+            ObjectImportEffect::Created => counts.created += 1,
+            ObjectImportEffect::Updated => counts.updated += 1,
+            ObjectImportEffect::Unchanged => counts.unchanged += 1,
+        }
+        self.advance(position);
+    }
+
+    /// Prints the result of an imported line to standard output, or to standard error if standard
+    /// output receives the rejected lines.
+    fn show(&self, text: &str) -> Result<(), CommandFailure> {
+        match &self.file {
+            Some(CliOutputDestination::Stdout(_)) => {
+                note(text);
+                Ok(())
+            }
+            Some(CliOutputDestination::File(_) | CliOutputDestination::Special(..)) | None => {
+                self.out.line(text)
+            }
+        }
+    }
+
+    pub(super) fn rejected(
+        &mut self,
+        position: FilePosition,
+        line: &RejectedLineWithReason,
+    ) -> Result<(), CommandFailure> {
+        self.counted().rejected += 1;
+        self.advance(position);
+        self.list(position, line)
+    }
+
+    /// Reports a value that an account is imported without.
+    pub(super) fn left_out(
+        &mut self,
+        position: FilePosition,
+        login_name: &str,
+        message: String,
+    ) -> Result<(), CommandFailure> {
+        self.invalid_values += 1;
+        let line = RejectedLineWithReason {
+            login_name: login_name.to_owned(),
+            cause: Cause::ValueLeftOut,
+            message,
+        };
+        self.list(position, &line)
+    }
+
+    /// Prints a remark on a line that was imported as it is.
+    pub(super) fn warn(&self, position: FilePosition, login_name: &str, text: &str) {
+        let (unit, name) = (self.unit.one, escape(login_name));
+        let text = format!("{unit} {} ({name}): {text}", position.line);
+        self.progress.suspend(|| self.out.warn(&text));
+    }
+
+    /// Writes a rejection to the file of `--rejected`, or to standard error.
+    fn list(
+        &mut self,
+        position: FilePosition,
+        line: &RejectedLineWithReason,
+    ) -> Result<(), CommandFailure> {
+        // With shifted columns, any value may be a hash.
+        let line = &RejectedLineWithReason {
+            login_name: without_hashes(&line.login_name),
+            cause: line.cause.clone(),
+            message: without_hashes(&line.message) + &self.place,
+        };
+        if let Some(file) = &mut self.file {
+            return file.add(&csv_line(&[
+                position.line.to_string().as_str(),
+                &line.login_name,
+                line.cause.as_str(),
+                &line.message,
+            ]));
+        }
+        let text = if self.out.is_json() {
+            let mut rejected = json!({
+                "line": position.line,
+                "login_name": line.login_name,
+                "reason": line.cause.as_str(),
+                "message": line.message,
+            });
+            if let Some(name) = line.login_name.strip_prefix(GROUP) {
+                rejected["group_name"] = json!(name);
+            }
+            to_json(&rejected)?
+        } else {
+            rejected_text(self.unit, position.line, line)
+        };
+        self.progress.suspend(|| note(&text));
+        Ok(())
+    }
+
+    fn advance(&mut self, position: FilePosition) {
+        self.last_line = self.last_line.max(position.line);
+        self.progress.set_position(position.bytes);
+        self.progress.set_message(self.counts());
+    }
+
+    fn counts(&self) -> String {
+        let accounts = self.accounts.to_string();
+        let deleted = self.deleted.map(|count| format!(", {count} deleted"));
+        let groups = self.groups.map(|groups| format!("; groups: {groups}"));
+        accounts + &deleted.unwrap_or_default() + &groups.unwrap_or_default()
+    }
+
+    /// Tells the user about entries and values of the import source that were ignored.
+    fn note_passed_over(&self) {
+        let IgnoredLdifItemCounts { entries, values } = &self.passed_over;
+        if !self.ignored.is_empty() {
+            self.out
+                .note(&format!("ignored: {}", self.ignored.join(", ")));
+        }
+        if *entries > 0 {
+            let text = format!("ignored {entries} entries that are neither accounts nor groups");
+            self.out.note(&text);
+        }
+        if !values.is_empty() {
+            let values = values
+                .iter()
+                .map(|(what, count)| format!("{what} ({count})"));
+            let values: Vec<_> = values.collect();
+            self.out.note(&format!(
+                "values that were not imported: {}",
+                values.join(", ")
+            ));
+        }
+    }
+
+    fn summary(&self, complete: bool, seconds: f64) -> Value {
+        let mut summary = json!({
+            "created": self.accounts.created,
+            "updated": self.accounts.updated,
+            "unchanged": self.accounts.unchanged,
+            "rejected": self.accounts.rejected,
+            "invalid_values": self.invalid_values,
+            "ignored": self.ignored,
+            "last_line": self.last_line,
+            "complete": complete,
+            "dry_run": self.ledger.is_some(),
+            "seconds": seconds,
+        });
+        if self.only_groups {
+            summary["already_there"] = json!(self.accounts.updated + self.accounts.unchanged);
+        }
+        if let Some(groups) = &self.groups {
+            summary["groups"] = json!(groups);
+            summary["passed_over"] = json!(self.passed_over.entries);
+            summary["left_out"] = json!(self.passed_over.values);
+        }
+        if let Some(deleted) = self.deleted {
+            summary["deleted"] = json!(deleted);
+        }
+        summary
+    }
+
+    /// Removes the progress bar. Returns the duration of the import up to the first call, in seconds.
+    pub(super) fn stop_clock(&mut self) -> f64 {
+        self.progress.finish_and_clear();
+        let seconds = self.began.elapsed().as_secs_f64();
+        *self.seconds.get_or_insert(seconds)
+    }
+
+    /// Prints the summary. Fails if something stopped the import or if lines were rejected.
+    pub(super) fn finish(
+        self,
+        source: &str,
+        stopped: Option<CommandFailure>,
+    ) -> Result<(), CommandFailure> {
+        self.finish_with(source, stopped, None)
+    }
+
+    /// Like [`finish`](Self::finish), with the result of the invitations in the summary.
+    pub(super) fn finish_with(
+        mut self,
+        source: &str,
+        stopped: Option<CommandFailure>,
+        invited: Option<&invitation::Report>,
+    ) -> Result<(), CommandFailure> {
+        let dry_run = self.ledger.is_some();
+        let seconds = self.stop_clock();
+        self.note_passed_over();
+        let summary = if self.out.is_json() {
+            let mut summary = self.summary(stopped.is_none(), seconds);
+            if let Some(invited) = invited {
+                summary["invitations"] = json!(invited);
+            }
+            to_json(&summary)?
+        } else if dry_run {
+            format!("dry run: {}; nothing was changed", self.counts())
+        } else {
+            let rate = self.accounts.created as f64 / seconds.max(0.001);
+            let counts = self.counts();
+            let invited = invited.map(|it| format!("\n{it}")).unwrap_or_default();
+            format!("{counts} in {seconds:.1} s ({rate:.0} created/s){invited}")
+        };
+        self.show(&summary)?;
+        let listed = match self.file.take() {
+            Some(file) => file.finish()?,
+            None => None,
+        };
+        let counts = self.counts();
+        let rejected = self.accounts.rejected + self.groups.map_or(0, |groups| groups.rejected);
+        match stopped {
+            Some(failure) => {
+                let done = if self.last_line == 0 {
+                    format!("{source}: nothing was imported")
+                } else if dry_run {
+                    format!(
+                        "{source} was read up to {} {}",
+                        self.unit.one, self.last_line
+                    )
+                } else {
+                    format!(
+                        "{source} was imported up to {} {}, {counts}",
+                        self.unit.one, self.last_line
+                    )
+                };
+                if dry_run {
+                    return Err(failure.after(&done));
+                }
+                let again = if failure.cause == Cause::TruncatedFile {
+                    "correct the file and import it again; existing accounts are not created twice"
+                } else {
+                    "run the same import again; existing accounts are not created twice"
+                };
+                Err(failure.after(&done).hint(again))
+            }
+            None if rejected + self.invalid_values > 0 => {
+                let clause = |(count, one, many, done)| match (dry_run, count) {
+                    (_, 0) => None,
+                    (true, 1) => Some(format!("1 {one} would be {done}")),
+                    (true, _) => Some(format!("{count} {many} would be {done}")),
+                    (false, 1) => Some(format!("1 {one} was {done}")),
+                    (false, _) => Some(format!("{count} {many} were {done}")),
+                };
+                let clauses = [
+                    (rejected, self.unit.one, self.unit.many, "rejected"),
+                    (self.invalid_values, "value", "values", "left out"),
+                ];
+                let clauses: Vec<_> = clauses.into_iter().filter_map(clause).collect();
+                let failure = CommandFailure::partly_done(
+                    Cause::LinesRejected,
+                    format!("{source}: {}", clauses.join(", and ")),
+                );
+                Err(match listed {
+                    Some(path) => {
+                        failure.hint(format!("look at {}, which lists them", path.display()))
+                    }
+                    None => failure,
+                })
+            }
+            None => Ok(()),
+        }
+    }
+}
+
+fn planned_text(unit: Noun, number: u64, object: &ObjectImportResult) -> String {
+    let fields = object.fields.join(", ");
+    let what = match object.effect {
+        ObjectImportEffect::Created => format!("would be created with {fields}"),
+        ObjectImportEffect::Updated => format!("would be updated: {fields}"),
+        ObjectImportEffect::Unchanged => "unchanged".to_owned(),
+    };
+    format!(
+        "{} {number} ({}): {}",
+        unit.one,
+        escape(&object.name),
+        escape(&what)
+    )
+}
+
+fn rejected_text(unit: Noun, number: u64, line: &RejectedLineWithReason) -> String {
+    let name = if ["", GROUP].contains(&line.login_name.as_str()) {
+        String::new()
+    } else {
+        format!(" ({})", escape(&line.login_name))
+    };
+    let message = escape(&line.message);
+    format!("{} {number}{name}: {}: {message}", unit.one, line.cause)
+}
+
+/// Creates the progress bar, which appears only on a terminal.
+fn progress(bytes: Option<u64>) -> ProgressBar {
+    let (bar, template) = match bytes {
+        Some(bytes) => (
+            ProgressBar::new(bytes),
+            "{bar:30} {percent:>3}%  {msg}  {elapsed}, {eta} to go",
+        ),
+        None => (ProgressBar::new_spinner(), "{spinner} {msg}  {elapsed}"),
+    };
+    bar.with_style(ProgressStyle::with_template(template).expect("the template is valid"))
+}
+
+/// Prints the result of an imported line to standard error. Failed writes are ignored, because the import's summary
+/// counts the line in any case.
+fn note(text: &str) {
+    let _ = writeln!(anstream::stderr().lock(), "{text}");
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used, reason = "a test that cannot go on fails")]
+mod tests {
+    use quorid_api::Reason;
+
+    use super::*;
+
+    fn origin(bytes: Option<u64>) -> SourceInfo {
+        SourceInfo {
+            name: "`x.csv`".to_owned(),
+            bytes,
+            unit: LINES,
+        }
+    }
+
+    fn bad(login_name: &str) -> RejectedLineWithReason {
+        RejectedLineWithReason {
+            login_name: login_name.to_owned(),
+            cause: Reason::InvalidLoginName.into(),
+            message: "it has a\u{7}".to_owned(),
+        }
+    }
+
+    #[test]
+    fn rejected_line_is_one_line_without_control_characters() {
+        assert_eq!(
+            rejected_text(LINES, 7, &bad("a\u{1b}b")),
+            "line 7 (a\\u{1b}b): INVALID_LOGIN_NAME: it has a\\u{7}"
+        );
+        assert!(rejected_text(LINES, 7, &bad("")).starts_with("line 7: INVALID"));
+    }
+
+    #[tokio::test]
+    async fn rejected_file_is_csv_with_the_exact_names() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("rejected.csv");
+        let file = CliOutputDestination::open(Some(&path), true).await.unwrap();
+        let mut report = ImportProgressReporter::new(
+            CliOutputWriter::default(),
+            &origin(Some(10)),
+            Some(file),
+            None,
+        )
+        .unwrap();
+        let position = FilePosition { line: 2, bytes: 5 };
+        report.rejected(position, &bad("=a\"b")).unwrap();
+        let failure = report.finish("`x.csv`", None).unwrap_err();
+        assert_eq!(failure.exit as u8, 7);
+        assert!(failure.message.contains("1 line was rejected"));
+        let text = std::fs::read_to_string(path).unwrap();
+        assert!(
+            text.starts_with("line,login_name,reason,message\n2,\"=a\"\"b\","),
+            "{text}"
+        );
+    }
+
+    #[test]
+    fn import_that_stopped_says_how_far_it_got() {
+        let mut report =
+            ImportProgressReporter::new(CliOutputWriter::default(), &origin(None), None, None)
+                .unwrap();
+        report.count(
+            FilePosition { line: 2, bytes: 5 },
+            ObjectImportEffect::Created,
+        );
+        let stopped = CommandFailure::partly_done(Cause::TruncatedFile, "line 3: cut off");
+        let failure = report.finish("`x.csv`", Some(stopped)).unwrap_err();
+        assert_eq!(failure.exit as u8, 7);
+        assert!(
+            failure.message.contains("up to line 2, 1 created"),
+            "{}",
+            failure.message
+        );
+        assert!(failure.message.contains("line 3: cut off"));
+    }
+}

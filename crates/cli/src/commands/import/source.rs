@@ -1,0 +1,65 @@
+//! Opens the input of an import: a file or standard input.
+
+use std::{
+    fs::File,
+    io::{self, BufRead, BufReader},
+    path::Path,
+};
+
+use quorid_formats::{format_of, text::TextDecodingReader};
+
+use super::AccountFileFormat;
+use crate::shared::errors::{CommandFailure, IntoCommandFailure as _};
+
+/// Open input of an import: a file or standard input.
+pub(crate) struct ImportInputStream {
+    pub(crate) input: TextDecodingReader<Box<dyn BufRead + Send>>,
+    pub(crate) format: AccountFileFormat,
+    /// Size of the input in bytes. None if it is unknown, as for standard input.
+    pub(crate) bytes: Option<u64>,
+    /// Path of the import file, or `standard input`, for messages.
+    pub(crate) name: String,
+}
+
+/// Opens an import file. The format is the given one, or else the one of the file's extension, or else the one of its
+/// content. An empty file has the format `usual`.
+pub(crate) fn open(
+    path: &Path,
+    format: Option<AccountFileFormat>,
+    usual: AccountFileFormat,
+) -> Result<ImportInputStream, CommandFailure> {
+    let (input, bytes, name) = if path.as_os_str() == "-" {
+        let input: Box<dyn BufRead + Send> = Box::new(BufReader::new(io::stdin()));
+        (input, None, "standard input".to_owned())
+    } else {
+        open_file(path)?
+    };
+    let mut input = TextDecodingReader::open(input).or_failure(CommandFailure::input, &name)?;
+    let format = match format.or_else(|| AccountFileFormat::of(path)) {
+        Some(format) => format,
+        None => format_of(&mut input)
+            .or_failure(CommandFailure::input, format_args!("cannot read {name}"))?
+            .unwrap_or(usual),
+    };
+    Ok(ImportInputStream {
+        input,
+        format,
+        bytes,
+        name,
+    })
+}
+
+type OpenedImportFile = (Box<dyn BufRead + Send>, Option<u64>, String);
+
+fn open_file(path: &Path) -> Result<OpenedImportFile, CommandFailure> {
+    let name = format!("`{}`", path.display());
+    let doing = format!("cannot read {name}");
+    let file = File::open(path).or_failure(CommandFailure::input, &doing)?;
+    let metadata = file.metadata().or_failure(CommandFailure::input, &doing)?;
+    if metadata.is_dir() {
+        return Err(CommandFailure::usage(format!("{name} is a directory")));
+    }
+    let bytes = metadata.is_file().then_some(metadata.len());
+    let input = BufReader::with_capacity(64 * 1024, file);
+    Ok((Box::new(input), bytes, name))
+}

@@ -1,0 +1,82 @@
+//! Options of `quorid init` for a server that people use: its public name, and mail.
+
+use clap::{ArgGroup, Args};
+use quorid_api::{ChangeSsoRequest, proto::SharedMailSettings};
+use quorid_directory::{AttributeSyntax, SsoConfiguration};
+use quorid_oidc::OidcIssuerUrl;
+use quorid_outbound::mail::MailTlsMode;
+use quorid_server::config::MailConfigSection;
+
+use crate::shared::{
+    errors::CommandResult,
+    installation::{MAIL_HEADING, PUBLIC_NAME_HEADING, ServerInstallOptions},
+};
+
+#[derive(Args, Debug)]
+#[command(group(ArgGroup::new("way_in").args(["behind_proxy", "public_cert"]).requires("url")))]
+pub(super) struct PublicNameOptions {
+    /// Address for browsers and apps, such as https://id.example.org; sets up single sign-on there. Needs
+    /// --behind-proxy or --public-cert
+    #[arg(long, value_parser = OidcIssuerUrl::normalize, requires = "way_in", help_heading = PUBLIC_NAME_HEADING)]
+    pub(super) url: Option<OidcIssuerUrl>,
+    /// A reverse proxy on this machine has the certificate for --url; prints the lines for Caddy and nginx
+    #[arg(long, help_heading = PUBLIC_NAME_HEADING)]
+    pub(super) behind_proxy: bool,
+    /// Name of your organisation, for the login page and mails
+    #[arg(long, value_name = "TEXT", value_parser = site_name, requires = "url", conflicts_with = "no_start",
+        help_heading = PUBLIC_NAME_HEADING)]
+    site_name: Option<String>,
+}
+
+impl PublicNameOptions {
+    /// Request that sets up single sign-on; none without a public name.
+    pub(super) fn sso(&self) -> Option<ChangeSsoRequest> {
+        Some(ChangeSsoRequest {
+            issuer: self.url.as_ref()?.to_string(),
+            name: self.site_name.clone(),
+            ..ChangeSsoRequest::default()
+        })
+    }
+}
+
+/// Checks the name before anything is installed.
+fn site_name(text: &str) -> Result<String, String> {
+    let bytes_max = SsoConfiguration::APPEARANCE_BYTES_MAX;
+    let name = AttributeSyntax::Line { bytes_max }.parse(text);
+    name.map(|it| it.to_string()).map_err(|why| why.to_string())
+}
+
+#[derive(Args, Debug)]
+pub(super) struct MailOptions {
+    /// Mail server for invitations and forgotten passwords, such as mail.example.org:587
+    #[arg(long, value_name = "HOST:PORT", requires = "mail_from", help_heading = MAIL_HEADING)]
+    mail_server: Option<String>,
+    /// Sender address of mails, such as id@example.org
+    #[arg(long, value_name = "ADDRESS", requires = "mail_server", help_heading = MAIL_HEADING)]
+    mail_from: Option<String>,
+    /// `starttls` for port 587, `implicit` for port 465, `none` for a relay on this machine [default: starttls]
+    #[arg(long, value_enum, requires = "mail_server", help_heading = MAIL_HEADING)]
+    mail_tls: Option<MailTlsMode>,
+    /// User name for the login at the mail server
+    #[arg(long, value_name = "NAME", requires_all = ["mail_server", "mail_password_file"], help_heading = MAIL_HEADING)]
+    mail_user: Option<String>,
+}
+
+impl MailOptions {
+    /// Validates the options as the server will. Returns none without a mail server.
+    pub(super) fn settings(
+        &self,
+        place: &ServerInstallOptions,
+    ) -> CommandResult<Option<SharedMailSettings>> {
+        let section = MailConfigSection {
+            invitations_per_minute: None,
+            server: self.mail_server.clone(),
+            from: self.mail_from.clone(),
+            tls: self.mail_tls,
+            user: self.mail_user.clone(),
+            password_file: place.files.mail_password_file.clone(),
+            authorities: None,
+        };
+        Ok(section.validated()?.as_ref().map(quorid_grpc::shared_mail))
+    }
+}

@@ -1,0 +1,186 @@
+//! `quorid invitation`: invites persons by mail. `cluster/invite.rs` invites servers and operators into the cluster.
+
+mod batch;
+mod progress;
+mod selection;
+
+use std::process::ExitCode;
+
+use clap::{Args, Subcommand};
+use futures_util::TryStreamExt as _;
+use quorid_api::AccountInvitation;
+use serde::Serialize;
+
+use crate::shared::{
+    consistency::ConsistencyOptions,
+    context::Context,
+    errors::CommandResult,
+    options::ConnectionOptions,
+    record::time,
+    run::{ClientArgs, client},
+};
+use batch::Tally;
+pub(crate) use batch::{Report, SendOptions, check_possible, invite};
+use selection::Selection;
+
+const SEND_EXAMPLES: &str = "\
+Examples:
+  quorid invitation send ana ben
+  quorid invitation send --all --dry-run     counts who would be invited
+  quorid invitation send --where department=Sales
+  quorid invitation send --group staff --no-wait
+  quorid invitation send --unanswered        another mail to all who have not answered
+
+Each person gets a mail with a link that is valid for a week, and chooses a passkey or a password there. Persons who can
+log in, have no mail address or were invited before are skipped and counted. The servers send the mails, also after this
+command has ended. Exit code 7 if a mail failed or is still waiting, or if a named person was not invited.";
+
+const LIST_EXAMPLES: &str = "\
+Examples:
+  quorid invitation list                     everybody who has not answered
+  quorid invitation list --state failed
+  quorid invitation list --output json | jq -r 'select(.state == \"expired\").login_name'";
+
+const CANCEL_EXAMPLES: &str = "\
+Examples:
+  quorid invitation cancel ana
+  quorid invitation cancel --unanswered      empties the queue, and ends all links
+
+Mails that wait are not sent, and the links in sent mails become invalid.";
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum InvitationCommand {
+    /// Mails a link to persons who cannot log in yet
+    #[command(after_help = SEND_EXAMPLES)]
+    Send(ClientArgs<SendArgs>),
+    /// Lists the invited persons who have not answered
+    #[command(after_help = LIST_EXAMPLES)]
+    List(ClientArgs<ListArgs>),
+    /// Cancels invitations, and ends their links
+    #[command(after_help = CANCEL_EXAMPLES)]
+    Cancel(ClientArgs<CancelArgs>),
+}
+
+#[derive(Args, Debug)]
+pub(crate) struct SendArgs {
+    #[command(flatten)]
+    selection: Selection,
+    /// Also mail those who were sent an invitation before; their earlier link stays valid
+    #[arg(long)]
+    again: bool,
+    /// End as soon as the invitations are in the queue
+    #[arg(long)]
+    no_wait: bool,
+    /// Change nothing, and print what would be done
+    #[arg(long)]
+    dry_run: bool,
+}
+
+#[derive(Args, Debug)]
+pub(crate) struct ListArgs {
+    /// List only invitations in this state; `sent` includes the expired ones
+    #[arg(long, value_parser = ["waiting", "deferred", "sent", "failed"])]
+    state: Option<String>,
+    #[command(flatten)]
+    read: ConsistencyOptions,
+}
+
+#[derive(Args, Debug)]
+pub(crate) struct CancelArgs {
+    #[command(flatten)]
+    selection: Selection,
+    /// Change nothing, and print what would be done
+    #[arg(long)]
+    dry_run: bool,
+}
+
+/// An invitation as the command line prints it.
+#[derive(Serialize)]
+struct InvitationOutput {
+    login_name: String,
+    account_id: String,
+    mail_address: String,
+    state: String,
+    reason: String,
+    create_time: String,
+    update_time: String,
+    expire_time: String,
+}
+
+impl From<AccountInvitation> for InvitationOutput {
+    fn from(it: AccountInvitation) -> Self {
+        Self {
+            login_name: it.login_name,
+            account_id: it.account_id,
+            mail_address: it.mail_address,
+            state: it.state,
+            reason: it.reason,
+            create_time: time(it.create_time),
+            update_time: time(it.update_time),
+            expire_time: time(it.expire_time),
+        }
+    }
+}
+
+impl InvitationCommand {
+    pub(crate) fn run(self, outer: ConnectionOptions) -> ExitCode {
+        match self {
+            Self::Send(c) => client(outer, c, send),
+            Self::List(c) => client(outer, c, list),
+            Self::Cancel(c) => client(outer, c, cancel),
+        }
+    }
+}
+
+async fn send(args: SendArgs, context: &Context) -> CommandResult {
+    check_possible(context).await?;
+    let options = SendOptions {
+        again: args.again || args.selection.unanswered,
+        waits: !args.no_wait,
+        dry_run: args.dry_run,
+        is_named: args.selection.is_named(),
+    };
+    let accounts = args.selection.accounts(context).await?;
+    let report = invite(&accounts, options, context).await?;
+    context.show(&report, report.to_string())?;
+    report.into_result()
+}
+
+async fn list(args: ListArgs, context: &Context) -> CommandResult {
+    let (client, read) = (&context.client, args.read.read(context)?);
+    let invitations = client.invitations(&args.state.unwrap_or_default(), read);
+    let printed = context.out.table(
+        invitations.map_ok(InvitationOutput::from),
+        &[
+            ("login name", |it| it.login_name.clone()),
+            ("mail", |it| it.mail_address.clone()),
+            ("state", |it| it.state.clone()),
+            ("since", |it| it.update_time.clone()),
+            ("expires", |it| it.expire_time.clone()),
+            ("reason", |it| it.reason.clone()),
+        ],
+    );
+    printed.await?;
+    let all = client.invitation_counts(read).await?;
+    context.out.note(&format!(
+        "{} waiting, {} deferred, {} sent, {} failed, {} answered",
+        all.waiting, all.deferred, all.sent, all.failed, all.answered
+    ));
+    Ok(())
+}
+
+async fn cancel(args: CancelArgs, context: &Context) -> CommandResult {
+    let (client, is_named) = (context.client(args.dry_run), args.selection.is_named());
+    let accounts = args.selection.accounts(context).await?;
+    let cancel = async |chunk| client.cancel_invitations(chunk, None).await;
+    let tally = Tally::of(&accounts, is_named, context, cancel).await?;
+    let (count, skipped) = (tally.accounts.len(), &tally.skipped);
+    let json = serde_json::json!({"cancelled": count, "skipped": skipped, "dry_run": args.dry_run});
+    let text = if args.dry_run {
+        format!("dry run: {count} would be cancelled{skipped}; nothing was changed")
+    } else {
+        format!("{count} cancelled{skipped}")
+    };
+    context.show(&json, text)?;
+    tally.skipped.check(is_named)
+}

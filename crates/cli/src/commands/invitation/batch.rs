@@ -1,0 +1,195 @@
+//! Invites any number of accounts, and sums up the results. `quorid create` and `quorid import` use it too.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt,
+};
+
+use quorid_api::{AccountName, Error, INVITATIONS_MAX, InvitationResult, Reason};
+use quorid_directory::InvitationObstacle;
+use serde::{Serialize, Serializer};
+
+use super::progress::{self, Progress};
+use crate::shared::{
+    context::Context,
+    errors::{Cause, CommandFailure, CommandResult},
+};
+
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct SendOptions {
+    /// Whether accounts that were sent a mail get another one.
+    pub(crate) again: bool,
+    /// Whether the command waits for the mails.
+    pub(crate) waits: bool,
+    pub(crate) dry_run: bool,
+    /// Whether the user has named each account. Then a skipped one is a failure.
+    pub(crate) is_named: bool,
+}
+
+/// Result of inviting some accounts.
+#[derive(Serialize)]
+pub(crate) struct Report {
+    invited: usize,
+    #[serde(flatten)]
+    progress: Progress,
+    skipped: Skipped,
+    dry_run: bool,
+    #[serde(skip)]
+    options: SendOptions,
+}
+
+/// Fails unless the client may invite people and the servers can mail them.
+pub(crate) async fn check_possible(context: &Context) -> CommandResult {
+    let client = context.client(true);
+    client.send_invitations(&[], false, None).await?;
+    Ok(())
+}
+
+/// Queues invitations, and prints each failure while it waits for the mails.
+pub(crate) async fn invite(
+    accounts: &[AccountName],
+    options: SendOptions,
+    context: &Context,
+) -> CommandResult<Report> {
+    let client = context.client(options.dry_run);
+    let send = async |chunk| client.send_invitations(chunk, options.again, None).await;
+    let tally = Tally::of(accounts, options.is_named, context, send).await?;
+    let invited = tally.accounts.len();
+    let progress = if options.waits && !options.dry_run {
+        progress::follow(tally.accounts, context).await?
+    } else {
+        Progress::queued(invited)
+    };
+    Ok(Report {
+        invited,
+        progress,
+        skipped: tally.skipped,
+        dry_run: options.dry_run,
+        options,
+    })
+}
+
+impl Report {
+    /// Fails if a mail has failed, if the wait has ended before the last mail, or if a named account was skipped.
+    pub(crate) fn into_result(self) -> CommandResult {
+        let Progress {
+            failed, waiting, ..
+        } = self.progress;
+        let (message, hint) = if let Some(why) = self.progress.hold {
+            let message =
+                format!("{waiting} not sent yet: {why}; the servers keep trying by themselves");
+            (message, "quorid invitation list")
+        } else if failed > 0 {
+            let message = format!("{failed} of {} invitations failed", self.invited);
+            (message, "quorid invitation list --state failed")
+        } else {
+            return self.skipped.check(self.options.is_named);
+        };
+        Err(CommandFailure::partly_done(Cause::NotInvited, message).hint(hint))
+    }
+}
+
+impl fmt::Display for Report {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (invited, skipped) = (self.invited, &self.skipped);
+        if self.dry_run {
+            write!(
+                f,
+                "dry run: {invited} would be invited{skipped}; nothing was changed"
+            )
+        } else {
+            write!(f, "{invited} invited: {}{skipped}", self.progress)
+        }
+    }
+}
+
+/// The accounts to which a call has applied, and the numbers of the others.
+#[derive(Default)]
+pub(super) struct Tally {
+    /// Ids of the accounts.
+    pub(super) accounts: BTreeSet<String>,
+    pub(super) skipped: Skipped,
+}
+
+impl Tally {
+    /// Makes a call for each chunk of accounts. With `is_named`, warns of each account that is skipped.
+    pub(super) async fn of<'a>(
+        accounts: &'a [AccountName],
+        is_named: bool,
+        context: &Context,
+        call: impl AsyncFn(&'a [AccountName]) -> Result<Vec<InvitationResult>, Error>,
+    ) -> CommandResult<Self> {
+        let mut tally = Self::default();
+        for chunk in accounts.chunks(INVITATIONS_MAX) {
+            for result in call(chunk).await? {
+                if result.skipped.is_empty() {
+                    tally.accounts.insert(result.account_id);
+                    continue;
+                }
+                if is_named {
+                    let (name, why) = (&result.login_name, &result.message);
+                    context.out.warn(&format!("{name}: {why}"));
+                }
+                let reason = tally.skipped.0.entry(result.skipped);
+                reason.or_insert((0, result.message)).0 += 1;
+            }
+        }
+        Ok(tally)
+    }
+}
+
+/// Number of skipped accounts and the text for people, by the reason's name.
+#[derive(Default)]
+pub(super) struct Skipped(BTreeMap<String, (usize, String)>);
+
+impl Skipped {
+    fn count(&self) -> usize {
+        self.0.values().map(|(count, _)| count).sum()
+    }
+
+    /// Fails if the user has named an account that was skipped.
+    pub(super) fn check(&self, is_named: bool) -> CommandResult {
+        if !is_named || self.0.is_empty() {
+            return Ok(());
+        }
+        let has = |obstacle: InvitationObstacle| self.0.contains_key(obstacle.as_str());
+        let message = format!("{} of the named accounts skipped", self.count());
+        if has(InvitationObstacle::NotFound) {
+            return Err(CommandFailure::not_found(Reason::AccountNotFound, message));
+        }
+        let hints = [
+            (
+                InvitationObstacle::AlreadyInvited,
+                "--again, to send another mail",
+            ),
+            (
+                InvitationObstacle::CanLogIn,
+                "quorid password-link NAME, for a new password",
+            ),
+            (
+                InvitationObstacle::NoAddress,
+                "quorid modify NAME --set mail=ADDRESS",
+            ),
+        ];
+        let hints = hints.into_iter().filter(|it| has(it.0)).map(|it| it.1);
+        Err(CommandFailure::partly_done(Cause::NotInvited, message).hints(hints))
+    }
+}
+
+/// Formats the end of a summary, such as `; 2 skipped (no mail address: 2)`; nothing if none was skipped.
+impl fmt::Display for Skipped {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if self.0.is_empty() {
+            return Ok(());
+        }
+        let parts = self.0.values().map(|(n, why)| format!("{why}: {n}"));
+        let parts = parts.collect::<Vec<_>>().join("; ");
+        write!(f, "; {} skipped ({parts})", self.count())
+    }
+}
+
+impl Serialize for Skipped {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_map(self.0.iter().map(|(reason, (count, _))| (reason, count)))
+    }
+}

@@ -1,0 +1,113 @@
+//! Waits for the mails of invitations, with a progress bar on a terminal.
+
+use std::{
+    collections::{BTreeSet, VecDeque},
+    fmt,
+    pin::pin,
+    time::Duration,
+};
+
+use futures_util::TryStreamExt as _;
+use indicatif::{ProgressBar, ProgressStyle};
+use quorid_api::{AccountName, Read};
+use quorid_directory::InvitationStage;
+use serde::Serialize;
+use tokio::time::{Instant, sleep};
+
+use crate::shared::{context::Context, errors::CommandResult};
+
+/// Number of invitations that one look examines. The leader sends in the order of ids, and so do the looks.
+const WINDOW: usize = 100;
+const LOOK: Duration = Duration::from_millis(250);
+/// Time without progress after which the command stops waiting for deferred mails, unless `--timeout` is given.
+const PATIENCE: Duration = Duration::from_secs(30);
+
+/// Numbers of mails. Invitations that were cancelled meanwhile are in none.
+#[derive(Default, Serialize)]
+pub(super) struct Progress {
+    sent: usize,
+    pub(super) failed: usize,
+    pub(super) waiting: usize,
+    /// Error of the mail server, if the wait has ended because of it.
+    #[serde(skip)]
+    pub(super) hold: Option<String>,
+}
+
+impl Progress {
+    pub(super) fn queued(waiting: usize) -> Self {
+        Self {
+            waiting,
+            ..Self::default()
+        }
+    }
+}
+
+impl fmt::Display for Progress {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (sent, failed, waiting) = (self.sent, self.failed, self.waiting);
+        write!(f, "{sent} sent, {failed} failed, {waiting} waiting")
+    }
+}
+
+/// Waits until the accounts with these ids have left the queue, or the mail server holds it up. Warns of each failure.
+pub(super) async fn follow(ids: BTreeSet<String>, context: &Context) -> CommandResult<Progress> {
+    let style = ProgressStyle::with_template("{bar:30} {percent:>3}%  {msg}  {eta} to go");
+    let bar = ProgressBar::new(ids.len() as u64).with_style(style.expect("the template is valid"));
+    let warn = |text: String| bar.suspend(|| context.out.warn(&text));
+    let mut pending: VecDeque<_> = ids.iter().map(|id| AccountName::meant_by(id)).collect();
+    let mut progress = Progress::queued(pending.len());
+    let (mut moved, mut has_warned) = (Instant::now(), false);
+    while !pending.is_empty() && progress.hold.is_none() {
+        let window: Vec<_> = pending.drain(..WINDOW.min(pending.len())).collect();
+        let found = context.client.invitations_of(&window, Read::Linearizable);
+        let (mut queued, mut deferral) = (Vec::new(), None);
+        for it in found.await? {
+            let account = AccountName::meant_by(&it.account_id);
+            match InvitationStage::parse_unanswered(&it.state) {
+                Some(InvitationStage::Waiting) => queued.push(account),
+                Some(InvitationStage::Deferred) => {
+                    pending.push_back(account);
+                    deferral = Some(it.reason);
+                }
+                Some(InvitationStage::Failed) => {
+                    progress.failed += 1;
+                    let (name, address) = (it.login_name, it.mail_address);
+                    warn(format!("{name} ({address}): {}", it.reason));
+                }
+                Some(InvitationStage::Sent | InvitationStage::Answered) | None => {
+                    progress.sent += 1;
+                }
+            }
+        }
+        let is_behind = !queued.is_empty() || deferral.is_some();
+        for account in queued.into_iter().rev() {
+            pending.push_front(account);
+        }
+        if pending.len() < progress.waiting {
+            moved = Instant::now();
+        }
+        progress.waiting = pending.len();
+        bar.set_position((ids.len() - pending.len()) as u64);
+        bar.set_message(progress.to_string());
+        if let Some(why) = deferral.as_ref().filter(|_| !has_warned) {
+            warn(format!("{why}; the servers try again"));
+            has_warned = true;
+        }
+        if moved.elapsed() >= context.timeout.unwrap_or(PATIENCE) {
+            progress.hold = hold(context).await?;
+            moved = Instant::now();
+        }
+        if is_behind {
+            sleep(LOOK).await;
+        }
+    }
+    bar.finish_and_clear();
+    Ok(progress)
+}
+
+/// The error of a deferred mail, which may be somebody else's; `None` if the queue is only long or slow.
+async fn hold(context: &Context) -> CommandResult<Option<String>> {
+    let stage = InvitationStage::Deferred.as_str();
+    let deferred = context.client.invitations(stage, Read::Linearizable);
+    Ok(pin!(deferred).try_next().await?.map(|it| it.reason))
+}

@@ -1,0 +1,78 @@
+//! Options that select the accounts of `quorid invitation send` and `cancel`.
+
+use std::collections::BTreeSet;
+
+use clap::Args;
+use futures_util::TryStreamExt as _;
+use quorid_api::{AccountKinds, AccountName, Client, Error, GroupName, Read};
+
+use crate::shared::{context::Context, errors::CommandResult};
+
+#[derive(Args, Debug)]
+#[group(required = true, multiple = false)]
+pub(super) struct Selection {
+    /// Login names or UUIDs of the persons
+    #[arg(value_name = "NAME")]
+    names: Vec<String>,
+    /// Select the persons who match this condition, such as department=Sales
+    #[arg(long = "where", value_name = "CONDITION", value_parser = condition)]
+    filter: Option<String>,
+    /// Select the members of this group, and of the groups in it
+    #[arg(long)]
+    group: Option<String>,
+    /// Select all persons
+    #[arg(long)]
+    all: bool,
+    /// Select all who were invited and have not answered
+    #[arg(long)]
+    pub(super) unanswered: bool,
+}
+
+/// Refuses an empty condition, such as an unset variable of the shell, which would select everybody.
+fn condition(text: &str) -> Result<String, &'static str> {
+    if text.trim().is_empty() {
+        return Err("the condition is empty; --all selects everybody");
+    }
+    Ok(text.to_owned())
+}
+
+impl Selection {
+    /// Whether the user has named each account, and so expects none to be skipped.
+    pub(super) fn is_named(&self) -> bool {
+        !self.names.is_empty()
+    }
+
+    pub(super) async fn accounts(self, context: &Context) -> CommandResult<Vec<AccountName>> {
+        let (client, read) = (&context.client, Read::Linearizable);
+        let names: BTreeSet<String> = if let Some(group) = &self.group {
+            members(client, group).await?
+        } else if self.unanswered {
+            let invitations = client.invitations("", read);
+            invitations.map_ok(|it| it.account_id).try_collect().await?
+        } else if self.all || self.filter.is_some() {
+            let filter = self.filter.unwrap_or_default();
+            let persons = client.accounts_of(AccountKinds::Persons, &filter, read);
+            persons.map_ok(|it| it.id).try_collect().await?
+        } else {
+            self.names.into_iter().collect()
+        };
+        Ok(names.iter().map(|it| AccountName::meant_by(it)).collect())
+    }
+}
+
+/// Ids of the accounts in a group, at any depth.
+async fn members(client: &Client, group: &str) -> Result<BTreeSet<String>, Error> {
+    let (mut accounts, mut seen) = (BTreeSet::new(), BTreeSet::new());
+    let mut groups = vec![group.to_owned()];
+    while let Some(group) = groups.pop() {
+        let members = client.members(GroupName::meant_by(&group), Read::Linearizable);
+        for member in members.try_collect::<Vec<_>>().await? {
+            if member.group_name.is_empty() {
+                accounts.insert(member.id);
+            } else if seen.insert(member.id.clone()) {
+                groups.push(member.id);
+            }
+        }
+    }
+    Ok(accounts)
+}

@@ -1,0 +1,363 @@
+//! `quorid join`: uses an invitation to become a server or an operator. The private key is made on this machine and
+//! never leaves it.
+
+use std::{
+    io::{self, IsTerminal as _},
+    net::UdpSocket,
+    time::Duration,
+};
+
+use clap::Args;
+use quorid_api::{
+    Client, ClientConfig, Error, TlsError,
+    proto::{
+        Invitation, InvitedAnswer, InvitedRequest, SharedSettings, TakeRequest,
+        invitation::Invited, invited_answer::Refusal,
+    },
+    tls::Remedy,
+};
+use quorid_lab::interrupted;
+use quorid_net::{
+    certs::{self, CertError, NewCertificateSubject, write_file},
+    named_server::NamedServer,
+};
+use serde_json::json;
+use tokio::{
+    runtime::Runtime,
+    time::{Instant, sleep},
+};
+
+use crate::{
+    commands::health::is_ready,
+    shared::{
+        errors::{Cause, CommandFailure, IntoCommandFailure as _},
+        installation::{
+            LaunchMethod, LocalServerInstallation, ServerInstallOptions, operator::ClientDirOption,
+        },
+        terminal::{CliOutputWriter, escape},
+    },
+};
+
+pub(crate) const EXAMPLES: &str = "\
+Examples:
+  quorid join quorid1-...                    as root for a new server, as yourself for an operator
+  quorid join < token.txt                    hides the token from other users of this machine
+
+`quorid cluster invite` and `quorid operator invite` print the whole command. Keep the inviting command running until
+`quorid join` has finished. If `quorid join` is interrupted, run it again.";
+
+/// Interval at which the invited machine asks for the answer to its request.
+const ASK_EVERY: Duration = Duration::from_millis(200);
+
+/// Time without a message from `quorid cluster invite` or `quorid operator invite` after which that
+/// command is assumed to have exited. Longer than it needs to find a new leader.
+const MISSING_MAX: Duration = Duration::from_secs(5);
+
+#[derive(Args, Debug)]
+pub(crate) struct JoinClusterArgs {
+    /// Invitation token; read from standard input if it is not given
+    token: Option<String>,
+    /// For a server: a host name or IP address under which others reach this machine; the first is advertised to them
+    /// [default: the address from which this machine reaches the cluster]
+    #[arg(long = "host", value_name = "HOST")]
+    hosts: Vec<String>,
+    #[command(flatten)]
+    place: ServerInstallOptions,
+    #[command(flatten)]
+    operator: ClientDirOption,
+}
+
+pub(crate) fn run(args: &JoinClusterArgs, out: CliOutputWriter) -> Result<(), CommandFailure> {
+    let token = match &args.token {
+        Some(token) => token.clone(),
+        None => read_token()?,
+    };
+    let invitation = Invitation::parse(&token).map_err(|error| {
+        CommandFailure::usage(error.to_string())
+            .hint("copy the whole line that the invitation printed")
+    })?;
+    let runtime = Runtime::new().or_failure(CommandFailure::io, "cannot start")?;
+    runtime.block_on(async {
+        tokio::select! {
+            biased;
+            done = join(&invitation, args, out) => done,
+            () = interrupted() => Err(CommandFailure::interrupted()),
+        }
+    })
+}
+
+fn read_token() -> Result<String, CommandFailure> {
+    if io::stdin().is_terminal() {
+        return Err(CommandFailure::usage("the token is missing")
+            .hint("quorid cluster invite NAME, as an operator; it prints the token"));
+    }
+    quorid_formats::text::read_text(io::stdin())
+        .or_failure(CommandFailure::input, "cannot read the token")
+}
+
+/// Fails if the name of the invited server or operator cannot be in a certificate. This is checked before any file is
+/// written, because file names contain the name.
+pub(crate) fn check_invited(invited: &Invited) -> Result<(), CertError> {
+    match invited {
+        Invited::Server(name) => certs::check_server_name(name),
+        Invited::Operator(name) => certs::check_applicant(&NewCertificateSubject::Operator(name)),
+    }
+}
+
+async fn join(
+    invitation: &Invitation,
+    args: &JoinClusterArgs,
+    out: CliOutputWriter,
+) -> Result<(), CommandFailure> {
+    if let Some(invited) = &invitation.invited {
+        check_invited(invited)?;
+    }
+    let config = ClientConfig::new(&invitation.servers).with_tls(invitation.tls());
+    let guest = InvitedMachineClient {
+        invitation,
+        client: Client::new(config)?,
+        run: InvitedRequest::of_new_run(),
+    };
+    match &invitation.invited {
+        Some(Invited::Server(name)) => join_as_server(&guest, name, args, out).await,
+        Some(Invited::Operator(name)) => join_as_operator(&guest, name, args, out).await,
+        None => Err(CommandFailure::usage(
+            "the token names neither a server nor an operator",
+        )),
+    }
+}
+
+async fn join_as_server(
+    guest: &InvitedMachineClient<'_>,
+    name: &str,
+    args: &JoinClusterArgs,
+    out: CliOutputWriter,
+) -> Result<(), CommandFailure> {
+    let hosts = if args.hosts.is_empty() {
+        vec![guest.own_address()?]
+    } else {
+        args.hosts.clone()
+    };
+    certs::check_applicant(&NewCertificateSubject::Server {
+        name,
+        hosts: &hosts,
+    })?;
+    args.place.files.check_certificate(None)?;
+    let invitation = guest.invitation.id_text();
+    let installed = LocalServerInstallation::begin(&args.place, name, Some(&invitation))?;
+    let server = installed.server(&hosts[0]);
+    server
+        .check()
+        .or_failure(CommandFailure::usage, "cannot join as this server")?;
+    // An earlier run of `quorid join` may have been interrupted when the server was already a member of the cluster.
+    // Then only the final output of that run is missing.
+    let started = if installed.runs() && is_ready(&installed.config()).await {
+        Some(LaunchMethod::Before)
+    } else {
+        become_member(guest, &installed, &server, hosts, args.place.no_start, out).await?
+    };
+    installed.finish()?;
+    let file = installed.config();
+    if out.is_json() {
+        return out.json(&json!({
+            "server": name,
+            "config": file,
+            "member": started.is_some(),
+            "process": started.and_then(|it| it.process()),
+        }));
+    }
+    out.line(match started {
+        None => format!(
+            "{name} has its certificate; start it with: quorid serve --config {}",
+            escape(&file.display().to_string())
+        ),
+        Some(started) => format!(
+            "{name} is a member of cluster {}, and serves clients at {}{}",
+            escape(&guest.invitation.cluster_id),
+            escape(&server.client_address),
+            started.as_process()
+        ),
+    })
+}
+
+/// Gets a certificate for the invited server, writes the server's files, and starts the server. Returns None if the
+/// user starts it later.
+async fn become_member(
+    guest: &InvitedMachineClient<'_>,
+    installed: &LocalServerInstallation,
+    server: &NamedServer,
+    hosts: Vec<String>,
+    starts_later: bool,
+    out: CliOutputWriter,
+) -> Result<Option<LaunchMethod>, CommandFailure> {
+    let request = InvitedRequest {
+        public_key: certs::key_of(&installed.certificate().key)?,
+        hosts,
+        client_address: server.client_address.clone(),
+        peer_address: server.peer_address.clone(),
+        starts_later,
+        ..guest.run.clone()
+    };
+    let (answer, shared) = guest.ask(&request).await?.ok_or_else(unanswered)?;
+    let config = installed.configuration(server, "join = true", &shared);
+    installed.write(&answer.certificate, &answer.authorities, &config)?;
+    installed.gaps(&shared).iter().for_each(|gap| out.warn(gap));
+    let settled = InvitedRequest {
+        settled: true,
+        ..request
+    };
+    if starts_later {
+        // All files of the new server are written, so it does not matter if this message to the inviting machine is
+        // lost.
+        let _ = guest.ask(&settled).await;
+        return Ok(None);
+    }
+    let started = installed.start()?;
+    let refused = match guest.ask(&settled).await {
+        Ok(Some(_)) => return Ok(Some(started)),
+        // The inviting command's answer was lost, for example in a leader failure. The new server
+        // is ready, so it has joined the cluster anyway.
+        Ok(None) if is_ready(&installed.config()).await => return Ok(Some(started)),
+        Ok(None) => unanswered(),
+        Err(failure) => failure,
+    };
+    // Joining failed. Stop the new server, because the user may give it another address for the
+    // next try.
+    started.stop()?;
+    Err(refused)
+}
+
+async fn join_as_operator(
+    guest: &InvitedMachineClient<'_>,
+    name: &str,
+    args: &JoinClusterArgs,
+    out: CliOutputWriter,
+) -> Result<(), CommandFailure> {
+    let place = args.operator.begin()?;
+    let files = place.certificate(name);
+    let request = InvitedRequest {
+        public_key: certs::key_of(&files.key)?,
+        ..guest.run.clone()
+    };
+    let (answer, _) = guest.ask(&request).await?.ok_or_else(unanswered)?;
+    write_file(&files.certificate, &answer.certificate, 0o644, true)?;
+    write_file(&place.dir.join("ca.crt"), &answer.authorities, 0o644, true)?;
+    place.write_config(name, &guest.invitation.servers)?;
+    let settled = InvitedRequest {
+        settled: true,
+        ..request
+    };
+    // All files of the new operator are written, so it does not matter if this message to the inviting machine is lost.
+    let _ = guest.ask(&settled).await;
+    let config = place.dir.join("client.toml");
+    if out.is_json() {
+        out.json(&json!({ "operator": name, "config": config }))
+    } else {
+        out.line(format!(
+            "you are operator {name}, by {}; try: quorid cluster status",
+            escape(&config.display().to_string())
+        ))
+    }
+}
+
+/// Client with which an invited machine sends requests to the command that invited it.
+struct InvitedMachineClient<'a> {
+    invitation: &'a Invitation,
+    client: Client,
+    /// Fields that all requests of the invited machine have in common during one run of `quorid join`.
+    run: InvitedRequest,
+}
+
+impl InvitedMachineClient<'_> {
+    /// Sends a request to the inviting command and waits for the answer. None if that command is not running.
+    async fn ask(
+        &self,
+        request: &InvitedRequest,
+    ) -> Result<Option<(InvitedAnswer, SharedSettings)>, CommandFailure> {
+        let sealed = self.invitation.seal_request(request);
+        let mut held = Instant::now();
+        loop {
+            let request = TakeRequest {
+                invitation_id: self.invitation.id(),
+                request: sealed.clone(),
+            };
+            let taken = self.client.take_invitation(request).await;
+            let taken = taken.map_err(connection_failure)?;
+            if let Some(answer) = self.invitation.open_answer(&sealed, &taken.answer) {
+                return match refusal(&answer) {
+                    None => Ok(Some((answer, taken.settings.unwrap_or_default()))),
+                    Some(refused) => Err(refused),
+                };
+            }
+            if taken.held {
+                held = Instant::now();
+            } else if held.elapsed() >= MISSING_MAX {
+                return Ok(None);
+            }
+            sleep(ASK_EVERY).await;
+        }
+    }
+
+    /// IP address of this machine on the route to the cluster. A UDP socket finds it without sending anything.
+    fn own_address(&self) -> Result<String, CommandFailure> {
+        let towards = |server: &String| {
+            let any = if server.starts_with('[') {
+                "[::]:0"
+            } else {
+                "0.0.0.0:0"
+            };
+            let socket = UdpSocket::bind(any).ok()?;
+            socket.connect(server).ok()?;
+            Some(socket.local_addr().ok()?.ip().to_string())
+        };
+        let mut found = self.invitation.servers.iter().filter_map(towards);
+        found.next().ok_or_else(|| {
+            CommandFailure::usage("cannot find an address of this machine that reaches the cluster")
+                .hint("--host HOST")
+        })
+    }
+}
+
+pub(crate) fn refusal(answer: &InvitedAnswer) -> Option<CommandFailure> {
+    let hint = match answer.refusal() {
+        Refusal::Unspecified => return None,
+        Refusal::Over => "ask for another invitation",
+        Refusal::Hosts => {
+            "the same command with --host HOST, which is an address or a name of this machine"
+        }
+        Refusal::NotReady => {
+            "correct that, and run the same command again: the invitation is still valid"
+        }
+    };
+    let why = format!("the invitation is refused: {}", answer.why);
+    Some(CommandFailure::check_failed(Cause::Invitation, why).hint(hint))
+}
+
+/// Converts a connection error of `quorid join` to a failure. The usual hints are replaced, because options such as
+/// `--ca` do not help with an invitation.
+fn connection_failure(error: Error) -> CommandFailure {
+    let hint = match &error {
+        Error::Tls(TlsError::Handshake {
+            remedy: Remedy::Authority,
+            ..
+        }) => {
+            "ask for another invitation: this one is for another cluster, or the cluster's authority was replaced since"
+        }
+        Error::Unavailable(_) => {
+            "check that this machine reaches the servers, and run the same command again"
+        }
+        Error::Rejected(_) | Error::Tls(_) | Error::InvalidServer(_) => return error.into(),
+    };
+    let mut failure = CommandFailure::from(error);
+    failure.hints = vec![hint.to_owned()];
+    failure
+}
+
+fn unanswered() -> CommandFailure {
+    let why = "nobody answers for this invitation: it was used already, has expired, or the command \
+               that printed it has ended";
+    CommandFailure::check_failed(Cause::Invitation, why).hint(
+        "quorid cluster invite NAME or quorid operator invite NAME, as an operator; keep it running \
+         until this command has finished",
+    )
+}

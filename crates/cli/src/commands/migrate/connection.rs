@@ -1,0 +1,387 @@
+//! A client connection to an LDAP server, with the LDAP operations that only read.
+#![allow(
+    clippy::wildcard_enum_match_arm,
+    reason = "of a protocol's many messages, only a few can come here"
+)]
+
+use std::{fmt, path::Path, str::FromStr, sync::Arc, time::Duration};
+
+use futures_util::{SinkExt as _, StreamExt as _};
+use ldap3_proto::{
+    LdapCodec,
+    control::LdapControl,
+    parse_ldap_filter_str,
+    proto::{
+        LdapBindCred, LdapBindRequest, LdapDerefAliases, LdapExtendedRequest, LdapFilter, LdapMsg,
+        LdapOp, LdapResult, LdapResultCode, LdapSearchRequest, LdapSearchScope,
+    },
+};
+use quorid_api::{BoxedIo, pem};
+use quorid_formats::ldif::LdifEntry;
+use rustls_pki_types::ServerName;
+use tokio::{net::TcpStream, time::timeout};
+use tokio_rustls::{
+    TlsConnector,
+    rustls::{ClientConfig, crypto::ring},
+};
+use tokio_util::codec::Framed;
+
+use crate::shared::errors::{Cause, CommandFailure, IntoCommandFailure as _};
+
+/// Time-out for the next message of the LDAP server.
+const PATIENCE: Duration = Duration::from_secs(60);
+/// Maximum size of an LDAP message in bytes. The largest message is the entry of a group with all its members.
+const MESSAGE_BYTES_MAX: usize = 64 << 20;
+const DEPTH_MAX: usize = 64;
+/// Number of entries in a page of LDAP search results. Many servers do not return more at a time.
+const PAGE: i64 = 500;
+/// Object identifier of StartTLS, which begins TLS on an open connection (RFC 4511, 4.14).
+const START_TLS: &str = "1.3.6.1.4.1.1466.20037";
+/// File with the certificate authorities that a Linux system trusts.
+const TRUSTED: &str = "/etc/ssl/certs/ca-certificates.crt";
+
+/// Address of an LDAP server, and whether connections to it begin with TLS.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct LdapServerAddress {
+    tls_first: bool,
+    /// Host name or IP address of the LDAP server, without the brackets of an IPv6 address.
+    host: String,
+    port: u16,
+}
+
+impl FromStr for LdapServerAddress {
+    type Err = &'static str;
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
+        const EXPECTED: &str = "write it as in ldaps://ldap.example.org or ldap://10.0.0.1:1389";
+        let (scheme, rest) = text.split_once("://").ok_or(EXPECTED)?;
+        let (tls_first, usual) = match scheme.to_ascii_lowercase().as_str() {
+            "ldaps" => (true, 636),
+            "ldap" => (false, 389),
+            _ => return Err(EXPECTED),
+        };
+        let rest = rest.strip_suffix('/').unwrap_or(rest);
+        let (host, port) = match rest.strip_prefix('[') {
+            Some(rest) => rest.split_once(']').ok_or(EXPECTED)?,
+            None => rest.split_at(rest.find(':').unwrap_or(rest.len())),
+        };
+        let port = match port.strip_prefix(':') {
+            Some(port) => port.parse().map_err(|_| EXPECTED)?,
+            None if port.is_empty() => usual,
+            None => return Err(EXPECTED),
+        };
+        if host.is_empty() || host.contains('/') {
+            return Err(EXPECTED);
+        }
+        Ok(Self {
+            tls_first,
+            host: host.to_owned(),
+            port,
+        })
+    }
+}
+
+impl fmt::Display for LdapServerAddress {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let scheme = if self.tls_first { "ldaps" } else { "ldap" };
+        if self.host.contains(':') {
+            write!(f, "{scheme}://[{}]:{}", self.host, self.port)
+        } else {
+            write!(f, "{scheme}://{}:{}", self.host, self.port)
+        }
+    }
+}
+
+/// An open connection to an LDAP server, on which one request is made at a time.
+pub(super) struct LdapConnection {
+    wire: Framed<BoxedIo, LdapCodec>,
+    /// Name of the LDAP server in error messages.
+    server: String,
+    last_id: i32,
+}
+
+impl LdapConnection {
+    pub(super) async fn open(
+        address: &LdapServerAddress,
+        ca: Option<&Path>,
+        without_tls: bool,
+    ) -> Result<Self, CommandFailure> {
+        let server = address.to_string();
+        let connecting = TcpStream::connect((address.host.as_str(), address.port));
+        let stream = match timeout(PATIENCE, connecting).await {
+            Ok(stream) => stream.or_failure(lost, &server)?,
+            Err(_) => return Err(lost(format!("{server} does not answer"))),
+        };
+        let stream: BoxedIo = if address.tls_first {
+            tls(Box::new(stream), address, ca).await?
+        } else {
+            Box::new(stream)
+        };
+        let mut connection = Self::over(stream, server);
+        if address.tls_first || without_tls {
+            return Ok(connection);
+        }
+        let request = LdapOp::ExtendedRequest(LdapExtendedRequest {
+            name: START_TLS.to_owned(),
+            value: None,
+        });
+        let answer = connection.ask(request).await?;
+        let LdapOp::ExtendedResponse(answer) = answer else {
+            return Err(connection.unexpected());
+        };
+        connection
+            .check(&answer.res, "StartTLS")
+            .map_err(|failure| failure.hint("ldaps://, if the server supports it"))?;
+        let parts = connection.wire.into_parts();
+        let stream = tls(parts.io, address, ca).await?;
+        Ok(Self::over(stream, connection.server))
+    }
+
+    fn over(stream: BoxedIo, server: String) -> Self {
+        let codec = LdapCodec::new(Some(MESSAGE_BYTES_MAX), Some(DEPTH_MAX));
+        Self {
+            wire: Framed::new(stream, codec),
+            server,
+            last_id: 0,
+        }
+    }
+
+    pub(super) async fn bind(&mut self, name: &str, password: &str) -> Result<(), CommandFailure> {
+        let request = LdapOp::BindRequest(LdapBindRequest {
+            version: 3,
+            dn: name.to_owned(),
+            cred: LdapBindCred::Simple(password.to_owned()),
+        });
+        match self.ask(request).await? {
+            LdapOp::BindResponse(answer) => {
+                self.check(&answer.res, &format!("a login as `{name}`"))
+            }
+            _ => Err(self.unexpected()),
+        }
+    }
+
+    /// Base DN of the LDAP server's entries, which the server itself reports.
+    pub(super) async fn base(&mut self) -> Result<String, CommandFailure> {
+        let mut bases = Vec::new();
+        let request = LdapSearchRequest {
+            scope: LdapSearchScope::Base,
+            ..search("", everything(), &["namingContexts"])
+        };
+        let take = |entry: LdifEntry| {
+            let values = entry.attributes.into_iter();
+            let values = values.filter(|(name, _)| name.eq_ignore_ascii_case("namingContexts"));
+            bases.extend(values.map(|(_, value)| String::from_utf8_lossy(&value).into_owned()));
+        };
+        self.page(request, Vec::new(), take).await?;
+        match bases.as_slice() {
+            [base] => Ok(base.clone()),
+            [] => {
+                let why = format!("{} does not report a base DN", self.server);
+                Err(CommandFailure::usage(why).hint("--base dc=example,dc=org"))
+            }
+            bases => {
+                let why = format!("{} reports several base DNs", self.server);
+                let bases = bases.iter().map(|base| format!("--base '{base}'"));
+                Err(CommandFailure::usage(why).hints(bases))
+            }
+        }
+    }
+
+    /// Searches the LDAP server and calls `take` for each entry that matches the filter.
+    pub(super) async fn search(
+        &mut self,
+        base: &str,
+        filter: &str,
+        attributes: &[&str],
+        mut take: impl FnMut(LdifEntry),
+    ) -> Result<(), CommandFailure> {
+        let filter = parse_ldap_filter_str(filter).map_err(|_| {
+            let why = format!("`{filter}` is not a valid LDAP filter");
+            CommandFailure::usage(why).hint("a filter in parentheses, such as (objectClass=person)")
+        })?;
+        let request = search(base, filter, attributes);
+        let mut cookie = Vec::new();
+        loop {
+            cookie = self.page(request.clone(), cookie, &mut take).await?;
+            if cookie.is_empty() {
+                return Ok(());
+            }
+        }
+    }
+
+    /// Reads one page of LDAP search results and calls `take` for each entry. Returns the cookie for the next page,
+    /// which is empty after the last one.
+    async fn page(
+        &mut self,
+        request: LdapSearchRequest,
+        cookie: Vec<u8>,
+        mut take: impl FnMut(LdifEntry),
+    ) -> Result<Vec<u8>, CommandFailure> {
+        let control = LdapControl::SimplePagedResults { size: PAGE, cookie };
+        let controls = match request.scope {
+            LdapSearchScope::Base => Vec::new(),
+            LdapSearchScope::OneLevel | LdapSearchScope::Subtree | LdapSearchScope::Children => {
+                vec![control]
+            }
+        };
+        self.send(LdapOp::SearchRequest(request), controls).await?;
+        loop {
+            let message = self.next().await?;
+            match message.op {
+                LdapOp::SearchResultEntry(found) => {
+                    let mut entry = LdifEntry {
+                        dn: found.dn,
+                        attributes: Vec::new(),
+                    };
+                    for attribute in found.attributes {
+                        for value in attribute.vals {
+                            entry.add(&attribute.atype, value);
+                        }
+                    }
+                    take(entry);
+                }
+                LdapOp::SearchResultReference(_) => {}
+                LdapOp::SearchResultDone(result) => {
+                    self.check(&result, "the search")?;
+                    let mut cookies =
+                        message
+                            .ctrl
+                            .into_iter()
+                            .filter_map(|control| match control {
+                                LdapControl::SimplePagedResults { cookie, .. } => Some(cookie),
+                                _ => None,
+                            });
+                    return Ok(cookies.next().unwrap_or_default());
+                }
+                _ => return Err(self.unexpected()),
+            }
+        }
+    }
+
+    async fn ask(&mut self, request: LdapOp) -> Result<LdapOp, CommandFailure> {
+        self.send(request, Vec::new()).await?;
+        Ok(self.next().await?.op)
+    }
+
+    async fn send(&mut self, op: LdapOp, ctrl: Vec<LdapControl>) -> Result<(), CommandFailure> {
+        self.last_id += 1;
+        let msgid = self.last_id;
+        let sent = self.wire.send(LdapMsg { msgid, op, ctrl }).await;
+        sent.or_failure(lost, &self.server)
+    }
+
+    /// Waits for the next LDAP message that answers the last request.
+    async fn next(&mut self) -> Result<LdapMsg, CommandFailure> {
+        loop {
+            match timeout(PATIENCE, self.wire.next()).await {
+                Ok(Some(Ok(message))) if message.msgid == self.last_id => return Ok(message),
+                Ok(Some(Ok(_))) => {}
+                Ok(Some(Err(error))) => {
+                    let why = format!("{} sent an invalid LDAP message: {error}", self.server);
+                    return Err(lost(why));
+                }
+                Ok(None) => return Err(lost(format!("{} closed the connection", self.server))),
+                Err(_) => return Err(lost(format!("{} does not answer", self.server))),
+            }
+        }
+    }
+
+    fn check(&self, result: &LdapResult, what: &str) -> Result<(), CommandFailure> {
+        let server = &self.server;
+        let failure = match result.code {
+            LdapResultCode::Success => return Ok(()),
+            LdapResultCode::SizeLimitExceeded | LdapResultCode::AdminLimitExceeded => {
+                let why = format!("{server} does not show all of its entries to this login");
+                CommandFailure::usage(why).hint("--bind, as its administrator")
+            }
+            LdapResultCode::InvalidCredentials => CommandFailure::usage(format!(
+                "{server} refuses {what}: the name or the password is wrong"
+            )),
+            ref code => {
+                let message = &result.message;
+                CommandFailure::usage(format!("{server} refuses {what}: {code:?} {message}"))
+            }
+        };
+        Err(failure)
+    }
+
+    fn unexpected(&self) -> CommandFailure {
+        lost(format!("{} sent an unexpected response", self.server))
+    }
+}
+
+fn lost(why: String) -> CommandFailure {
+    CommandFailure::unavailable(Cause::Unreachable, why)
+}
+
+fn everything() -> LdapFilter {
+    LdapFilter::Present("objectClass".to_owned())
+}
+
+fn search(base: &str, filter: LdapFilter, attributes: &[&str]) -> LdapSearchRequest {
+    LdapSearchRequest {
+        base: base.to_owned(),
+        scope: LdapSearchScope::Subtree,
+        aliases: LdapDerefAliases::Never,
+        sizelimit: 0,
+        timelimit: 0,
+        typesonly: false,
+        filter,
+        attrs: attributes.iter().map(|name| (*name).to_owned()).collect(),
+    }
+}
+
+async fn tls(
+    stream: BoxedIo,
+    address: &LdapServerAddress,
+    ca: Option<&Path>,
+) -> Result<BoxedIo, CommandFailure> {
+    let roots = pem::trusted(ca.unwrap_or(Path::new(TRUSTED)));
+    let roots =
+        roots.map_err(|why| CommandFailure::usage(why.to_string()).hint("--ldap-ca FILE"))?;
+    let config = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()))
+        .with_safe_default_protocol_versions()
+        .expect("ring supports TLS 1.2 and 1.3")
+        .with_root_certificates(roots)
+        .with_no_client_auth();
+    let name = ServerName::try_from(address.host.clone());
+    let name = name.or_failure(CommandFailure::usage, &address.host)?;
+    let connecting = TlsConnector::from(Arc::new(config)).connect(name, stream);
+    match timeout(PATIENCE, connecting).await {
+        Ok(Ok(stream)) => Ok(Box::new(stream)),
+        Ok(Err(error)) => {
+            let why = format!("no secure connection to {address}: {error}");
+            Err(lost(why).hint("--ldap-ca with the certificate of the server's authority"))
+        }
+        Err(_) => Err(lost(format!("{address} does not answer"))),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn addresses_are_read_as_people_write_them() {
+        for (text, expected) in [
+            ("ldap://ldap.example.org", "ldap://ldap.example.org:389"),
+            ("LDAPS://ldap.example.org/", "ldaps://ldap.example.org:636"),
+            ("ldap://10.0.0.1:1389", "ldap://10.0.0.1:1389"),
+            ("ldaps://[::1]", "ldaps://[::1]:636"),
+            ("ldaps://[::1]:1636", "ldaps://[::1]:1636"),
+        ] {
+            let address: LdapServerAddress = text.parse().expect(text);
+            assert_eq!(address.to_string(), expected);
+        }
+        for text in [
+            "ldap.example.org",
+            "http://ldap.example.org",
+            "ldap://",
+            "ldap://a:b",
+            "ldap://[::1",
+            "ldap://a/dc=org",
+        ] {
+            assert!(text.parse::<LdapServerAddress>().is_err(), "{text}");
+        }
+    }
+}

@@ -1,0 +1,185 @@
+//! `quorid provider`: other providers, by which people and workloads log in, and the links of people to them.
+
+mod add;
+mod show;
+
+use std::process::ExitCode;
+
+use clap::{Args, Subcommand};
+use quorid_api::{AccountName, DeleteAccount, Read};
+use quorid_service::providers::{Preset, why_not_fetched};
+use serde_json::json;
+
+use crate::shared::{
+    context::Context,
+    errors::{Cause, CommandFailure, CommandResult},
+    options::ConnectionOptions,
+    providers::find,
+    run::{ClientArgs, client},
+    terminal::escape,
+};
+
+const ADD_EXAMPLES: &str = "\
+Examples:
+  quorid provider add google                 prints what to register at Google
+  quorid provider add google --client-id ID --secret-file secret --domain example.org --create-accounts
+  quorid provider add entra --tenant TENANT_ID --client-id ID --secret-file secret --link-by oid=provisioning
+  quorid provider add partner --issuer https://id.partner.example --client-id ID --secret-file secret
+  quorid provider add k8s --issuer https://kubernetes.default.svc --keys-file jwks.json    for workloads
+
+For a provider that exists, only the given options change. `quorid disable NAME` switches it off.
+An equal mail address never links accounts.";
+
+const LIST_EXAMPLES: &str = "\
+Examples:
+  quorid provider list
+  quorid provider list --output json | jq -r .redirect_uri";
+
+const SHOW_EXAMPLES: &str = "\
+Examples:
+  quorid provider show google";
+
+const TEST_EXAMPLES: &str = "\
+Examples:
+  quorid provider test google                only a login tests the client secret";
+
+const REMOVE_EXAMPLES: &str = "\
+Examples:
+  quorid provider remove google              `quorid restore google` brings it back with its links, but not its secret";
+
+const LINKS_EXAMPLES: &str = "\
+Examples:
+  quorid provider links ana";
+
+const UNLINK_EXAMPLES: &str = "\
+Examples:
+  quorid provider unlink google ana          also ends her sessions";
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum ProviderCommand {
+    /// Adds a provider, or changes one
+    #[command(after_help = ADD_EXAMPLES)]
+    Add(Box<ClientArgs<add::AddArgs>>),
+    /// Lists the providers with their state
+    #[command(after_help = LIST_EXAMPLES)]
+    List(ClientArgs<show::ListArgs>),
+    /// Shows the settings of a provider, and those of its accounts that get in without it
+    #[command(after_help = SHOW_EXAMPLES)]
+    Show(ClientArgs<NameArgs>),
+    /// Lets the leader fetch the endpoints and keys of a provider
+    #[command(after_help = TEST_EXAMPLES)]
+    Test(ClientArgs<NameArgs>),
+    /// Deletes a provider
+    #[command(after_help = REMOVE_EXAMPLES)]
+    Remove(ClientArgs<NameArgs>),
+    /// Lists the providers to which a person is linked
+    #[command(after_help = LINKS_EXAMPLES)]
+    Links(ClientArgs<PersonArgs>),
+    /// Removes the link of a person to a provider
+    #[command(after_help = UNLINK_EXAMPLES)]
+    Unlink(ClientArgs<UnlinkArgs>),
+}
+
+#[derive(Args, Debug)]
+pub(crate) struct NameArgs {
+    /// Name of the provider
+    name: String,
+}
+
+#[derive(Args, Debug)]
+pub(crate) struct PersonArgs {
+    /// Login name or UUID of the person
+    login_name: String,
+}
+
+#[derive(Args, Debug)]
+pub(crate) struct UnlinkArgs {
+    /// Name of the provider, or its UUID if it is deleted
+    provider: String,
+    #[command(flatten)]
+    person: PersonArgs,
+}
+
+impl ProviderCommand {
+    pub(crate) fn run(self, outer: ConnectionOptions) -> ExitCode {
+        match self {
+            Self::Add(c) => client(outer, *c, add::add),
+            Self::List(c) => client(outer, c, show::list),
+            Self::Show(c) => client(outer, c, show::show),
+            Self::Test(c) => client(outer, c, test),
+            Self::Remove(c) => client(outer, c, remove),
+            Self::Links(c) => client(outer, c, show::links),
+            Self::Unlink(c) => client(outer, c, unlink),
+        }
+    }
+}
+
+async fn test(NameArgs { name }: NameArgs, context: &Context) -> CommandResult {
+    let settings = find(&name, context).await?.settings.unwrap_or_default();
+    let tested = context.client.test_provider(&name).await?;
+    tested.map_err(|why| CommandFailure::check_failed(Cause::ProviderFailed, why))?;
+    let skipped = why_not_fetched(
+        Preset::parse(&settings.preset).unwrap_or_default(),
+        &settings.keys,
+    );
+    let result = match skipped {
+        Some(why) => format!("its settings are valid, and nothing was fetched: {why}"),
+        None => "the leader has its endpoints and keys".to_owned(),
+    };
+    context.show(
+        &json!({"name": name, "passed": true, "fetched": skipped.is_none()}),
+        format!("{}: {result}", escape(&name)),
+    )
+}
+
+async fn remove(NameArgs { name }: NameArgs, context: &Context) -> CommandResult {
+    let provider = find(&name, context).await?;
+    context
+        .client
+        .delete_account(DeleteAccount::of(AccountName::meant_by(&provider.id)))
+        .await?;
+    let name = escape(&name);
+    if provider.links > 0 {
+        context.out.warn(&format!(
+            "{} accounts were linked to it, and need another way to log in; to undo this: quorid restore {name}",
+            provider.links
+        ));
+    }
+    context.report("removed", &name, format!("removed the provider {name}"))
+}
+
+async fn unlink(UnlinkArgs { provider, person }: UnlinkArgs, context: &Context) -> CommandResult {
+    let (account, name) = (
+        AccountName::meant_by(&person.login_name),
+        escape(&person.login_name),
+    );
+    let links = context
+        .client
+        .provider_links(&account, Read::Linearizable)
+        .await?;
+    let link = links.iter().find(|it| {
+        !provider.is_empty()
+            && [&it.provider, &it.provider_id]
+                .iter()
+                .any(|it| it.eq_ignore_ascii_case(&provider))
+    });
+    let Some(link) = link else {
+        let failure = CommandFailure::not_found(
+            Cause::NoProvider,
+            format!("{name} has no link to `{provider}`"),
+        );
+        return Err(failure.hint(format!("quorid provider links {name}")));
+    };
+    context
+        .client
+        .remove_provider_link(&account, &link.provider_id)
+        .await?;
+    context.report(
+        "unlinked",
+        &person.login_name,
+        format!(
+            "unlinked {name} from {}, and ended the sessions",
+            escape(&provider)
+        ),
+    )
+}

@@ -1,0 +1,251 @@
+//! `quorid provider add`: adds a provider, or changes the given settings of one.
+
+use std::{
+    fs::File,
+    path::{Path, PathBuf},
+};
+
+use clap::{Args, builder::PossibleValuesParser};
+use quorid_api::{AccountName, AttributeEdit, ProviderSettings, Read, UpdateAccount};
+use quorid_directory::provider::Permission;
+use quorid_formats::text::read_text;
+use quorid_service::providers::{Preset, redirect_uri};
+
+use super::show::Output;
+use crate::shared::{
+    builtin::Names,
+    context::Context,
+    errors::{CommandFailure, CommandResult, IntoCommandFailure as _},
+    password,
+    terminal::escape,
+};
+
+const ACCOUNTS: &str = "Accounts";
+
+#[derive(Args, Debug)]
+pub(crate) struct AddArgs {
+    /// Name of the provider, which ends its redirect URI
+    name: String,
+    /// Kind of provider [default: that of a well-known issuer, or the one with the provider's name, or else oidc]
+    #[arg(long, hide_possible_values = false, value_parser = PossibleValuesParser::new(Preset::ALL.map(Preset::as_str)))]
+    preset: Option<String>,
+    /// The provider's issuer: the address before /.well-known/openid-configuration [default: that of the preset]
+    #[arg(long, value_name = "URL")]
+    issuer: Option<String>,
+    /// Id of your tenant of Entra ID, instead of its issuer
+    #[arg(long, value_name = "UUID", conflicts_with = "issuer")]
+    tenant: Option<String>,
+    /// Client id that the provider has given you; without one, only workloads use the provider
+    #[arg(long, value_name = "ID")]
+    client_id: Option<String>,
+    /// File with the client secret
+    #[arg(long, value_name = "FILE")]
+    secret_file: Option<PathBuf>,
+    /// Name on the login page [default: that of the preset]
+    #[arg(long, value_name = "TEXT")]
+    display_name: Option<String>,
+    /// Further scope to ask for, such as groups; may be given more than once
+    #[arg(long = "scope", value_name = "NAME")]
+    scopes: Vec<String>,
+    /// File with the provider's JSON Web Key Set, for workloads whose issuer the servers cannot reach
+    #[arg(long, value_name = "FILE")]
+    keys_file: Option<PathBuf>,
+    /// Admit only people of this domain; may be given more than once
+    #[arg(long = "domain", value_name = "DOMAIN", help_heading = ACCOUNTS)]
+    domains: Vec<String>,
+    /// Admit only members of this organisation of GitHub, or of this group elsewhere; may be given more than once
+    #[arg(long = "organisation", alias = "organization", value_name = "NAME", help_heading = ACCOUNTS)]
+    organisations: Vec<String>,
+    /// Admit only people with this claim; may be given more than once
+    #[arg(long = "admit", value_name = "CLAIM=VALUE", help_heading = ACCOUNTS)]
+    admits: Vec<String>,
+    /// Create an account at the first login of an admitted person
+    #[arg(long, help_heading = ACCOUNTS)]
+    create_accounts: bool,
+    /// Let the accounts that it creates log in without it, by a password, a passkey or a token of their own
+    #[arg(long, help_heading = ACCOUNTS)]
+    allow_local_logins: bool,
+    /// Admit the guests of a tenant of Entra ID too
+    #[arg(long, help_heading = ACCOUNTS)]
+    allow_guests: bool,
+    /// Confirm the login names of new accounts, so that they get SSH keys; only if people cannot choose their names there
+    #[arg(long, help_heading = ACCOUNTS)]
+    confirm_names: bool,
+    /// Link the account whose external id from this SCIM client equals the claim
+    #[arg(long, value_name = "CLAIM=CLIENT", help_heading = ACCOUNTS)]
+    link_by: Option<String>,
+    /// Value of the claim amr that replaces the second factor here, such as mfa; may be given more than once
+    #[arg(long = "trust-amr", value_name = "VALUE", help_heading = ACCOUNTS)]
+    trusted_amr: Vec<String>,
+}
+
+impl AddArgs {
+    /// The preset to store. An unchanged issuer keeps the stored one, on which its links depend.
+    fn preset(&self, stored: &ProviderSettings) -> Preset {
+        let issuer = self
+            .issuer
+            .clone()
+            .or(self.tenant.as_deref().map(Preset::tenant_issuer));
+        let new_issuer = issuer.filter(|issuer| *issuer != stored.issuer);
+        self.preset
+            .as_deref()
+            .and_then(Preset::parse)
+            .or(new_issuer.as_deref().and_then(Preset::for_issuer))
+            .or(Preset::parse(&stored.preset))
+            .or(Preset::parse(&self.name))
+            .unwrap_or_default()
+    }
+
+    fn permission_edits(&self, names: &Names) -> Vec<AttributeEdit> {
+        [
+            (Permission::LocalLogins, self.allow_local_logins),
+            (Permission::Guests, self.allow_guests),
+            (Permission::Names, self.confirm_names),
+        ]
+        .into_iter()
+        .filter(|(_, is_given)| *is_given)
+        .map(|(permission, _)| {
+            AttributeEdit::replace(names.of(permission.attribute()), vec!["true".to_owned()])
+        })
+        .collect()
+    }
+
+    /// Returns the stored settings with the given ones in their place.
+    fn over(self, stored: ProviderSettings, preset: Preset) -> CommandResult<ProviderSettings> {
+        if self.tenant.is_some() && preset != Preset::Entra {
+            return Err(CommandFailure::usage("only Entra ID has a tenant").hint("--preset entra"));
+        }
+        let domains = self.domains.iter().map(|it| preset.domain(it));
+        let mut admits: Vec<_> = domains
+            .chain(self.organisations.iter().map(|it| preset.organisation(it)))
+            .chain(self.admits)
+            .collect();
+        // A new domain must not lift the restriction to an organisation.
+        let claim = |it: &str| it.split('=').next().map(|it| it.trim().to_owned());
+        let kept: Vec<_> = stored
+            .admits
+            .into_iter()
+            .filter(|old| admits.iter().all(|new| claim(new) != claim(old)))
+            .collect();
+        admits.extend(kept);
+        let or = |given: Vec<String>, stored| if given.is_empty() { stored } else { given };
+        Ok(ProviderSettings {
+            name: self.name,
+            label: self.display_name.unwrap_or(stored.label),
+            preset: preset.as_str().to_owned(),
+            issuer: self
+                .issuer
+                .or(self.tenant.as_deref().map(Preset::tenant_issuer))
+                .unwrap_or(stored.issuer),
+            client_id: self.client_id.unwrap_or(stored.client_id),
+            scopes: or(self.scopes, stored.scopes),
+            admits,
+            creates: self.create_accounts || stored.creates,
+            links_by: self.link_by.unwrap_or(stored.links_by),
+            trusted_amr: or(self.trusted_amr, stored.trusted_amr),
+            keys: self
+                .keys_file
+                .as_deref()
+                .map(read_keys)
+                .transpose()?
+                .unwrap_or(stored.keys),
+        })
+    }
+}
+
+fn read_keys(path: &Path) -> CommandResult<String> {
+    let doing = format!("cannot read the keys in `{}`", path.display());
+    let text = File::open(path)
+        .and_then(read_text)
+        .or_failure(CommandFailure::input, &doing)?;
+    // Empty keys would mean discovery.
+    if text.trim().is_empty() {
+        return Err(CommandFailure::input(format!("{doing}: the file is empty")));
+    }
+    Ok(text)
+}
+
+pub(super) async fn add(mut args: AddArgs, context: &Context) -> CommandResult {
+    args.name.make_ascii_lowercase();
+    let secret = args
+        .secret_file
+        .as_deref()
+        .map(password::from_file)
+        .transpose()?;
+    let issuer = context.client.sso().await?.issuer;
+    if issuer.is_empty() {
+        return Err(
+            CommandFailure::usage("providers need single sign-on, which is not set up")
+                .hint("quorid sso init --help"),
+        );
+    }
+    let before = context
+        .client
+        .providers(Some(&args.name))
+        .await?
+        .pop()
+        .filter(|_| !args.name.is_empty());
+    let stored = before
+        .as_ref()
+        .and_then(|it| it.settings.clone())
+        .unwrap_or_default();
+    let preset = args.preset(&stored);
+    if before.is_none()
+        && args.client_id.is_none()
+        && args.issuer.is_none()
+        && args.tenant.is_none()
+    {
+        let why = format!(
+            "{} Its redirect URI is {}",
+            preset.registration(),
+            redirect_uri(&issuer, &args.name)
+        );
+        let place = match preset {
+            Preset::Oidc => " --issuer URL",
+            Preset::Entra => " --tenant UUID",
+            Preset::Google | Preset::Gitlab | Preset::Github => "",
+        };
+        let hint = format!("the same command with{place} --client-id ID --secret-file FILE");
+        return Err(
+            CommandFailure::usage(format!("the provider needs a client id. {why}")).hint(hint),
+        );
+    }
+    let former_issuer = stored.issuer.clone();
+    let names = Names::read(&context.client, Read::Linearizable).await?;
+    let edits = args.permission_edits(&names);
+    let settings = args.over(stored, preset)?;
+    let saved = context
+        .client
+        .save_provider(
+            settings,
+            secret.as_ref().map_or("", |it| it.reveal().trim()),
+        )
+        .await?;
+    if !edits.is_empty() {
+        let update = UpdateAccount {
+            edits,
+            ..UpdateAccount::of(AccountName::meant_by(&saved.id))
+        };
+        context.client.update_account(update).await?;
+    }
+    let output = Output::read(saved, &names, context).await?;
+    if let Some(before) = before
+        .as_ref()
+        .filter(|it| it.links > 0 && former_issuer != output.issuer)
+    {
+        context.out.warn(&format!(
+            "{} links work only with the former issuer, {}",
+            before.links,
+            escape(&former_issuer)
+        ));
+    }
+    let done = if before.is_some() { "changed" } else { "added" };
+    context.show(
+        &output,
+        format!(
+            "{done} the provider {}\n\n{}",
+            escape(&output.name),
+            output.to_text()
+        ),
+    )
+}

@@ -1,0 +1,217 @@
+//! `quorid recover`: makes a new cluster from the data of one server, if a majority of the servers is lost for good. It
+//! can also record new addresses of all members, if they can no longer find each other.
+
+use std::{
+    io::{self, IsTerminal as _},
+    path::PathBuf,
+};
+
+use clap::Args;
+use quorid_net::named_server::NamedServer;
+use quorid_node::addresses::set_addresses;
+use quorid_runtime::seams::{Clock as _, SystemClock};
+use quorid_server::recover::{
+    ClusterRecoveryError, ClusterRecoverySummary, SurvivingServerSummary, look, recover,
+};
+use serde_json::json;
+
+use crate::{
+    commands::restore::{LOGINS, REVIVED},
+    shared::{
+        errors::{CommandFailure, CommandResult},
+        record::time_of_ms,
+        terminal::{CliOutputWriter, escape, read_answer, require_confirmation},
+    },
+};
+
+pub(crate) const EXAMPLES: &str = "\
+Examples:
+  quorid recover /var/lib/quorid             explains which changes may be lost, and asks first
+  quorid recover /var/lib/quorid --yes
+  quorid recover /var/lib/quorid --end-sessions
+  quorid recover /var/lib/quorid --addresses s1=10.0.1.1:7401,10.0.1.1:7400 \\
+      s2=10.0.1.2:7401,10.0.1.2:7400 s3=10.0.1.3:7401,10.0.1.3:7400
+
+Use this only if a majority of the servers is permanently lost, or if the only server has a damaged log or identity. If
+the others may come back, wait for them: then no change is lost. The server must be stopped. If several servers survive,
+choose the one whose log ends with the highest entry, as `quorid check` shows it.
+
+With --addresses, the command only records new addresses: it creates no new cluster, and nothing is lost. Run it on
+every server while all are stopped. If only some members move, use `quorid cluster move` instead.";
+
+/// Words that the user has to type to confirm `quorid recover`.
+const CONFIRMATION: &str = "the others are lost";
+/// Words that confirm it too if there are no other servers.
+const SOLE_CONFIRMATION: &str = "recover";
+
+#[derive(Args, Debug)]
+pub(crate) struct RecoverClusterArgs {
+    /// Data directory of a stopped server
+    #[arg(value_name = "DIR")]
+    directory: PathBuf,
+    /// Do not ask for a confirmation that the other servers are lost
+    #[arg(long)]
+    yes: bool,
+    /// Go on if the log is damaged after the last checkpoint, without the changes from the damage on
+    #[arg(long, conflicts_with = "addresses")]
+    accept_loss: bool,
+    /// End all sessions, logins to apps, remembered devices and password links
+    #[arg(long, conflicts_with = "addresses")]
+    end_sessions: bool,
+    /// Only record new addresses of all members of the cluster, each as NAME=PEER_ADDRESS,CLIENT_ADDRESS
+    #[arg(long, num_args = 1.., value_name = "SERVER", conflicts_with = "yes")]
+    addresses: Vec<NamedServer>,
+}
+
+pub(crate) fn run(args: &RecoverClusterArgs, out: CliOutputWriter) -> CommandResult {
+    if !args.addresses.is_empty() {
+        return tell_addresses(args, out);
+    }
+    let failure =
+        |error: ClusterRecoveryError| CommandFailure::usage(error.to_string()).hints(error.hint());
+    let survivor = look(&args.directory, args.accept_loss).map_err(failure)?;
+    for line in warning(&survivor, args.end_sessions).lines() {
+        out.note(line);
+    }
+    if !args.yes {
+        confirm(survivor.others.is_empty())?;
+    }
+    let now = args.end_sessions.then(|| SystemClock.now());
+    let recovered = recover(&args.directory, args.accept_loss, now).map_err(failure)?;
+    show(&recovered, args, out)
+}
+
+fn tell_addresses(args: &RecoverClusterArgs, out: CliOutputWriter) -> CommandResult {
+    set_addresses(&args.directory, &args.addresses)
+        .map_err(|error| CommandFailure::usage(error.to_string()).hints(error.hint()))?;
+    if out.is_json() {
+        let servers: Vec<String> = args.addresses.iter().map(ToString::to_string).collect();
+        return out.json(&json!({ "data_dir": args.directory, "servers": servers }));
+    }
+    out.line(
+        "recorded; do the same on the other servers, put these addresses into their configurations, and start them",
+    )
+}
+
+fn warning(survivor: &SurvivingServerSummary, ends_sessions: bool) -> String {
+    let last = survivor.last.unwrap_or_default();
+    let committed = survivor.committed.map_or(0, |at| at.index);
+    let cluster = match &survivor.cluster_id {
+        Some(id) => format!("cluster {id}"),
+        None => "a cluster whose id is lost".to_owned(),
+    };
+    let others = match survivor.others.as_slice() {
+        [] => "no other servers".to_owned(),
+        others => others.join(", "),
+    };
+    let mut lines = vec![format!(
+        "This creates a new cluster from the data of {}, server {} of {cluster}. Other servers of the old cluster: {others}.\n\
+         - Kept: everything up to entry {} of term {}. It knows that a majority had the entries up to \
+         {committed}. Some of the later ones may never have been acknowledged; they are kept too, because others were.",
+        survivor.server.name, survivor.server_id, last.index, last.term,
+    )];
+    if let Some(loss) = &survivor.loss {
+        lines.push(format!("- Lost: {loss}."));
+    } else if survivor.is_log_behind {
+        lines.push("- Lost: changes after the last checkpoint, if there were any. The end of the log is gone.".to_owned());
+    } else if survivor.others.is_empty() && survivor.is_end_proven {
+        lines.push("- Nothing is lost.".to_owned());
+    } else if survivor.others.is_empty() {
+        lines.push(
+            "- No loss is known. Damage at the very end of this log would look like a power cut, so check the last \
+             changes."
+                .to_owned(),
+        );
+    }
+    if !survivor.others.is_empty() {
+        lines.push(
+            "- Missing: changes that the lost servers acknowledged and this one never received. Nobody can tell whether \
+             there are any.\n\
+             - The other servers of the old cluster can never come back with their data. Their directories have to be \
+             moved aside before they join the new one."
+                .to_owned(),
+        );
+    }
+    if survivor.may_lack_changes() {
+        lines.push(format!(
+            "- What a missing change has ended or used works again: {REVIVED}. Repeat those changes from the audit log."
+        ));
+    }
+    if ends_sessions {
+        lines.push(format!("- All {LOGINS} end."));
+    } else if survivor.may_lack_changes() {
+        lines.push(format!(
+            "- So do {LOGINS}. To end all of these, run this command with --end-sessions, before other servers join."
+        ));
+    }
+    lines.join("\n")
+}
+
+/// Asks the user to confirm that the other servers are lost. Fails if the typed words are wrong, or if there is no
+/// terminal.
+fn confirm(is_alone: bool) -> CommandResult {
+    let (words, why) = if is_alone {
+        (SOLE_CONFIRMATION, "this creates a new cluster")
+    } else {
+        (
+            CONFIRMATION,
+            "the lost servers cannot come back with their data after this",
+        )
+    };
+    let confirms = |answer: String| {
+        [words, CONFIRMATION]
+            .iter()
+            .any(|it| answer.eq_ignore_ascii_case(it))
+    };
+    let prompt = format!("To continue, type `{words}`: ");
+    let is_confirmed = io::stdin().is_terminal() && read_answer(&prompt).is_some_and(confirms);
+    let refusal = format!("nothing was changed: {why}, so it needs a confirmation");
+    require_confirmation(is_confirmed, &refusal)
+}
+
+fn show(
+    recovered: &ClusterRecoverySummary,
+    args: &RecoverClusterArgs,
+    out: CliOutputWriter,
+) -> CommandResult {
+    let ClusterRecoverySummary {
+        identity,
+        last,
+        revision,
+        last_change,
+        accounts,
+        groups,
+        digest,
+        replaced,
+    } = recovered;
+    let changed = time_of_ms(last_change.0);
+    if out.is_json() {
+        return out.json(&json!({
+            "cluster_id": identity.cluster_id,
+            "server_id": identity.server_id,
+            "server": identity.name,
+            "data_dir": args.directory,
+            "last_revision": last,
+            "last_change": changed,
+            "revision": revision,
+            "accounts": accounts,
+            "groups": groups,
+            "digest": digest,
+            "replaced": replaced,
+            "sessions_ended": args.end_sessions,
+        }));
+    }
+    let replaced = replaced.as_deref().map_or_else(String::new, |replaced| {
+        format!(
+            "\nold data  {}: remove it once the new cluster works",
+            escape(&replaced.display().to_string())
+        )
+    });
+    out.line(format!(
+        "recovered revision {last}, last changed at {changed}: {accounts} accounts, {groups} groups, digest {digest}\n\
+         cluster   {}: new, with one server, {}, and going on at revision {revision}{replaced}\n\
+         ready     start the server, and add others with `quorid cluster add`",
+        identity.cluster_id,
+        escape(&identity.name),
+    ))
+}

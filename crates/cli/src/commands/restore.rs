@@ -1,0 +1,184 @@
+//! `quorid restore` of a backup or of an old data directory: makes the data directory of the first server of a new
+//! cluster.
+
+use std::path::PathBuf;
+
+use clap::Args;
+use quorid_directory::FeatureLevel;
+use quorid_net::named_server::NamedServer;
+use quorid_node::secrets::ADVICE;
+use quorid_runtime::seams::{Clock as _, SystemClock};
+use quorid_server::{
+    config::{ServeArgs, ServerSettings, ValidatedServerConfig},
+    restore::{BackupRestoreSummary, NonCanonicalAccount, restore},
+};
+use serde_json::json;
+
+use crate::{
+    commands::backup::BackupDecryptionOptions,
+    shared::{
+        errors::{CommandFailure, CommandResult},
+        terminal::{CliOutputWriter, escape},
+    },
+};
+
+/// The ways in that work again when the changes that ended them are lost, besides [`LOGINS`].
+pub(crate) const REVIVED: &str = "old passwords, API tokens, client secrets, second factors, recovery codes, disabled and \
+    deleted accounts, group memberships, revoked certificates and replaced signing keys";
+/// The credentials that `--end-sessions` ends.
+pub(crate) const LOGINS: &str =
+    "sessions, access and refresh tokens, remembered devices and password links";
+
+/// Options for the server whose data directory is made from a backup or an old data directory. This needs no running
+/// cluster.
+#[derive(Args, Debug, Default)]
+#[command(next_help_heading = "Options for a backup")]
+pub(crate) struct TargetOptions {
+    /// Use the data directory, name and addresses in this configuration file of a server
+    #[arg(long, value_name = "FILE")]
+    server_config: Option<PathBuf>,
+    /// Data directory to create; its server must not be running
+    #[arg(long, value_name = "DIR")]
+    data_dir: Option<PathBuf>,
+    /// Name of the restored server, as in its certificate
+    #[arg(long, requires = "data_dir")]
+    name: Option<String>,
+    /// Address at which clients reach the restored server
+    #[arg(long, value_name = "HOST:PORT", requires = "data_dir")]
+    client_address: Option<String>,
+    /// Address at which other servers reach the restored server
+    #[arg(long, value_name = "HOST:PORT", requires = "data_dir")]
+    peer_address: Option<String>,
+    /// End all sessions, logins to apps, remembered devices and password links of the backup
+    #[arg(long)]
+    end_sessions: bool,
+    #[command(flatten)]
+    keys: BackupDecryptionOptions,
+}
+
+impl TargetOptions {
+    /// Whether the options ask for the restoration of a backup, and not of a deleted account or group.
+    pub(crate) fn are_given(&self) -> bool {
+        self.server_config.is_some() || self.data_dir.is_some() || self.end_sessions
+    }
+
+    fn server(&self) -> CommandResult<(PathBuf, NamedServer)> {
+        if let Some(path) = &self.server_config {
+            let args = ServeArgs {
+                config: Some(path.clone()),
+                settings: ServerSettings {
+                    data_dir: self.data_dir.clone(),
+                    ..ServerSettings::default()
+                },
+                ..ServeArgs::default()
+            };
+            let config = ValidatedServerConfig::load(&args)?;
+            return Ok((config.data_dir, config.own));
+        }
+        let needed = |value: &Option<_>, option: &str| {
+            value.clone().ok_or_else(|| {
+                CommandFailure::usage(format!("{option} is missing")).hint(
+                    "--server-config FILE, which provides the data directory, name and addresses",
+                )
+            })
+        };
+        let server = NamedServer {
+            name: needed(&self.name, "--name")?,
+            client_address: needed(&self.client_address, "--client-address")?,
+            peer_address: needed(&self.peer_address, "--peer-address")?,
+        };
+        let directory = self.data_dir.clone().unwrap_or_default();
+        Ok((directory, server))
+    }
+}
+
+pub(crate) fn run(file: &str, options: &TargetOptions, out: CliOutputWriter) -> CommandResult {
+    let (keys, (directory, server)) = (options.keys.keys()?, options.server()?);
+    let now = options.end_sessions.then(|| SystemClock.now());
+    let restored = restore(file.as_ref(), &keys, &directory, server, now)
+        .map_err(|error| CommandFailure::usage(error.to_string()).hints(error.hint()))?;
+    advise(&restored, options.end_sessions, out);
+    let BackupRestoreSummary {
+        content,
+        identity,
+        revision,
+        replaced,
+        unreachable,
+        lacks_secret,
+        ..
+    } = restored;
+    for NonCanonicalAccount { id, login_name } in unreachable {
+        out.warn(&format!(
+            "account {id} is not found by its login name, {login_name}, because names are normalised differently now; \
+             to rename it: quorid modify {id} NEW_LOGIN_NAME"
+        ));
+    }
+    if out.is_json() {
+        return out.json(&json!({
+            "cluster_id": identity.cluster_id,
+            "server_id": identity.server_id,
+            "server": identity.name,
+            "data_dir": directory,
+            "backup_revision": content.revision,
+            "revision": revision,
+            "accounts": content.accounts,
+            "groups": content.groups,
+            "digest": content.digest,
+            "replaced": replaced,
+            "sessions_ended": options.end_sessions,
+            "lacks_cluster_secret": lacks_secret,
+        }));
+    }
+    let directory = directory.display().to_string();
+    out.line(format!(
+        "restored  revision {}, {} accounts, {} groups, digest {}\ncluster   {}: new, with one server, {}, and going on \
+         at revision {revision}",
+        content.revision,
+        content.accounts,
+        content.groups,
+        content.digest,
+        identity.cluster_id,
+        escape(&identity.name),
+    ))?;
+    if let Some(replaced) = replaced {
+        let replaced = replaced.display().to_string();
+        out.line(format!(
+            "kept      {}: the files that were there; remove them when the new cluster works",
+            escape(&replaced),
+        ))?;
+    }
+    out.line(format!(
+        "ready     {}: start the server, and add others with `quorid cluster add`",
+        escape(&directory),
+    ))
+}
+
+/// Says what works again after the restore, what does not, and what to do about each.
+fn advise(restored: &BackupRestoreSummary, ended_sessions: bool, out: CliOutputWriter) {
+    out.note(&format!(
+        "what was ended or used since the backup works again: {REVIVED}; repeat those changes from the audit log"
+    ));
+    if ended_sessions {
+        out.note(&format!("all {LOGINS} have ended"));
+    } else {
+        out.note(&format!(
+            "so do {LOGINS}; to end all of these, move the data directory aside and restore again with --end-sessions; \
+             once the server has been in use, do so with a new encrypted backup"
+        ));
+    }
+    if restored.lacks_secret {
+        out.warn(&format!(
+            "the backup lacks the cluster secret, so nobody can open an app or use a second factor; {ADVICE}"
+        ));
+    } else if restored.has_sso && !ended_sessions {
+        let first = if restored.level < FeatureLevel::GRANT_STATES {
+            "after `quorid cluster raise-level`, "
+        } else {
+            ""
+        };
+        out.note(&format!(
+            "on a running server, {first}`quorid sso rekey` ends all sessions and tokens of apps; it replaces the signing \
+             keys, and leaves devices and links"
+        ));
+    }
+}

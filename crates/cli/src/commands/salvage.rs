@@ -1,0 +1,207 @@
+//! `quorid salvage`: lists the changes that a stopped server has and the cluster lacks, and makes them again.
+
+mod net_effect;
+mod redo;
+
+use std::{
+    collections::{HashMap, HashSet},
+    path::{Path, PathBuf},
+};
+
+use clap::Args;
+use quorid_api::{
+    Change, Client, Error, Read, Reason,
+    proto::change::{Done, Password},
+};
+use quorid_directory::Revision;
+use quorid_grpc::change_message;
+use quorid_server::salvage::{DirectoryCopy, DirectoryCopyError};
+
+use crate::{
+    commands::changes,
+    shared::{
+        context::Context,
+        errors::{Cause, CommandFailure, CommandResult, IntoCommandFailure as _},
+        terminal::escape,
+    },
+};
+
+pub(crate) const EXAMPLES: &str = "\
+Examples:
+  quorid salvage /var/lib/quorid                  lists the changes that the cluster lacks
+  quorid salvage /var/lib/quorid --apply          reapplies them to the cluster
+  quorid salvage /var/lib/quorid/differing.redb   reads a state file that a server has set aside
+
+Use this for a server that has stopped because it may have the only copy of acknowledged changes, or for one that
+`quorid recover` left out. Its files are only read. Values that have since been changed in the cluster are kept.
+Accounts and groups that are created again get new ids.";
+
+const READING: &str = "cannot read the changes";
+
+#[derive(Args, Debug)]
+pub(crate) struct SalvageChangesArgs {
+    /// Data directory of a stopped server, or a state file that a server has set aside
+    #[arg(value_name = "PATH")]
+    path: PathBuf,
+    /// Reapply the missing changes to the cluster
+    #[arg(long)]
+    apply: bool,
+}
+
+/// Result of comparing the history of a copy with that of the cluster.
+#[derive(Default)]
+struct HistoryDifference {
+    /// Changes that only the copy has, the oldest first.
+    lost: Vec<Change>,
+    /// Revision of the last change that both have.
+    last_common: Option<u64>,
+    /// The cluster's changes since the histories diverged, by the id of the changed object.
+    later: HashMap<String, LaterChanges>,
+}
+
+/// The parts of an object that have changed in the cluster.
+#[derive(Default)]
+struct LaterChanges {
+    attributes: HashSet<String>,
+    has_new_password: bool,
+    /// For each member by its id, whether its last change added it.
+    members: HashMap<String, bool>,
+    is_purged: bool,
+}
+
+pub(crate) async fn run(args: SalvageChangesArgs, context: &Context) -> CommandResult {
+    let (client, out) = (&context.client, context.out);
+    let copy = open(&args.path)?;
+    let difference = compare(&copy, client).await?;
+    let cluster_id = client.cluster().await?.cluster_id;
+    if difference.last_common.is_none() && copy.cluster_id != Some(cluster_id) {
+        return Err(CommandFailure::usage(
+            "this data has no change in common with the cluster, so it may belong to another cluster",
+        ));
+    }
+    for change in &difference.lost {
+        changes::line(change, context)?;
+    }
+    out.flush()?;
+    let (Some(last), count) = (difference.lost.last(), difference.lost.len()) else {
+        out.note("the cluster has every change of this data");
+        return Ok(());
+    };
+    let Revision(committed) = copy.committed;
+    if last.revision > committed {
+        out.note(&format!(
+            "changes after revision {committed} may never have been acknowledged"
+        ));
+    }
+    if !args.apply {
+        out.note(&format!(
+            "the cluster lacks these changes ({count}); to reapply them, add --apply"
+        ));
+        return Ok(());
+    }
+    let warnings = redo::redo(client, &copy, &difference).await?;
+    for warning in &warnings {
+        out.warn(&escape(warning));
+    }
+    if warnings.is_empty() {
+        out.note(&format!(
+            "the cluster has the effect of these changes ({count}) now"
+        ));
+        return Ok(());
+    }
+    let message = format!(
+        "everything else was reapplied; warnings: {}",
+        warnings.len()
+    );
+    Err(CommandFailure::partly_done(Cause::NotSalvaged, message))
+}
+
+fn open(path: &Path) -> CommandResult<DirectoryCopy> {
+    DirectoryCopy::open(path).map_err(|error| match error {
+        DirectoryCopyError::Directory(error) => {
+            CommandFailure::usage(error.to_string()).hint(error.hint())
+        }
+        DirectoryCopyError::Fault(fault) => CommandFailure::input(fault.to_string()),
+    })
+}
+
+/// Reads both histories in the order of revisions, from the first revision that both still have.
+async fn compare(copy: &DirectoryCopy, client: &Client) -> CommandResult<HistoryDifference> {
+    let own_after = |after: u64| {
+        let change = copy.change_after(Revision(after));
+        let change = change.or_failure(CommandFailure::input, READING)?;
+        CommandResult::Ok(change.as_ref().map(change_message))
+    };
+    let Revision(floor) = copy.floor().or_failure(CommandFailure::input, READING)?;
+    // Revision 1 has no change. After revision 0, the cluster would not report that older changes are gone.
+    let floor = floor.max(1);
+    let (since, mut page) = match client.list_changes(floor, 0, Read::Linearizable).await {
+        Err(Error::Rejected(rejected)) if rejected.reason == Reason::ChangesGone => {
+            let page = client.list_changes(0, 0, Read::Linearizable).await?;
+            let first = page.changes.first();
+            (
+                first.map_or(page.revision, |change| change.revision - 1),
+                page,
+            )
+        }
+        page => (floor, page?),
+    };
+    let mut difference = HistoryDifference::default();
+    let mut own = own_after(since)?;
+    loop {
+        for theirs in &page.changes {
+            let mut is_common = false;
+            while let Some(change) = own.take_if(|it| it.revision <= theirs.revision) {
+                own = own_after(change.revision)?;
+                is_common = is_same(&change, theirs);
+                if !is_common {
+                    difference.lost.push(change);
+                }
+            }
+            if is_common && difference.lost.is_empty() {
+                difference.last_common = Some(theirs.revision);
+            }
+            if !is_common || !difference.lost.is_empty() {
+                difference.note_later(theirs);
+            }
+        }
+        if !page.more {
+            break;
+        }
+        page = client
+            .list_changes(page.revision, 0, Read::Linearizable)
+            .await?;
+    }
+    let has_older_changes = own_after(floor)?.is_some_and(|first| first.revision <= since);
+    if has_older_changes && difference.last_common.is_none() {
+        return Err(CommandFailure::input(format!(
+            "cannot tell which changes the cluster lacks, because its history begins after revision {since}; keep this data"
+        )));
+    }
+    while let Some(change) = own {
+        own = own_after(change.revision)?;
+        difference.lost.push(change);
+    }
+    Ok(difference)
+}
+
+/// Whether two records describe the same change. A purge may have removed names and values from one of them.
+fn is_same(one: &Change, other: &Change) -> bool {
+    (one.revision, one.time, &one.name) == (other.revision, other.time, &other.name)
+}
+
+impl HistoryDifference {
+    fn note_later(&mut self, change: &Change) {
+        let later = self.later.entry(change.id.clone()).or_default();
+        later.has_new_password |= matches!(change.password(), Password::Set | Password::Removed);
+        later.is_purged |= change.done() == Done::Purged;
+        let attributes = change.attributes.iter();
+        later
+            .attributes
+            .extend(attributes.map(|it| it.attribute.clone()));
+        let members = change.members.iter();
+        later
+            .members
+            .extend(members.map(|it| (it.id.clone(), it.added)));
+    }
+}

@@ -1,0 +1,523 @@
+//! Makes lost changes again, by ordinary requests. Values that have changed in the cluster since are left alone.
+
+use std::collections::{BTreeMap, HashMap};
+
+use quorid_api::{
+    Account, AccountName, Attribute, AttributeEdit, ChangeMembers, Client, DeleteAccount,
+    DeleteGroup, Error, Group, GroupName, HistoryOf, MemberName, NewAccount, NewGroup, Password,
+    PasswordChange, Read, Reason, TokenName, UpdateAccount, UpdateGroup,
+};
+use quorid_directory::{ObjectId, RequestId, Revision};
+use quorid_formats::account::POSIX_NUMBER_NAME;
+use quorid_server::salvage::DirectoryCopy;
+use uuid::Uuid;
+
+use super::{
+    HistoryDifference, LaterChanges, READING,
+    net_effect::{self, NetEffect},
+};
+use crate::{
+    commands::changes,
+    shared::errors::{CommandFailure, CommandResult, IntoCommandFailure as _},
+};
+
+const LOGIN_NAME: &str = "login_name";
+const REAL_NAME: &str = "real_name";
+const GROUP_NAME: &str = "group_name";
+
+/// Makes the lost changes in the cluster. Returns a description of each part that was not brought back.
+pub(super) async fn redo(
+    client: &Client,
+    copy: &DirectoryCopy,
+    difference: &HistoryDifference,
+) -> CommandResult<Vec<String>> {
+    let effects = net_effect::of(copy.schema(), &difference.lost);
+    let created = effects.iter().filter(|effect| effect.is_created);
+    let of_directory = difference.lost.iter().filter(|it| it.id.is_empty());
+    let mut redo = LostChangeWriter {
+        client,
+        copy,
+        difference,
+        new_ids: created.map(|effect| (effect.id.clone(), None)).collect(),
+        warnings: of_directory
+            .map(|change| format!("{}: repeat this by hand", changes::what(change)))
+            .collect(),
+    };
+    // Deletions and renames free names that new objects may need. References and members need the new objects' ids.
+    let (new, old): (Vec<_>, Vec<_>) = effects.iter().partition(|effect| effect.is_created);
+    for effect in old {
+        let done = redo.delete_restore_or_rename(effect).await;
+        redo.warn_if_refused(effect, done)?;
+    }
+    for effect in new {
+        let done = redo.create(effect).await;
+        redo.warn_if_refused(effect, done)?;
+    }
+    for effect in effects.iter().filter(|effect| !effect.is_deleted) {
+        let done = redo.change(effect).await;
+        redo.warn_if_refused(effect, done)?;
+    }
+    Ok(redo.warnings)
+}
+
+struct LostChangeWriter<'a> {
+    client: &'a Client,
+    copy: &'a DirectoryCopy,
+    difference: &'a HistoryDifference,
+    /// For each object that the lost changes created, its id in the cluster once it has one.
+    new_ids: HashMap<String, Option<Uuid>>,
+    warnings: Vec<String>,
+}
+
+/// An account or a group as the cluster has it.
+struct PresentObject {
+    id: Uuid,
+    etag: String,
+    values: BTreeMap<String, Vec<String>>,
+}
+
+impl<'a> LostChangeWriter<'a> {
+    /// Records a refusal that concerns one object. Any other failure ends the command.
+    fn warn_if_refused(&mut self, effect: &NetEffect, result: CommandResult) -> CommandResult {
+        match result {
+            Err(failure) if failure.concerns_one_object() => {
+                self.warn(effect, &failure.message);
+                Ok(())
+            }
+            result => result,
+        }
+    }
+
+    fn warn(&mut self, effect: &NetEffect, why: &str) {
+        let kind = if effect.is_group { "group" } else { "account" };
+        self.warnings.push(format!("{kind} {}: {why}", effect.name));
+    }
+
+    /// The id that an object of the copy has in the cluster; `None` if it was not created again.
+    fn id_of(&self, id: &str) -> Option<Uuid> {
+        let new = self.new_ids.get(id).copied();
+        new.unwrap_or_else(|| Uuid::try_parse(id).ok())
+    }
+
+    /// The cluster's changes of an object since the histories diverged. `id` is the object's id in the cluster.
+    fn later(&self, id: Uuid) -> Option<&'a LaterChanges> {
+        self.difference.later.get(&id.to_string())
+    }
+
+    /// Deletes, restores or renames an object that the cluster knows.
+    async fn delete_restore_or_rename(&mut self, effect: &NetEffect) -> CommandResult {
+        let Some(id) = self.id_of(&effect.id) else {
+            return Ok(());
+        };
+        let name = object_name(effect, id);
+        let later = self.later(id);
+        match (self.find(&name).await?, effect.is_deleted, later) {
+            (Some(_), true, None) => self.delete(&name).await?,
+            (Some(_), true, Some(_)) => self.warn(
+                effect,
+                "it is not deleted, because it was changed in the cluster since",
+            ),
+            (None, false, None) if effect.is_restored => {
+                drop(self.client.restore(&name, None).await?)
+            }
+            (Some(_) | None, _, _) => {}
+        }
+        if effect.is_purged && !later.is_some_and(|it| it.is_purged) {
+            self.warn(
+                effect,
+                &format!(
+                    "it was purged, which cannot be undone; repeat that by hand for the id {id}"
+                ),
+            );
+        }
+        if !effect.is_deleted
+            && let Some(present) = self.find(&name).await?
+        {
+            let (mut edits, _) = self.edits(effect, &present);
+            edits.retain(|(attribute, _)| [LOGIN_NAME, GROUP_NAME].contains(&attribute.as_str()));
+            self.update(effect, &present, edits, PasswordChange::Keep)
+                .await?;
+        }
+        Ok(())
+    }
+
+    async fn delete(&self, name: &HistoryOf) -> Result<(), Error> {
+        match name.clone() {
+            HistoryOf::Account(name) => self.client.delete_account(DeleteAccount::of(name)).await,
+            HistoryOf::Group(group) => {
+                let (etag, request_id) = (None, None);
+                let delete = DeleteGroup {
+                    group,
+                    etag,
+                    request_id,
+                };
+                self.client.delete_group(delete).await
+            }
+        }
+    }
+
+    /// Creates an object again, without its references to other new objects.
+    async fn create(&mut self, effect: &NetEffect) -> CommandResult {
+        let is_plain = |values: &[String]| !values.iter().any(|it| self.new_ids.contains_key(it));
+        let values: BTreeMap<_, _> = (effect.attributes.iter())
+            .filter(|(_, it)| !it.after.is_empty() && is_plain(&it.after))
+            .map(|(attribute, it)| (attribute.clone(), it.after.clone()))
+            .collect();
+        // Each run of the command derives the same request ids, so it gets the object that an earlier run has created.
+        let (_, random) = object_id(effect)?.uuid().as_u64_pair();
+        let seen = Revision(self.difference.last_common.unwrap_or(0));
+        let derived = [random, random ^ 1].map(|random| Some(RequestId::new(seen, random).uuid()));
+        let id = match self
+            .create_with_free_number(effect, values.clone(), derived)
+            .await?
+        {
+            // The derived request ids may have expired, or lead to a refusal of an earlier run. So try new ones.
+            Err(Error::Rejected(_)) => {
+                self.create_with_free_number(effect, values, [None, None])
+                    .await??
+            }
+            created => created?,
+        };
+        self.new_ids.insert(effect.id.clone(), Some(id));
+        Ok(())
+    }
+
+    /// Creates an object. If both sides have assigned its POSIX number, a second request asks for another one.
+    async fn create_with_free_number(
+        &self,
+        effect: &NetEffect,
+        mut values: BTreeMap<String, Vec<String>>,
+        [first_id, second_id]: [Option<Uuid>; 2],
+    ) -> CommandResult<Result<Uuid, Error>> {
+        match self
+            .send_create(effect, values.clone(), false, first_id)
+            .await?
+        {
+            Err(Error::Rejected(no))
+                if no.reason == Reason::ValueTaken
+                    && values.remove(POSIX_NUMBER_NAME).is_some() =>
+            {
+                self.send_create(effect, values, true, second_id).await
+            }
+            created => Ok(created),
+        }
+    }
+
+    /// The outer error is one of the copy, the inner one the cluster's answer.
+    async fn send_create(
+        &self,
+        effect: &NetEffect,
+        mut values: BTreeMap<String, Vec<String>>,
+        assign_posix_number: bool,
+        request_id: Option<Uuid>,
+    ) -> CommandResult<Result<Uuid, Error>> {
+        let [_, _, real_name] = [LOGIN_NAME, GROUP_NAME, REAL_NAME].map(|name| values.remove(name));
+        let attributes = values
+            .into_iter()
+            .map(|(name, values)| Attribute { name, values });
+        let attributes = attributes.collect();
+        if effect.is_group {
+            let new = NewGroup {
+                group_name: effect.name.clone(),
+                attributes,
+                assign_posix_number,
+                request_id,
+            };
+            let created = self.client.create_group(new).await;
+            return Ok(created.map(|group| PresentObject::of_group(group).id));
+        }
+        let service = self.copy.is_service(&object_id(effect)?);
+        let new = NewAccount {
+            login_name: effect.name.clone(),
+            real_name: real_name.unwrap_or_default().concat(),
+            service: service.or_failure(CommandFailure::input, READING)?,
+            attributes,
+            assign_posix_number,
+            password_hash: self.password_hash(effect)?,
+            request_id,
+            ..NewAccount::default()
+        };
+        let created = self.client.create_account(new).await;
+        Ok(created.map(|account| PresentObject::of_account(account).id))
+    }
+
+    fn password_hash(&self, effect: &NetEffect) -> CommandResult<Option<Password>> {
+        let hash = self.copy.password_hash(&object_id(effect)?);
+        let hash = hash.or_failure(CommandFailure::input, READING)?;
+        Ok(hash.map(|hash| hash.as_str().into()))
+    }
+
+    /// Changes the attributes, the password, the tokens and the members of an object.
+    async fn change(&mut self, effect: &NetEffect) -> CommandResult {
+        let Some(id) = self.id_of(&effect.id) else {
+            return Ok(());
+        };
+        let Some(present) = self.find(&object_name(effect, id)).await? else {
+            self.warn(effect, "it was deleted in the cluster");
+            return Ok(());
+        };
+        let (edits, conflicts) = self.edits(effect, &present);
+        for attribute in conflicts {
+            self.warn(
+                effect,
+                &format!("{attribute} keeps its value in the cluster"),
+            );
+        }
+        let mut password = PasswordChange::Keep;
+        if effect.has_other_password && !effect.is_created {
+            if self.later(id).is_some_and(|it| it.has_new_password) {
+                self.warn(
+                    effect,
+                    "its password stays, because somebody or an earlier run has set it in the cluster since",
+                );
+            } else {
+                let hash = self.password_hash(effect)?;
+                password = hash.map_or(PasswordChange::Remove, PasswordChange::SetHash);
+            }
+        }
+        let updated = self.update(effect, &present, edits, password).await;
+        self.warn_if_refused(effect, updated.map_err(CommandFailure::from))?;
+        self.change_tokens(effect).await?;
+        self.change_members(effect, id).await
+    }
+
+    /// The new values of attributes that nobody has changed in the cluster since, and the names of the attributes that
+    /// cannot get theirs.
+    fn edits(
+        &self,
+        effect: &NetEffect,
+        present: &PresentObject,
+    ) -> (Vec<(String, Vec<String>)>, Vec<String>) {
+        let in_cluster = |value: &String| match self.new_ids.get(value) {
+            Some(new_id) => new_id.map(|id| id.to_string()),
+            None => Some(value.clone()),
+        };
+        let (mut edits, mut conflicts) = (Vec::new(), Vec::new());
+        let later = self.later(present.id);
+        let is_untouched = |attribute| !later.is_some_and(|it| it.attributes.contains(attribute));
+        for (attribute, values) in &effect.attributes {
+            let now = present.values.get(attribute).cloned().unwrap_or_default();
+            match values
+                .after
+                .iter()
+                .map(in_cluster)
+                .collect::<Option<Vec<_>>>()
+            {
+                Some(after) if after == now || after == values.before => {}
+                Some(after) if now == values.before && is_untouched(attribute) => {
+                    edits.push((attribute.clone(), after))
+                }
+                Some(_) | None => conflicts.push(attribute.clone()),
+            }
+        }
+        (edits, conflicts)
+    }
+
+    async fn update(
+        &self,
+        effect: &NetEffect,
+        present: &PresentObject,
+        edits: Vec<(String, Vec<String>)>,
+        password: PasswordChange,
+    ) -> Result<(), Error> {
+        if edits.is_empty() && matches!(password, PasswordChange::Keep) {
+            return Ok(());
+        }
+        let edit = |(attribute, values): (String, Vec<String>)| {
+            if values.is_empty() {
+                AttributeEdit::clear(&attribute)
+            } else {
+                AttributeEdit::replace(&attribute, values)
+            }
+        };
+        let (edits, etag) = (
+            edits.into_iter().map(edit).collect(),
+            Some(present.etag.clone()),
+        );
+        match object_name(effect, present.id) {
+            HistoryOf::Group(group) => {
+                let request_id = None;
+                let update = UpdateGroup {
+                    group,
+                    etag,
+                    edits,
+                    request_id,
+                };
+                self.client.update_group(update).await.map(drop)
+            }
+            HistoryOf::Account(account) => {
+                let update = UpdateAccount {
+                    etag,
+                    edits,
+                    password,
+                    ..UpdateAccount::of(account)
+                };
+                self.client.update_account(update).await.map(drop)
+            }
+        }
+    }
+
+    async fn change_tokens(&mut self, effect: &NetEffect) -> CommandResult {
+        for token in effect.tokens.values() {
+            let is_factor = ["passkey", "totp", "recovery_code", "remembered_device"]
+                .contains(&token.purpose.as_str());
+            if token.created || is_factor {
+                self.warn(
+                    effect,
+                    &format!("{}: repeat this by hand", changes::token_detail(token)),
+                );
+                continue;
+            }
+            let name = TokenName::Id(token.id.clone());
+            let revoked = absent_is_none(self.client.revoke_tokens(&name, None).await);
+            self.warn_if_refused(effect, revoked.map(drop).map_err(CommandFailure::from))?;
+        }
+        Ok(())
+    }
+
+    /// Changes members one by one, so that a member that is gone does not keep the others out.
+    async fn change_members(&mut self, effect: &NetEffect, group: Uuid) -> CommandResult {
+        for (id, _) in effect
+            .ends
+            .iter()
+            .filter(|(id, _)| !effect.members.contains_key(*id))
+        {
+            self.warn(
+                effect,
+                &format!("the end of the membership of {id} was changed: repeat this by hand"),
+            );
+        }
+        for member in effect.members.values() {
+            // A member without a name is deleted in the copy.
+            if member.display_name.is_empty() {
+                continue;
+            }
+            if member.added && effect.ends.get(&member.id) == Some(&true) {
+                let name = &member.display_name;
+                self.warn(
+                    effect,
+                    &format!("{name} was a member for a time, and is not added again"),
+                );
+                continue;
+            }
+            let Some(id) = self.id_of(&member.id) else {
+                self.warn(
+                    effect,
+                    &format!("its member {} is missing", member.display_name),
+                );
+                continue;
+            };
+            if let Some(&is_member) = self
+                .later(group)
+                .and_then(|it| it.members.get(&id.to_string()))
+            {
+                if is_member != member.added {
+                    let name = &member.display_name;
+                    self.warn(
+                        effect,
+                        &format!("the membership of {name} stays as it is in the cluster"),
+                    );
+                }
+                continue;
+            }
+            let name = vec![if member.name.starts_with("groups/") {
+                MemberName::Group(GroupName::Id(id))
+            } else {
+                MemberName::Account(AccountName::Id(id))
+            }];
+            let (add, remove) = if member.added {
+                (name, Vec::new())
+            } else {
+                (Vec::new(), name)
+            };
+            let change = ChangeMembers {
+                group: GroupName::Id(group),
+                etag: None,
+                add,
+                remove,
+                request_id: None,
+            };
+            let changed = self.client.change_members(change).await;
+            self.warn_if_refused(effect, changed.map(drop).map_err(CommandFailure::from))?;
+        }
+        Ok(())
+    }
+
+    async fn find(&self, name: &HistoryOf) -> Result<Option<PresentObject>, Error> {
+        let read = Read::Linearizable;
+        absent_is_none(match name {
+            HistoryOf::Account(name) => self
+                .client
+                .get_account(name, read)
+                .await
+                .map(PresentObject::of_account),
+            HistoryOf::Group(name) => self
+                .client
+                .get_group(name, read)
+                .await
+                .map(PresentObject::of_group),
+        })
+    }
+}
+
+impl PresentObject {
+    fn of_account(account: Account) -> Self {
+        let names = [
+            (LOGIN_NAME, account.login_name),
+            (REAL_NAME, account.real_name),
+        ];
+        Self::of(&account.id, account.etag, names, account.attributes)
+    }
+
+    fn of_group(group: Group) -> Self {
+        Self::of(
+            &group.id,
+            group.etag,
+            [(GROUP_NAME, group.group_name)],
+            group.attributes,
+        )
+    }
+
+    fn of(
+        id: &str,
+        etag: String,
+        names: impl IntoIterator<Item = (&'static str, String)>,
+        attributes: Vec<Attribute>,
+    ) -> Self {
+        let names = names.into_iter().filter(|(_, name)| !name.is_empty());
+        let names = names.map(|(attribute, name)| (attribute.to_owned(), vec![name]));
+        let others = attributes.into_iter().map(|it| (it.name, it.values));
+        Self {
+            id: Uuid::try_parse(id).unwrap_or_default(),
+            etag,
+            values: names.chain(others).collect(),
+        }
+    }
+}
+
+fn object_name(effect: &NetEffect, id: Uuid) -> HistoryOf {
+    if effect.is_group {
+        HistoryOf::Group(GroupName::Id(id))
+    } else {
+        HistoryOf::Account(AccountName::Id(id))
+    }
+}
+
+/// The id of an object in the copy.
+fn object_id(effect: &NetEffect) -> CommandResult<ObjectId> {
+    let id = Uuid::try_parse(&effect.id).or_failure(CommandFailure::input, READING)?;
+    Ok(ObjectId::from_bytes(id.into_bytes()))
+}
+
+fn absent_is_none<T>(result: Result<T, Error>) -> Result<Option<T>, Error> {
+    let absent = [
+        Reason::AccountNotFound,
+        Reason::GroupNotFound,
+        Reason::DeletedNotFound,
+        Reason::TokenNotFound,
+    ];
+    match result {
+        Err(Error::Rejected(rejected)) if absent.contains(&rejected.reason) => Ok(None),
+        result => result.map(Some),
+    }
+}

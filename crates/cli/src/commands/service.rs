@@ -1,0 +1,168 @@
+//! `quorid service`: creates, shows and disables service accounts, which programs use. `quorid lookup`, `quorid modify`
+//! and `quorid delete` work for them too.
+
+use std::process::ExitCode;
+
+use clap::{Args, Subcommand};
+use quorid_api::{AccountName, Read};
+
+use crate::{
+    commands::{
+        account::{
+            create::{self, CreateAccountArgs},
+            delete::{self, DeleteAccountArgs},
+            disable, lookup,
+        },
+        get::{self, ListObjectsArgs},
+    },
+    shared::{
+        assignment::InitialAttributes,
+        consistency::ConsistencyOptions,
+        context::Context,
+        errors::{CommandFailure, CommandResult},
+        options::ConnectionOptions,
+        password::PasswordInputCliOptions,
+        record::{AccountCliOutput, SERVICE},
+        run::{ClientArgs, client},
+        terminal::escape,
+    },
+};
+
+const CREATE_EXAMPLES: &str = "\
+Examples:
+  quorid service create gitea                prints the new account's UUID
+  quorid service create gitea --set description=\"Code hosting\"
+  quorid token create gitea > gitea.token    creates the token that Gitea logs in with";
+
+const LIST_EXAMPLES: &str = "\
+Examples:
+  quorid service list                        the login names, one per line
+  quorid service list --where 'disabled=true'";
+
+const SHOW_EXAMPLES: &str = "\
+Examples:
+  quorid service show gitea
+  quorid token list gitea                    its tokens, and when they were last used";
+
+const DISABLE_EXAMPLES: &str = "\
+Examples:
+  quorid service disable gitea               its password and its tokens are refused from now on
+  quorid service enable gitea                and now they are accepted again";
+
+const DELETE_EXAMPLES: &str = "\
+Examples:
+  quorid service delete gitea                its tokens stay revoked, even if it is restored";
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum ServiceAccountCliCommand {
+    /// Creates a service account, for a program, and prints its UUID
+    #[command(after_help = CREATE_EXAMPLES)]
+    Create(ClientArgs<CreateServiceAccountArgs>),
+    /// Lists the login names of all service accounts
+    #[command(after_help = LIST_EXAMPLES)]
+    List(ClientArgs<ListServiceAccountsArgs>),
+    /// Shows a service account
+    #[command(after_help = SHOW_EXAMPLES)]
+    Show(ClientArgs<ShowServiceAccountArgs>),
+    /// Disables a service account, so that it cannot log in
+    #[command(after_help = DISABLE_EXAMPLES)]
+    Disable(ClientArgs<ServiceAccountNameArgs>),
+    /// Enables a disabled service account, so that it can log in again
+    #[command(after_help = DISABLE_EXAMPLES)]
+    Enable(ClientArgs<ServiceAccountNameArgs>),
+    /// Deletes a service account
+    #[command(after_help = DELETE_EXAMPLES)]
+    Delete(ClientArgs<ServiceAccountNameArgs>),
+}
+
+#[derive(Args, Debug)]
+pub(crate) struct CreateServiceAccountArgs {
+    /// Login name of the service account, unique among services and persons
+    login_name: String,
+    #[command(flatten)]
+    password: PasswordInputCliOptions,
+    #[command(flatten)]
+    attributes: InitialAttributes,
+}
+
+#[derive(Args, Debug)]
+pub(crate) struct ListServiceAccountsArgs {
+    /// List only service accounts that match this condition, such as disabled=true
+    #[arg(long = "where", value_name = "CONDITION")]
+    filter: Option<String>,
+    #[command(flatten)]
+    read: ConsistencyOptions,
+}
+
+#[derive(Args, Debug)]
+pub(crate) struct ShowServiceAccountArgs {
+    #[command(flatten)]
+    which: ServiceAccountNameArgs,
+    #[command(flatten)]
+    read: ConsistencyOptions,
+}
+
+#[derive(Args, Debug)]
+pub(crate) struct ServiceAccountNameArgs {
+    /// Login name or UUID of the service account
+    login_name: String,
+}
+
+impl ServiceAccountCliCommand {
+    pub(crate) fn run(self, outer: ConnectionOptions) -> ExitCode {
+        match self {
+            Self::Create(c) => client(outer, c, async |args, context| {
+                let new =
+                    CreateAccountArgs::service(args.login_name, args.password, args.attributes);
+                create::run(new, context).await
+            }),
+            Self::List(c) => client(outer, c, async |args, context| {
+                get::run(ListObjectsArgs::services(args.filter, args.read), context).await
+            }),
+            Self::Show(c) => client(outer, c, async |args, context| {
+                let service = args.which.named();
+                check_kind(&args.which, args.read.read(context)?, context).await?;
+                lookup::show(service, &args.read, context).await
+            }),
+            Self::Disable(c) => client(outer, c, async |args, context| {
+                set_disabled(args, "true", context).await
+            }),
+            Self::Enable(c) => client(outer, c, async |args, context| {
+                set_disabled(args, "false", context).await
+            }),
+            Self::Delete(c) => client(outer, c, async |args, context| {
+                check_kind(&args, Read::Linearizable, context).await?;
+                delete::run(DeleteAccountArgs::of(args.login_name), context).await
+            }),
+        }
+    }
+}
+
+async fn set_disabled(
+    args: ServiceAccountNameArgs,
+    value: &str,
+    context: &Context,
+) -> CommandResult {
+    check_kind(&args, Read::Linearizable, context).await?;
+    let account = disable::set_disabled(args.named(), value, context).await?;
+    AccountCliOutput::from(account).show(context)
+}
+
+/// Fails if the account belongs to a person, because the user has then named the wrong account for a service command.
+async fn check_kind(args: &ServiceAccountNameArgs, read: Read, context: &Context) -> CommandResult {
+    let account = context.client.get_account(&args.named(), read).await?;
+    if account.kind == SERVICE {
+        return Ok(());
+    }
+    let name = escape(&args.login_name);
+    Err(
+        CommandFailure::usage(format!("`{name}` is the account of a person"))
+            .hint("quorid lookup, quorid modify and quorid delete are for all accounts"),
+    )
+}
+
+impl ServiceAccountNameArgs {
+    fn named(&self) -> AccountName {
+        AccountName::meant_by(&self.login_name)
+    }
+}

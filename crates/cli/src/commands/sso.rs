@@ -1,0 +1,305 @@
+//! `quorid sso`: sets up single sign-on, shows it and changes it.
+
+mod saml_keys;
+
+use std::{fs, path::Path, process::ExitCode};
+
+use clap::{Args, Subcommand};
+use quorid_api::{ChangeSsoRequest, Error, SsoConfiguration, proto::SsoSigningKey};
+use quorid_directory::FeatureLevel;
+use quorid_node::secrets::ADVICE;
+use serde::Serialize;
+
+use crate::{
+    commands::cluster::level,
+    shared::{
+        confirmation::ConfirmationOption,
+        context::Context,
+        errors::{CommandFailure, CommandResult, IntoCommandFailure as _},
+        options::ConnectionOptions,
+        record::{Fields, day, time},
+        run::{ClientArgs, NoArgs, client},
+    },
+};
+
+const INIT_EXAMPLES: &str = "\
+Examples:
+  quorid sso init                            at the address in the servers' setting `url`
+  quorid sso init https://id.example.org
+  quorid sso init https://id.example.org --name \"Example Ltd\" --accent '#1f5fa8' --logo logo.svg
+  quorid app add gitea --url https://git.example.org    then add an app
+
+Browsers and apps must reach all servers under this address.";
+
+const SHOW_EXAMPLES: &str = "\
+Examples:
+  quorid sso show
+  quorid sso show --output json | jq -r .issuer";
+
+const SET_EXAMPLES: &str = "\
+Examples:
+  quorid sso set --name \"Example Ltd\" --accent '#1f5fa8'
+  quorid sso set --logo logo.png
+  quorid sso set --logo ''                   removes the logo";
+
+const REKEY_EXAMPLES: &str = "\
+Examples:
+  quorid sso rekey                           if the keys may be compromised
+
+The servers rotate the keys automatically every 90 days, which logs nobody out. This command replaces them
+immediately: all sessions and all tokens of apps end, apps get logout notices, and people must log in again.";
+
+pub(crate) const OPEN_ACCESS_WARNING: &str = "this directory has open access: strangers can create accounts and take \
+    those without a password, and everybody can take a free login name. Accounts of strangers open no app until a \
+    manager sets their password. Prefer `access = \"closed\"` on all servers, but check the accounts first: closed \
+    servers trust those that strangers made below feature level 13";
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum SsoCliCommand {
+    /// Sets up single sign-on at a public address (the issuer URL)
+    #[command(after_help = INIT_EXAMPLES)]
+    Init(ClientArgs<InitSsoArgs>),
+    /// Shows the address, the signing keys and the login page's appearance
+    #[command(after_help = SHOW_EXAMPLES)]
+    Show(ClientArgs<NoArgs>),
+    /// Changes the name, colour and logo on the login page
+    #[command(after_help = SET_EXAMPLES)]
+    Set(ClientArgs<AppearanceOptions>),
+    /// Replaces all keys at once, so that people must log in to their apps again
+    #[command(after_help = REKEY_EXAMPLES)]
+    Rekey(ClientArgs<ConfirmationOption>),
+    /// Replaces the key for SAML, app by app
+    #[command(subcommand, after_help = saml_keys::EXAMPLES)]
+    SamlKey(saml_keys::Command),
+}
+
+#[derive(Args, Debug)]
+pub(crate) struct InitSsoArgs {
+    /// Address of the servers for browsers and apps, such as https://id.example.org [default: their setting `url`]
+    url: Option<String>,
+    #[command(flatten)]
+    appearance: AppearanceOptions,
+    /// Replace an address that is already set; all apps must then be reconfigured
+    #[arg(long)]
+    replace: bool,
+}
+
+/// Options for the name, colour and logo on the login page. An empty value resets the property.
+#[derive(Args, Debug)]
+pub(crate) struct AppearanceOptions {
+    /// Name of your organisation on the login page
+    #[arg(long, value_name = "TEXT")]
+    name: Option<String>,
+    /// Colour of buttons and links, as #rrggbb
+    #[arg(long, value_name = "COLOR")]
+    accent: Option<String>,
+    /// Logo: a PNG, JPEG, WebP or SVG file of up to 64 KiB
+    #[arg(long, value_name = "FILE")]
+    logo: Option<String>,
+}
+
+impl SsoCliCommand {
+    pub(crate) fn run(self, outer: ConnectionOptions) -> ExitCode {
+        match self {
+            Self::Init(c) => client(outer, c, init),
+            Self::Show(c) => client(outer, c, async |_, context| {
+                show(&context.client.sso().await?, context)
+            }),
+            Self::Set(c) => client(outer, c, set),
+            Self::Rekey(c) => client(outer, c, rekey),
+            Self::SamlKey(c) => c.run(outer),
+        }
+    }
+}
+
+impl AppearanceOptions {
+    fn change(self) -> CommandResult<ChangeSsoRequest> {
+        let logo = match self.logo.as_deref() {
+            None => None,
+            Some("") => Some(Vec::new()),
+            Some(path) => {
+                let doing = format!("cannot read `{path}`");
+                Some(fs::read(Path::new(path)).or_failure(CommandFailure::input, doing)?)
+            }
+        };
+        Ok(ChangeSsoRequest {
+            name: self.name,
+            color: self.accent,
+            logo,
+            ..ChangeSsoRequest::default()
+        })
+    }
+}
+
+async fn set(args: AppearanceOptions, context: &Context) -> CommandResult {
+    let change = args.change()?;
+    if change == ChangeSsoRequest::default() {
+        let failure = CommandFailure::usage("no change is given");
+        return Err(failure.hint("--name, --accent or --logo"));
+    }
+    show(&context.client.change_sso(change).await?, context)
+}
+
+async fn rekey(confirmation: ConfirmationOption, context: &Context) -> CommandResult {
+    match context.client.sso().await {
+        Ok(sso) if !sso.issuer.is_empty() && !sso.ready => {
+            context
+                .out
+                .warn(&format!("the leader lacks the cluster secret; {ADVICE}"));
+        }
+        Ok(sso) if !sso.saml_keys.is_empty() => {
+            context.out.warn("this replaces the keys for SAML too: no SAML app works until it has the new certificate");
+        }
+        // The servers refuse the change too, with a reason that fits it.
+        Ok(_) | Err(Error::Rejected(_)) => {}
+        Err(error) => return Err(error.into()),
+    }
+    confirmation
+        .require("everybody must log in to their apps again", context)
+        .await?;
+    let change = ChangeSsoRequest {
+        renew_keys: true,
+        ..ChangeSsoRequest::default()
+    };
+    let sso = context.client.change_sso(change).await?;
+    let needed = FeatureLevel::GRANT_STATES;
+    if matches!(level::of_leader(context).await, Ok(Some((level, _))) if level < needed.0) {
+        context.out.warn(&format!(
+            "sessions and refresh tokens go on below feature level {needed}; to end them, run `quorid cluster \
+             raise-level` and then this command again"
+        ));
+    }
+    show(&sso, context)
+}
+
+async fn init(args: InitSsoArgs, context: &Context) -> CommandResult {
+    let issuer = match args.url {
+        Some(url) => url,
+        None => server_url(context).await?,
+    };
+    let change = ChangeSsoRequest {
+        issuer,
+        replace_issuer: args.replace,
+        ..args.appearance.change()?
+    };
+    let sso = context.client.change_sso(change).await?;
+    show(&sso, context)?;
+    let issuer = &sso.issuer;
+    let out = context.out;
+    if sso.open_access {
+        out.warn(OPEN_ACCESS_WARNING);
+    }
+    out.note(&format!(
+        "make sure that browsers reach the servers at {issuer}"
+    ));
+    out.note("then add an app, such as: quorid app add gitea --url https://git.example.org");
+    Ok(())
+}
+
+async fn server_url(context: &Context) -> CommandResult<String> {
+    let url = context.client.sso().await?.server_url;
+    if url.is_empty() {
+        let why = "no address is given, and the leader has no setting `url`";
+        return Err(CommandFailure::usage(why).hint("quorid sso init https://id.example.org"));
+    }
+    Ok(url)
+}
+
+fn show(sso: &SsoConfiguration, context: &Context) -> CommandResult {
+    let (issuer, url) = (&sso.issuer, &sso.server_url);
+    if !issuer.is_empty() && !url.is_empty() && issuer != url {
+        context.out.warn(&format!(
+            "links lead to the servers' setting url = {url:?}, but passkeys and apps work only at {issuer}; make them equal"
+        ));
+    }
+    if context.out.is_json() {
+        return context.out.json(&SsoConfigurationJson {
+            issuer: &sso.issuer,
+            name: &sso.name,
+            color: &sso.color,
+            logo_bytes: sso.logo.len(),
+            keys: sso.keys.iter().map(SigningKeyJson::of).collect(),
+            saml_keys: sso.saml_keys.iter().map(SigningKeyJson::of).collect(),
+            ready: sso.ready,
+            revision: context.client.session_revision(),
+        });
+    }
+    if sso.issuer.is_empty() {
+        context
+            .out
+            .note("`quorid sso init https://id.example.org` sets it up");
+        return context.out.line("single sign-on is not set up");
+    }
+    let mut rows = Fields::default();
+    rows.push("issuer", &sso.issuer);
+    rows.push(
+        "discovery URL",
+        &format!("{}/.well-known/openid-configuration", sso.issuer),
+    );
+    rows.push("name", &sso.name);
+    rows.push("color", &sso.color);
+    if !sso.logo.is_empty() {
+        rows.push("logo", &format!("{} bytes", sso.logo.len()));
+    }
+    for key in &sso.keys {
+        rows.push("signing key", &describe(&SigningKeyJson::of(key)));
+    }
+    for key in sso.saml_keys.iter().map(SigningKeyJson::of) {
+        rows.push(
+            "SAML key",
+            &format!("{}, made {}", key.id, day(&key.publish_time)),
+        );
+    }
+    let waiting = &format!("no: the leader lacks the cluster secret; {ADVICE}");
+    rows.push("ready", if sso.ready { "yes" } else { waiting });
+    context.out.line(rows.to_text())
+}
+
+/// Describes a signing key of single sign-on in one line.
+fn describe(key: &SigningKeyJson<'_>) -> String {
+    let state = match (key.sign_time.as_str(), key.replace_time.as_str()) {
+        ("", _) => format!("published {}, signs later", day(&key.publish_time)),
+        (since, "") => format!("signs since {}", day(since)),
+        (_, replaced) => format!("replaced {}", day(replaced)),
+    };
+    format!("{} ({}), {state}", key.id, key.algorithm)
+}
+
+/// JSON output for the configuration of single sign-on.
+#[derive(Serialize)]
+struct SsoConfigurationJson<'a> {
+    /// OpenID Connect issuer URL. Empty if single sign-on is not set up.
+    issuer: &'a str,
+    name: &'a str,
+    color: &'a str,
+    logo_bytes: usize,
+    keys: Vec<SigningKeyJson<'a>>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    saml_keys: Vec<SigningKeyJson<'a>>,
+    ready: bool,
+    revision: u64,
+}
+
+/// JSON output for a signing key of single sign-on. The fields have the same names as in the API.
+#[derive(Serialize)]
+struct SigningKeyJson<'a> {
+    id: &'a str,
+    algorithm: &'a str,
+    publish_time: String,
+    /// Time since which the servers sign tokens with this key. Empty if they do not use it yet.
+    sign_time: String,
+    /// Time at which a newer signing key replaced this one. Empty if it has not been replaced.
+    replace_time: String,
+}
+
+impl<'a> SigningKeyJson<'a> {
+    fn of(key: &'a SsoSigningKey) -> Self {
+        Self {
+            id: &key.id,
+            algorithm: &key.algorithm,
+            publish_time: time(key.publish_time),
+            sign_time: time(key.sign_time),
+            replace_time: time(key.replace_time),
+        }
+    }
+}

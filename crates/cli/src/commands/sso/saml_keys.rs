@@ -1,0 +1,98 @@
+//! `quorid sso saml-key`: adds the successor of the key for SAML, and removes the old one.
+
+use std::process::ExitCode;
+
+use clap::{Args, Subcommand};
+use futures_util::TryStreamExt as _;
+use quorid_api::{Account, AccountKinds, ChangeSsoRequest, Read};
+use quorid_directory::{SAML_ENTITY, SAML_KEY, SsoConfiguration};
+
+use super::show;
+use crate::shared::{
+    builtin::Names,
+    context::Context,
+    errors::{CommandFailure, CommandResult},
+    options::ConnectionOptions,
+    record::values,
+    run::{ClientArgs, NoArgs, client},
+};
+
+pub(super) const EXAMPLES: &str = "\
+Examples:
+  quorid sso saml-key add                    the metadata now has both certificates
+  quorid app add crm --saml-key 5e0c7a1b93d2f648    for each app, once it has the new certificate
+  quorid sso saml-key remove 3f9c2a7b1d0e4c55";
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum Command {
+    /// Makes a key for SAML. Apps keep the old one until they are switched
+    #[command(after_help = EXAMPLES)]
+    Add(ClientArgs<NoArgs>),
+    /// Removes a key for SAML that no app uses any more
+    #[command(after_help = EXAMPLES)]
+    Remove(ClientArgs<RemoveArgs>),
+}
+
+#[derive(Args, Debug)]
+pub(crate) struct RemoveArgs {
+    /// Id of the key, as `quorid sso show` prints it
+    id: String,
+}
+
+impl Command {
+    pub(super) fn run(self, outer: ConnectionOptions) -> ExitCode {
+        match self {
+            Self::Add(c) => client(outer, c, add),
+            Self::Remove(c) => client(outer, c, remove),
+        }
+    }
+}
+
+async fn add(_: NoArgs, context: &Context) -> CommandResult {
+    let count = context.client.sso().await?.saml_keys.len();
+    if count == SsoConfiguration::SAML_KEYS_MAX {
+        return Err(
+            CommandFailure::usage("the key for SAML has a successor already")
+                .hint("quorid sso show"),
+        );
+    }
+    let change = ChangeSsoRequest {
+        saml_keys_min: if count == 0 { 1 } else { 2 },
+        ..ChangeSsoRequest::default()
+    };
+    show(&context.client.change_sso(change).await?, context)
+}
+
+async fn remove(RemoveArgs { id }: RemoveArgs, context: &Context) -> CommandResult {
+    let (client, read) = (&context.client, Read::Linearizable);
+    let ids = Vec::from_iter(client.sso().await?.saml_keys.into_iter().map(|it| it.id));
+    if !ids.contains(&id) || ids.len() == 1 {
+        let why = format!("`{id}` is no key for SAML, or the only one");
+        return Err(CommandFailure::usage(why).hint("quorid sso show"));
+    }
+    let names = Names::read(client, read).await?;
+    let apps = client.accounts_of(
+        AccountKinds::Services,
+        &format!("{}=*", names.of(SAML_ENTITY)),
+        read,
+    );
+    let apps: Vec<_> = apps.try_collect().await?;
+    let uses_it = |app: &&Account| {
+        let chosen = values(&app.attributes, names.of(SAML_KEY))
+            .iter()
+            .find(|it| ids.contains(it));
+        *chosen.unwrap_or(&ids[0]) == id
+    };
+    let users = Vec::from_iter(apps.iter().filter(uses_it).map(|it| it.login_name.as_str()));
+    if let (Some(first), Some(other)) = (users.first(), ids.iter().find(|it| **it != id)) {
+        let why = format!("the key still signs for {}", users.join(", "));
+        return Err(
+            CommandFailure::usage(why).hint(format!("quorid app add {first} --saml-key {other}"))
+        );
+    }
+    let change = ChangeSsoRequest {
+        remove_saml_key: id,
+        ..ChangeSsoRequest::default()
+    };
+    show(&client.change_sso(change).await?, context)
+}

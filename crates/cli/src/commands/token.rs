@@ -1,0 +1,251 @@
+//! `quorid token`: creates, lists and revokes tokens, which programs use in place of passwords.
+
+use std::{process::ExitCode, time::Duration};
+
+use clap::{Args, Subcommand, ValueEnum};
+use futures_util::TryStreamExt as _;
+use quorid_api::{AccountName, NewToken, Token, TokenName};
+use quorid_directory::PresentedToken;
+use quorid_lab::table::TextColumn;
+use serde::Serialize;
+
+use crate::shared::{
+    consistency::ConsistencyOptions,
+    context::Context,
+    errors::CommandResult,
+    options::{ConnectionOptions, value_name},
+    record::{day, if_empty, time},
+    run::{ClientArgs, client},
+    terminal::escape,
+};
+
+const CREATE_EXAMPLES: &str = "\
+Examples:
+  quorid token create gitea > gitea.token    the token is shown only once, and no server stores it
+  quorid token create gitea --scope write --expires 90d --label \"host web1\"
+  quorid token create gitea --output json | jq -r .token
+
+A program sends the token as its password, also in an LDAP bind, or as `Authorization: Bearer`.";
+
+const LIST_EXAMPLES: &str = "\
+Examples:
+  quorid token list                          the tokens of all accounts
+  quorid token list gitea
+  quorid token list --output json | jq -r 'select(.last_use_day == \"\").id'";
+
+const REVOKE_EXAMPLES: &str = "\
+Examples:
+  quorid token revoke 3f9c2a7b1d0e4c55       by its id, as `quorid token list` shows it
+  quorid token revoke --all gitea            all tokens of the account
+
+Once the command has succeeded, all servers refuse the token.";
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum AccessTokenSubcommand {
+    /// Creates a token with which a program logs in as an account, and prints the token once
+    #[command(after_help = CREATE_EXAMPLES)]
+    Create(ClientArgs<CreateTokenArgs>),
+    /// Lists tokens with their accounts, scopes and last uses
+    #[command(after_help = LIST_EXAMPLES)]
+    List(ClientArgs<ListTokensArgs>),
+    /// Revokes tokens, so that programs can no longer log in with them
+    #[command(after_help = REVOKE_EXAMPLES)]
+    Revoke(ClientArgs<RevokeTokensArgs>),
+}
+
+#[derive(Args, Debug)]
+pub(crate) struct CreateTokenArgs {
+    /// Login name of the account that the token is for, such as a service account
+    account: String,
+    /// Requests that the token allows
+    #[arg(long, value_enum, default_value = "read")]
+    scope: TokenScopeCliValue,
+    /// Validity of the token, such as 90d or 12h [default: until it is revoked]
+    #[arg(long, value_name = "TIME", value_parser = lifetime)]
+    expires: Option<Duration>,
+    /// Note about the token's use, such as the host that has it
+    #[arg(
+        long,
+        value_name = "TEXT",
+        default_value = "",
+        hide_default_value = true
+    )]
+    label: String,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+enum TokenScopeCliValue {
+    /// Allow only reading the directory, for programs that log people in
+    Read,
+    /// Allow everything that the account may do, for programs that change accounts
+    Write,
+}
+
+#[derive(Args, Debug)]
+pub(crate) struct ListTokensArgs {
+    /// Login name of the account whose tokens are listed [default: all accounts]
+    account: Option<String>,
+    #[command(flatten)]
+    read: ConsistencyOptions,
+}
+
+#[derive(Args, Debug)]
+pub(crate) struct RevokeTokensArgs {
+    /// Ids of the tokens to revoke, as `quorid token list` shows them
+    #[arg(value_name = "ID", required_unless_present = "all")]
+    ids: Vec<String>,
+    /// Revoke all tokens of this account
+    #[arg(long, value_name = "LOGIN NAME", conflicts_with = "ids")]
+    all: Option<String>,
+}
+
+impl AccessTokenSubcommand {
+    pub(crate) fn run(self, outer: ConnectionOptions) -> ExitCode {
+        match self {
+            Self::Create(c) => client(outer, c, create),
+            Self::List(c) => client(outer, c, list),
+            Self::Revoke(c) => client(outer, c, revoke),
+        }
+    }
+}
+
+async fn create(args: CreateTokenArgs, context: &Context) -> CommandResult {
+    let new = NewToken {
+        scope: value_name(&args.scope),
+        label: args.label,
+        lifetime: args.expires,
+        ..NewToken::of(AccountName::meant_by(&args.account))
+    };
+    let created = context.client.create_token(new).await?;
+    let record = AccessTokenCliOutput::from(created.token.unwrap_or_default());
+    context.out.note(&format!(
+        "this token is shown only once; `quorid token revoke {}` revokes it",
+        record.id
+    ));
+    let token = &created.text;
+    context.show(
+        &NewAccessTokenJson { token, record },
+        escape(token).into_owned(),
+    )
+}
+
+/// Columns of `quorid token list`. They show only the day of each time.
+pub(crate) const COLUMNS: &[TextColumn<AccessTokenCliOutput>] = &[
+    ("id", |it| it.id.clone()),
+    ("account", |it| it.login_name.clone()),
+    ("scope", |it| it.scope.clone()),
+    ("label", |it| it.label.clone()),
+    ("created", |it| if_empty(day(&it.create_time), "-").into()),
+    ("expires", |it| {
+        if_empty(day(&it.expire_time), "never").into()
+    }),
+    ("last used", |it| {
+        if_empty(day(&it.last_use_day), "never").into()
+    }),
+];
+
+async fn list(args: ListTokensArgs, context: &Context) -> CommandResult {
+    let read = args.read.read(context)?;
+    let account = args.account.as_deref().map(AccountName::meant_by);
+    let tokens = context.client.tokens(account.as_ref(), read);
+    let tokens = tokens.map_ok(AccessTokenCliOutput::from);
+    context.out.table(tokens, COLUMNS).await
+}
+
+async fn revoke(args: RevokeTokensArgs, context: &Context) -> CommandResult {
+    let named = match args.all {
+        Some(account) => vec![TokenName::Of(AccountName::meant_by(&account))],
+        None => args.ids.iter().map(|id| by_id(id)).collect(),
+    };
+    for tokens in named {
+        context.client.revoke_tokens(&tokens, None).await?;
+        let what = match tokens {
+            TokenName::Id(id) => id,
+            TokenName::Of(account) => format!("all tokens of {account}"),
+        };
+        context.report("revoked", &what, format!("revoked {}", escape(&what)))?;
+    }
+    Ok(())
+}
+
+/// Parses the id of an access token. Also accepts the whole token, for users who have found one and want to revoke it.
+fn by_id(text: &str) -> TokenName {
+    let token = PresentedToken::parse(text);
+    TokenName::Id(token.map_or_else(|| text.to_owned(), |token| token.id.to_string()))
+}
+
+/// Parses the validity of an access token or a password link as people write it, such as `90d` or `12h`.
+pub(crate) fn lifetime(text: &str) -> Result<Duration, String> {
+    let lifetime = humantime::parse_duration(text)
+        .map_err(|_| format!("`{text}` is not a duration: write it as in 90d, 12h or 30min"))?;
+    match lifetime.as_secs() {
+        0 => Err(format!("`{text}` is less than a second")),
+        _ => Ok(lifetime),
+    }
+}
+
+/// Properties of an access token, with the same names as in the API.
+#[derive(Clone, Debug, Serialize)]
+pub(crate) struct AccessTokenCliOutput {
+    id: String,
+    account_id: String,
+    login_name: String,
+    label: String,
+    scope: String,
+    create_time: String,
+    create_actor: String,
+    /// Time at which the access token expires. Empty if it does not expire.
+    expire_time: String,
+    /// Day on which the access token was last used. Empty if it was never used.
+    last_use_day: String,
+}
+
+/// JSON output for a new access token: its text, its properties, and the revision of the directory that created it.
+#[derive(Serialize)]
+struct NewAccessTokenJson<'a> {
+    token: &'a str,
+    #[serde(flatten)]
+    record: AccessTokenCliOutput,
+}
+
+impl From<Token> for AccessTokenCliOutput {
+    fn from(token: Token) -> Self {
+        Self {
+            id: token.id,
+            account_id: token.account.trim_start_matches("accounts/").to_owned(),
+            login_name: token.login_name,
+            label: token.label,
+            scope: token.scope,
+            create_time: time(token.create_time),
+            create_actor: token.create_actor,
+            expire_time: time(token.expire_time),
+            last_use_day: time(token.last_use_day),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use quorid_directory::{TokenId, TokenSecret};
+
+    use super::*;
+
+    #[test]
+    fn a_token_is_revoked_by_its_id_or_its_whole_text() {
+        let id = TokenId::from_bytes([0x3f; 8]);
+        let text = TokenSecret::new([1; 32]).text(id);
+        let expected = TokenName::Id("3f3f3f3f3f3f3f3f".to_owned());
+        assert_eq!(by_id("3f3f3f3f3f3f3f3f"), expected);
+        assert_eq!(by_id(&text), expected);
+    }
+
+    #[test]
+    fn lifetimes_are_read_as_people_write_them() {
+        for (text, seconds) in [("90d", 7_776_000), ("12h", 43_200), ("1year", 31_557_600)] {
+            assert_eq!(lifetime(text), Ok(Duration::from_secs(seconds)), "{text}");
+        }
+        for text in ["", "90", "soon", "10ms", "0s"] {
+            assert!(lifetime(text).is_err(), "{text}");
+        }
+    }
+}

@@ -1,0 +1,92 @@
+//! Instructions for a machine: how it gets scopes, and a command that gets a token.
+
+use quorid_api::Account;
+use quorid_presets::{HIDDEN_SECRET, Snippet};
+
+use super::{
+    grants::Grants,
+    record::{API_ADDRESS, AppGroups, CLIENT_KEY, WORKLOAD, values},
+    snippet::Issuer,
+};
+use crate::shared::{record::if_empty, terminal::escape};
+
+const ASSERTION: &str = " -d client_assertion_type=urn:ietf:params:oauth:client-assertion-type:jwt-bearer \
+                         -d \"client_assertion=$ASSERTION\"";
+
+/// `secret` is empty unless it was just made.
+pub(crate) fn snippet(
+    machine: &Account,
+    apis: &[Account],
+    access: &AppGroups,
+    issuer: &Issuer,
+    secret: &str,
+) -> Snippet {
+    let name = &machine.login_name;
+    let mut notes: Vec<_> = apis.iter().flat_map(|it| joins(name, it, access)).collect();
+    if !notes.is_empty() {
+        let lead = "A machine gets scopes from its groups, as a person does.";
+        notes.insert(0, lead.to_owned());
+    }
+    let mut curl = "curl".to_owned();
+    if let Some(ca) = &issuer.private_authority {
+        curl += &format!(" --cacert {}", quoted(ca));
+    }
+    let mut form = "-d grant_type=client_credentials".to_owned();
+    if !values(machine, WORKLOAD).is_empty() {
+        notes.push(format!(
+            "$ASSERTION is a JWT of the workload's provider. Its only aud is {}.",
+            issuer.url
+        ));
+        form += &format!(" -d client_id={name}{ASSERTION}");
+    } else if values(machine, CLIENT_KEY).is_empty() {
+        curl += &format!(" -u {name}:{}", if_empty(secret, HIDDEN_SECRET));
+    } else {
+        notes.push(format!(
+            "$ASSERTION is a JWT that the private key signs. Its iss and sub are {name}, its aud is {}, its jti is new, \
+             and its exp is less than an hour ahead.",
+            issuer.url
+        ));
+        form += ASSERTION;
+    }
+    let addresses = apis.iter().flat_map(|it| values(it, API_ADDRESS));
+    let commands = addresses.map(|address| {
+        let resource = quoted(&format!("resource={address}"));
+        let url = quoted(&issuer.token_url());
+        escape(&format!("{curl} {url} {form} --data-urlencode {resource}")).into_owned()
+    });
+    Snippet {
+        settings: commands.collect::<Vec<_>>().join("\n"),
+        notes,
+        place: "To get a token",
+    }
+}
+
+/// A line for each membership that gives the machine access to an API, or one of its scopes.
+fn joins(machine: &str, api: &Account, access: &AppGroups) -> Vec<String> {
+    let join = |group: &str| format!("quorid group add {} {machine}", quoted(group));
+    let name = &api.login_name;
+    let opener = access.groups_of(&api.id).next();
+    let opener =
+        opener.map(|group| format!("For any token of {name}: {}", join(&group.group_name)));
+    let scopes = Grants::of(api, access).api_scopes.into_iter().map(|scope| {
+        let command = scope.groups.first().map_or_else(
+            || {
+                let option = quoted(&format!("{}=GROUP", scope.name));
+                let add = format!("quorid app add {} --scope {option}", quoted(name));
+                format!("{add} && {}", join("GROUP"))
+            },
+            |group| join(group),
+        );
+        format!("For {} of {name}: {command}", scope.name)
+    });
+    opener.into_iter().chain(scopes).collect()
+}
+
+/// Quotes a word for a POSIX shell, if it needs that.
+fn quoted(word: &str) -> String {
+    let is_plain = |it: char| it.is_ascii_alphanumeric() || "-._/:=@".contains(it);
+    if word.chars().all(is_plain) {
+        return word.to_owned();
+    }
+    format!("'{}'", word.replace('\'', r"'\''"))
+}

@@ -1,0 +1,227 @@
+//! Settings that an operator pastes into an app.
+
+use quorid_presets::Snippet;
+use serde::Serialize;
+use serde_json::json;
+
+use super::{
+    grants::Grants,
+    machine,
+    plan::{Kind, SsoAppChangeOutcome, SsoAppChangePlan, SsoAppRegistrationResult},
+    record::{
+        API_ADDRESS, AppGroups, CLIENT_KEY, REDIRECT_URI, WORKLOAD, call_names, client_id, open_to,
+        values,
+    },
+    saml,
+    snippet::{self, Issuer},
+};
+use crate::shared::{context::Context, errors::CommandResult, record::Fields, terminal::escape};
+
+/// Scopes with all data that apps usually need.
+const SCOPES: &str = "openid profile email groups";
+
+/// Settings of an app, as the commands print them.
+#[derive(Debug, Serialize)]
+pub(crate) struct SsoAppSettingsOutput {
+    pub(crate) name: String,
+    /// Effect of the command on the app: `created`, `changed` or `unchanged`.
+    outcome: &'static str,
+    /// Names of the changed properties of an app that existed already.
+    changed: Vec<String>,
+    /// Names of the groups whose members may open the app. Empty if everybody may, or nobody.
+    groups: Vec<String>,
+    everybody: bool,
+    issuer: String,
+    discovery_url: String,
+    token_url: String,
+    jwks_url: String,
+    introspection_url: String,
+    client_id: String,
+    /// New client secret. Empty if the app is public, or has a key or a secret already.
+    pub(crate) client_secret: String,
+    /// Whether the app is a public OAuth client, which cannot store a client secret safely.
+    public: bool,
+    /// Scopes for a login. Empty for an API or a machine.
+    scopes: &'static str,
+    redirect_uris: Vec<String>,
+    /// Hosts of the redirect URIs, if they come from a metadata document.
+    redirect_hosts: Vec<String>,
+    /// Audience of the tokens, if the service is an API.
+    api: String,
+    #[serde(flatten)]
+    grants: Grants,
+    /// Names of the APIs that it calls.
+    calls: Vec<String>,
+    /// Addresses of these APIs, for the parameter `resource`.
+    resources: Vec<String>,
+    #[serde(flatten)]
+    snippet: Snippet,
+    /// The settings of an app that uses SAML. Those for OpenID Connect do not apply to it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    saml: Option<saml::Settings>,
+    /// One line that says what was done and who may open the app.
+    #[serde(skip)]
+    pub(crate) summary: String,
+    #[serde(skip)]
+    has_key: bool,
+    #[serde(skip)]
+    has_workload: bool,
+}
+
+impl SsoAppChangeOutcome {
+    /// Prints what a command would do to an app.
+    pub(crate) fn show(&self, plan: &SsoAppChangePlan, context: &Context) -> CommandResult {
+        let (outcome, changed) = self.name_and_changes();
+        let json = json!({
+            "name": plan.spec.name,
+            "outcome": outcome,
+            "changed": changed,
+            "groups": plan.groups(),
+            "everybody": plan.is_for_everybody(),
+            "redirect_hosts": plan.redirect_hosts,
+            "dry_run": true,
+            "revision": context.client.session_revision(),
+        });
+        context.out.result(&json, escape(&self.summary(plan, true)))
+    }
+
+    /// Name of the outcome in JSON output, and the names of the changed properties.
+    fn name_and_changes(&self) -> (&'static str, &[String]) {
+        match self {
+            Self::Created => ("created", &[]),
+            Self::Changed(changed) => ("changed", changed),
+            Self::Unchanged => ("unchanged", &[]),
+        }
+    }
+
+    /// Describes in one line what was done or would be done, and who may open the app.
+    fn summary(&self, plan: &SsoAppChangePlan, dry_run: bool) -> String {
+        let (name, changed) = (&plan.spec.name, self.name_and_changes().1.join(", "));
+        let kind = match plan.kind {
+            Kind::App => "app",
+            Kind::Api { .. } => "API",
+            Kind::Machine => "machine",
+        };
+        let mut line = match (self, dry_run) {
+            (Self::Created, true) => format!("would create the {kind} {name}"),
+            (Self::Created, false) => format!("created the {kind} {name}"),
+            (Self::Changed(_), true) => format!("would change the {kind} {name}: {changed}"),
+            (Self::Changed(_), false) => format!("changed the {kind} {name}: {changed}"),
+            (Self::Unchanged, _) => format!("the {kind} {name} exists already"),
+        };
+        if plan.kind != Kind::Machine {
+            let needs_scope = plan.kind == Kind::Api { has_scopes: true };
+            line += &format!(
+                "; open to {}",
+                open_to(plan.is_for_everybody(), plan.groups(), needs_scope)
+            );
+        }
+        if !plan.redirect_hosts.is_empty() {
+            line += &format!("; logins return to {}", plan.redirect_hosts.join(", "));
+        }
+        line
+    }
+}
+
+impl SsoAppSettingsOutput {
+    pub(crate) fn new(
+        issuer: &Issuer,
+        plan: &SsoAppChangePlan,
+        access: &AppGroups,
+        app: SsoAppRegistrationResult,
+    ) -> Self {
+        let (outcome, changed) = app.outcome.name_and_changes();
+        let (account, apis) = (&app.account, &app.called_apis);
+        let secret = app.secret.unwrap_or_default();
+        let snippet = match plan.spec.preset {
+            Some(preset) => issuer.fill(preset, account, &plan.spec.url, &secret),
+            None if plan.kind == Kind::Machine => {
+                machine::snippet(account, apis, access, issuer, &secret)
+            }
+            None => Snippet {
+                notes: Vec::from_iter(plan.spec.saml.preset.map(|it| it.steps.to_owned())),
+                ..Snippet::default()
+            },
+        };
+        let resources = apis.iter().flat_map(|api| values(api, API_ADDRESS));
+        let token_url = issuer.token_url();
+        let issuer = issuer.url.as_str();
+        Self {
+            name: plan.spec.name.clone(),
+            outcome,
+            changed: changed.to_vec(),
+            summary: app.outcome.summary(plan, false),
+            groups: plan.groups().to_vec(),
+            everybody: plan.is_for_everybody(),
+            issuer: issuer.to_owned(),
+            discovery_url: format!("{issuer}/.well-known/openid-configuration"),
+            token_url,
+            jwks_url: format!("{issuer}/oauth2/jwks"),
+            introspection_url: format!("{issuer}/oauth2/introspect"),
+            client_id: client_id(account).to_owned(),
+            public: app.is_public,
+            scopes: if plan.kind == Kind::App { SCOPES } else { "" },
+            redirect_uris: values(account, REDIRECT_URI).to_vec(),
+            redirect_hosts: plan.redirect_hosts.clone(),
+            api: values(account, API_ADDRESS).concat(),
+            grants: Grants::of(account, access),
+            calls: call_names(account, apis),
+            resources: resources.cloned().collect(),
+            has_key: !values(account, CLIENT_KEY).is_empty(),
+            has_workload: !values(account, WORKLOAD).is_empty(),
+            snippet,
+            saml: app.saml,
+            client_secret: secret,
+        }
+    }
+
+    /// Prints whether the app was created or changed, and the settings to enter in the app.
+    pub(crate) fn show(&self, context: &Context) -> CommandResult {
+        if let Some(saml) = &self.saml {
+            let parts = [escape(&self.summary).into_owned(), saml.to_text()];
+            return context.show(
+                self,
+                [&parts[..], &self.snippet.notes].concat().join("\n\n"),
+            );
+        }
+        let mut rows = Fields::default();
+        rows.push("issuer", &self.issuer);
+        rows.push("discovery URL", &self.discovery_url);
+        if !self.api.is_empty() {
+            rows.push("audience", &self.api);
+            rows.push("JWKS URL", &self.jwks_url);
+            rows.push("introspection URL", &self.introspection_url);
+        }
+        if !self.calls.is_empty() {
+            rows.push("token URL", &self.token_url);
+        }
+        rows.push("client id", &self.client_id);
+        rows.push("client secret", &self.secret_text());
+        rows.push("scopes", self.scopes);
+        rows.all("redirect URI", &self.redirect_uris);
+        rows.all("resource", &self.resources);
+        self.grants.add_rows(&mut rows);
+        let (summary, snippet) = (escape(&self.summary), snippet::to_text(&self.snippet));
+        let text = format!("{summary}\n\n{}{snippet}", rows.to_text());
+        context.show(self, text)?;
+        if !self.client_secret.is_empty() {
+            let name = &self.name;
+            context.out.note(&format!(
+                "the client secret is shown only once; `quorid app secret {name}` makes another one"
+            ));
+        }
+        Ok(())
+    }
+
+    fn secret_text(&self) -> String {
+        match (self.public, self.client_secret.as_str()) {
+            (true, _) => "none: the app is public".to_owned(),
+            (false, "") if self.has_workload => {
+                "none needed: it presents a token of its provider".to_owned()
+            }
+            (false, "") if self.has_key => "none needed: it has a client key".to_owned(),
+            (false, "") => format!("exists; `quorid app secret {}` adds another one", self.name),
+            (false, secret) => secret.to_owned(),
+        }
+    }
+}

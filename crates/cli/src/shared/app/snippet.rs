@@ -1,0 +1,95 @@
+//! Fills in a preset for one app.
+
+use std::{net::Ipv4Addr, path};
+
+use quorid_api::Account;
+use quorid_presets::{PUBLIC_AUTHORITIES, Snippet, SnippetValues, SsoAppPreset};
+
+use super::record::{ID_TOKEN_LIFETIME, LOGOUT_NOTICE_ADDRESS, client_id, values};
+use crate::shared::{
+    context::Context,
+    errors::{CommandFailure, CommandResult},
+    terminal::{STRONG, escape},
+};
+
+/// The issuer, as apps reach it.
+pub(crate) struct Issuer {
+    pub(crate) url: String,
+    /// File of the cluster's authority, if that most likely verifies the issuer's certificate.
+    pub(crate) private_authority: Option<String>,
+}
+
+impl Issuer {
+    /// Reads the issuer of the directory. Fails if single sign-on is not set up.
+    pub(crate) async fn read(context: &Context) -> CommandResult<Self> {
+        let url = context.client.sso().await?.issuer;
+        if url.is_empty() {
+            let reason = quorid_api::Reason::InvalidSetting.into();
+            let failure = CommandFailure::check_failed(reason, "single sign-on is not set up");
+            return Err(failure.hint("quorid sso init https://id.example.org"));
+        }
+        let ca = path::absolute(&context.ca)
+            .ok()
+            .filter(|_| is_private(&url));
+        Ok(Self {
+            private_authority: ca.map(|ca| ca.to_string_lossy().into_owned()),
+            url,
+        })
+    }
+
+    pub(crate) fn token_url(&self) -> String {
+        format!("{}/oauth2/token", self.url)
+    }
+
+    /// `url` and the app's name must be validated. `secret` is empty unless it was just made.
+    pub(crate) fn fill(
+        &self,
+        preset: &SsoAppPreset,
+        app: &Account,
+        url: &str,
+        secret: &str,
+    ) -> Snippet {
+        let values = SnippetValues {
+            name: &app.login_name,
+            client_id: client_id(app),
+            url,
+            secret: Some(secret).filter(|it| !it.is_empty()),
+            id_token_lifetime: values(app, ID_TOKEN_LIFETIME).first().map(String::as_str),
+            takes_logout_notices: !values(app, LOGOUT_NOTICE_ADDRESS).is_empty(),
+            issuer: &self.url,
+            authorities: self
+                .private_authority
+                .as_deref()
+                .unwrap_or(PUBLIC_AUTHORITIES),
+        };
+        Snippet::new(preset, &values)
+    }
+}
+
+/// Whether an issuer's host is not a public name, so that its certificate is probably the cluster's.
+fn is_private(url: &str) -> bool {
+    let host = url.trim_start_matches("https://").split(':').next();
+    let host = host.unwrap_or_default();
+    let private = ["arpa", "internal", "lan", "local", "localhost", "test"];
+    host.parse::<Ipv4Addr>().is_ok()
+        || host
+            .rsplit_once('.')
+            .is_none_or(|(_, top)| private.contains(&top))
+}
+
+/// Returns paragraphs to append to the description of an app.
+pub(crate) fn to_text(snippet: &Snippet) -> String {
+    let Snippet {
+        settings,
+        notes,
+        place,
+    } = snippet;
+    if settings.is_empty() {
+        return String::new();
+    }
+    let notes = notes.iter().map(|it| format!("\n{}", escape(it)));
+    let notes: String = notes.collect();
+    let gap = if notes.is_empty() { "" } else { "\n" };
+    // The settings need no escaping: they consist of a built-in template and validated values.
+    format!("{gap}{notes}\n\n{STRONG}{place}:{STRONG:#}\n\n{settings}")
+}

@@ -1,0 +1,92 @@
+//! Command-line options for the consistency of reads.
+
+use clap::{Args, ValueEnum};
+use quorid_api::Read;
+
+use crate::shared::{
+    context::Context,
+    errors::{CommandFailure, CommandResult},
+};
+
+/// Consistency options of every command that only reads the directory.
+#[derive(Args, Clone, Debug, Default)]
+#[command(next_help_heading = "Reading options")]
+pub(crate) struct ConsistencyOptions {
+    /// Consistency of the answer: how recent its data must be [default: linearizable]
+    #[arg(long, value_enum, value_name = "LEVEL")]
+    consistency: Option<ReadConsistencyCliValue>,
+    /// Answer from any server that has applied this revision; --output json shows revisions
+    #[arg(long, value_name = "REVISION")]
+    min_revision: Option<u64>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+enum ReadConsistencyCliValue {
+    /// The answer contains every change acknowledged before the request; the leader must confirm this
+    Linearizable,
+    /// The answer contains every change that earlier commands of this user on this machine saw or made; any server can
+    /// answer
+    Session,
+    /// The answer may lack recent changes; any server can answer, without waiting
+    Stale,
+}
+
+impl ConsistencyOptions {
+    /// Returns the consistency for the reads of a command. If they need a minimum revision, all later requests of the
+    /// client need that revision too.
+    pub(crate) fn read(&self, context: &Context) -> CommandResult<Read> {
+        let read = self.level(context.kept_revision())?;
+        if let Read::AtLeast(revision) = read {
+            context.client.raise_session_revision(revision);
+        }
+        Ok(read)
+    }
+
+    fn level(&self, kept_revision: u64) -> CommandResult<Read> {
+        match (self.consistency, self.min_revision) {
+            (None, None) | (Some(ReadConsistencyCliValue::Linearizable), None) => {
+                Ok(Read::Linearizable)
+            }
+            (Some(ReadConsistencyCliValue::Stale), None) => Ok(Read::Stale),
+            (None, Some(revision)) => Ok(Read::AtLeast(revision)),
+            (Some(ReadConsistencyCliValue::Session), revision) => {
+                Ok(Read::AtLeast(revision.unwrap_or(0).max(kept_revision)))
+            }
+            (
+                Some(ReadConsistencyCliValue::Linearizable | ReadConsistencyCliValue::Stale),
+                Some(_),
+            ) => Err(CommandFailure::usage(
+                "--min-revision can only be combined with --consistency session: a linearizable \
+                     answer is always the newest, and a stale one promises nothing",
+            )),
+        }
+    }
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used, reason = "a test that cannot go on fails")]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn level_and_revision_give_one_way_to_read() {
+        use ReadConsistencyCliValue::{Linearizable, Session, Stale};
+        for (consistency, min_revision, expected) in [
+            (None, None, Some(Read::Linearizable)),
+            (Some(Linearizable), None, Some(Read::Linearizable)),
+            (Some(Stale), None, Some(Read::Stale)),
+            (None, Some(7), Some(Read::AtLeast(7))),
+            (Some(Session), None, Some(Read::AtLeast(40))),
+            (Some(Session), Some(7), Some(Read::AtLeast(40))),
+            (Some(Session), Some(70), Some(Read::AtLeast(70))),
+            (Some(Stale), Some(7), None),
+            (Some(Linearizable), Some(7), None),
+        ] {
+            let options = ConsistencyOptions {
+                consistency,
+                min_revision,
+            };
+            assert_eq!(options.level(40).ok(), expected, "{options:?}");
+        }
+    }
+}

@@ -1,0 +1,232 @@
+//! Objects that every client command uses: a client of the cluster, its settings and the output.
+
+use std::{
+    env, fs,
+    path::{Path, PathBuf},
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+    time::Duration,
+};
+
+use quorid_api::{
+    Client, ClientConfig, Credentials, Obstacle, OnDelay,
+    tls::{self, ClientTls, ClientTlsFiles},
+};
+use serde::Serialize;
+use serde_json::json;
+
+use crate::shared::{
+    cluster_cache::{self, ClientClusterCacheFile},
+    errors::{CommandFailure, CommandResult, hints},
+    password,
+    settings::{CliLoginPasswordSource, ResolvedCliClientSettings, dir_of},
+    terminal::CliOutputWriter,
+};
+
+/// Client of the cluster, settings and output of a client command.
+pub(crate) struct Context {
+    pub(crate) client: Client,
+    pub(crate) out: CliOutputWriter,
+    /// File with the certificates of the cluster's authorities.
+    pub(crate) ca: PathBuf,
+    config: ClientConfig,
+    kept: ClientClusterCacheFile,
+    known: bool,
+    /// Time-out of requests, if the user has set one.
+    pub(crate) timeout: Option<Duration>,
+}
+
+/// JSON output of a record together with the revision at which it was read or written.
+#[derive(Serialize)]
+struct RecordWithRevision<T> {
+    #[serde(flatten)]
+    record: T,
+    revision: u64,
+}
+
+impl Context {
+    /// Reads the certificate files, asks for a password if one is needed, and creates the client. Does not connect to
+    /// the cluster yet.
+    pub(crate) fn open(settings: &ResolvedCliClientSettings) -> CommandResult<Self> {
+        if settings.servers.is_empty() {
+            let why = "no server is given";
+            let failure = missing(settings, why, "servers", "127.0.0.1:7400");
+            return Err(match settings.ca {
+                Some(_) => failure,
+                None => failure.hint(hints::BEGIN),
+            });
+        }
+        let tls = load_tls(settings)?;
+        let ca = settings
+            .ca
+            .as_deref()
+            .and_then(|path| fs::read(path).ok())
+            .unwrap_or_default();
+        let cache_dir = cluster_cache::cache_dir(&|name| env::var_os(name));
+        let kept = ClientClusterCacheFile::load(cache_dir, &settings.servers, &ca);
+        let servers = if settings.any_server {
+            settings.servers.clone()
+        } else {
+            kept.merged_with(&settings.servers)
+        };
+        let mut config = ClientConfig::new(servers).with_tls(tls);
+        config.any_server = settings.any_server;
+        if let Some(timeout) = settings.timeout {
+            config.deadline = timeout;
+            config.attempt_timeout = config.attempt_timeout.min(timeout);
+            config.connect_timeout = config.connect_timeout.min(timeout);
+        }
+        config.credentials = credentials(settings)?;
+        let out = CliOutputWriter {
+            format: settings.format,
+        };
+        config.on_delay = Some(tell_delay(out, config.deadline));
+        Ok(Self {
+            client: Client::new(config.clone())?,
+            out,
+            ca: settings.ca.clone().unwrap_or_default(),
+            config,
+            kept,
+            known: settings.cert.is_some() || settings.user.is_some(),
+            timeout: settings.timeout,
+        })
+    }
+
+    /// Returns the API client with which a command makes changes. With `--dry-run`, this client
+    /// only validates them.
+    pub(crate) fn client(&self, dry_run: bool) -> Client {
+        if dry_run {
+            self.client.dry_run()
+        } else {
+            self.client.clone()
+        }
+    }
+
+    /// Prints the result of a change: `text`, or as JSON the name under the key `action`, and the revision.
+    pub(crate) fn report(&self, action: &str, name: &str, text: String) -> CommandResult {
+        let json = json!({ action: name, "revision": self.client.session_revision() });
+        self.out.result(&json, text)
+    }
+
+    /// Prints a record: `text`, or as JSON its fields followed by the revision.
+    pub(crate) fn show(&self, record: &impl Serialize, text: String) -> CommandResult {
+        let revision = self.client.session_revision();
+        self.out
+            .result(&RecordWithRevision { record, revision }, text)
+    }
+
+    /// Creates another client of the same cluster, with connections of its own.
+    pub(crate) fn another_client(&self) -> CommandResult<Client> {
+        Ok(Client::new(self.config.clone())?)
+    }
+
+    /// Whether the client authenticates, by an operator's certificate or as an account.
+    pub(crate) fn is_authenticated(&self) -> bool {
+        self.known
+    }
+
+    /// Directory in which the private key of the cluster's authority is expected: the directory of its certificate.
+    pub(crate) fn authority_dir(&self) -> &Path {
+        dir_of(&self.ca)
+    }
+
+    /// Maximum duration of a client request with all its retries.
+    pub(crate) fn deadline(&self) -> Duration {
+        self.config.deadline
+    }
+
+    /// Highest revision that earlier runs of the program have seen in this cluster.
+    pub(crate) fn kept_revision(&self) -> u64 {
+        self.kept.revision()
+    }
+
+    /// Stores the addresses of the known servers and the highest revision for the next run of the program.
+    pub(crate) fn close(self) {
+        let revision = self.kept.revision().max(self.client.session_revision());
+        if revision == 0 {
+            // No server has answered, so the given server addresses may be mistyped and are not stored.
+            return;
+        }
+        self.kept.store(self.client.known_servers(), revision);
+    }
+}
+
+/// Creates a callback that tells the user why a request is delayed. It prints one message at most.
+fn tell_delay(out: CliOutputWriter, deadline: Duration) -> OnDelay {
+    let told = AtomicBool::new(false);
+    Arc::new(move |unavailable| {
+        if !told.swap(true, Ordering::Relaxed) {
+            let seconds = deadline.as_secs_f64();
+            let cause = match unavailable.obstacle {
+                Obstacle::Unreachable => "No server can be reached",
+                Obstacle::Silent => "The servers are slow",
+                Obstacle::LeaderSilent => "The leader is slow",
+                Obstacle::NoLeader => "The servers are electing a leader",
+                Obstacle::NoMajority => "No majority of the servers answers",
+                Obstacle::Busy => "The servers are overloaded",
+                Obstacle::Behind => "The servers are catching up",
+            };
+            let assurance = if unavailable.outcome_unknown {
+                "; no change is made twice"
+            } else {
+                ""
+            };
+            out.note(&format!(
+                "{cause}. Retrying for up to {seconds:.0} s{assurance}."
+            ));
+        }
+    })
+}
+
+fn load_tls(settings: &ResolvedCliClientSettings) -> CommandResult<ClientTls> {
+    let Some(ca) = settings.ca.clone() else {
+        return Err(missing(
+            settings,
+            "the certificate of the cluster's authority is not given",
+            "ca",
+            "certs/ca.crt",
+        ));
+    };
+    Ok(tls::load(&ClientTlsFiles {
+        ca,
+        cert: settings.cert.clone(),
+        key: settings.key.clone(),
+    })?)
+}
+
+fn credentials(
+    settings: &ResolvedCliClientSettings,
+) -> Result<Option<Credentials>, CommandFailure> {
+    let Some(login_name) = settings.user.clone() else {
+        return Ok(None);
+    };
+    let password = match &settings.user_password {
+        CliLoginPasswordSource::Known(password) => password.clone(),
+        CliLoginPasswordSource::File(path) => password::from_file(path)?,
+        CliLoginPasswordSource::Ask => password::ask(
+            &format!("Password of {login_name}: "),
+            "--user-password-file or QUORID_USER_PASSWORD",
+        )?,
+    };
+    Ok(Some(Credentials {
+        login_name,
+        password,
+    }))
+}
+
+fn missing(
+    settings: &ResolvedCliClientSettings,
+    what: &str,
+    key: &str,
+    example: &str,
+) -> CommandFailure {
+    let file = settings.config.as_deref().map_or_else(String::new, |path| {
+        format!(", or `{key}` in {}", path.display())
+    });
+    CommandFailure::usage(what).hint(format!(
+        "--{key} {example}, or the environment variable QUORID_{}{file}",
+        key.to_uppercase()
+    ))
+}

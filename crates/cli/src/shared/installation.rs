@@ -1,0 +1,335 @@
+//! Files that `quorid init` and `quorid join` write on a machine, for a server or an operator.
+
+mod configuration;
+mod given_files;
+mod listen;
+pub(crate) mod operator;
+mod start;
+mod user;
+
+use std::{
+    fs,
+    io::{self, ErrorKind},
+    net::{Ipv4Addr, TcpListener},
+    os::unix::fs::{PermissionsExt as _, chown},
+    path::{Path, PathBuf},
+};
+
+use clap::Args;
+use quorid_net::{
+    certs::{CertPaths, write_file},
+    named_server::NamedServer,
+};
+use quorid_server::first_server::is_in_use;
+
+pub(crate) use self::start::LaunchMethod;
+use self::{
+    given_files::{FileCopy, GivenFiles},
+    user::UnixUser,
+};
+use crate::shared::errors::{CommandFailure, CommandResult, IntoCommandFailure as _};
+
+const SYSTEM_DIR: &str = "/etc/quorid";
+const SYSTEM_DATA_DIR: &str = "/var/lib/quorid";
+/// File in the server's configuration directory that exists while the server joins a cluster. It contains the id of the
+/// invitation.
+const JOINING: &str = "joining";
+
+/// Headings in the help of `quorid init` and `quorid join`.
+pub(crate) const PUBLIC_NAME_HEADING: &str = "Public name";
+pub(crate) const MAIL_HEADING: &str = "Mail";
+
+/// Options for the directories and ports of a new server.
+#[derive(Args, Clone, Debug)]
+pub(crate) struct ServerInstallOptions {
+    /// Directory for the server's configuration and certificates
+    #[arg(long, value_name = "DIR", default_value = SYSTEM_DIR)]
+    dir: PathBuf,
+    /// Directory for the server's data
+    #[arg(long, value_name = "DIR", default_value = SYSTEM_DATA_DIR)]
+    data_dir: PathBuf,
+    /// Port at which the server serves clients [default: 7400; with --public-cert, that of --url or 443]
+    #[arg(long, value_name = "PORT")]
+    pub(crate) client_port: Option<u16>,
+    /// Port at which the server is reached by the other servers
+    #[arg(long, value_name = "PORT", default_value_t = 7401)]
+    peer_port: u16,
+    /// Port for a reverse proxy, if the server has one [default: 7480, or that of the other servers]
+    #[arg(long, value_name = "PORT", value_parser = clap::value_parser!(u16).range(1..))]
+    pub(crate) proxy_port: Option<u16>,
+    /// Only write the server's files, without starting the server
+    #[arg(long)]
+    pub(crate) no_start: bool,
+    /// Replace the configuration and certificates of an earlier server on this machine
+    #[arg(long)]
+    force: bool,
+    #[command(flatten)]
+    pub(crate) files: GivenFiles,
+}
+
+/// An installed server on this machine: its files, and the user that runs it.
+pub(crate) struct LocalServerInstallation {
+    place: ServerInstallOptions,
+    name: String,
+    /// User of the operating system that the server runs as. None for the user who runs this command.
+    user: Option<UnixUser>,
+    /// Whether an earlier, interrupted run of `quorid join` has started the server.
+    runs: bool,
+    copies: Vec<FileCopy>,
+}
+
+impl LocalServerInstallation {
+    /// Creates the directories of a new server. Fails if this machine already has a server. An interrupted `quorid
+    /// join` can be continued with the same invitation.
+    pub(crate) fn begin(
+        place: &ServerInstallOptions,
+        name: &str,
+        invitation: Option<&str>,
+    ) -> CommandResult<Self> {
+        let absolute = |path: &Path| {
+            std::path::absolute(path).or_failure(CommandFailure::usage, path.display())
+        };
+        let place = ServerInstallOptions {
+            dir: absolute(&place.dir)?,
+            data_dir: absolute(&place.data_dir)?,
+            ..place.clone()
+        };
+        let copies = place.files.read()?;
+        let joining = fs::read_to_string(place.dir.join(JOINING)).ok();
+        let goes_on = invitation.is_some() && joining.as_deref() == invitation;
+        if !goes_on {
+            place.refuse_another()?;
+            place.remove_old_server(name)?;
+        }
+        let runs = goes_on && is_in_use(&place.data_dir);
+        if !place.no_start && !runs {
+            place.refuse_taken_ports()?;
+        }
+        let is_of_system = place.dir == Path::new(SYSTEM_DIR);
+        let user = if is_of_system && rustix::process::geteuid().is_root() {
+            user::find_or_create(&place.data_dir)?
+        } else {
+            None
+        };
+        let made = Self {
+            place,
+            name: name.to_owned(),
+            user,
+            runs,
+            copies,
+        };
+        for dir in [&made.place.dir, &made.tls_dir()] {
+            made.make_dir(dir, 0o750)?;
+            made.give_group(dir)?;
+        }
+        if let Some(invitation) = invitation {
+            write_file(&made.place.dir.join(JOINING), invitation, 0o600, true)?;
+        }
+        Ok(made)
+    }
+
+    /// Marks the server's installation as complete: the server is a member of the cluster, or the user will start it
+    /// later.
+    pub(crate) fn finish(&self) -> CommandResult {
+        remove(&self.place.dir.join(JOINING))
+    }
+
+    /// A server installation for tests and fuzz targets, whose files are never written.
+    #[cfg(any(test, feature = "fuzzing"))]
+    pub(crate) fn for_fuzzing(name: &str) -> Self {
+        Self {
+            place: ServerInstallOptions {
+                dir: SYSTEM_DIR.into(),
+                data_dir: SYSTEM_DATA_DIR.into(),
+                client_port: None,
+                peer_port: 7401,
+                proxy_port: None,
+                no_start: true,
+                force: false,
+                files: GivenFiles::default(),
+            },
+            name: name.to_owned(),
+            user: None,
+            runs: false,
+            copies: Vec::new(),
+        }
+    }
+
+    fn make_dir(&self, dir: &Path, mode: u32) -> CommandResult {
+        let made = fs::create_dir_all(dir)
+            .and_then(|()| fs::set_permissions(dir, fs::Permissions::from_mode(mode)));
+        made.map_err(|error| {
+            let why = format!("cannot create {}: {error}", dir.display());
+            if error.kind() == ErrorKind::PermissionDenied {
+                CommandFailure::usage(why)
+                    .hint("run the same command as root, or use --dir and --data-dir with directories of your own")
+            } else {
+                CommandFailure::io(why)
+            }
+        })
+    }
+
+    /// Lets the server read a file that belongs to root, by giving the file to the group of the server's operating
+    /// system user.
+    fn give_group(&self, path: &Path) -> CommandResult {
+        let Some(user) = &self.user else {
+            return Ok(());
+        };
+        chown(path, Some(0), Some(user.group)).or_failure(CommandFailure::io, path.display())
+    }
+
+    /// Lets only the owner and the server read a file.
+    fn share_secret(&self, path: &Path) -> CommandResult {
+        let mode = if self.user.is_some() { 0o640 } else { 0o600 };
+        fs::set_permissions(path, fs::Permissions::from_mode(mode))
+            .or_failure(CommandFailure::io, path.display())?;
+        self.give_group(path)
+    }
+
+    fn tls_dir(&self) -> PathBuf {
+        self.place.dir.join("tls")
+    }
+
+    pub(crate) fn data_dir(&self) -> &Path {
+        &self.place.data_dir
+    }
+
+    pub(crate) fn config(&self) -> PathBuf {
+        self.place.dir.join("quorid.toml")
+    }
+
+    /// Whether an earlier, interrupted run of `quorid join` has started the server.
+    pub(crate) fn runs(&self) -> bool {
+        self.runs
+    }
+
+    /// Paths of the server's certificate and private key.
+    pub(crate) fn certificate(&self) -> CertPaths {
+        CertPaths::named(&self.tls_dir(), &self.name)
+    }
+
+    /// Name and addresses of the installed server, if clients and other servers reach this machine at `host`.
+    pub(crate) fn server(&self, host: &str) -> NamedServer {
+        let at = |port| {
+            if host.contains(':') {
+                format!("[{host}]:{port}")
+            } else {
+                format!("{host}:{port}")
+            }
+        };
+        NamedServer {
+            name: self.name.clone(),
+            client_address: at(self.place.client_port()),
+            peer_address: at(self.place.peer_port),
+        }
+    }
+
+    /// Writes the server's certificates and then its configuration file. If the configuration file exists, the
+    /// certificates do too.
+    pub(crate) fn write(
+        &self,
+        certificate: &str,
+        authorities: &str,
+        config: &str,
+    ) -> CommandResult {
+        if self.runs && fs::read_to_string(self.config()).is_ok_and(|before| before != config) {
+            let why = "a server from an earlier run is still running with another configuration";
+            return Err(CommandFailure::usage(why).hint("stop it, and run the same command again"));
+        }
+        self.prepare_data_dir()?;
+        let files = self.certificate();
+        self.share_secret(&files.key)?;
+        self.write_copies()?;
+        write_file(&files.certificate, certificate, 0o644, true)?;
+        write_file(&self.tls_dir().join("ca.crt"), authorities, 0o644, true)?;
+        write_file(&self.config(), config, 0o640, true)?;
+        self.give_group(&self.config())
+    }
+
+    /// Creates the server's data directory and makes the server's user the owner of the directory and its content.
+    fn prepare_data_dir(&self) -> CommandResult {
+        self.make_dir(&self.place.data_dir, 0o700)?;
+        match &self.user {
+            Some(user) => give_all(&self.place.data_dir, user)
+                .or_failure(CommandFailure::io, self.place.data_dir.display()),
+            None => Ok(()),
+        }
+    }
+}
+
+impl ServerInstallOptions {
+    fn client_port(&self) -> u16 {
+        let has_public_cert = self.files.public_cert.is_some();
+        self.client_port
+            .unwrap_or(if has_public_cert { 443 } else { 7400 })
+    }
+
+    fn refuse_another(&self) -> CommandResult {
+        let config = self.dir.join("quorid.toml");
+        if config.exists() && !self.force {
+            let why = format!(
+                "there is a server on this machine already: {}",
+                config.display()
+            );
+            let hint = "another --dir and --data-dir; or --force, if that server is gone for good";
+            return Err(CommandFailure::usage(why).hint(hint));
+        }
+        if fs::read_dir(&self.data_dir).is_ok_and(|mut found| found.next().is_some()) {
+            let why = format!(
+                "the data directory {} is not empty",
+                self.data_dir.display()
+            );
+            let hint =
+                "move its content aside, if its server is gone for good, or use another --data-dir";
+            return Err(CommandFailure::usage(why).hint(hint));
+        }
+        Ok(())
+    }
+
+    /// Removes the private key of an earlier server, which other people may know, and then the server's configuration.
+    fn remove_old_server(&self, name: &str) -> CommandResult {
+        let config = self.dir.join("quorid.toml");
+        if !config.exists() {
+            return Ok(());
+        }
+        remove(&CertPaths::named(&self.dir.join("tls"), name).key)?;
+        remove(&config)
+    }
+
+    fn refuse_taken_ports(&self) -> CommandResult {
+        let ports = [
+            (self.client_port(), "--client-port"),
+            (self.peer_port, "--peer-port"),
+        ];
+        let for_proxy = self.proxy_port.map(|port| (port, "--proxy-port"));
+        for (port, option) in ports.into_iter().chain(for_proxy) {
+            TcpListener::bind((Ipv4Addr::UNSPECIFIED, port)).map_err(|error| {
+                let why = format!("cannot listen on port {port} of this machine: {error}");
+                CommandFailure::usage(why).hint(format!(
+                    "stop the program that uses the port, or choose another port: {option} PORT"
+                ))
+            })?;
+        }
+        Ok(())
+    }
+}
+
+fn remove(file: &Path) -> CommandResult {
+    match fs::remove_file(file) {
+        Err(error) if error.kind() != ErrorKind::NotFound => {
+            let why = format!("cannot remove {}: {error}", file.display());
+            Err(CommandFailure::io(why))
+        }
+        Ok(()) | Err(_) => Ok(()),
+    }
+}
+
+fn give_all(path: &Path, user: &UnixUser) -> io::Result<()> {
+    chown(path, Some(user.id), Some(user.group))?;
+    if path.is_dir() {
+        for entry in fs::read_dir(path)? {
+            give_all(&entry?.path(), user)?;
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,302 @@
+//! Configuration file of a newly installed server.
+
+use std::path::Path;
+
+use clap::ValueEnum as _;
+use quorid_api::proto::{SharedMailSettings, SharedSettings};
+use quorid_net::named_server::NamedServer;
+use quorid_node::RaftTimingPreset;
+use quorid_passwords::{NIST_LENGTH_MIN, PasswordSettings};
+use quorid_server::config::Timing;
+
+use super::{
+    LocalServerInstallation,
+    given_files::{MAIL_PASSWORD, PUBLIC_CERT, PUBLIC_KEY},
+    listen::ListenAddresses,
+};
+use crate::shared::options::value_name;
+
+const URL_EXAMPLE: &str = "# url = \"https://id.example.org\"\n";
+const HTTP_EXAMPLE: &str = "# http_listen = \"127.0.0.1:7480\"\n";
+const MAIL_EXAMPLE: &str = "\
+# [mail]
+# server = \"mail.example.org:587\"
+# from = \"id@example.org\"
+# user = \"id\"
+# password_file = \"mail.password\"
+";
+const BACKUP_EXAMPLE: &str = "\
+# [backup]
+# directory = \"/var/backups/quorid\"
+";
+
+impl LocalServerInstallation {
+    /// Text of the server's configuration file. `beginning` is the line for a new cluster (`initial_servers`) or for
+    /// joining an existing cluster (`join`).
+    pub(crate) fn configuration(
+        &self,
+        server: &NamedServer,
+        beginning: &str,
+        shared: &SharedSettings,
+    ) -> String {
+        let listen = ListenAddresses::of(server);
+        let (client_port, peer_port) = (self.place.client_port(), self.place.peer_port);
+        let SharedSettings {
+            access,
+            self_rename,
+            heartbeat_ms: _,
+            election_min_ms: _,
+            election_max_ms: _,
+            ldap_base,
+            ldap_ports,
+            password_length_min: _,
+            password_nist: _,
+            client_listen,
+            peer_listen,
+            ldap_listen,
+            http_listen,
+            http_proxies,
+            url,
+            mail,
+            language,
+        } = shared;
+        let ldap = match ldap_base.as_str() {
+            "" => String::new(),
+            base => {
+                // Older servers name only the ports.
+                let addresses = if ldap_listen.is_empty() {
+                    ldap_ports
+                        .iter()
+                        .map(|port| format!("{}:{port}", listen.any))
+                        .collect()
+                } else {
+                    listen.like_all(ldap_listen)
+                };
+                let (listen, base) = (toml::Value::from(addresses), quoted(base));
+                format!("\n[ldap]\nlisten = {listen}\nbase = {base}\n")
+            }
+        };
+        let http_listen = match (http_listen.rsplit_once(':'), self.place.proxy_port) {
+            (Some((host, _)), Some(port)) => format!("{host}:{port}"),
+            _ => http_listen.clone(),
+        };
+        let http = match http_listen.as_str() {
+            "" => HTTP_EXAMPLE.to_owned(),
+            // This port has no TLS, so it is never opened to more networks than at the other server.
+            theirs if listen.would_widen(theirs) => format!(
+                "# The other servers have a port for reverse proxies. Enter this machine's address for it.\n\
+                 # http_listen = {}\n# http_proxies = {}\n",
+                quoted(theirs),
+                toml::Value::from(http_proxies.clone())
+            ),
+            theirs => format!(
+                "http_listen = {}\nhttp_proxies = {}\n",
+                quoted(&listen.like(theirs)),
+                toml::Value::from(http_proxies.clone())
+            ),
+        };
+        let client_listen = quoted(&listen.reachable_like(client_listen, client_port));
+        let peer_listen = quoted(&listen.reachable_like(peer_listen, peer_port));
+        let timing = timing(shared);
+        let password = password_table(shared);
+        let url = match url.as_str() {
+            "" => URL_EXAMPLE.to_owned(),
+            url => format!("url = {}\n", quoted(url)),
+        };
+        let language = match language.as_str() {
+            "" | "en" => "# language = \"de\"\n".to_owned(),
+            tag => format!("language = {}\n", quoted(tag)),
+        };
+        let public = match self.place.files.public_cert {
+            Some(_) => format!("public_cert = \"{PUBLIC_CERT}\"\npublic_key = \"{PUBLIC_KEY}\"\n"),
+            None => String::new(),
+        };
+        let mail = mail
+            .as_ref()
+            .map_or(MAIL_EXAMPLE.to_owned(), |it| self.mail_table(it));
+        let name = &self.name;
+        format!(
+            "# Made by `quorid`. docs/reference/configuration.md describes all settings.\n\
+             name = {}\n\
+             data_dir = {}\n\
+             client_address = {}\n\
+             peer_address = {}\n\
+             client_listen = {client_listen}\n\
+             peer_listen = {peer_listen}\n\
+             {beginning}\n\n\
+             # Address for browsers and apps, and the port for a reverse proxy that serves it.\n\
+             {url}{http}\n\
+             # The same on all servers.\n\
+             access = {}\n\
+             self_rename = {self_rename}\n\
+             {language}{timing}\n\
+             # Only tables follow. Add other settings above this line.\n\
+             [tls]\n\
+             ca = \"tls/ca.crt\"\n\
+             cert = \"tls/{name}.crt\"\n\
+             key = \"tls/{name}.key\"\n\
+             {public}{password}{ldap}\n{mail}\n{BACKUP_EXAMPLE}",
+            quoted(name),
+            quoted(&self.place.data_dir.to_string_lossy()),
+            quoted(&server.client_address),
+            quoted(&server.peer_address),
+            quoted(access),
+        )
+    }
+
+    /// The mail table. It is a comment if the server would not start with it.
+    fn mail_table(&self, mail: &SharedMailSettings) -> String {
+        let password_file = if mail.user.is_empty() {
+            ""
+        } else {
+            MAIL_PASSWORD
+        };
+        let sign = if self.lacks_mail_file(mail) { "# " } else { "" };
+        let mut table = format!("{sign}[mail]\n");
+        for (key, value) in [
+            ("server", &*mail.server),
+            ("from", &mail.from),
+            ("tls", &mail.tls),
+            ("user", &mail.user),
+            ("password_file", password_file),
+            ("authorities", &mail.authorities),
+        ] {
+            // A line break would end the comment.
+            if !value.is_empty() && !value.contains(char::is_control) {
+                table += &format!("{sign}{key} = {}\n", quoted(value));
+            }
+        }
+        table
+    }
+
+    fn lacks_mail_file(&self, mail: &SharedMailSettings) -> bool {
+        !mail.user.is_empty() && self.place.files.mail_password_file.is_none()
+            || !mail.authorities.is_empty() && !Path::new(&mail.authorities).is_file()
+    }
+
+    /// Warnings about what the other servers do, and a joining one cannot do yet.
+    pub(crate) fn gaps(&self, shared: &SharedSettings) -> Vec<String> {
+        let (mut gaps, config) = (Vec::new(), self.config());
+        let config = config.display();
+        if shared
+            .mail
+            .as_ref()
+            .is_some_and(|it| self.lacks_mail_file(it))
+        {
+            gaps.push(format!(
+                "this server sends no mail yet: copy the files that the table [mail] in {config} names from another \
+                 server, remove the table's `#` signs, and restart the server"
+            ));
+        }
+        let has_way_in = !shared.http_listen.is_empty() || self.place.files.public_cert.is_some();
+        if !shared.url.is_empty() && !has_way_in {
+            gaps.push(format!(
+                "this server has no public certificate for {}: set tls.public_cert and tls.public_key in {config} \
+                 before that name leads here",
+                shared.url
+            ));
+        }
+        gaps
+    }
+}
+
+fn quoted(text: &str) -> String {
+    toml::Value::from(text).to_string()
+}
+
+/// Table of the server's configuration file with the cluster's rules for new passwords. Defaults are left out, because
+/// an explicit length would contradict `nist` if an operator sets that later.
+fn password_table(shared: &SharedSettings) -> String {
+    let (mut lines, length_default) = if shared.password_nist {
+        ("nist = true\n".to_owned(), NIST_LENGTH_MIN)
+    } else {
+        (String::new(), PasswordSettings::for_cores(1).length_min)
+    };
+    if ![0, length_default as u64].contains(&shared.password_length_min) {
+        lines += &format!("length_min = {}\n", shared.password_length_min);
+    }
+    if lines.is_empty() {
+        lines
+    } else {
+        format!("\n[password]\n{lines}")
+    }
+}
+
+/// Lines of the server's configuration file for the cluster's Raft time-outs. Time-outs that match
+/// a preset are written as its name, because explicit numbers would override a
+/// preset that an operator sets later.
+fn timing(shared: &SharedSettings) -> String {
+    let timing = Timing {
+        heartbeat_ms: shared.heartbeat_ms,
+        election_min_ms: shared.election_min_ms,
+        election_max_ms: shared.election_max_ms,
+    };
+    let mut presets = RaftTimingPreset::value_variants().iter();
+    match presets.find(|preset| preset.timing() == timing) {
+        Some(preset) => format!("timing = \"{}\"\n", value_name(preset)),
+        None => format!(
+            "heartbeat_ms = {}\nelection_min_ms = {}\nelection_max_ms = {}\n",
+            timing.heartbeat_ms, timing.election_min_ms, timing.election_max_ms
+        ),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use quorid_server::config::{self, ValidatedServerConfig};
+
+    use super::*;
+
+    #[test]
+    fn a_joining_server_gets_the_rules_for_new_passwords() {
+        let timing = RaftTimingPreset::Lan.timing();
+        for (password_nist, password_length_min, expected_length) in [
+            (false, 0, 8),
+            (false, 12, 12),
+            (true, 15, 15),
+            (true, 20, 20),
+        ] {
+            let shared = SharedSettings {
+                access: "closed".to_owned(),
+                heartbeat_ms: timing.heartbeat_ms,
+                election_min_ms: timing.election_min_ms,
+                election_max_ms: timing.election_max_ms,
+                password_nist,
+                password_length_min,
+                ..SharedSettings::default()
+            };
+            let installed = LocalServerInstallation::for_fuzzing("s4");
+            let server = installed.server("10.0.0.4");
+            let text = installed.configuration(&server, "join = true", &shared);
+            let settings = config::parse(Path::new("quorid.toml"), &text);
+            let config = settings.and_then(ValidatedServerConfig::from_settings);
+            let password = config.expect("a valid configuration").password;
+            let rules = (password.nist, password.length_min);
+            assert_eq!(rules, (password_nist, expected_length), "{text}");
+        }
+    }
+
+    #[test]
+    fn the_commented_settings_are_valid_where_they_stand() {
+        let timing = RaftTimingPreset::Lan.timing();
+        let shared = SharedSettings {
+            access: "closed".to_owned(),
+            heartbeat_ms: timing.heartbeat_ms,
+            election_min_ms: timing.election_min_ms,
+            election_max_ms: timing.election_max_ms,
+            ..SharedSettings::default()
+        };
+        let installed = LocalServerInstallation::for_fuzzing("s4");
+        let text = installed.configuration(&installed.server("10.0.0.4"), "join = true", &shared);
+        let lines = text.lines().map(|line| match line.strip_prefix("# ") {
+            Some(setting) if setting.starts_with('[') || setting.contains(" = ") => setting,
+            Some(_) | None => line,
+        });
+        let text = lines.collect::<Vec<_>>().join("\n");
+        let settings = config::parse(Path::new("quorid.toml"), &text);
+        let config = settings.and_then(ValidatedServerConfig::from_settings);
+        let config = config.expect("a valid configuration");
+        assert!(config.url.is_some() && config.http.is_some(), "{text}");
+        assert!(config.mail.is_some() && config.backup.is_some(), "{text}");
+    }
+}

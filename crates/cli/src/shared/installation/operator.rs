@@ -1,0 +1,70 @@
+//! Files that make a user of this machine an operator: certificates, and `client.toml`, which contains their paths.
+
+use std::{env, path::PathBuf};
+
+use clap::Args;
+use quorid_net::certs::{CertPaths, write_file};
+
+use crate::shared::{
+    errors::{CommandFailure, CommandResult},
+    settings,
+};
+
+#[derive(Args, Clone, Debug)]
+pub(crate) struct ClientDirOption {
+    /// Directory for an operator's certificates and client.toml [default: ~/.config/quorid]
+    #[arg(long, value_name = "DIR")]
+    client_dir: Option<PathBuf>,
+}
+
+/// Directory with an operator's certificates and `client.toml`.
+#[derive(Debug)]
+pub(crate) struct OperatorCredentialsFolder {
+    pub(crate) dir: PathBuf,
+}
+
+impl ClientDirOption {
+    /// Returns the directory for an operator's files. Fails if it already has the configuration of a client.
+    pub(crate) fn begin(&self) -> CommandResult<OperatorCredentialsFolder> {
+        let usual = || settings::usual_dir(&|name| env::var_os(name));
+        let Some(dir) = self.client_dir.clone().or_else(usual) else {
+            return Err(
+                CommandFailure::usage("there is no home directory").hint("--client-dir DIR")
+            );
+        };
+        let config = dir.join("client.toml");
+        if config.exists() {
+            let why = format!(
+                "you are a client of a cluster already: {}",
+                config.display()
+            );
+            return Err(CommandFailure::usage(why)
+                .hint("another --client-dir, and then --config DIR/client.toml"));
+        }
+        Ok(OperatorCredentialsFolder { dir })
+    }
+}
+
+impl OperatorCredentialsFolder {
+    /// Paths of the operator's certificate and private key.
+    pub(crate) fn certificate(&self, name: &str) -> CertPaths {
+        CertPaths::named(&self.dir, name)
+    }
+
+    /// Writes `client.toml`, the configuration file that every client command reads. Paths in it are relative to its
+    /// directory.
+    pub(crate) fn write_config(&self, name: &str, servers: &[String]) -> CommandResult {
+        let quoted = |text: &String| toml::Value::from(text.as_str()).to_string();
+        let servers: Vec<_> = servers.iter().map(quoted).collect();
+        let text = format!(
+            "servers = [{}]\nca = \"ca.crt\"\ncert = \"{name}.crt\"\nkey = \"{name}.key\"\n",
+            servers.join(", ")
+        );
+        Ok(write_file(
+            &self.dir.join("client.toml"),
+            &text,
+            0o600,
+            false,
+        )?)
+    }
+}

@@ -1,0 +1,185 @@
+//! Starts a newly installed server, by systemd or as a process in the background.
+
+use std::{
+    env,
+    ffi::OsStr,
+    fs::{self, File},
+    net::TcpStream,
+    os::unix::process::CommandExt as _,
+    path::{Path, PathBuf},
+    process::{Child, Command, Stdio},
+    thread::sleep,
+    time::{Duration, Instant},
+};
+
+use quorid_net::certs::write_file;
+use quorid_server::first_server::is_in_use;
+use rustix::thread::{
+    CapabilitiesSecureBits, CapabilitySet, capabilities, configure_capability_in_ambient_set,
+    set_capabilities, set_capabilities_secure_bits,
+};
+
+use super::{LocalServerInstallation, SYSTEM_DIR};
+use crate::shared::errors::{CommandFailure, CommandResult, IntoCommandFailure as _};
+
+const UNIT: &str = include_str!("../../../../../deploy/hosts/quorid.service");
+const UNIT_FILE: &str = "/etc/systemd/system/quorid.service";
+/// Path of the `quorid` program in the systemd unit file. The installation replaces it by the path of the running
+/// program.
+const UNIT_PROGRAM: &str = "/usr/local/bin/quorid";
+
+/// Time-out for a new server to open its ports. A server normally needs much less time.
+const OPENS_WITHIN: Duration = Duration::from_secs(30);
+
+/// How an installed server was started: by systemd, or as a process in the background.
+#[derive(Debug)]
+pub(crate) enum LaunchMethod {
+    Service,
+    Process(Child),
+    /// An earlier, interrupted run of `quorid join` has started the server.
+    Before,
+}
+
+impl LaunchMethod {
+    /// Text such as `, as process 123`, for users who want to stop a server that systemd does not run. Empty if systemd
+    /// runs the server, or if its process is unknown.
+    pub(crate) fn as_process(&self) -> String {
+        self.process()
+            .map_or_else(String::new, |id| format!(", as process {id}"))
+    }
+
+    /// Process id of the server. None if systemd runs the server or an earlier run of this command has started it.
+    pub(crate) fn process(&self) -> Option<u32> {
+        match self {
+            Self::Process(server) => Some(server.id()),
+            Self::Service | Self::Before => None,
+        }
+    }
+
+    /// Stops the server, if this command has started it.
+    pub(crate) fn stop(self) -> CommandResult {
+        match self {
+            Self::Service => systemctl(["disable", "--now", "quorid"]),
+            Self::Process(mut server) => server
+                .kill()
+                .and_then(|()| server.wait().map(drop))
+                .or_failure(CommandFailure::io, "cannot stop the server"),
+            Self::Before => Ok(()),
+        }
+    }
+}
+
+/// Whether systemd runs the installed server.
+fn is_service(installed: &LocalServerInstallation) -> bool {
+    installed.place.dir == Path::new(SYSTEM_DIR) && Path::new("/run/systemd/system").is_dir()
+}
+
+fn log(installed: &LocalServerInstallation) -> PathBuf {
+    installed.data_dir().with_extension("log")
+}
+
+impl LocalServerInstallation {
+    /// Starts the server, unless it runs already. The server continues to run after this command has ended.
+    pub(crate) fn start(&self) -> CommandResult<LaunchMethod> {
+        if self.runs {
+            return Ok(LaunchMethod::Before);
+        }
+        let started = if is_service(self) {
+            start_service().map(|()| LaunchMethod::Service)
+        } else {
+            start_process(self).map(LaunchMethod::Process)
+        };
+        started.map_err(|failure| failure.hint(self.log_command()))
+    }
+
+    /// Command that shows the last log lines of a server that did not start or has ended.
+    pub(crate) fn log_command(&self) -> String {
+        if is_service(self) {
+            "journalctl -u quorid -n 20".to_owned()
+        } else {
+            format!("tail {}", log(self).display())
+        }
+    }
+}
+
+fn start_service() -> CommandResult {
+    if systemctl(["cat", "quorid"]).is_err() {
+        let program =
+            env::current_exe().or_failure(CommandFailure::io, "cannot find this program")?;
+        let unit = UNIT.replace(UNIT_PROGRAM, &program.to_string_lossy());
+        write_file(Path::new(UNIT_FILE), &unit, 0o644, true)?;
+        systemctl(["daemon-reload"])?;
+    }
+    systemctl(["enable", "--now", "quorid"])
+}
+
+fn systemctl<const N: usize>(words: [&str; N]) -> CommandResult {
+    let what = format!("systemctl {}", words.join(" "));
+    let ended = Command::new("systemctl").args(words).output();
+    let ended = ended.or_failure(CommandFailure::io, &what)?;
+    if ended.status.success() {
+        Ok(())
+    } else {
+        let why = String::from_utf8_lossy(&ended.stderr).trim().to_owned();
+        Err(CommandFailure::fault(format!("{what}: {why}")))
+    }
+}
+
+fn start_process(installed: &LocalServerInstallation) -> CommandResult<Child> {
+    let log = log(installed);
+    let output = File::options().create(true).append(true).open(&log);
+    let output = output.or_failure(CommandFailure::io, log.display())?;
+    let errors = output
+        .try_clone()
+        .or_failure(CommandFailure::io, log.display())?;
+    let program = env::current_exe().or_failure(CommandFailure::io, "cannot find this program")?;
+    let mut command = Command::new(program);
+    command
+        .args([OsStr::new("serve"), OsStr::new("--config"), installed.config().as_os_str()])
+        .current_dir("/")
+        .stdin(Stdio::null())
+        .stdout(output)
+        .stderr(errors)
+        // The new server gets its own process group, so that Ctrl-C in this terminal does not stop it.
+        .process_group(0);
+    if let Some(user) = &installed.user {
+        // If the permission for ports below 1024 cannot be granted, a server that needs such a port reports the error
+        // itself.
+        let _ = give_low_ports();
+        command.uid(user.id).gid(user.group);
+    }
+    let mut server = command
+        .spawn()
+        .or_failure(CommandFailure::io, "cannot start the server")?;
+    let port = installed.place.client_port();
+    let until = Instant::now() + OPENS_WITHIN;
+    while TcpStream::connect(("localhost", port)).is_err() {
+        let ended = server
+            .try_wait()
+            .or_failure(CommandFailure::io, "cannot check the server's process")?;
+        // The started process also exits if a server from an earlier, killed run of this command
+        // already uses the data directory. That server is running, so this is not a failure.
+        let is_lost = ended.is_some() && !is_in_use(installed.data_dir());
+        if is_lost || Instant::now() >= until {
+            let said = fs::read_to_string(&log).unwrap_or_default();
+            let mut last: Vec<_> = said.lines().rev().take(3).collect();
+            last.reverse();
+            let why = format!("the server did not start:\n{}", last.join("\n"));
+            return Err(CommandFailure::fault(why));
+        }
+        sleep(Duration::from_millis(50));
+    }
+    Ok(server)
+}
+
+/// Lets the programs that this thread starts listen on ports below 1024, whatever user they run as. LDAP needs such
+/// ports.
+fn give_low_ports() -> rustix::io::Result<()> {
+    let mut own = capabilities(None)?;
+    own.inheritable |= CapabilitySet::NET_BIND_SERVICE;
+    set_capabilities(None, own)?;
+    // Without the flag `NO_SETUID_FIXUP`, the process would lose the capability for low ports when it changes to
+    // another user.
+    set_capabilities_secure_bits(CapabilitiesSecureBits::NO_SETUID_FIXUP)?;
+    configure_capability_in_ambient_set(CapabilitySet::NET_BIND_SERVICE, true)
+}

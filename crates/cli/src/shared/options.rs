@@ -1,0 +1,160 @@
+//! Command-line options of every client command.
+
+use std::{path::PathBuf, time::Duration};
+
+use clap::{Args, ValueEnum};
+
+use crate::shared::terminal::{CliOutputFormat, ColorMode};
+
+/// Options for the output of a command.
+#[derive(Args, Clone, Debug, Default)]
+#[command(next_help_heading = "Output options")]
+pub(crate) struct CliOutputOptions {
+    /// Format of results: text for people, or JSON for programs [env: QUORID_OUTPUT] [default: text]
+    #[arg(long, value_name = "FORMAT", value_enum, hide_possible_values = false)]
+    pub(crate) output: Option<CliOutputFormat>,
+    /// When to colour the output [env: QUORID_COLOR] [default: auto]
+    #[arg(long, value_name = "WHEN", value_enum)]
+    pub(crate) color: Option<ColorMode>,
+    /// Write log messages to standard error; -vv logs more
+    #[arg(short, long, action = clap::ArgAction::Count)]
+    pub(crate) verbose: u8,
+}
+
+/// Options that select the cluster and the user. They override environment variables, which override the client's
+/// configuration file.
+#[derive(Args, Clone, Debug, Default)]
+#[command(next_help_heading = "Client options")]
+pub(crate) struct ConnectionOptions {
+    /// Addresses of one or more servers; the client discovers the others [env: QUORID_SERVERS]
+    #[arg(long, value_name = "HOST:PORT,..", value_delimiter = ',')]
+    pub(crate) servers: Vec<String>,
+    /// Connect only to the addresses of --servers, and accept any server of the cluster there; for load balancers [env:
+    /// QUORID_ANY_SERVER]
+    #[arg(long)]
+    pub(crate) any_server: bool,
+    /// Certificate of the cluster's certificate authority (PEM) [env: QUORID_CA]
+    #[arg(long, value_name = "FILE")]
+    pub(crate) ca: Option<PathBuf>,
+    /// Operator's certificate with which the client authenticates (PEM) [env: QUORID_CERT]
+    #[arg(long, value_name = "FILE")]
+    pub(crate) cert: Option<PathBuf>,
+    /// Private key for the certificate of --cert (PEM) [env: QUORID_KEY]
+    #[arg(long, value_name = "FILE")]
+    pub(crate) key: Option<PathBuf>,
+    /// Log in as this account; its password is asked for, or taken from --user-password-file or from
+    /// QUORID_USER_PASSWORD [env: QUORID_USER]
+    #[arg(long, value_name = "LOGIN NAME")]
+    pub(crate) user: Option<String>,
+    /// File with the password of --user [env: QUORID_USER_PASSWORD_FILE]
+    #[arg(long, value_name = "FILE")]
+    pub(crate) user_password_file: Option<PathBuf>,
+    /// Time-out for a request with its retries: 500ms, 10s, 2m, or a number of seconds [env: QUORID_TIMEOUT] [default:
+    /// 30s]
+    #[arg(long, value_name = "DURATION", value_parser = parse_duration)]
+    pub(crate) timeout: Option<Duration>,
+    /// Configuration file of the client [env: QUORID_CONFIG] [default: ~/.config/quorid/client.toml]
+    #[arg(long, value_name = "FILE")]
+    pub(crate) config: Option<PathBuf>,
+    #[command(flatten)]
+    pub(crate) display: CliOutputOptions,
+}
+
+impl ConnectionOptions {
+    /// Adds the options that were given before the command's name, in `outer`, to those that were given after it. An
+    /// option that was given in both places keeps its value from `self`.
+    pub(crate) fn over(self, outer: Self) -> Self {
+        Self {
+            servers: if self.servers.is_empty() {
+                outer.servers
+            } else {
+                self.servers
+            },
+            any_server: self.any_server || outer.any_server,
+            ca: self.ca.or(outer.ca),
+            cert: self.cert.or(outer.cert),
+            key: self.key.or(outer.key),
+            user: self.user.or(outer.user),
+            user_password_file: self.user_password_file.or(outer.user_password_file),
+            timeout: self.timeout.or(outer.timeout),
+            config: self.config.or(outer.config),
+            display: self.display.over(outer.display),
+        }
+    }
+
+    /// Name of the first given option that only client commands accept, such as `--servers`. Other
+    /// commands name it in their error message.
+    pub(crate) fn first_given(&self) -> Option<&'static str> {
+        [
+            (!self.servers.is_empty(), "--servers"),
+            (self.any_server, "--any-server"),
+            (self.ca.is_some(), "--ca"),
+            (self.cert.is_some(), "--cert"),
+            (self.key.is_some(), "--key"),
+            (self.user.is_some(), "--user"),
+            (self.user_password_file.is_some(), "--user-password-file"),
+            (self.timeout.is_some(), "--timeout"),
+            (self.config.is_some(), "--config"),
+        ]
+        .into_iter()
+        .find_map(|(given, name)| given.then_some(name))
+    }
+}
+
+impl CliOutputOptions {
+    pub(crate) fn over(self, outer: Self) -> Self {
+        Self {
+            output: self.output.or(outer.output),
+            color: self.color.or(outer.color),
+            verbose: self.verbose.saturating_add(outer.verbose),
+        }
+    }
+}
+
+/// Longest duration that a command-line option accepts.
+const SPAN_MAX: Duration = Duration::from_secs(24 * 3_600);
+
+/// Parses a duration as people write it: `500ms`, `10s`, `2m`, or a plain number of seconds.
+pub(crate) fn parse_duration(text: &str) -> Result<Duration, String> {
+    let unit = if text.parse::<f64>().is_ok() { "s" } else { "" };
+    let span = humantime::parse_duration(&format!("{text}{unit}"))
+        .map_err(|_| format!("`{text}` is not a duration: write it as in 500ms, 10s, 2m or 1h"))?;
+    if !(Duration::from_millis(1)..=SPAN_MAX).contains(&span) {
+        return Err(format!("`{text}` is not between 1ms and 24h"));
+    }
+    Ok(span)
+}
+
+/// Word by which the user selects a value of an option, such as `create`.
+pub(crate) fn value_name(value: &impl ValueEnum) -> String {
+    let value = value.to_possible_value().expect("no value is skipped");
+    value.get_name().to_owned()
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used, reason = "a test that cannot go on fails")]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn time_spans_are_read_as_people_write_them() {
+        for (text, ms) in [
+            ("500ms", 500),
+            ("10s", 10_000),
+            ("10", 10_000),
+            ("1.5s", 1_500),
+            ("2m", 120_000),
+            ("1h", 3_600_000),
+            ("1h 30m", 5_400_000),
+        ] {
+            assert_eq!(
+                parse_duration(text).unwrap(),
+                Duration::from_millis(ms),
+                "{text}"
+            );
+        }
+        for text in ["", "s", "-1s", "0", "1 year", "1e9", "inf", "25h", "1.2.3s"] {
+            assert!(parse_duration(text).is_err(), "{text}");
+        }
+    }
+}

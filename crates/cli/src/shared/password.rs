@@ -1,0 +1,322 @@
+//! Reads passwords: from the terminal, standard input, a file or, with a warning, the command line.
+
+use std::{
+    fs,
+    io::{self, BufRead, IsTerminal as _},
+    path::{Path, PathBuf},
+};
+
+use clap::Args;
+use quorid_api::Password;
+use quorid_directory::PresentedToken;
+use quorid_formats::text::read_text;
+
+use crate::shared::{
+    errors::{CommandFailure, IntoCommandFailure as _},
+    terminal::CliOutputWriter,
+};
+
+/// Maximum number of bytes that the program reads for a password. The limit of the servers is lower.
+const BYTES_MAX: u64 = 64 * 1024;
+
+/// Options for the password of an account.
+#[derive(Args, Clone, Debug, Default)]
+pub(crate) struct PasswordInputCliOptions {
+    /// The account's password; without a value, the command asks for it on the terminal. A value given here can be seen
+    /// by every user of this machine
+    #[arg(long, value_name = "PASSWORD", num_args = 0..=1, group = "password-source")]
+    password: Option<Option<String>>,
+    /// Read the account's password from standard input, up to the end of the line
+    #[arg(long, group = "password-source")]
+    password_stdin: bool,
+    /// Read the account's password from this file; a line break at its end is ignored
+    #[arg(long, value_name = "FILE", group = "password-source")]
+    password_file: Option<PathBuf>,
+}
+
+/// Options for the new password of an account.
+#[derive(Args, Clone, Debug, Default)]
+pub(crate) struct NewPasswordOptions {
+    /// The account's new password; without a value, the command asks for it on the terminal. A value given here can be
+    /// seen by every user of this machine
+    #[arg(long, value_name = "PASSWORD", num_args = 0..=1, group = "new-password-source")]
+    new_password: Option<Option<String>>,
+    /// Read the new password from standard input: the next line, after that of --password-stdin
+    #[arg(long, group = "new-password-source")]
+    new_password_stdin: bool,
+    /// Read the new password from this file; a line break at its end is ignored
+    #[arg(long, value_name = "FILE", group = "new-password-source")]
+    new_password_file: Option<PathBuf>,
+    /// Remove the account's password; in an open directory, anyone may then change or delete the account, unless it is
+    /// a service or has a role
+    #[arg(long, group = "new-password-source")]
+    pub(crate) remove_password: bool,
+}
+
+/// Source of a password: the terminal, an option, standard input or a file.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum PasswordInputSource {
+    /// The user types the password on the terminal, without echo.
+    Ask,
+    /// The password was given on the command line.
+    Value(String),
+    /// The password is the next line of standard input.
+    StandardInput,
+    /// The password is the content of a file.
+    File(PathBuf),
+}
+
+impl PasswordInputCliOptions {
+    pub(crate) fn source(&self) -> Option<PasswordInputSource> {
+        source(&self.password, self.password_stdin, &self.password_file)
+    }
+}
+
+impl NewPasswordOptions {
+    pub(crate) fn source(&self) -> Option<PasswordInputSource> {
+        source(
+            &self.new_password,
+            self.new_password_stdin,
+            &self.new_password_file,
+        )
+    }
+}
+
+fn source(
+    value: &Option<Option<String>>,
+    standard_input: bool,
+    file: &Option<PathBuf>,
+) -> Option<PasswordInputSource> {
+    match (value, standard_input, file) {
+        (Some(Some(value)), _, _) => Some(PasswordInputSource::Value(value.clone())),
+        (Some(None), _, _) => Some(PasswordInputSource::Ask),
+        (None, true, _) => Some(PasswordInputSource::StandardInput),
+        (None, false, Some(path)) => Some(PasswordInputSource::File(path.clone())),
+        (None, false, None) => None,
+    }
+}
+
+/// Prompt that asks for a password on the terminal.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct PasswordPrompt<'a> {
+    /// Text of the password prompt, before the cursor.
+    pub(crate) text: &'a str,
+    /// Whether the password must be typed twice, as for a new password. A typing error in it would lock its owner out.
+    pub(crate) twice: bool,
+    /// Name of the command-line option for this password, such as `--new-password`.
+    pub(crate) option: &'a str,
+}
+
+/// Reads a password from its source: the terminal, an option, standard input or a file.
+pub(crate) fn read(
+    source: PasswordInputSource,
+    prompt: PasswordPrompt<'_>,
+    out: CliOutputWriter,
+) -> Result<Password, CommandFailure> {
+    match source {
+        PasswordInputSource::Value(value) => {
+            let option = prompt.option;
+            out.warn(&format!(
+                "a password on the command line can be seen by every user of this machine; \
+                 {option} without a value asks for it, {option}-stdin and {option}-file read it"
+            ));
+            not_empty(value, option)
+        }
+        PasswordInputSource::Ask => {
+            let others = format!("{0}-stdin or {0}-file", prompt.option);
+            let first = ask(prompt.text, &others)?;
+            if prompt.twice && ask("Repeat the password: ", &others)? != first {
+                return Err(CommandFailure::usage("the two passwords are not the same"));
+            }
+            Ok(first)
+        }
+        PasswordInputSource::StandardInput => from_line(&mut io::stdin().lock()),
+        PasswordInputSource::File(path) => from_file(&path),
+    }
+}
+
+/// Asks for a password on the terminal, without echo. `others` are the options that work without a terminal, for the
+/// hint of a failure.
+pub(crate) fn ask(text: &str, others: &str) -> Result<Password, CommandFailure> {
+    match rpassword::prompt_password(text) {
+        Ok(password) => not_empty(password, "the terminal"),
+        Err(error) if error.kind() == io::ErrorKind::Interrupted => {
+            Err(CommandFailure::interrupted())
+        }
+        Err(error) => Err(CommandFailure::input(format!(
+            "cannot ask for the password without a terminal: {error}"
+        ))
+        .hint(others)),
+    }
+}
+
+/// Whether there is a terminal on which the program can ask the user.
+pub(crate) fn can_ask() -> bool {
+    io::stdin().is_terminal() && io::stderr().is_terminal()
+}
+
+/// Reads a password from a file, without the line break at its end.
+pub(crate) fn from_file(path: &Path) -> Result<Password, CommandFailure> {
+    let name = path.display();
+    let doing = format!("cannot read the password file `{name}`");
+    let bytes = fs::metadata(path)
+        .or_failure(CommandFailure::input, &doing)?
+        .len();
+    if bytes > BYTES_MAX {
+        return Err(CommandFailure::usage(format!(
+            "the password file `{name}` has {bytes} bytes: is it the right one?"
+        )));
+    }
+    let text = fs::File::open(path)
+        .and_then(read_text)
+        .or_failure(CommandFailure::input, &doing)?;
+    not_empty(bare_secret(&text).to_owned(), &format!("`{name}`"))
+}
+
+pub(crate) fn from_line(input: &mut impl BufRead) -> Result<Password, CommandFailure> {
+    let mut line = String::new();
+    io::Read::take(input, BYTES_MAX)
+        .read_line(&mut line)
+        .or_failure(
+            CommandFailure::input,
+            "cannot read the password from standard input",
+        )?;
+    not_empty(bare_secret(&line).to_owned(), "standard input")
+}
+
+/// Removes what editors and shells put around a secret: a byte order mark and line ends. A token also loses white space,
+/// which may be a part of a password.
+fn bare_secret(text: &str) -> &str {
+    let text = text
+        .trim_start_matches('\u{feff}')
+        .trim_end_matches(['\r', '\n']);
+    match PresentedToken::parse(text.trim()) {
+        Some(_) => text.trim(),
+        None => text,
+    }
+}
+
+fn not_empty(password: String, source: &str) -> Result<Password, CommandFailure> {
+    if password.is_empty() {
+        return Err(
+            CommandFailure::usage(format!("the password from {source} is empty"))
+                .hint("leave the option out for an account without a password"),
+        );
+    }
+    Ok(Password::from(password))
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used, reason = "a test that cannot go on fails")]
+mod tests {
+    use clap::Parser;
+
+    use super::*;
+
+    #[derive(Debug, Parser)]
+    struct PasswordOptionsTestParser {
+        #[command(flatten)]
+        password: PasswordInputCliOptions,
+        #[command(flatten)]
+        new_password: NewPasswordOptions,
+    }
+
+    fn parse(line: &str) -> Result<PasswordOptionsTestParser, clap::Error> {
+        PasswordOptionsTestParser::try_parse_from(["x"].into_iter().chain(line.split_whitespace()))
+    }
+
+    #[test]
+    fn each_option_is_its_source() {
+        for (line, expected) in [
+            ("", None),
+            ("--password", Some(PasswordInputSource::Ask)),
+            (
+                "--password secret",
+                Some(PasswordInputSource::Value("secret".to_owned())),
+            ),
+            (
+                "--password=secret",
+                Some(PasswordInputSource::Value("secret".to_owned())),
+            ),
+            ("--password-stdin", Some(PasswordInputSource::StandardInput)),
+            (
+                "--password-file pw",
+                Some(PasswordInputSource::File("pw".into())),
+            ),
+        ] {
+            assert_eq!(parse(line).unwrap().password.source(), expected, "{line}");
+            let line = line.replace("--password", "--new-password");
+            assert_eq!(
+                parse(&line).unwrap().new_password.source(),
+                expected,
+                "{line}"
+            );
+        }
+    }
+
+    #[test]
+    fn two_sources_of_one_password_are_refused() {
+        for line in [
+            "--password --password-stdin",
+            "--password-stdin --password-file pw",
+            "--password secret --password-file pw",
+            "--new-password --remove-password",
+            "--new-password-file pw --remove-password",
+        ] {
+            assert!(parse(line).is_err(), "{line}");
+        }
+        assert!(parse("--password-stdin --new-password-stdin").is_ok());
+    }
+
+    #[test]
+    fn standard_input_gives_one_password_per_line() {
+        let mut input = io::Cursor::new("old one\r\nnew one");
+        assert_eq!(from_line(&mut input).unwrap().reveal(), "old one");
+        assert_eq!(from_line(&mut input).unwrap().reveal(), "new one");
+        assert!(from_line(&mut input).is_err());
+    }
+
+    #[test]
+    fn only_line_breaks_at_the_end_of_a_file_are_ignored() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("pw");
+        for (content, password) in [
+            ("a b", "a b"),
+            ("a\n", "a"),
+            ("a\n\n", "a"),
+            (" a\r\n", " a"),
+        ] {
+            fs::write(&path, content).unwrap();
+            assert_eq!(from_file(&path).unwrap().reveal(), password);
+        }
+        for content in ["", "\n"] {
+            fs::write(&path, content).unwrap();
+            assert!(from_file(&path).unwrap_err().message.contains("empty"));
+        }
+        fs::write(&path, [0xff]).unwrap();
+        assert!(from_file(&path).unwrap_err().message.contains("UTF-8"));
+        assert!(
+            from_file(&dir.path().join("none"))
+                .unwrap_err()
+                .message
+                .contains("none")
+        );
+    }
+
+    #[test]
+    fn a_password_file_is_read_as_editors_and_shells_save_it() {
+        let utf16: Vec<u8> = "\u{feff}open sesame \r\n"
+            .encode_utf16()
+            .flat_map(u16::to_le_bytes)
+            .collect();
+        let file = tempfile::NamedTempFile::new().unwrap();
+        for content in [
+            &b"\xef\xbb\xbfopen sesame \n"[..],
+            b"open sesame \r\n\r\n",
+            &utf16,
+        ] {
+            fs::write(file.path(), content).unwrap();
+            assert_eq!(from_file(file.path()).unwrap().reveal(), "open sesame ");
+        }
+    }
+}

@@ -1,0 +1,444 @@
+//! Fields of an account, as commands show and export them.
+
+use std::collections::BTreeMap;
+
+use prost_types::Timestamp;
+use quorid_api::{Account, Attribute, proto::ReferencedAccount};
+use quorid_directory::{ChangeMetadata, LOGIN_NAME, REAL_NAME, Schema, SchemaAttribute};
+use quorid_formats::is_appended;
+pub(crate) use quorid_formats::{COMPUTED_COLUMNS, KIND, PERSON, SERVICE, attributes};
+use quorid_runtime::seams::{Clock as _, SystemClock};
+use serde::Serialize;
+
+use crate::shared::{
+    context::Context,
+    errors::CommandResult,
+    terminal::{STRONG, escape},
+};
+
+/// Fields of an account, with the same names as in the API.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub(crate) struct AccountCliOutput {
+    login_name: String,
+    real_name: String,
+    /// Values of each attribute except the login name and the real name, by the name of the attribute.
+    attributes: BTreeMap<String, Vec<String>>,
+    /// Login names of the accounts to which this account's attributes refer. Text output has them in place of ids.
+    #[serde(skip)]
+    referenced: Vec<ReferencedAccount>,
+    /// Accounts that created the account and last changed it.
+    #[serde(skip)]
+    actors: Vec<ReferencedAccount>,
+    /// Kind of the account, such as `service`. Empty for a person.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    kind: String,
+    id: String,
+    create_time: String,
+    create_address: String,
+    create_actor: String,
+    update_time: String,
+    update_address: String,
+    update_actor: String,
+    has_password: bool,
+    etag: String,
+    /// Names of the account's groups. None if they were not requested.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    groups: Option<Vec<String>>,
+    /// Day of the last login. Empty if none is recorded, or the groups were not requested.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    last_login_day: String,
+}
+
+impl From<Account> for AccountCliOutput {
+    fn from(account: Account) -> Self {
+        Self {
+            login_name: account.login_name,
+            real_name: account.real_name,
+            attributes: by_name(account.attributes),
+            referenced: account.referenced,
+            actors: account.actors,
+            kind: match account.kind.as_str() {
+                PERSON => String::new(),
+                _ => account.kind,
+            },
+            id: account.id,
+            create_time: time(account.create_time),
+            create_address: account.create_address,
+            create_actor: account.create_actor,
+            update_time: time(account.update_time),
+            update_address: account.update_address,
+            update_actor: account.update_actor,
+            has_password: account.has_password,
+            etag: account.etag,
+            groups: None,
+            last_login_day: time(account.last_login_day),
+        }
+    }
+}
+
+/// Arranges the cells of attributes around those that the servers compute.
+fn in_export_order<'s, T>(
+    schema: &'s Schema,
+    cell: impl Fn(&'s SchemaAttribute) -> T,
+    servers: impl IntoIterator<Item = T>,
+) -> Vec<T> {
+    let leading = attributes(schema).filter(|attribute| !is_appended(attribute));
+    let appended = attributes(schema).filter(|attribute| is_appended(attribute));
+    leading
+        .map(&cell)
+        .chain(servers)
+        .chain(appended.map(&cell))
+        .collect()
+}
+
+impl AccountCliOutput {
+    /// Converts an account that was requested together with its groups.
+    pub(crate) fn with_groups(mut account: Account) -> Self {
+        let groups = std::mem::take(&mut account.groups);
+        Self {
+            groups: Some(groups),
+            ..Self::from(account)
+        }
+    }
+
+    pub(crate) fn id(&self) -> &str {
+        &self.id
+    }
+
+    /// Names of the columns in an export of accounts.
+    pub(crate) fn columns(schema: &Schema) -> Vec<&str> {
+        let servers = [KIND].into_iter().chain(COMPUTED_COLUMNS);
+        in_export_order(schema, |attribute| &*attribute.name, servers)
+    }
+
+    /// Values of the account for the columns of an export, [`Self::columns`]. Several values of an attribute are lines
+    /// of one field.
+    pub(crate) fn values(&self, schema: &Schema) -> Vec<String> {
+        let cell = |attribute: &SchemaAttribute| match attribute.number {
+            LOGIN_NAME => self.login_name.clone(),
+            REAL_NAME => self.real_name.clone(),
+            _ => {
+                let values = self.attributes.get(&*attribute.name);
+                values.map_or_else(String::new, |values| values.join("\n"))
+            }
+        };
+        let servers = [
+            self.kind.as_str(),
+            &self.id,
+            &self.create_time,
+            &self.create_address,
+            &self.create_actor,
+            &self.update_time,
+            &self.update_address,
+            &self.update_actor,
+            if self.has_password { "true" } else { "false" },
+            &self.etag,
+        ];
+        in_export_order(schema, cell, servers.map(str::to_owned))
+    }
+
+    /// Prints the account as a block of text, or as one JSON object with the revision of the directory.
+    pub(crate) fn show(&self, context: &Context) -> CommandResult {
+        context.show(self, self.to_text())
+    }
+
+    /// Formats the account as several lines of text.
+    pub(crate) fn to_text(&self) -> String {
+        let mut rows = Fields::default();
+        rows.push("id", &self.id);
+        rows.push("login name", &self.login_name);
+        if self.kind.is_empty() {
+            rows.push("real name", &self.real_name);
+        } else {
+            rows.push(KIND, &self.kind);
+        }
+        rows.attributes(&self.attributes, &self.referenced);
+        rows.all("member of", self.groups.iter().flatten());
+        rows.stamps(
+            [
+                [&self.create_time, &self.create_actor, &self.create_address],
+                [&self.update_time, &self.update_actor, &self.update_address],
+            ],
+            &self.actors,
+        );
+        rows.push("last login", day(&self.last_login_day));
+        rows.push("password", yes_or_no(self.has_password));
+        rows.push("etag", &self.etag);
+        rows.to_text()
+    }
+}
+
+/// Converts a list of attributes to a map from the name of each attribute to its values.
+pub(crate) fn by_name(attributes: Vec<Attribute>) -> BTreeMap<String, Vec<String>> {
+    let attributes = attributes.into_iter();
+    attributes.map(|it| (it.name, it.values)).collect()
+}
+
+/// Values of one attribute among those of an account or group.
+pub(crate) fn values<'a>(attributes: &'a [Attribute], name: &str) -> &'a [String] {
+    let found = attributes.iter().find(|it| it.name == name);
+    found.map_or(&[], |it| &it.values)
+}
+
+/// Describes the author of a change for people. `actor` is its form in the API, and `login_name` is empty unless it is an
+/// account that still exists.
+pub(crate) fn author(actor: &str, login_name: &str) -> String {
+    match (actor.strip_prefix("operator "), login_name) {
+        (Some(name), _) => format!("operator certificate \"{name}\""),
+        (None, "") if actor == ChangeMetadata::SERVER => ChangeMetadata::SERVER_LABEL.to_owned(),
+        (None, "") => actor.to_owned(),
+        (None, name) => name.to_owned(),
+    }
+}
+
+/// Formats a timestamp of the API. Empty if there is no timestamp.
+pub(crate) fn time(time: Option<Timestamp>) -> String {
+    time.map_or_else(String::new, |time| time.to_string())
+}
+
+/// Formats a time in ms since 1970 in the same way as a timestamp of the API.
+pub(crate) fn time_of_ms(ms: u64) -> String {
+    let (seconds, ms) = (ms / 1000, ms % 1000);
+    time(Some(Timestamp {
+        seconds: i64::try_from(seconds).unwrap_or(i64::MAX),
+        nanos: i32::try_from(ms * 1_000_000).unwrap_or_default(),
+    }))
+}
+
+/// Formats a time in seconds since 1970 in the same way as a timestamp of the API.
+pub(crate) fn time_of_seconds(seconds: impl TryInto<i64>) -> String {
+    let seconds = seconds.try_into().unwrap_or(i64::MAX);
+    Timestamp { seconds, nanos: 0 }.to_string()
+}
+
+/// Date of a formatted time, such as `2026-11-22`.
+pub(crate) fn day(time: &str) -> &str {
+    time.split_once('T').map_or(time, |(day, _)| day)
+}
+
+/// Returns `text`, or `fallback` if the text is empty.
+pub(crate) fn if_empty<'a>(text: &'a str, fallback: &'a str) -> &'a str {
+    if text.is_empty() { fallback } else { text }
+}
+
+/// Appends a remark in parentheses to a text, unless the remark is empty.
+pub(crate) fn with_remark(text: &str, remark: &str) -> String {
+    match remark {
+        "" => text.to_owned(),
+        remark => format!("{text} ({remark})"),
+    }
+}
+
+pub(crate) fn yes_or_no(flag: bool) -> &'static str {
+    if flag { "yes" } else { "no" }
+}
+
+/// Returns the time of day of this machine, in milliseconds since 1970.
+pub(crate) fn now_ms() -> u64 {
+    SystemClock.now().0
+}
+
+/// Text output as rows of a name and a value, which are printed in two columns.
+#[derive(Default)]
+pub(crate) struct Fields(Vec<(String, String)>);
+
+impl Fields {
+    /// Adds a row, unless the value is empty, such as the id that a new object would have in a dry run.
+    pub(crate) fn push(&mut self, name: &str, value: &str) {
+        if !value.is_empty() {
+            self.0.push((name.to_owned(), value.to_owned()));
+        }
+    }
+
+    /// Adds a row with the given name to the text output for each value.
+    pub(crate) fn all<'a>(&mut self, name: &str, values: impl IntoIterator<Item = &'a String>) {
+        for value in values {
+            self.push(name, value);
+        }
+    }
+
+    /// Adds the creation and the last change of an account or group to the printed record: when, by whom and from which
+    /// address. Servers leave out details that the client has no right to see.
+    pub(crate) fn stamps(&mut self, stamps: [[&String; 3]; 2], actors: &[ReferencedAccount]) {
+        for (name, [time, actor, address]) in ["created", "changed"].iter().zip(stamps) {
+            let account = actors.iter().find(|it| actor.ends_with(&it.id));
+            let actor = author(actor, account.map_or("", |it| &it.login_name));
+            let told = [("by", &actor), ("from", address)];
+            let told = told.iter().filter(|(_, text)| !text.is_empty());
+            let rest: String = told.map(|(word, text)| format!(" {word} {text}")).collect();
+            self.push(name, &format!("{time}{rest}"));
+        }
+    }
+
+    /// Adds the attributes of an account or group to the printed record, in the order of the schema, then those that
+    /// only a newer server knows. References to accounts are shown as login names, if these are known.
+    pub(crate) fn attributes(
+        &mut self,
+        attributes: &BTreeMap<String, Vec<String>>,
+        referenced: &[ReferencedAccount],
+    ) {
+        let order = |name: &str| {
+            Schema::builtin()
+                .rows()
+                .iter()
+                .position(|attribute| attribute.name == name)
+        };
+        let mut sorted: Vec<_> = attributes.iter().collect();
+        sorted.sort_by_key(|(name, _)| order(name).unwrap_or(usize::MAX));
+        for (name, values) in sorted {
+            for value in values {
+                let mut accounts = referenced.iter();
+                let account = accounts.find(|it| it.attribute == *name && it.id == *value);
+                let shown = account.map_or(value, |account| &account.login_name);
+                self.push(&name.replace('_', " "), shown);
+            }
+        }
+    }
+
+    pub(crate) fn to_text(&self) -> String {
+        let rows = || {
+            self.0
+                .iter()
+                .map(|(name, value)| (escape(name), escape(value)))
+        };
+        let width = rows().map(|(name, _)| name.len()).max().unwrap_or(0);
+        rows()
+            .map(|(name, value)| format!("{STRONG}{name:<width$}{STRONG:#}  {value}"))
+            .collect::<Vec<_>>()
+            .join("\n")
+    }
+}
+
+#[cfg(test)]
+pub(crate) mod tests {
+    use super::*;
+
+    pub(crate) fn account(login_name: &str, real_name: &str) -> Account {
+        Account {
+            name: "accounts/0199".to_owned(),
+            id: "0199".to_owned(),
+            login_name: login_name.to_owned(),
+            real_name: real_name.to_owned(),
+            create_time: Some(Timestamp {
+                seconds: 1_795_000_000,
+                nanos: 123_000_000,
+            }),
+            create_address: "127.0.0.1:50000".to_owned(),
+            create_actor: "operator olga".to_owned(),
+            update_time: Some(Timestamp {
+                seconds: 1_795_000_001,
+                nanos: 0,
+            }),
+            update_address: "[::1]:50001".to_owned(),
+            update_actor: "account 0199".to_owned(),
+            has_password: true,
+            etag: "7".to_owned(),
+            attributes: Vec::new(),
+            groups: Vec::new(),
+            kind: "person".to_owned(),
+            referenced: Vec::new(),
+            actors: Vec::new(),
+            last_login_day: None,
+            warnings: Vec::new(),
+        }
+    }
+
+    fn with_attributes() -> Account {
+        let attribute = |name: &str, values: &[&str]| Attribute {
+            name: name.to_owned(),
+            values: values.iter().map(|value| (*value).to_owned()).collect(),
+        };
+        Account {
+            attributes: vec![
+                attribute("mail", &["ana@example.org", "a@example.org"]),
+                attribute("employee_number", &["17"]),
+            ],
+            ..account("ana", "Ana")
+        }
+    }
+
+    #[test]
+    fn each_value_of_an_attribute_has_a_line() {
+        let text = AccountCliOutput::from(with_attributes()).to_text();
+        let text = anstream::adapter::strip_str(&text).to_string();
+        assert!(
+            text.contains(
+                "real name        Ana\n\
+                 mail             ana@example.org\n\
+                 mail             a@example.org\n\
+                 employee number  17\n\
+                 created "
+            ),
+            "{text}"
+        );
+    }
+
+    #[test]
+    fn text_has_the_login_names_of_accounts_that_are_there_and_json_their_ids() {
+        let account = Account {
+            attributes: vec![Attribute {
+                name: "manager".to_owned(),
+                values: vec!["0200".to_owned(), "0300".to_owned()],
+            }],
+            referenced: vec![ReferencedAccount {
+                attribute: "manager".to_owned(),
+                id: "0200".to_owned(),
+                login_name: "ben".to_owned(),
+            }],
+            ..account("ana", "Ana")
+        };
+        let record = AccountCliOutput::from(account);
+        let text = anstream::adapter::strip_str(&record.to_text()).to_string();
+        let lines: Vec<_> = text
+            .lines()
+            .filter(|it| it.starts_with("manager"))
+            .collect();
+        assert_eq!(lines, ["manager     ben", "manager     0300"]);
+        let json = serde_json::to_value(&record).expect("JSON");
+        assert_eq!(json["attributes"]["manager"][0], "0200");
+        assert_eq!(json.get("referenced"), None);
+    }
+
+    #[test]
+    fn text_has_all_fields_and_escapes_control_characters() {
+        let record = AccountCliOutput::from(account("ana", "A\u{1b}[2Jna"));
+        let text = anstream::adapter::strip_str(&record.to_text()).to_string();
+        assert_eq!(
+            text,
+            "id          0199\n\
+             login name  ana\n\
+             real name   A\\u{1b}[2Jna\n\
+             created     2026-11-18T11:06:40.123Z by operator certificate \"olga\" from 127.0.0.1:50000\n\
+             changed     2026-11-18T11:06:41Z by account 0199 from [::1]:50001\n\
+             password    yes\n\
+             etag        7"
+        );
+    }
+
+    #[test]
+    fn values_have_the_order_of_the_columns_and_of_json() {
+        let record = AccountCliOutput::from(with_attributes());
+        let json = serde_json::to_value(&record).expect("a record is JSON");
+        let schema = Schema::builtin();
+        let (columns, values) = (AccountCliOutput::columns(schema), record.values(schema));
+        assert_eq!(columns.len(), values.len());
+        for (column, value) in columns.into_iter().zip(values) {
+            let in_json = match (json.get(column), json["attributes"].get(column)) {
+                (Some(field), _) => field.to_string().trim_matches('"').to_owned(),
+                (None, Some(values)) => {
+                    let values: Vec<String> =
+                        serde_json::from_value(values.clone()).expect("texts");
+                    values.join("\n")
+                }
+                (None, None) => String::new(),
+            };
+            assert_eq!(in_json, value, "{column}");
+        }
+    }
+
+    #[test]
+    fn the_server_differs_from_an_account_with_its_name() {
+        assert_eq!(author("server", ""), "the server");
+        assert_eq!(author("account 0199", "server"), "server");
+    }
+}

@@ -1,0 +1,166 @@
+//! Runs a command with its settings, and turns its result into an exit code.
+
+use std::{
+    env,
+    io::{self, IsTerminal as _},
+    process::ExitCode,
+};
+
+use clap::Args;
+use futures_util::future::LocalBoxFuture;
+use quorid_lab::interrupted;
+use tokio::runtime::Runtime;
+use tracing_subscriber::{
+    filter::{LevelFilter, Targets},
+    prelude::*,
+};
+
+use super::{
+    context::Context,
+    errors::{CommandFailure, CommandResult, IntoCommandFailure as _},
+    options::{CliOutputOptions, ConnectionOptions},
+    settings::{self, ResolvedCliClientSettings},
+    terminal::{CliOutputWriter, ColorMode},
+};
+
+/// Arguments of a command that sends requests to a cluster, with the options that all such commands share.
+#[derive(Args, Debug)]
+pub(crate) struct ClientArgs<A: Args> {
+    #[command(flatten)]
+    pub(crate) args: A,
+    #[command(flatten)]
+    pub(crate) options: ConnectionOptions,
+}
+
+/// Arguments of a command that works on this machine only, with the options for its output format.
+#[derive(Args, Debug)]
+pub(crate) struct OfflineCommandArgs<A: Args> {
+    #[command(flatten)]
+    pub(crate) args: A,
+    #[command(flatten)]
+    pub(crate) display: CliOutputOptions,
+}
+
+/// Arguments of a command that has none of its own.
+#[derive(Args, Debug)]
+pub(crate) struct NoArgs {}
+
+/// Reads the client's settings, runs a client command until it ends or is interrupted, and stores the server addresses
+/// that the client has learned. `outer` are the options before the command's name.
+pub(crate) fn client<A: Args + 'static>(
+    outer: ConnectionOptions,
+    command: ClientArgs<A>,
+    run: impl AsyncFnOnce(A, &Context) -> CommandResult + 'static,
+) -> ExitCode {
+    let ClientArgs { args, options } = command;
+    let command: BoxedCommand = Box::new(|context| Box::pin(run(args, context)));
+    run_client(options.over(outer), command)
+}
+
+/// A command without its type, so that the runtime around it is compiled once and not for each command.
+type BoxedCommand = Box<dyn FnOnce(&Context) -> LocalBoxFuture<'_, CommandResult>>;
+
+fn run_client(options: ConnectionOptions, command: BoxedCommand) -> ExitCode {
+    let environment = |name: &str| env::var_os(name);
+    let early = CliOutputWriter {
+        format: settings::early_format(&options, &environment),
+    };
+    let settings = match ResolvedCliClientSettings::resolve(options, &environment) {
+        Ok(settings) => settings,
+        Err(failure) => return ended(early, Err(failure)),
+    };
+    settings.color.apply();
+    log_to_stderr(settings.verbose, settings.color);
+    let out = CliOutputWriter {
+        format: settings.format,
+    };
+    let runtime = Runtime::new().or_failure(CommandFailure::io, "cannot start");
+    let runtime = match runtime {
+        Ok(runtime) => runtime,
+        Err(failure) => return ended(out, Err(failure)),
+    };
+    let result = runtime.block_on(async {
+        let context = Context::open(&settings)?;
+        let result = tokio::select! {
+            // The command is polled before the Ctrl-C handler, because it may handle an interruption itself.
+            biased;
+            result = command(&context) => result,
+            () = interrupted() => Err(CommandFailure::interrupted()),
+        };
+        context.close();
+        result
+    });
+    // Stop the async runtime without waiting for tasks whose results are no longer needed.
+    runtime.shutdown_background();
+    ended(out, result)
+}
+
+/// Runs a command that contacts no server and accepts output options.
+pub(crate) fn offline<A: Args>(
+    outer: &ConnectionOptions,
+    command: OfflineCommandArgs<A>,
+    run: impl FnOnce(&A, CliOutputWriter) -> CommandResult,
+) -> ExitCode {
+    local(outer, Some(command.display), |out| run(&command.args, out))
+}
+
+/// Runs a command that contacts no server. `display` has the output options given after the
+/// command's name, if the command accepts any.
+pub(crate) fn local(
+    outer: &ConnectionOptions,
+    display: Option<CliOutputOptions>,
+    run: impl FnOnce(CliOutputWriter) -> CommandResult,
+) -> ExitCode {
+    let environment = |name: &str| env::var_os(name);
+    let options = ConnectionOptions {
+        display: display.unwrap_or_default().over(outer.display.clone()),
+        ..ConnectionOptions::default()
+    };
+    let out = CliOutputWriter {
+        format: settings::early_format(&options, &environment),
+    };
+    options.display.color.unwrap_or_default().apply();
+    let result = match outer.first_given() {
+        Some(option) => Err(CommandFailure::usage(format!(
+            "{option} does not apply to this command, which talks to no server"
+        ))),
+        None => run(out),
+    };
+    ended(out, result)
+}
+
+pub(crate) fn ended(out: CliOutputWriter, result: Result<(), CommandFailure>) -> ExitCode {
+    match result {
+        Ok(()) => ExitCode::SUCCESS,
+        Err(failure) => {
+            if !failure.quiet {
+                out.failure(&failure);
+            }
+            ExitCode::from(failure.exit as u8)
+        }
+    }
+}
+
+/// Logs to standard error: Quorid's own messages at the level of `-v`, and only warnings of other libraries.
+fn log_to_stderr(verbose: u8, color: ColorMode) {
+    let level = match verbose {
+        0 => LevelFilter::WARN,
+        1 => LevelFilter::INFO,
+        2 => LevelFilter::DEBUG,
+        _ => LevelFilter::TRACE,
+    };
+    let colored = match color {
+        ColorMode::Always => true,
+        ColorMode::Never => false,
+        ColorMode::Auto => io::stderr().is_terminal() && env::var_os("NO_COLOR").is_none(),
+    };
+    let filter = Targets::new()
+        .with_default(LevelFilter::WARN)
+        .with_target("quorid", level)
+        .with_target("quorid_api", level);
+    let layer = tracing_subscriber::fmt::layer()
+        .with_writer(io::stderr)
+        .with_ansi(colored)
+        .with_filter(filter);
+    tracing_subscriber::registry().with(layer).init();
+}

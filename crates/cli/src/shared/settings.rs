@@ -1,0 +1,341 @@
+//! Settings of a client command. Command-line options override the environment, which overrides the client's
+//! configuration file.
+
+use std::{
+    cmp::Ordering,
+    ffi::OsString,
+    fs, io,
+    path::{Path, PathBuf},
+    time::Duration,
+};
+
+use quorid_api::{Endpoint, Password};
+use quorid_formats::text::read_text;
+use quorid_server::config::describe_toml_error;
+use serde::Deserialize;
+
+use crate::shared::{
+    errors::{CommandFailure, CommandResult, IntoCommandFailure as _, hints},
+    options::{ConnectionOptions, parse_duration, value_name},
+    terminal::{CliOutputFormat, ColorMode},
+};
+
+/// Function that returns the value of an environment variable. Tests pass their own function.
+pub(crate) type EnvironmentVariableLookup<'a> = &'a dyn Fn(&str) -> Option<OsString>;
+
+/// Settings of a client command, combined from the options, the environment and the configuration file.
+#[derive(Clone, Debug)]
+pub(crate) struct ResolvedCliClientSettings {
+    pub(crate) servers: Vec<String>,
+    pub(crate) any_server: bool,
+    pub(crate) ca: Option<PathBuf>,
+    pub(crate) cert: Option<PathBuf>,
+    pub(crate) key: Option<PathBuf>,
+    pub(crate) user: Option<String>,
+    pub(crate) user_password: CliLoginPasswordSource,
+    pub(crate) timeout: Option<Duration>,
+    pub(crate) format: CliOutputFormat,
+    pub(crate) color: ColorMode,
+    pub(crate) verbose: u8,
+    /// Path of the client's configuration file, even if the file does not exist.
+    pub(crate) config: Option<PathBuf>,
+}
+
+/// Source of the password for the account as which the client logs in.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum CliLoginPasswordSource {
+    Ask,
+    File(PathBuf),
+    Known(Password),
+}
+
+/// Content of the client's configuration file. Relative paths in it are relative to the file's directory.
+#[derive(Debug, Default, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct ClientConfigFile {
+    servers: Option<ServerList>,
+    any_server: Option<bool>,
+    ca: Option<PathBuf>,
+    cert: Option<PathBuf>,
+    key: Option<PathBuf>,
+    user: Option<String>,
+    user_password_file: Option<PathBuf>,
+    timeout: Option<ConfigFileDuration>,
+    output: Option<CliOutputFormat>,
+    color: Option<ColorMode>,
+}
+
+/// Server addresses in the client's configuration file: a list such as `servers = ["10.0.0.1:7400", "10.0.0.2:7400"]`,
+/// or one text.
+#[derive(Debug, Deserialize)]
+#[serde(
+    untagged,
+    expecting = "addresses of servers, such as [\"10.0.0.1:7400\"]"
+)]
+enum ServerList {
+    One(String),
+    Several(Vec<String>),
+}
+
+/// Duration in the client's configuration file: a text such as `timeout = "500ms"`, or a number of seconds such as
+/// `timeout = 10`.
+#[derive(Debug, Deserialize)]
+#[serde(untagged, expecting = "a duration, such as \"10s\"")]
+enum ConfigFileDuration {
+    Seconds(u32),
+    Text(String),
+}
+
+impl ConfigFileDuration {
+    fn text(&self) -> String {
+        match self {
+            Self::Seconds(seconds) => seconds.to_string(),
+            Self::Text(text) => text.clone(),
+        }
+    }
+}
+
+impl ResolvedCliClientSettings {
+    pub(crate) fn resolve(
+        options: ConnectionOptions,
+        environment: EnvironmentVariableLookup<'_>,
+    ) -> CommandResult<Self> {
+        let env = EnvironmentVariables(environment);
+        let (config, file) = read_config(options.config.clone(), &env)?;
+        Self::over_file(options, &env, config, file)
+    }
+
+    pub(crate) fn over_file(
+        options: ConnectionOptions,
+        env: &EnvironmentVariables<'_>,
+        config: Option<PathBuf>,
+        file: ClientConfigFile,
+    ) -> CommandResult<Self> {
+        let order = user_before_certificate(&options, env, &file)?;
+        let file_dir = config
+            .as_deref()
+            .and_then(Path::parent)
+            .unwrap_or(Path::new(""));
+        let of_file = |path: Option<PathBuf>| path.map(|path| file_dir.join(path));
+        let timeout = match (options.timeout, env.text("QUORID_TIMEOUT")?, &file.timeout) {
+            (Some(timeout), _, _) => Some(timeout),
+            (None, Some(text), _) => Some(duration(&text, "QUORID_TIMEOUT")?),
+            (None, None, Some(span)) => Some(duration(
+                &span.text(),
+                "`timeout` in the configuration file",
+            )?),
+            (None, None, None) => None,
+        };
+        let user_password = if let Some(path) = options.user_password_file {
+            CliLoginPasswordSource::File(path)
+        } else if let Some(password) = env.text("QUORID_USER_PASSWORD")? {
+            CliLoginPasswordSource::Known(Password::from(password))
+        } else if let Some(path) = env
+            .path("QUORID_USER_PASSWORD_FILE")
+            .or(of_file(file.user_password_file))
+        {
+            CliLoginPasswordSource::File(path)
+        } else {
+            CliLoginPasswordSource::Ask
+        };
+        let mut settings = Self {
+            servers: servers(options.servers, file.servers, env)?,
+            any_server: options.any_server
+                || (env.switch("QUORID_ANY_SERVER")?.or(file.any_server)).unwrap_or_default(),
+            ca: options.ca.or(env.path("QUORID_CA")).or(of_file(file.ca)),
+            cert: options
+                .cert
+                .or(env.path("QUORID_CERT"))
+                .or(of_file(file.cert)),
+            key: options.key.or(env.path("QUORID_KEY")).or(of_file(file.key)),
+            user: options.user.or(env.text("QUORID_USER")?).or(file.user),
+            user_password,
+            timeout,
+            format: options
+                .display
+                .output
+                .or(env.word("QUORID_OUTPUT")?)
+                .or(file.output)
+                .unwrap_or_default(),
+            color: options
+                .display
+                .color
+                .or(env.word("QUORID_COLOR")?)
+                .or(file.color)
+                .unwrap_or_default(),
+            verbose: options.display.verbose,
+            config,
+        };
+        // The client authenticates with the credentials that were configured with higher precedence.
+        match order {
+            Some(Ordering::Less) => (settings.cert, settings.key) = (None, None),
+            Some(Ordering::Greater) => settings.user = None,
+            Some(Ordering::Equal) | None => {}
+        }
+        Ok(settings)
+    }
+}
+
+/// Compares the precedence of the sources of the account and of the certificate: options, then environment, then file.
+/// `Less` means that the account's source comes first. None unless both are configured.
+fn user_before_certificate(
+    options: &ConnectionOptions,
+    env: &EnvironmentVariables<'_>,
+    file: &ClientConfigFile,
+) -> CommandResult<Option<Ordering>> {
+    let first = |given: [bool; 3]| given.iter().position(|it| *it);
+    let user = first([
+        options.user.is_some(),
+        env.text("QUORID_USER")?.is_some(),
+        file.user.is_some(),
+    ]);
+    let certificate = first([
+        options.cert.is_some(),
+        env.path("QUORID_CERT").is_some(),
+        file.cert.is_some(),
+    ]);
+    Ok(user.zip(certificate).map(|(user, it)| user.cmp(&it)))
+}
+
+/// Output format for errors that occur before the client's settings are known.
+pub(crate) fn early_format(
+    options: &ConnectionOptions,
+    environment: EnvironmentVariableLookup<'_>,
+) -> CliOutputFormat {
+    let from_environment = EnvironmentVariables(environment).word("QUORID_OUTPUT");
+    let format = options.display.output.or(from_environment.ok().flatten());
+    format.unwrap_or_default()
+}
+
+/// Default directory of the client's configuration file.
+pub(crate) fn usual_dir(environment: EnvironmentVariableLookup<'_>) -> Option<PathBuf> {
+    let env = EnvironmentVariables(environment);
+    env.path("XDG_CONFIG_HOME")
+        .filter(|path| path.is_absolute())
+        .or_else(|| Some(env.path("HOME")?.join(".config")))
+        .map(|dir| dir.join("quorid"))
+}
+
+fn read_config(
+    given: Option<PathBuf>,
+    env: &EnvironmentVariables<'_>,
+) -> CommandResult<(Option<PathBuf>, ClientConfigFile)> {
+    let given = given.or(env.path("QUORID_CONFIG"));
+    let usual = || Some(usual_dir(env.0)?.join("client.toml"));
+    let Some(path) = given.clone().or_else(usual) else {
+        return Ok((None, ClientConfigFile::default()));
+    };
+    let text = match fs::File::open(&path).and_then(read_text) {
+        Ok(text) => text,
+        Err(error) if given.is_none() && error.kind() == io::ErrorKind::NotFound => {
+            return Ok((Some(path), ClientConfigFile::default()));
+        }
+        Err(error) => {
+            return Err(CommandFailure::input(format!(
+                "cannot read the configuration file `{}`: {error}",
+                path.display()
+            )));
+        }
+    };
+    let file = parse_config(&path, &text)?;
+    Ok((Some(path), file))
+}
+
+pub(crate) fn parse_config(path: &Path, text: &str) -> CommandResult<ClientConfigFile> {
+    toml::from_str(text).map_err(|error| {
+        CommandFailure::usage(format!(
+            "the configuration file `{}` is not valid: {}",
+            path.display(),
+            describe_toml_error(&error)
+        ))
+        .hint("the keys that docs/reference/command-line.md describes")
+    })
+}
+
+fn servers(
+    given: Vec<String>,
+    of_file: Option<ServerList>,
+    env: &EnvironmentVariables<'_>,
+) -> CommandResult<Vec<String>> {
+    let (servers, source) = if !given.is_empty() {
+        (given, "--servers")
+    } else if let Some(list) = env.text("QUORID_SERVERS")? {
+        (
+            list.split(',').map(str::to_owned).collect(),
+            "QUORID_SERVERS",
+        )
+    } else {
+        let of_file = match of_file {
+            Some(ServerList::One(server)) => vec![server],
+            Some(ServerList::Several(servers)) => servers,
+            None => Vec::new(),
+        };
+        (of_file, "the configuration file")
+    };
+    let servers: Vec<_> = servers
+        .iter()
+        .map(|server| server.trim())
+        .filter(|server| !server.is_empty())
+        .map(str::to_owned)
+        .collect();
+    for server in &servers {
+        let usage = |message| CommandFailure::usage(message).hint(hints::of_address(server));
+        server.parse::<Endpoint>().or_failure(usage, source)?;
+    }
+    Ok(servers)
+}
+
+fn duration(text: &str, source: &str) -> CommandResult<Duration> {
+    parse_duration(text).or_failure(CommandFailure::usage, source)
+}
+
+/// Environment variables of the process. An empty variable counts as not set.
+pub(crate) struct EnvironmentVariables<'a>(pub(crate) EnvironmentVariableLookup<'a>);
+
+impl EnvironmentVariables<'_> {
+    fn get(&self, name: &str) -> Option<OsString> {
+        (self.0)(name).filter(|value| !value.is_empty())
+    }
+
+    fn path(&self, name: &str) -> Option<PathBuf> {
+        self.get(name).map(PathBuf::from)
+    }
+
+    fn text(&self, name: &str) -> CommandResult<Option<String>> {
+        let text = self.get(name).map(OsString::into_string).transpose();
+        text.map_err(|_| CommandFailure::usage(format!("{name} is not valid UTF-8")))
+    }
+
+    fn switch(&self, name: &str) -> CommandResult<Option<bool>> {
+        let Some(text) = self.text(name)? else {
+            return Ok(None);
+        };
+        let value = text.parse::<bool>();
+        value.map(Some).map_err(|_| {
+            CommandFailure::usage(format!("{name}: `{text}` is neither true nor false"))
+        })
+    }
+
+    fn word<T: clap::ValueEnum>(&self, name: &str) -> CommandResult<Option<T>> {
+        let Some(text) = self.text(name)? else {
+            return Ok(None);
+        };
+        T::from_str(&text, true).map(Some).map_err(|_| {
+            let known: Vec<_> = T::value_variants().iter().map(value_name).collect();
+            CommandFailure::usage(format!(
+                "{name}: `{text}` is not one of {}",
+                known.join(", ")
+            ))
+        })
+    }
+}
+
+/// The directory that contains a file.
+pub(crate) fn dir_of(file: &Path) -> &Path {
+    let parent = file.parent().filter(|it| !it.as_os_str().is_empty());
+    parent.unwrap_or(Path::new("."))
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used, reason = "a test that cannot go on fails")]
+mod tests;

@@ -1,0 +1,209 @@
+//! Output on the terminal: text or JSON, with or without colours, and without control characters.
+
+use std::{
+    io::{self, Write as _},
+    pin::pin,
+};
+
+use anstyle::{AnsiColor, Style};
+use clap::ValueEnum;
+use futures_util::{Stream, TryStreamExt as _};
+use quorid_api::Error;
+use quorid_lab::{
+    LabError,
+    table::{TextColumn, TextTable},
+    terminal::{BAD, Printer, escape_json},
+};
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+use tokio::task::spawn_blocking;
+
+use crate::shared::errors::{CommandFailure, CommandResult, IntoCommandFailure as _};
+
+pub(crate) use quorid_lab::terminal::{STRONG, escape, to_json};
+
+/// Format of a command's results and errors.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub(crate) enum CliOutputFormat {
+    /// Write text for people.
+    #[default]
+    Text,
+    /// Write JSON for programs, with errors as JSON on standard error.
+    Json,
+}
+
+/// When the output has colours.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub(crate) enum ColorMode {
+    /// Use colours on a terminal, unless NO_COLOR is set.
+    #[default]
+    Auto,
+    /// Use colours in files and pipes too.
+    Always,
+    /// Do not use colours.
+    Never,
+}
+
+impl ColorMode {
+    /// Applies this choice of colours to all output of the process.
+    pub(crate) fn apply(self) {
+        let choice = match self {
+            Self::Auto => anstream::ColorChoice::Auto,
+            Self::Always => anstream::ColorChoice::Always,
+            Self::Never => anstream::ColorChoice::Never,
+        };
+        choice.write_global();
+    }
+}
+
+const WARNING: Style = AnsiColor::Yellow.on_default().bold();
+
+/// Prints results, warnings and errors in the chosen format.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct CliOutputWriter {
+    /// Format of the output: text or JSON.
+    pub(crate) format: CliOutputFormat,
+}
+
+impl CliOutputWriter {
+    /// Whether the output is JSON, for a program.
+    pub(crate) fn is_json(self) -> bool {
+        self.format == CliOutputFormat::Json
+    }
+
+    /// Converts these output settings to those of `quorid demo`.
+    pub(crate) fn screen(self) -> Printer {
+        Printer {
+            json: self.is_json(),
+        }
+    }
+
+    /// Prints a line of text to standard output. Control characters in `text` must have been escaped before.
+    pub(crate) fn line(self, text: impl AsRef<str>) -> CommandResult {
+        Ok(self.screen().line(text)?)
+    }
+
+    /// Prints a value as one line of JSON to standard output.
+    pub(crate) fn json(self, value: &impl Serialize) -> CommandResult {
+        Ok(self.screen().write_json(value)?)
+    }
+
+    /// Prints a result in the chosen format: `json` as one line of JSON, or else `text`.
+    pub(crate) fn result(self, json: &impl Serialize, text: impl AsRef<str>) -> CommandResult {
+        match self.format {
+            CliOutputFormat::Json => self.json(json),
+            CliOutputFormat::Text => self.line(text),
+        }
+    }
+
+    /// Prints each item of a list as it arrives: as one line of JSON, or else as its `text`.
+    pub(crate) async fn list<T: Serialize>(
+        self,
+        items: impl Stream<Item = Result<T, Error>>,
+        text: impl Fn(&T) -> String,
+    ) -> CommandResult {
+        let mut items = pin!(items);
+        while let Some(item) = items.try_next().await? {
+            match self.format {
+                CliOutputFormat::Json => self.json(&item)?,
+                CliOutputFormat::Text => self.line(text(&item))?,
+            }
+        }
+        self.flush()
+    }
+
+    /// Prints each item of a list as one line of JSON as it arrives, or else all items as a table.
+    pub(crate) async fn table<T: Serialize>(
+        self,
+        items: impl Stream<Item = Result<T, Error>>,
+        columns: &[TextColumn<T>],
+    ) -> CommandResult {
+        if self.is_json() {
+            return self.list(items, |_| String::new()).await;
+        }
+        let items: Vec<_> = items.try_collect().await?;
+        self.line(TextTable::of(&items, columns).to_string())
+    }
+
+    /// Prints one of several records: as one line of JSON, or else as its `text`, with an empty line between two
+    /// records.
+    pub(crate) fn record<T: Serialize>(
+        self,
+        is_first: bool,
+        record: &T,
+        text: impl FnOnce() -> String,
+    ) -> CommandResult {
+        match self.format {
+            CliOutputFormat::Json => self.json(record),
+            CliOutputFormat::Text if is_first => self.line(text()),
+            CliOutputFormat::Text => self.line(format!("\n{}", text())),
+        }
+    }
+
+    /// Writes all buffered output to standard output.
+    pub(crate) fn flush(self) -> CommandResult {
+        io::stdout().flush().map_err(stdout_failed)
+    }
+
+    /// Prints a warning to standard error.
+    pub(crate) fn warn(self, message: &str) {
+        let text = format!("{WARNING}warning:{WARNING:#} {}", escape(message));
+        self.print_to_stderr(&json!({"warning": message}), &text);
+    }
+
+    /// Prints a remark for people to standard error. With JSON output, nothing is printed.
+    pub(crate) fn note(self, message: &str) {
+        self.screen().note(message);
+    }
+
+    /// Prints to standard error why the command failed.
+    pub(crate) fn failure(self, failure: &CommandFailure) {
+        let text = format!("{BAD}error:{BAD:#} {}", failure.to_text());
+        self.print_to_stderr(&failure.to_json(), &text);
+    }
+
+    fn print_to_stderr(self, json: &Value, text: &str) {
+        let line = match self.format {
+            CliOutputFormat::Text => text,
+            CliOutputFormat::Json => &escape_json(json.to_string()),
+        };
+        // If standard error is closed, the line cannot be shown, so the error is ignored.
+        let _ = writeln!(anstream::stderr().lock(), "{line}");
+    }
+}
+
+/// Prints a prompt on the terminal and reads one line. None if either fails.
+pub(crate) fn read_answer(prompt: &str) -> Option<String> {
+    write!(io::stderr(), "{prompt}").ok()?;
+    let mut answer = String::new();
+    io::stdin().read_line(&mut answer).ok()?;
+    Some(answer.trim().to_owned())
+}
+
+/// Asks a question on the terminal. Returns true only if the answer is `y` or `yes`.
+pub(crate) fn ask_yes_no(question: &str) -> bool {
+    let answer = read_answer(&format!("{} [y/N] ", escape(question)));
+    answer.is_some_and(|it| ["y", "yes"].contains(&it.to_lowercase().as_str()))
+}
+
+/// Like [`ask_yes_no`], but waits for the answer on another thread, so that Ctrl-C still ends the command.
+pub(crate) async fn ask_interruptibly(question: String) -> CommandResult<bool> {
+    let answer = spawn_blocking(move || ask_yes_no(&question)).await;
+    answer.or_failure(CommandFailure::fault, "asking")
+}
+
+/// Fails with the message `refusal` unless the user has confirmed a change.
+pub(crate) fn require_confirmation(is_confirmed: bool, refusal: &str) -> CommandResult {
+    if is_confirmed {
+        Ok(())
+    } else {
+        Err(CommandFailure::usage(refusal).hint("--yes, to confirm without a prompt"))
+    }
+}
+
+/// Failure of a command that cannot write to standard output.
+pub(crate) fn stdout_failed(error: io::Error) -> CommandFailure {
+    LabError::Output(error).into()
+}
