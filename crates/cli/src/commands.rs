@@ -45,20 +45,19 @@ use crate::shared::{
     options::ConnectionOptions,
     run::{ClientArgs, OfflineCommandArgs, client, local, offline},
 };
-use account::{
-    check_password, create, delete, disable, lookup, modify, password_link, reverse_lookup,
-    ssh_keys,
-};
+use account::{check_password, lookup, password_link, reverse_lookup, ssh_keys};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum CliCommand {
     /// Runs a server until it is stopped
     #[command(after_help = serve::EXAMPLES)]
     Serve(Box<ServeArgs>),
-    /// Creates an account and prints its UUID
-    #[command(after_help = create::EXAMPLES)]
-    Create(ClientArgs<create::CreateAccountArgs>),
-    /// Shows the account with a login name
+    /// Creates, changes and shows the accounts of persons
+    #[command(subcommand)]
+    Account(account::AccountCommand),
+    #[command(flatten)]
+    AccountVerb(account::Verb),
+    /// Shows the account with a login name, a mail address or a UUID
     #[command(after_help = lookup::EXAMPLES)]
     Lookup(ClientArgs<lookup::LookupAccountArgs>),
     /// Shows the account with a UUID
@@ -67,9 +66,6 @@ pub(crate) enum CliCommand {
     /// Prints the SSH keys of an account that may log in, for sshd
     #[command(after_help = ssh_keys::EXAMPLES)]
     SshKeys(ClientArgs<ssh_keys::ShowSshKeysArgs>),
-    /// Changes an account: names, attributes or password
-    #[command(after_help = modify::EXAMPLES)]
-    Modify(Box<ClientArgs<modify::ModifyAccountArgs>>),
     /// Prints a link to set a new password in a browser
     #[command(after_help = password_link::EXAMPLES)]
     PasswordLink(ClientArgs<password_link::PasswordLinkArgs>),
@@ -82,15 +78,6 @@ pub(crate) enum CliCommand {
     /// Sends changes to apps by SCIM and webhooks
     #[command(subcommand)]
     Delivery(delivery::DeliveryCommand),
-    /// Disables an account and ends its sessions
-    #[command(after_help = disable::DISABLE_EXAMPLES)]
-    Disable(ClientArgs<disable::DisableArgs>),
-    /// Lets a disabled account log in again
-    #[command(after_help = disable::ENABLE_EXAMPLES)]
-    Enable(ClientArgs<disable::ActivationArgs>),
-    /// Deletes an account
-    #[command(after_help = delete::EXAMPLES)]
-    Delete(ClientArgs<delete::DeleteAccountArgs>),
     /// Lists accounts, groups or deleted objects
     #[command(after_help = get::EXAMPLES)]
     Get(ClientArgs<get::ListObjectsArgs>),
@@ -207,15 +194,12 @@ impl CliCommand {
     ) -> ExitCode {
         match self {
             Self::Serve(c) => local(&outer, None, |_| serve::run(*c)),
-            Self::Create(c) => client(outer, c, create::run),
+            Self::Account(command) => command.run(outer),
+            Self::AccountVerb(verb) => verb.run(outer),
             Self::Lookup(c) => client(outer, c, lookup::run),
             Self::SshKeys(c) => client(outer, c, ssh_keys::run),
             Self::ReverseLookup(c) => client(outer, c, reverse_lookup::run),
-            Self::Modify(c) => client(outer, *c, modify::run),
-            Self::Disable(c) => client(outer, c, disable::disable),
-            Self::Enable(c) => client(outer, c, disable::enable),
             Self::PasswordLink(c) => client(outer, c, password_link::run),
-            Self::Delete(c) => client(outer, c, delete::run),
             Self::Get(c) => client(outer, c, get::run),
             Self::Changes(c) => client(outer, c, changes::changes),
             Self::Revert(c) => client(outer, c, changes::revert),

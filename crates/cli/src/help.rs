@@ -9,7 +9,7 @@ const PARTS: &[(&str, &str)] = &[
     ("Getting started", "init join demo"),
     (
         "Accounts",
-        "create lookup reverse-lookup get modify disable enable delete check-password password-link invitation ssh-keys",
+        "account get check-password password-link invitation ssh-keys",
     ),
     (
         "Groups, programs and attributes",
@@ -32,6 +32,9 @@ const PARTS: &[(&str, &str)] = &[
     ("Help and shell completion", "completions man-pages help"),
 ];
 
+/// Commands that `quorid --help` names in one line, because `quorid account` has them too.
+const SHORT_FORMS: &str = "create lookup reverse-lookup modify disable enable delete";
+
 const OPTIONS: &str = "  -h, --help      Print help; after a command, its options and examples
   -V, --version   Print version";
 
@@ -49,6 +52,11 @@ pub(crate) fn arranged(cli: Command) -> Command {
             let _ = writeln!(text, "  {name:<14}  {about}");
         }
     }
+    let short_forms = SHORT_FORMS.replace(' ', ", ");
+    let _ = writeln!(
+        text,
+        "\n{header}Short forms for accounts:{header:#}\n  {short_forms}"
+    );
     let _ = write!(
         text,
         "\n{header}Options:{header:#}\n{OPTIONS}{{after-help}}"
@@ -82,7 +90,8 @@ mod tests {
     #[test]
     fn each_command_is_under_one_heading_and_fits_on_a_line() {
         let names = PARTS.iter().flat_map(|(_, names)| names.split(' '));
-        let mut listed: Vec<_> = names.filter(|it| *it != "help").collect();
+        let names = names.chain(SHORT_FORMS.split(' '));
+        let mut listed: Vec<_> = names.filter(|name| *name != "help").collect();
         let cli = command();
         let mut known: Vec<_> = cli.get_subcommands().map(Command::get_name).collect();
         listed.sort_unstable();

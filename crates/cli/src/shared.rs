@@ -12,6 +12,7 @@ pub(crate) mod context;
 pub(crate) mod destination;
 pub(crate) mod entry;
 pub(crate) mod errors;
+pub(crate) mod expectation;
 pub(crate) mod installation;
 pub(crate) mod member_changes;
 pub(crate) mod options;

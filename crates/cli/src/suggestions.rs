@@ -10,22 +10,22 @@ use clap::{
 /// suggest for them. In a row with a colon, the names are subcommands of the command before the
 /// colon. `{}` is replaced by the next word of the command line.
 const SUGGESTIONS: &str = "\
-add new register adduser useradd = quorid create {}
-show find search info id getent = quorid lookup {}
-remove rm del deluser userdel = quorid delete {}
-rename mv = quorid modify {} NEW_NAME
-edit change update set usermod = quorid modify {} --set mail={}@example.org
-passwd password new-password reset-password = quorid modify {} --new-password
+add new register adduser useradd = quorid account create {}
+show find search info id getent = quorid account show {}
+remove rm del deluser userdel = quorid account delete {}
+rename mv = quorid account modify {} NEW_NAME
+edit change update set usermod = quorid account modify {} --set mail={}@example.org
+passwd password new-password reset-password = quorid account modify {} --new-password
 login auth authenticate = quorid check-password {}
-login whoami su = quorid lookup {} --user {}
-lock suspend = quorid disable {}
-unsuspend = quorid enable {}
-unlock = quorid modify {} --clear locked_until
+login whoami su = quorid account show {} --user {}
+lock suspend = quorid account disable {}
+unsuspend = quorid account enable {}
+unlock = quorid account modify {} --clear locked_until
 undelete = quorid restore {}
 undo rollback = quorid revert REVISION
-list ls users accounts = quorid get users
-groups = quorid get groups
-services = quorid get services
+list ls users accounts = quorid account list
+groups = quorid group list
+services = quorid service list
 tokens = quorid token list
 attributes = quorid schema list
 log logs audit = quorid changes
@@ -38,32 +38,44 @@ restart reload = systemctl restart quorid
 install setup bootstrap = quorid init s1 --host HOST
 dump save = quorid backup FILE
 load = quorid import FILE
+invite = quorid invitation send {}
+invite = quorid cluster invite {}
+invite = quorid operator invite {}
 version = quorid --version
 cluster: list ls show info members nodes servers = quorid cluster status
 cluster: init create new = quorid init s1 --host HOST
 cluster: join = quorid join TOKEN
 cluster: delete rm leave = quorid cluster remove {}
 cluster: check digest = quorid cluster verify
-group: list ls = quorid get groups
+group: ls = quorid group list
 group: get members lookup info = quorid group show {}
 group: new = quorid group create {}
 group: edit set change update = quorid group modify {} --set description=TEXT
 group: rm del = quorid group delete {}
 service: add new = quorid service create {}
 service: ls get = quorid service list
-service: modify edit set rename = quorid modify {} --set description=TEXT
+service: edit set rename = quorid service modify {} --set description=TEXT
 token: add new = quorid token create {}
 token: show ls get = quorid token list
 token: delete remove rm = quorid token revoke ID
 schema: show ls get = quorid schema list
-schema: create new = quorid schema add {}
+schema: new = quorid schema create {}
 cert: create new make renew = quorid cert server {} --host HOST --ca certs
 operator: add create new = quorid operator invite {}
 operator: remove delete revoke = quorid cluster revoke operator {}";
 
+/// Verbs with the same meaning, the usual one first.
+const SYNONYMS: [&str; 5] = [
+    "create add new register",
+    "list ls",
+    "show get info lookup",
+    "modify edit set change update",
+    "delete remove rm del",
+];
+
 /// Nouns that other programs expect before a command about accounts, such as `user` in
 /// `user create`.
-const ACCOUNTS: [&str; 6] = ["user", "users", "account", "accounts", "person", "people"];
+const ACCOUNTS: [&str; 5] = ["user", "users", "accounts", "person", "people"];
 
 /// Rows of `SUGGESTIONS`, each with the parent command, the words that users type, and the command to suggest.
 fn rows() -> impl Iterator<Item = (&'static str, &'static str, &'static str)> {
@@ -132,29 +144,42 @@ fn commands(cli: &Command, before: &[String], wrong: &[String]) -> Vec<String> {
     let [word, rest @ ..] = wrong else {
         return Vec::new();
     };
-    let above = match named(cli, before) {
-        (_, 0) => "",
-        (above, _) => above.get_name(),
-    };
-    if above.is_empty()
-        && ACCOUNTS.contains(&word.as_str())
-        && let Some(next) = rest.first()
-    {
-        return match cli.find_subcommand(next) {
-            Some(_) => vec![format!("quorid {}", rest.join(" "))],
-            None => commands(cli, before, rest),
+    let (noun, depth) = named(cli, before);
+    let above = if depth == 0 { "" } else { noun.get_name() };
+    if depth == 0 && ACCOUNTS.contains(&word.as_str()) && !rest.is_empty() {
+        let account = ["account".to_owned()];
+        return match named(cli, &account).0.find_subcommand(&rest[0]) {
+            Some(_) => vec![format!("quorid account {}", rest.join(" "))],
+            None => commands(cli, &account, rest),
         };
     }
-    let is_plain = |it: char| it.is_alphanumeric() || "._".contains(it);
-    let name = rest.first().filter(|it| it.chars().all(is_plain));
+    let is_plain = |letter: char| letter.is_alphanumeric() || "._".contains(letter);
+    let name = rest.first().filter(|name| name.chars().all(is_plain));
     let name = name.map_or("ana", String::as_str);
-    let is_meant = |of, known: &str| of == above && known.split(' ').any(|it| it == word);
-    let meant = rows().filter(|(of, known, _)| is_meant(*of, known));
-    let meant: Vec<_> = meant.map(|it| it.2.replace("{}", name)).collect();
-    if meant.is_empty() {
+    let mut tips = Vec::new();
+    for (parent, known, meant) in rows() {
+        let is_for_noun = parent == above
+            || above == "account" && parent.is_empty() && meant.starts_with("quorid account ");
+        if is_for_noun && known.split(' ').any(|known| known == word) {
+            tips.push(meant.replace("{}", name));
+        }
+    }
+    if !tips.is_empty() {
+        tips
+    } else if depth == 0 {
         elsewhere(cli, word)
     } else {
-        meant
+        // The same verb of another noun would act on something else.
+        let synonyms = SYNONYMS
+            .iter()
+            .filter(|verbs| verbs.split(' ').any(|verb| verb == word));
+        let own = synonyms
+            .flat_map(|verbs| verbs.split(' '))
+            .find_map(|verb| noun.find_subcommand(verb));
+        let path = noun
+            .get_bin_name()
+            .map_or_else(|| format!("quorid {above}"), str::to_owned);
+        Vec::from_iter(own.map(|verb| format!("{path} {}", verb.get_name())))
     }
 }
 
@@ -249,13 +274,23 @@ mod tests {
     #[test]
     fn what_people_type_leads_to_the_command_that_they_mean() {
         for (line, meant) in [
-            (&["add", "ben"][..], "quorid create ben\n"),
-            (&["user", "create", "ben"], "quorid create ben\n"),
-            (&["user", "add", "ben"], "quorid create ben\n"),
-            (&["users"], "quorid get users\n"),
-            (&["passwd", "ben"], "quorid modify ben --new-password\n"),
+            (&["add", "ben"][..], "quorid account create ben\n"),
+            (&["user", "create", "ben"], "quorid account create ben\n"),
+            (&["user", "add", "ben"], "quorid account create ben\n"),
+            (&["users"], "quorid account list\n"),
+            (
+                &["passwd", "ben"],
+                "quorid account modify ben --new-password\n",
+            ),
             (&["--output", "text", "status"], "quorid cluster status\n"),
-            (&["invite", "s2"], "quorid operator invite\n"),
+            (&["invite", "s2"], "quorid operator invite s2\n"),
+            (&["invite", "ben"], "quorid invitation send ben\n"),
+            (&["account", "add", "ben"], "quorid account create ben\n"),
+            (&["app", "rm", "wiki"], "quorid app delete\n"),
+            (
+                &["sso", "saml-key", "delete"],
+                "quorid sso saml-key remove\n",
+            ),
             (&["cluster", "list"], "quorid cluster status\n"),
             (&["lokup", "ben"], "'lookup'"),
             (&["create", "--password", "ben"], "put --password last"),
@@ -265,7 +300,7 @@ mod tests {
             ),
             (&["serve", "s1.toml"], "--config s1.toml\n"),
             (&["cluster", "settings", "history=9d"], "--set history=9d\n"),
-            (&["create"], "quorid create ana \"Ana Lima\"\n"),
+            (&["create"], "quorid account create ana \"Ana Lima\"\n"),
             (&["create", "ana", "Ana", "Lima"], "\"Ana Lima\"\n"),
             (
                 &["get", "users", "--where", "title=Head", "of", "Sales"],
@@ -285,6 +320,37 @@ mod tests {
         ] {
             let text = refusal(line);
             assert!(!text.contains("quotes"), "{line:?}: {text}");
+        }
+    }
+
+    #[test]
+    fn no_tip_for_a_verb_names_another_noun() {
+        let cli = QuoridCommandLine::command();
+        let verbs = cli.get_subcommands().flat_map(Command::get_subcommands);
+        let verbs: Vec<_> = verbs.map(Command::get_name).collect();
+        let nouns = cli
+            .get_subcommands()
+            .filter(|noun| noun.is_subcommand_required_set());
+        for noun in nouns {
+            let name = noun.get_name();
+            for verb in verbs
+                .iter()
+                .filter(|verb| noun.find_subcommand(verb).is_none())
+            {
+                let mut tips = commands(&cli, &[name.to_owned()], &[(*verb).to_owned()]);
+                // These rows of the table lead elsewhere on purpose.
+                tips.retain(|tip| {
+                    ![
+                        "quorid init",
+                        "quorid join",
+                        "quorid cluster revoke operator",
+                    ]
+                    .iter()
+                    .any(|start| tip.starts_with(start))
+                });
+                tips.retain(|tip| !tip.starts_with(&format!("quorid {name} ")));
+                assert_eq!(tips, [""; 0], "{name} {verb}");
+            }
         }
     }
 

@@ -1,4 +1,4 @@
-//! The commands for one account.
+//! `quorid account`, and the other commands for one account.
 
 pub(crate) mod check_password;
 pub(crate) mod create;
@@ -10,3 +10,86 @@ pub(crate) mod operating_user;
 pub(crate) mod password_link;
 pub(crate) mod reverse_lookup;
 pub(crate) mod ssh_keys;
+
+use std::process::ExitCode;
+
+use clap::{Args, Subcommand};
+
+use super::get::{self, ListObjectsArgs};
+use crate::shared::{
+    consistency::ConsistencyOptions,
+    options::ConnectionOptions,
+    run::{ClientArgs, client},
+};
+
+const LIST_EXAMPLES: &str = "\
+Examples:
+  quorid account list                        the login names, one per line
+  quorid account list --where department=Sales
+
+`quorid service list` lists the accounts of programs, and `quorid get all` prints all fields.";
+
+/// The commands that also work without the noun.
+#[derive(Debug, Subcommand)]
+pub(crate) enum Verb {
+    /// Creates an account and prints its UUID
+    #[command(after_help = create::EXAMPLES)]
+    Create(ClientArgs<create::CreateAccountArgs>),
+    /// Changes an account: names, attributes or password
+    #[command(after_help = modify::EXAMPLES)]
+    Modify(Box<ClientArgs<modify::ModifyAccountArgs>>),
+    /// Disables an account and ends its sessions
+    #[command(after_help = disable::DISABLE_EXAMPLES)]
+    Disable(ClientArgs<disable::DisableArgs>),
+    /// Lets a disabled account log in again
+    #[command(after_help = disable::ENABLE_EXAMPLES)]
+    Enable(ClientArgs<disable::ActivationArgs>),
+    /// Deletes an account
+    #[command(after_help = delete::EXAMPLES)]
+    Delete(ClientArgs<delete::DeleteAccountArgs>),
+}
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum AccountCommand {
+    /// Lists the login names of all persons
+    #[command(after_help = LIST_EXAMPLES)]
+    List(ClientArgs<ListArgs>),
+    /// Shows the account with a login name, a mail address or a UUID
+    #[command(after_help = lookup::EXAMPLES)]
+    Show(ClientArgs<lookup::LookupAccountArgs>),
+    #[command(flatten)]
+    Verb(Verb),
+}
+
+#[derive(Args, Debug)]
+pub(crate) struct ListArgs {
+    /// List only persons who match this condition, such as department=Sales
+    #[arg(long = "where", value_name = "CONDITION")]
+    filter: Option<String>,
+    #[command(flatten)]
+    read: ConsistencyOptions,
+}
+
+impl AccountCommand {
+    pub(crate) fn run(self, outer: ConnectionOptions) -> ExitCode {
+        match self {
+            Self::List(c) => client(outer, c, async |args, context| {
+                get::run(ListObjectsArgs::persons(args.filter, args.read), context).await
+            }),
+            Self::Show(c) => client(outer, c, lookup::run),
+            Self::Verb(verb) => verb.run(outer),
+        }
+    }
+}
+
+impl Verb {
+    pub(crate) fn run(self, outer: ConnectionOptions) -> ExitCode {
+        match self {
+            Self::Create(c) => client(outer, c, create::run),
+            Self::Modify(c) => client(outer, *c, modify::run),
+            Self::Disable(c) => client(outer, c, disable::disable),
+            Self::Enable(c) => client(outer, c, disable::enable),
+            Self::Delete(c) => client(outer, c, delete::run),
+        }
+    }
+}

@@ -17,21 +17,19 @@ use futures_util::{TryStreamExt as _, stream};
 use quorid_api::{AccountKinds, DeleteAccount, Read};
 use quorid_lab::table::TextColumn;
 
-use crate::{
-    commands::account::delete::deleted,
-    shared::{
-        app::{
-            record::{self, AppGroups, SsoAppCliOutput, find},
-            warnings,
-        },
-        builtin::Names,
-        consistency::ConsistencyOptions,
-        context::Context,
-        errors::CommandResult,
-        options::ConnectionOptions,
-        record::if_empty,
-        run::{ClientArgs, client},
+use crate::shared::{
+    app::{
+        record::{self, AppGroups, SsoAppCliOutput, find},
+        warnings,
     },
+    builtin::Names,
+    consistency::ConsistencyOptions,
+    context::Context,
+    errors::CommandResult,
+    expectation::Expectation,
+    options::ConnectionOptions,
+    record::if_empty,
+    run::{ClientArgs, client},
 };
 use add::AddAppArgs;
 use apply::ApplyAppsArgs;
@@ -40,21 +38,32 @@ use preview::PreviewArgs;
 use secret::SecretArgs;
 use show::ShowAppArgs;
 
+const CREATE_EXAMPLES: &str = "\
+Examples:
+  quorid app create gitea --url https://git.example.org --group engineers
+  quorid app create wiki --redirect-uri https://wiki.example.org/oidc/callback --display-name \"Our wiki\"
+  quorid app create kubelogin                an app without a client secret
+  quorid app create crm --metadata crm.xml   an app that uses SAML
+  quorid app create gitea --url https://git.example.org --output json | jq -r .client_secret
+  quorid app create billing --api https://billing.example.org --scope billing:read=staff
+  quorid app create reports --calls billing  a machine, which gets tokens for that API
+  quorid app create assistant --document https://assistant.example.org/client.json --calls billing
+
+The command prints the settings to paste into the app. If it was interrupted, run it again: it continues.";
+
+const MODIFY_EXAMPLES: &str = "\
+Examples:
+  quorid app modify wiki --flow authorization_code --flow refresh_token --pkce
+  quorid app modify wiki --everybody         takes it from its groups, and opens it to all
+  quorid app modify wiki --calls billing --role admin=engineers --claim dept=department
+
+Options for lists, such as --group and --redirect-uri, add to what the app has.";
+
 const ADD_EXAMPLES: &str = "\
 Examples:
   quorid app add gitea --url https://git.example.org --group engineers
-  quorid app add wiki --redirect-uri https://wiki.example.org/oidc/callback --display-name \"Our wiki\"
-  quorid app add wiki --flow authorization_code --flow refresh_token --pkce
-  quorid app add wiki --everybody            takes it from its groups, and opens it to all
-  quorid app add kubelogin                   an app without a client secret
-  quorid app add crm --metadata crm.xml      an app that uses SAML
-  quorid app add gitea --url https://git.example.org --output json | jq -r .client_secret
-  quorid app add billing --api https://billing.example.org --scope billing:read=staff
-  quorid app add reports --calls billing     a machine, which gets tokens for that API
-  quorid app add wiki --calls billing --role admin=engineers --claim dept=department
-  quorid app add assistant --document https://assistant.example.org/client.json --calls billing
 
-The command prints the settings to paste into the app. If it was interrupted, run it again: it continues.";
+It acts as `quorid app create` for a new app, and as `quorid app modify` for one that exists.";
 
 const APPLY_EXAMPLES: &str = "\
 Examples:
@@ -102,9 +111,9 @@ Examples:
   quorid app icon gitea gitea.svg
   quorid app icon gitea --remove";
 
-const REMOVE_EXAMPLES: &str = "\
+const DELETE_EXAMPLES: &str = "\
 Examples:
-  quorid app remove gitea                    nobody can log in to it any more
+  quorid app delete gitea                    nobody can log in to it any more
   quorid restore gitea                       restores it, without its client secrets";
 
 const SECRET_EXAMPLES: &str = "\
@@ -117,7 +126,13 @@ To replace a client secret without an interruption: add one, put it into the app
 #[derive(Debug, Subcommand)]
 pub(crate) enum SsoAppSubcommand {
     /// Registers an app, an API or a machine, and prints the settings to paste into it
-    #[command(after_help = ADD_EXAMPLES)]
+    #[command(after_help = CREATE_EXAMPLES)]
+    Create(Box<ClientArgs<AddAppArgs>>),
+    /// Changes an app, an API or a machine
+    #[command(after_help = MODIFY_EXAMPLES)]
+    Modify(Box<ClientArgs<AddAppArgs>>),
+    /// Registers or changes an app, an API or a machine
+    #[command(hide = true, after_help = ADD_EXAMPLES)]
     Add(Box<ClientArgs<AddAppArgs>>),
     /// Registers or updates the apps listed in a TOML or JSON file
     #[command(after_help = APPLY_EXAMPLES)]
@@ -135,8 +150,8 @@ pub(crate) enum SsoAppSubcommand {
     #[command(after_help = ICON_EXAMPLES)]
     Icon(ClientArgs<IconArgs>),
     /// Deletes an app with its service account
-    #[command(after_help = REMOVE_EXAMPLES)]
-    Remove(ClientArgs<RemoveAppArgs>),
+    #[command(alias = "remove", after_help = DELETE_EXAMPLES)]
+    Delete(ClientArgs<RemoveAppArgs>),
     /// Adds a client secret to an app, or revokes one
     #[command(after_help = SECRET_EXAMPLES)]
     Secret(ClientArgs<SecretArgs>),
@@ -154,13 +169,21 @@ pub(crate) struct RemoveAppArgs {
 impl SsoAppSubcommand {
     pub(crate) fn run(self, outer: ConnectionOptions) -> ExitCode {
         match self {
-            Self::Add(c) => client(outer, *c, add::run),
+            Self::Create(c) => client(outer, *c, async |args, context| {
+                add::run(args, Expectation::New, context).await
+            }),
+            Self::Modify(c) => client(outer, *c, async |args, context| {
+                add::run(args, Expectation::Existing, context).await
+            }),
+            Self::Add(c) => client(outer, *c, async |args, context| {
+                add::run(args, Expectation::Either, context).await
+            }),
             Self::Apply(c) => client(outer, c, apply::run),
             Self::List(c) => client(outer, c, list),
             Self::Show(c) => client(outer, c, show::run),
             Self::Preview(c) => client(outer, c, preview::run),
             Self::Icon(c) => client(outer, c, icon::run),
-            Self::Remove(c) => client(outer, c, remove),
+            Self::Delete(c) => client(outer, c, remove),
             Self::Secret(c) => client(outer, c, secret::run),
         }
     }
@@ -205,5 +228,5 @@ async fn remove(args: RemoveAppArgs, context: &Context) -> CommandResult {
     let client = context.client(args.dry_run);
     let removal = DeleteAccount::of(record::account_name(&account));
     client.delete_account(removal).await?;
-    deleted(&account.login_name, args.dry_run, context)
+    context.report_deletion(&account.login_name, args.dry_run)
 }

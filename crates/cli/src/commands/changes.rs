@@ -1,6 +1,8 @@
 //! `quorid changes`, `quorid history` and `quorid revert`: show changes of the directory with their authors and the
 //! earlier values, and undo a change.
 
+mod start;
+
 use std::pin::pin;
 
 use clap::Args;
@@ -23,11 +25,13 @@ use crate::{
         terminal::{STRONG, escape},
     },
 };
+use start::Start;
 
 pub(crate) const CHANGES_EXAMPLES: &str = "\
 Examples:
   quorid changes                             all retained changes, one per line, oldest first
   quorid changes --since 4711 --output json  one JSON object per line
+  quorid changes --since 2026-12-01
   quorid changes --follow                    new changes, until Ctrl-C
   quorid changes --since 4711 --follow       continues at another server if one stops";
 
@@ -45,9 +49,9 @@ Examples:
 
 #[derive(Args, Debug)]
 pub(crate) struct ListChangesArgs {
-    /// Show only changes after this revision of the directory
-    #[arg(long, value_name = "REVISION")]
-    since: Option<u64>,
+    /// Show only changes after this revision of the directory, or from this date or time on (UTC, unless it has an offset)
+    #[arg(long, value_name = "REVISION|DATE")]
+    since: Option<Start>,
     /// Keep running and show each new change; without --since, show only changes made from now on
     #[arg(long)]
     follow: bool,
@@ -81,6 +85,10 @@ pub(crate) async fn revert(args: RevertChangeArgs, context: &Context) -> Command
 
 pub(crate) async fn changes(args: ListChangesArgs, context: &Context) -> CommandResult {
     let read = args.read.read(context)?;
+    let since = match args.since {
+        Some(start) => Some(start.revision(read, context).await?),
+        None => None,
+    };
     if args.follow {
         if read != Read::Linearizable {
             return Err(CommandFailure::usage(
@@ -88,9 +96,9 @@ pub(crate) async fn changes(args: ListChangesArgs, context: &Context) -> Command
                  give --since to begin at a revision",
             ));
         }
-        return follow(args.since, context).await;
+        return follow(since, context).await;
     }
-    let mut since = args.since.unwrap_or(0);
+    let mut since = since.unwrap_or(0);
     loop {
         let page = context.client.list_changes(since, 0, read).await?;
         for change in &page.changes {

@@ -44,7 +44,7 @@ directory of format version 1. Servers of the old cluster can join the new one o
 
 pub(crate) const PURGE_EXAMPLES: &str = "\
 Examples:
-  quorid delete ana && quorid purge ana      asks for a confirmation
+  quorid account delete ana && quorid purge ana  asks for a confirmation
   quorid purge group:staff --yes
 
 A purged object cannot be restored, and its names can be used again. Older logs and backups still contain it.";

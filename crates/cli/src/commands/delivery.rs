@@ -23,11 +23,11 @@ use crate::shared::{
     terminal::escape,
 };
 
-const ADD_EXAMPLES: &str = "\
+const CREATE_EXAMPLES: &str = "\
 Examples:
-  quorid delivery add wiki --scim https://wiki.example.org/scim/v2 --secret-file token
-  quorid delivery add wiki --scim https://wiki.example.org/scim/v2 --secret-file token --adopt --paused
-  quorid delivery add audit --webhook https://audit.example.org/hook    prints the secret once
+  quorid delivery create wiki --scim https://wiki.example.org/scim/v2 --secret-file token
+  quorid delivery create wiki --scim https://wiki.example.org/scim/v2 --secret-file token --adopt --paused
+  quorid delivery create audit --webhook https://audit.example.org/hook  prints the secret once
 
 By SCIM, an app gets everybody who may open it, and the groups that open it. A webhook gets every change of the directory.";
 
@@ -70,20 +70,20 @@ Examples:
   quorid delivery secret wiki --secret-file token
   quorid delivery secret audit               prints a new secret; the old one signs too for a day";
 
-const REMOVE_EXAMPLES: &str = "\
+const DELETE_EXAMPLES: &str = "\
 Examples:
-  quorid delivery remove wiki                the accounts at the app stay as they are";
+  quorid delivery delete wiki                the accounts at the app stay as they are";
 
 const RECEIPT_EXAMPLES: &str = "\
 Examples:
   quorid delivery receipt ana
-  quorid delivery receipt ana --wait         as `quorid disable --wait` does; also after a deletion";
+  quorid delivery receipt ana --wait         as `quorid account disable --wait` does; also after a deletion";
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum DeliveryCommand {
     /// Begins to send changes to an app
-    #[command(after_help = ADD_EXAMPLES)]
-    Add(ClientArgs<add::AddArgs>),
+    #[command(alias = "add", after_help = CREATE_EXAMPLES)]
+    Create(ClientArgs<add::AddArgs>),
     /// Lists all receivers with their state
     #[command(after_help = LIST_EXAMPLES)]
     List(ClientArgs<show::ListArgs>),
@@ -115,8 +115,8 @@ pub(crate) enum DeliveryCommand {
     #[command(after_help = SECRET_EXAMPLES)]
     Secret(ClientArgs<add::SecretArgs>),
     /// Ends the deliveries to an app
-    #[command(after_help = REMOVE_EXAMPLES)]
-    Remove(ClientArgs<Selection>),
+    #[command(alias = "remove", after_help = DELETE_EXAMPLES)]
+    Delete(ClientArgs<Selection>),
     /// Says which apps have confirmed the present state of an account
     #[command(after_help = RECEIPT_EXAMPLES)]
     Receipt(ClientArgs<receipt::ReceiptArgs>),
@@ -157,7 +157,7 @@ pub(crate) struct RewindArgs {
 impl DeliveryCommand {
     pub(crate) fn run(self, outer: ConnectionOptions) -> ExitCode {
         match self {
-            Self::Add(c) => client(outer, c, add::add),
+            Self::Create(c) => client(outer, c, add::add),
             Self::List(c) => client(outer, c, show::list),
             Self::Show(c) => client(outer, c, show::show),
             Self::Plan(c) => client(outer, c, show::plan),
@@ -181,7 +181,7 @@ impl DeliveryCommand {
                 .await
             }),
             Self::Secret(c) => client(outer, c, add::replace_secret),
-            Self::Remove(c) => client(outer, c, remove),
+            Self::Delete(c) => client(outer, c, remove),
             Self::Receipt(c) => client(outer, c, receipt::show),
         }
     }

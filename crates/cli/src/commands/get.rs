@@ -4,10 +4,10 @@ use std::{collections::BTreeMap, pin::pin};
 
 use clap::{Args, ValueEnum};
 use futures_util::{Stream, StreamExt as _, TryStreamExt as _};
-use quorid_api::{Account, AccountKinds, Error, Read};
+use quorid_api::{Account, AccountKinds, Error};
 
 use crate::{
-    commands::{deleted, group::GroupCliOutput},
+    commands::{deleted, group},
     shared::{
         consistency::ConsistencyOptions,
         context::Context,
@@ -41,6 +41,15 @@ pub(crate) struct ListObjectsArgs {
 }
 
 impl ListObjectsArgs {
+    /// Arguments of `quorid get` that list the login names of the persons who match a condition.
+    pub(crate) fn persons(filter: Option<String>, read: ConsistencyOptions) -> Self {
+        Self {
+            what: ListedObjectKind::Users,
+            filter,
+            read,
+        }
+    }
+
     /// Arguments of `quorid get` that list the login names of the service accounts that match a condition.
     pub(crate) fn services(filter: Option<String>, read: ConsistencyOptions) -> Self {
         Self {
@@ -83,7 +92,7 @@ pub(crate) async fn run(args: ListObjectsArgs, context: &Context) -> CommandResu
                 "--where selects accounts only; use it with users, services, uuids or all",
             ))
         }
-        ListedObjectKind::Groups => groups(read, context).await,
+        ListedObjectKind::Groups => group::list(read, context).await,
         ListedObjectKind::Deleted => deleted::list(read, context).await,
         ListedObjectKind::Reserved => deleted::list_reserved(read, context).await,
         ListedObjectKind::Users => login_names(AccountKinds::Persons).await,
@@ -118,10 +127,4 @@ async fn records(
         first = false;
     }
     out.flush()
-}
-
-async fn groups(read: Read, context: &Context) -> CommandResult {
-    let groups = context.client.groups(read).map_ok(GroupCliOutput::from);
-    let name = |group: &GroupCliOutput| escape(&group.group_name).into_owned();
-    context.out.list(groups, name).await
 }

@@ -8,14 +8,13 @@ use clap::{Args, Subcommand};
 use futures_util::TryStreamExt as _;
 use quorid_api::{
     AccountName, AddTimedMembers, AttributeEdit, ChangeMembers, DeleteGroup, Error, Group,
-    GroupName, Member, MemberChanges, MemberName, NewGroup, Reason, UpdateGroup,
+    GroupName, Member, MemberChanges, MemberName, NewGroup, Read, Reason, UpdateGroup,
     proto::ReferencedAccount,
 };
 use serde::Serialize;
 
 use crate::{
     commands::{
-        account::delete::deleted,
         export::ExportFileCliOptions,
         factor::{LoginRequirementScope, LoginRequirementWarnings},
         import::{ImportGroupsArgs, import_groups},
@@ -38,6 +37,11 @@ Examples:
   quorid group create wheel --posix
   quorid group create staff --member ana --member group:developers
   quorid group create \"Head office\" --set description=\"Everybody in Lisbon\"";
+
+const LIST_EXAMPLES: &str = "\
+Examples:
+  quorid group list                          the names, one per line
+  quorid group list --output json            all fields except the members";
 
 const SHOW_EXAMPLES: &str = "\
 Examples:
@@ -71,6 +75,9 @@ pub(crate) enum GroupCliCommand {
     /// Creates a group and prints its UUID
     #[command(after_help = CREATE_EXAMPLES)]
     Create(ClientArgs<CreateGroupArgs>),
+    /// Lists the names of all groups
+    #[command(after_help = LIST_EXAMPLES)]
+    List(ClientArgs<ConsistencyOptions>),
     /// Renames a group; its UUID and its members stay
     #[command(after_help = RENAME_EXAMPLES)]
     Rename(ClientArgs<RenameGroupArgs>),
@@ -207,6 +214,9 @@ impl GroupCliCommand {
     pub(crate) fn run(self, outer: ConnectionOptions) -> ExitCode {
         match self {
             Self::Create(c) => client(outer, c, create),
+            Self::List(c) => client(outer, c, async |read, context| {
+                list(read.read(context)?, context).await
+            }),
             Self::Rename(c) => client(outer, c, rename),
             Self::Modify(c) => client(outer, c, modify),
             Self::Delete(c) => client(outer, c, delete),
@@ -361,7 +371,7 @@ async fn delete(args: DeleteGroupArgs, context: &Context) -> CommandResult {
     };
     let client = context.client(args.only.dry_run);
     client.delete_group(removal).await?;
-    deleted(&args.group_name, args.only.dry_run, context)
+    context.report_deletion(&args.group_name, args.only.dry_run)
 }
 
 /// Shows a group and its members. The members are read after the group, page by page, so they may include changes that
@@ -493,4 +503,10 @@ impl GroupCliOutput {
         }
         rows.to_text()
     }
+}
+
+pub(crate) async fn list(read: Read, context: &Context) -> CommandResult {
+    let groups = context.client.groups(read).map_ok(GroupCliOutput::from);
+    let name = |group: &GroupCliOutput| escape(&group.group_name).into_owned();
+    context.out.list(groups, name).await
 }

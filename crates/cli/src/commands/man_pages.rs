@@ -56,7 +56,7 @@ fn add_pages(command: &Command, above: &str, pages: &mut Vec<(String, Vec<u8>)>)
     let file = page.get_filename();
     pages.push((file.clone(), text(command, &page, above)?));
     let name = file.trim_end_matches(".1");
-    for inner in command.get_subcommands().filter(|it| !it.is_hide_set()) {
+    for inner in command.get_subcommands() {
         add_pages(inner, name, pages)?;
     }
     Ok(())

@@ -13,22 +13,34 @@ use serde_json::json;
 use crate::shared::{
     context::Context,
     errors::{Cause, CommandFailure, CommandResult},
+    expectation::Expectation,
     options::ConnectionOptions,
     providers::find,
     run::{ClientArgs, client},
     terminal::escape,
 };
 
+const CREATE_EXAMPLES: &str = "\
+Examples:
+  quorid provider create google              prints what to register at Google
+  quorid provider create google --client-id ID --secret-file secret --domain example.org --create-accounts
+  quorid provider create entra --tenant TENANT_ID --client-id ID --secret-file secret --link-by oid=provisioning
+  quorid provider create partner --issuer https://id.partner.example --client-id ID --secret-file secret
+  quorid provider create k8s --issuer https://kubernetes.default.svc --keys-file jwks.json  for workloads
+
+An equal mail address never links accounts.";
+
+const MODIFY_EXAMPLES: &str = "\
+Examples:
+  quorid provider modify google --secret-file new-secret
+
+Only the given options change. `quorid account disable NAME` switches a provider off.";
+
 const ADD_EXAMPLES: &str = "\
 Examples:
-  quorid provider add google                 prints what to register at Google
-  quorid provider add google --client-id ID --secret-file secret --domain example.org --create-accounts
-  quorid provider add entra --tenant TENANT_ID --client-id ID --secret-file secret --link-by oid=provisioning
-  quorid provider add partner --issuer https://id.partner.example --client-id ID --secret-file secret
-  quorid provider add k8s --issuer https://kubernetes.default.svc --keys-file jwks.json    for workloads
+  quorid provider add google --client-id ID --secret-file secret
 
-For a provider that exists, only the given options change. `quorid disable NAME` switches it off.
-An equal mail address never links accounts.";
+It acts as `quorid provider create` for a new provider, and as `quorid provider modify` for one that exists.";
 
 const LIST_EXAMPLES: &str = "\
 Examples:
@@ -43,9 +55,9 @@ const TEST_EXAMPLES: &str = "\
 Examples:
   quorid provider test google                only a login tests the client secret";
 
-const REMOVE_EXAMPLES: &str = "\
+const DELETE_EXAMPLES: &str = "\
 Examples:
-  quorid provider remove google              `quorid restore google` brings it back with its links, but not its secret";
+  quorid provider delete google              `quorid restore google` brings it back with its links, but not its secret";
 
 const LINKS_EXAMPLES: &str = "\
 Examples:
@@ -57,8 +69,14 @@ Examples:
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum ProviderCommand {
+    /// Adds a provider
+    #[command(after_help = CREATE_EXAMPLES)]
+    Create(Box<ClientArgs<add::AddArgs>>),
+    /// Changes the settings of a provider
+    #[command(after_help = MODIFY_EXAMPLES)]
+    Modify(Box<ClientArgs<add::AddArgs>>),
     /// Adds a provider, or changes one
-    #[command(after_help = ADD_EXAMPLES)]
+    #[command(hide = true, after_help = ADD_EXAMPLES)]
     Add(Box<ClientArgs<add::AddArgs>>),
     /// Lists the providers with their state
     #[command(after_help = LIST_EXAMPLES)]
@@ -70,8 +88,8 @@ pub(crate) enum ProviderCommand {
     #[command(after_help = TEST_EXAMPLES)]
     Test(ClientArgs<NameArgs>),
     /// Deletes a provider
-    #[command(after_help = REMOVE_EXAMPLES)]
-    Remove(ClientArgs<NameArgs>),
+    #[command(alias = "remove", after_help = DELETE_EXAMPLES)]
+    Delete(ClientArgs<NameArgs>),
     /// Lists the providers to which a person is linked
     #[command(after_help = LINKS_EXAMPLES)]
     Links(ClientArgs<PersonArgs>),
@@ -103,11 +121,19 @@ pub(crate) struct UnlinkArgs {
 impl ProviderCommand {
     pub(crate) fn run(self, outer: ConnectionOptions) -> ExitCode {
         match self {
-            Self::Add(c) => client(outer, *c, add::add),
+            Self::Create(c) => client(outer, *c, async |args, context| {
+                add::add(args, Expectation::New, context).await
+            }),
+            Self::Modify(c) => client(outer, *c, async |args, context| {
+                add::add(args, Expectation::Existing, context).await
+            }),
+            Self::Add(c) => client(outer, *c, async |args, context| {
+                add::add(args, Expectation::Either, context).await
+            }),
             Self::List(c) => client(outer, c, show::list),
             Self::Show(c) => client(outer, c, show::show),
             Self::Test(c) => client(outer, c, test),
-            Self::Remove(c) => client(outer, c, remove),
+            Self::Delete(c) => client(outer, c, remove),
             Self::Links(c) => client(outer, c, show::links),
             Self::Unlink(c) => client(outer, c, unlink),
         }

@@ -19,12 +19,12 @@ use crate::shared::{
     run::{ClientArgs, client},
 };
 
-const ADD_EXAMPLES: &str = "\
+const CREATE_EXAMPLES: &str = "\
 Examples:
-  quorid schema add badge_number --unique --changed-by manager --read-by staff
-  quorid schema add skill --multi 20 --index
-  quorid schema add cost_center --of accounts,groups
-  quorid modify ana --set badge_number=4711
+  quorid schema create badge_number --unique --changed-by manager --read-by staff
+  quorid schema create skill --multi 20 --index
+  quorid schema create cost_center --of accounts,groups
+  quorid account modify ana --set badge_number=4711
 
 Once added, an attribute's definition cannot be changed or removed.";
 
@@ -36,8 +36,8 @@ Examples:
 #[derive(Debug, Subcommand)]
 pub(crate) enum SchemaCliCommand {
     /// Adds an attribute that accounts or groups may have
-    #[command(after_help = ADD_EXAMPLES)]
-    Add(ClientArgs<AddAttributeArgs>),
+    #[command(alias = "add", after_help = CREATE_EXAMPLES)]
+    Create(ClientArgs<AddAttributeArgs>),
     /// Lists all attributes of accounts and groups with their properties
     #[command(after_help = LIST_EXAMPLES)]
     List(ClientArgs<ConsistencyOptions>),
@@ -143,7 +143,7 @@ impl AttributeObjectKindOption {
 impl SchemaCliCommand {
     pub(crate) fn run(self, outer: ConnectionOptions) -> ExitCode {
         match self {
-            Self::Add(c) => client(outer, c, add),
+            Self::Create(c) => client(outer, c, add),
             Self::List(c) => client(outer, c, list),
         }
     }

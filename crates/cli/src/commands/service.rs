@@ -1,5 +1,4 @@
-//! `quorid service`: creates, shows and disables service accounts, which programs use. `quorid lookup`, `quorid modify`
-//! and `quorid delete` work for them too.
+//! `quorid service`: manages service accounts, which programs use. `quorid account` works for them too.
 
 use std::process::ExitCode;
 
@@ -11,7 +10,7 @@ use crate::{
         account::{
             create::{self, CreateAccountArgs},
             delete::{self, DeleteAccountArgs},
-            disable, lookup,
+            disable, lookup, modify,
         },
         get::{self, ListObjectsArgs},
     },
@@ -44,6 +43,11 @@ Examples:
   quorid service show gitea
   quorid token list gitea                    its tokens, and when they were last used";
 
+const MODIFY_EXAMPLES: &str = "\
+Examples:
+  quorid service modify gitea --set description=\"Code hosting\"
+  quorid service modify gitea forgejo        renames; the UUID and the tokens stay";
+
 const DISABLE_EXAMPLES: &str = "\
 Examples:
   quorid service disable gitea               its password and its tokens are refused from now on
@@ -64,6 +68,9 @@ pub(crate) enum ServiceAccountCliCommand {
     /// Shows a service account
     #[command(after_help = SHOW_EXAMPLES)]
     Show(ClientArgs<ShowServiceAccountArgs>),
+    /// Changes a service account: name, attributes or password
+    #[command(after_help = MODIFY_EXAMPLES)]
+    Modify(Box<ClientArgs<modify::ModifyAccountArgs>>),
     /// Disables a service account, so that it cannot log in
     #[command(after_help = DISABLE_EXAMPLES)]
     Disable(ClientArgs<ServiceAccountNameArgs>),
@@ -124,6 +131,13 @@ impl ServiceAccountCliCommand {
                 check_kind(&args.which, args.read.read(context)?, context).await?;
                 lookup::show(service, &args.read, context).await
             }),
+            Self::Modify(c) => client(outer, *c, async |args, context| {
+                let service = ServiceAccountNameArgs {
+                    login_name: args.old_login_name.clone(),
+                };
+                check_kind(&service, Read::Linearizable, context).await?;
+                modify::run(args, context).await
+            }),
             Self::Disable(c) => client(outer, c, async |args, context| {
                 set_disabled(args, "true", context).await
             }),
@@ -157,7 +171,7 @@ async fn check_kind(args: &ServiceAccountNameArgs, read: Read, context: &Context
     let name = escape(&args.login_name);
     Err(
         CommandFailure::usage(format!("`{name}` is the account of a person"))
-            .hint("quorid lookup, quorid modify and quorid delete are for all accounts"),
+            .hint("quorid account, which is for all accounts"),
     )
 }
 

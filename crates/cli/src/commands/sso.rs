@@ -36,11 +36,11 @@ Examples:
   quorid sso show
   quorid sso show --output json | jq -r .issuer";
 
-const SET_EXAMPLES: &str = "\
+const MODIFY_EXAMPLES: &str = "\
 Examples:
-  quorid sso set --name \"Example Ltd\" --accent '#1f5fa8'
-  quorid sso set --logo logo.png
-  quorid sso set --logo ''                   removes the logo";
+  quorid sso modify --name \"Example Ltd\" --accent '#1f5fa8'
+  quorid sso modify --logo logo.png
+  quorid sso modify --logo ''                removes the logo";
 
 const REKEY_EXAMPLES: &str = "\
 Examples:
@@ -63,8 +63,8 @@ pub(crate) enum SsoCliCommand {
     #[command(after_help = SHOW_EXAMPLES)]
     Show(ClientArgs<NoArgs>),
     /// Changes the name, colour and logo on the login page
-    #[command(after_help = SET_EXAMPLES)]
-    Set(ClientArgs<AppearanceOptions>),
+    #[command(alias = "set", after_help = MODIFY_EXAMPLES)]
+    Modify(ClientArgs<AppearanceOptions>),
     /// Replaces all keys at once, so that people must log in to their apps again
     #[command(after_help = REKEY_EXAMPLES)]
     Rekey(ClientArgs<ConfirmationOption>),
@@ -105,7 +105,7 @@ impl SsoCliCommand {
             Self::Show(c) => client(outer, c, async |_, context| {
                 show(&context.client.sso().await?, context)
             }),
-            Self::Set(c) => client(outer, c, set),
+            Self::Modify(c) => client(outer, c, set),
             Self::Rekey(c) => client(outer, c, rekey),
             Self::SamlKey(c) => c.run(outer),
         }

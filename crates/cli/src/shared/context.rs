@@ -22,7 +22,7 @@ use crate::shared::{
     errors::{CommandFailure, CommandResult, hints},
     password,
     settings::{CliLoginPasswordSource, ResolvedCliClientSettings, dir_of},
-    terminal::CliOutputWriter,
+    terminal::{CliOutputWriter, escape},
 };
 
 /// Client of the cluster, settings and output of a client command.
@@ -108,6 +108,16 @@ impl Context {
     pub(crate) fn report(&self, action: &str, name: &str, text: String) -> CommandResult {
         let json = json!({ action: name, "revision": self.client.session_revision() });
         self.out.result(&json, text)
+    }
+
+    /// Prints that an account or a group was deleted, or would be deleted.
+    pub(crate) fn report_deletion(&self, name: &str, dry_run: bool) -> CommandResult {
+        let (key, done) = if dry_run {
+            ("would_delete", "would delete")
+        } else {
+            ("deleted", "deleted")
+        };
+        self.report(key, name, format!("{done} {}", escape(name)))
     }
 
     /// Prints a record: `text`, or as JSON its fields followed by the revision.

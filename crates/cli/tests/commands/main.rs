@@ -47,3 +47,4 @@ mod surface;
 mod timed_members;
 mod tokens;
 mod unread;
+mod verbs;

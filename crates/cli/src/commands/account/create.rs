@@ -19,14 +19,14 @@ use crate::{
 
 pub(crate) const EXAMPLES: &str = "\
 Examples:
-  quorid create ana \"Ana Lima\"               prints the new account's UUID
-  quorid create ana \"Ana Lima\" --set mail=ana@example.org --set department=Sales
-  quorid create ana \"Ana Lima\" --set mail=ana@example.org --invite
-  quorid create ana \"Ana Lima\" --posix --set home=/home/ana --set shell=/bin/bash
-  quorid create gitea --service --set description=\"Code hosting\"
-  quorid create ana --password               asks for a password
-  pass show ana | quorid create ana \"Ana Lima\" --password-stdin
-  quorid create ana \"Ana Lima\" --output json | jq -r .revision";
+  quorid account create ana \"Ana Lima\"       prints the new account's UUID
+  quorid account create ana \"Ana Lima\" --set mail=ana@example.org --set department=Sales
+  quorid account create ana \"Ana Lima\" --set mail=ana@example.org --invite
+  quorid account create ana \"Ana Lima\" --posix --set home=/home/ana --set shell=/bin/bash
+  quorid account create gitea --service --set description=\"Code hosting\"
+  quorid account create ana --password       asks for a password
+  pass show ana | quorid account create ana \"Ana Lima\" --password-stdin
+  quorid account create ana \"Ana Lima\" --output json | jq -r .revision";
 
 #[derive(Args, Debug)]
 pub(crate) struct CreateAccountArgs {

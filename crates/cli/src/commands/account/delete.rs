@@ -5,17 +5,14 @@ use quorid_api::{AccountName, DeleteAccount};
 
 use crate::{
     commands::account::modify::{read_current_password, with_current_password},
-    shared::{
-        context::Context, errors::CommandResult, password::PasswordInputCliOptions,
-        terminal::escape,
-    },
+    shared::{context::Context, errors::CommandResult, password::PasswordInputCliOptions},
 };
 
 pub(crate) const EXAMPLES: &str = "\
 Examples:
-  quorid delete ana                          asks for the account's password if it is needed
-  quorid delete ana --password-file ana.pw
-  quorid delete ana --etag 12f3              only if nobody changed it since";
+  quorid account delete ana                  asks for the account's password if it is needed
+  quorid account delete ana --password-file ana.pw
+  quorid account delete ana --etag 12f3      only if nobody changed it since";
 
 #[derive(Args, Debug)]
 pub(crate) struct DeleteAccountArgs {
@@ -54,15 +51,5 @@ pub(crate) async fn run(args: DeleteAccountArgs, context: &Context) -> CommandRe
         client.delete_account(removal).await
     };
     with_current_password(password.transpose()?, name, context, send).await?;
-    deleted(&args.login_name, args.dry_run, context)
-}
-
-/// Prints that an account or a group was deleted, or would be deleted.
-pub(crate) fn deleted(name: &str, dry_run: bool, context: &Context) -> CommandResult {
-    let (key, done) = if dry_run {
-        ("would_delete", "would delete")
-    } else {
-        ("deleted", "deleted")
-    };
-    context.report(key, name, format!("{done} {}", escape(name)))
+    context.report_deletion(&args.login_name, args.dry_run)
 }

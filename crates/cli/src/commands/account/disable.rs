@@ -22,16 +22,16 @@ use crate::{
 
 pub(crate) const DISABLE_EXAMPLES: &str = "\
 Examples:
-  quorid disable ana                         from the printed revision on, every server refuses ana
-  quorid disable ana --wait                  returns when every app has confirmed, or names those that have not
-  quorid disable ana --output json | jq -r '.apps[] | select(.told | not).client_id'
+  quorid account disable ana                 from the printed revision on, every server refuses ana
+  quorid account disable ana --wait          returns when every app has confirmed, or names those that have not
+  quorid account disable ana --output json | jq -r '.apps[] | select(.told | not).client_id'
 
 The output lists the apps that the account was logged in to. The account keeps its attributes and groups.
-`quorid enable ana` lets it log in again.";
+`quorid account enable ana` lets it log in again.";
 
 pub(crate) const ENABLE_EXAMPLES: &str = "\
 Examples:
-  quorid enable ana                          ana can log in again, with the same password";
+  quorid account enable ana                  ana can log in again, with the same password";
 
 #[derive(Args, Debug)]
 pub(crate) struct ActivationArgs {

@@ -19,17 +19,17 @@ use crate::{
 
 pub(crate) const EXAMPLES: &str = "\
 Examples:
-  quorid modify ana ana.lima                 renames; the UUID stays
-  quorid modify ana --real-name \"Ana Lima-Cruz\"
-  quorid modify ana --set mail=ana@example.org --add phone=\"+351 21 000 0000\" --clear title
-  quorid modify ana --new-password           asks for the new one, and for the old one if needed
-  quorid modify ana ana.lima --etag \"$(quorid lookup ana --output json | jq -r .etag)\"
-  printf '%s\\n' \"$OLD\" \"$NEW\" | quorid modify ana --password-stdin --new-password-stdin";
+  quorid account modify ana ana.lima         renames; the UUID stays
+  quorid account modify ana --real-name \"Ana Lima-Cruz\"
+  quorid account modify ana --set mail=ana@example.org --add phone=\"+351 21 000 0000\" --clear title
+  quorid account modify ana --new-password   asks for the new one, and for the old one if needed
+  quorid account modify ana ana.lima --etag \"$(quorid account show ana --output json | jq -r .etag)\"
+  printf '%s\\n' \"$OLD\" \"$NEW\" | quorid account modify ana --password-stdin --new-password-stdin";
 
 #[derive(Args, Debug)]
 pub(crate) struct ModifyAccountArgs {
     /// Current login name of the account, or its UUID
-    old_login_name: String,
+    pub(crate) old_login_name: String,
     /// New login name of the account; required unless another option changes the account
     new_login_name: Option<String>,
     /// New real name of the account's owner

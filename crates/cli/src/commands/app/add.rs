@@ -1,18 +1,19 @@
-//! `quorid app add`: registers one app, and prints its settings.
+//! `quorid app create` and `modify`: register or change one app, and print its settings.
 
 use clap::Args;
 use quorid_api::Read;
 
 use crate::shared::{
     app::{
-        plan::{ExistingAppUpdateMode, Planned, SsoAppChangePlan},
-        record::AppGroups,
+        plan::{ExistingAppUpdateMode, Planned, SsoAppChangeOutcome, SsoAppChangePlan},
+        record::{AppGroups, find},
         settings::SsoAppSettingsOutput,
         snippet::Issuer,
         spec::AppSpec,
     },
     context::Context,
     errors::CommandResult,
+    expectation::{self, Expectation},
 };
 
 #[derive(Args, Debug)]
@@ -24,7 +25,11 @@ pub(crate) struct AddAppArgs {
     dry_run: bool,
 }
 
-pub(super) async fn run(args: AddAppArgs, context: &Context) -> CommandResult {
+pub(super) async fn run(
+    args: AddAppArgs,
+    expected: Expectation,
+    context: &Context,
+) -> CommandResult {
     let AddAppArgs { mut spec, dry_run } = args;
     // A missing flag parses as false, but it leaves the property unchanged.
     spec.public.take_if(|flag| !*flag);
@@ -35,12 +40,28 @@ pub(super) async fn run(args: AddAppArgs, context: &Context) -> CommandResult {
     let issuer = Issuer::read(context).await?;
     let access = AppGroups::read(context, Read::Linearizable).await?;
     let spec = spec.check()?;
+    if expected == Expectation::Existing {
+        let found = find(&spec.name, Read::Linearizable, context).await;
+        found.map_err(|mut failure| {
+            if failure.concerns_one_object() {
+                failure.hints = vec!["quorid app list".to_owned()];
+            }
+            failure
+        })?;
+    }
     let planned = Planned {
         apis: spec.api_name().into_iter().collect(),
         ..Planned::default()
     };
     let mode = ExistingAppUpdateMode::Add;
     let plan = SsoAppChangePlan::new(spec, mode, &access, &planned, context).await?;
+    // An interrupted `create` has left an account that is no app yet, or an app that lacks only its secret.
+    if expected == Expectation::New
+        && plan.is_registered()
+        && plan.outcome() != SsoAppChangeOutcome::Unchanged
+    {
+        return Err(expectation::exists("app", &plan.spec.name));
+    }
     if dry_run {
         return plan.validate(context).await?.show(&plan, context);
     }

@@ -16,7 +16,9 @@ use crate::shared::{
     builtin::Names,
     context::Context,
     errors::{CommandFailure, CommandResult, IntoCommandFailure as _},
+    expectation::{self, Expectation},
     password,
+    providers::find,
     terminal::escape,
 };
 
@@ -165,7 +167,11 @@ fn read_keys(path: &Path) -> CommandResult<String> {
     Ok(text)
 }
 
-pub(super) async fn add(mut args: AddArgs, context: &Context) -> CommandResult {
+pub(super) async fn add(
+    mut args: AddArgs,
+    expected: Expectation,
+    context: &Context,
+) -> CommandResult {
     args.name.make_ascii_lowercase();
     let secret = args
         .secret_file
@@ -179,12 +185,19 @@ pub(super) async fn add(mut args: AddArgs, context: &Context) -> CommandResult {
                 .hint("quorid sso init --help"),
         );
     }
-    let before = context
-        .client
-        .providers(Some(&args.name))
-        .await?
-        .pop()
-        .filter(|_| !args.name.is_empty());
+    let before = if expected == Expectation::Existing {
+        Some(find(&args.name, context).await?)
+    } else {
+        context
+            .client
+            .providers(Some(&args.name))
+            .await?
+            .pop()
+            .filter(|_| !args.name.is_empty())
+    };
+    if expected == Expectation::New && before.is_some() {
+        return Err(expectation::exists("provider", &args.name));
+    }
     let stored = before
         .as_ref()
         .and_then(|it| it.settings.clone())

@@ -172,6 +172,11 @@ impl SsoAppChangePlan {
         })
     }
 
+    /// Whether the account is an app, an API or a machine already.
+    pub(crate) fn is_registered(&self) -> bool {
+        self.present.as_ref().is_some_and(record::is_client)
+    }
+
     /// Names of all groups whose members may log in to the app after the planned changes.
     pub(crate) fn groups(&self) -> &[String] {
         &self.group_changes.open_to

@@ -43,7 +43,9 @@ fn describe(command: &Command, path: &str, facts: &mut PublicApiSnapshotLines) {
         let name = inner.get_name();
         // The `help` command is left out, because it only repeats the names of all commands.
         if name != "help" {
-            describe(inner, &format!("{path} {name}"), facts);
+            for spelling in inner.get_all_aliases().chain([name]) {
+                describe(inner, &format!("{path} {spelling}"), facts);
+            }
         }
         let aliases = inner.get_all_aliases();
         facts.extend(aliases.map(|alias| format!("{path} {alias}, an alias of {name}")));

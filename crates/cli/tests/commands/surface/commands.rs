@@ -93,7 +93,9 @@ fn runnable(command: &clap::Command, name: &str) -> BTreeSet<String> {
         names.insert(name.to_owned());
     }
     for inner in command.get_subcommands() {
-        names.extend(runnable(inner, &format!("{name} {}", inner.get_name())));
+        for spelling in inner.get_all_aliases().chain([inner.get_name()]) {
+            names.extend(runnable(inner, &format!("{name} {spelling}")));
+        }
     }
     names
 }
@@ -157,6 +159,17 @@ impl Recorder {
             "check-password ana --password-file password",
             "logins ana",
             "logins",
+            "account create cleo Cleo",
+            "account list",
+            "account show cleo",
+            "account modify cleo --set title=Cook",
+            "account disable cleo",
+            "account enable cleo",
+            "account delete cleo",
+            "group list",
+            "service modify ci --set description=Builds",
+            "schema create floor_number",
+            "sso modify --name Example",
         ]);
     }
 
@@ -208,6 +221,12 @@ impl Recorder {
             "provider remove github",
             &format!("app add crm --saml-entity urn:crm --redirect-uri {CALLBACK}"),
             "app show crm",
+            &format!("app create shop --redirect-uri {CALLBACK}"),
+            "app modify shop --pkce",
+            "app delete shop",
+            &format!("provider create partner --issuer {} --client-id id --secret-file secret", provider.url),
+            "provider modify partner --client-id other",
+            "provider delete partner",
         ]);
         let keys = self.note("sso saml-key add");
         self.note(&format!(
@@ -261,6 +280,8 @@ impl Recorder {
             "delivery secret audit",
             &format!("delivery rewind audit {}", added["revision"]),
             "delivery remove wiki",
+            &format!("delivery create log --webhook {} --paused", receiver.url),
+            "delivery delete log",
         ]);
     }
 

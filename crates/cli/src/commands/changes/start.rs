@@ -1,0 +1,80 @@
+//! The option `--since` of `quorid changes`.
+
+use std::str::FromStr;
+
+use prost_types::Timestamp;
+use quorid_api::{Change, Error, Read, Reason};
+
+use crate::shared::{context::Context, errors::CommandResult, record::time};
+
+/// The place in the history at which a list begins.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Start {
+    AfterRevision(u64),
+    At(Timestamp),
+}
+
+impl FromStr for Start {
+    type Err = &'static str;
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
+        let revision = text.parse().map(Self::AfterRevision);
+        revision.or_else(|_| text.parse().map(Self::At)).map_err(|_| {
+            "it is not a number, a date such as 2026-12-01, or a time such as 2026-12-01T14:30:00+01:00"
+        })
+    }
+}
+
+impl Start {
+    /// The revision after which the list begins. Warns if changes since the time may be missing.
+    pub(super) async fn revision(self, read: Read, context: &Context) -> CommandResult<u64> {
+        let start = match self {
+            Self::AfterRevision(revision) => return Ok(revision),
+            Self::At(start) => start,
+        };
+        let is_earlier = |change: &Change| {
+            change
+                .time
+                .is_some_and(|made| (made.seconds, made.nanos) < (start.seconds, start.nanos))
+        };
+        let Some(oldest) = first_after(0, read, context).await? else {
+            return Ok(0);
+        };
+        if !is_earlier(&oldest) {
+            if let Err(Error::Rejected(why)) = context.client.list_changes(1, 1, read).await
+                && why.reason == Reason::ChangesGone
+            {
+                context.out.warn(&format!(
+                    "changes before {} are not kept any more",
+                    time(oldest.time)
+                ));
+            }
+            return Ok(0);
+        }
+        // The last earlier change is at or between these revisions.
+        let mut low = oldest.revision;
+        let mut high = context.client.session_revision();
+        while low < high {
+            let middle = low + (high - low) / 2;
+            match first_after(middle, read, context).await?.filter(is_earlier) {
+                Some(change) => low = change.revision,
+                None => high = middle,
+            }
+        }
+        Ok(low)
+    }
+}
+
+async fn first_after(
+    mut revision: u64,
+    read: Read,
+    context: &Context,
+) -> CommandResult<Option<Change>> {
+    loop {
+        let page = context.client.list_changes(revision, 1, read).await?;
+        if !page.changes.is_empty() || !page.more {
+            return Ok(page.changes.into_iter().next());
+        }
+        revision = page.revision;
+    }
+}
