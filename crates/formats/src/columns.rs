@@ -3,7 +3,7 @@
 use std::{collections::BTreeSet, sync::Arc};
 
 use parking_lot::Mutex;
-use quorid_directory::{Schema, SchemaAttribute};
+use quorid_directory::{ObjectKind, Schema, SchemaAttribute};
 
 use super::{
     COMPUTED_COLUMNS, KIND,
@@ -62,6 +62,11 @@ impl<'s> AccountField<'s> {
         attributes(schema).map(Self::Attribute).chain(Self::OTHERS)
     }
 
+    /// The fields that persons can have, for lists from which somebody chooses.
+    pub fn of_persons(schema: &'s Schema) -> impl Iterator<Item = Self> {
+        Self::all(schema).filter(|field| !matches!(field, Self::Attribute(row) if !row.kinds.contains(&ObjectKind::Person)))
+    }
+
     /// Column name of the account field in import files.
     pub fn name(self) -> &'s str {
         match self {
@@ -107,9 +112,11 @@ impl<'s> AccountField<'s> {
     }
 }
 
-/// Names of all account fields, separated by commas, for error messages.
+/// Names of the fields of persons, separated by commas, for error messages.
 fn names(schema: &Schema) -> String {
-    let names: Vec<_> = AccountField::all(schema).map(AccountField::name).collect();
+    let names: Vec<_> = AccountField::of_persons(schema)
+        .map(AccountField::name)
+        .collect();
     names.join(", ")
 }
 

@@ -2,13 +2,14 @@
 //! file.
 //!
 //! The `csv` crate reads an unclosed quote as one long last field, which would hide that an import file is truncated.
-//! This reader keeps the exact bytes of fields. It limits the length of a record, so that an unclosed quote cannot
+//! This reader limits the length of a record, so that an unclosed quote cannot
 //! exhaust the memory.
 
 use std::io::{self, BufRead};
 
 use super::{
     dialect::CsvDialect,
+    encoding::CellDecoder,
     lines::{ImportLineLengthLimit, SKIPPED_BYTES_MAX},
     text::{TextDecodingReader, next_byte},
 };
@@ -84,6 +85,24 @@ impl<R: BufRead> CsvReader<R> {
 
     /// Returns the next CSV record, or `None` at the end of the file. Empty lines are skipped.
     pub(super) fn next_record(&mut self) -> Result<Option<CsvRecord>, CsvReadError> {
+        let mut record = self.next_raw_record()?;
+        if let Some(CsvRecord {
+            fields: Ok(fields), ..
+        }) = &mut record
+        {
+            for cell in fields {
+                self.input.cells.decode(cell);
+            }
+        }
+        Ok(record)
+    }
+
+    /// Whether a cell so far was read as Windows-1252, although nobody has named that encoding.
+    pub(super) fn has_guessed_encoding(&self) -> bool {
+        self.input.cells == CellDecoder::Guessed
+    }
+
+    fn next_raw_record(&mut self) -> Result<Option<CsvRecord>, CsvReadError> {
         let mut record = PartialCsvRecord::new(self.line, self.dialect);
         let mut skipped = 0;
         loop {

@@ -12,6 +12,7 @@ mod column_names;
 pub mod columns;
 mod csv_reader;
 mod dialect;
+pub mod encoding;
 pub mod entries;
 mod foreign;
 pub mod groups;

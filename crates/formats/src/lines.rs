@@ -20,8 +20,7 @@ use super::{
     text::{CARRIAGE_RETURNS, TextDecodingReader},
 };
 
-const NOT_UTF8: &str = "the line is not valid UTF-8; save the file as UTF-8, or convert it, such as by \
-                        `iconv -f WINDOWS-1252 -t UTF-8`";
+const NOT_UTF8: &str = "the line is not valid UTF-8; name the encoding of the file, as in --encoding windows-1250, or save it as UTF-8";
 const UNTERMINATED: &str =
     "the file ends without a line break; check that its last entry is complete";
 const EMPTY: &str = "it is empty: has the export failed?";
@@ -295,6 +294,11 @@ impl<R: BufRead, C: ImportLineParser> ImportFileReader<R, C> {
             line,
             columns,
         }))
+    }
+
+    /// Whether a line so far was read as Windows-1252, although nobody has named that encoding.
+    pub fn has_guessed_encoding(&self) -> bool {
+        matches!(&self.format, FormatReader::Csv { reader, .. } if reader.has_guessed_encoding())
     }
 
     fn with(format: FormatReader<R, C>) -> Self {

@@ -2,6 +2,8 @@
 
 use std::io::{self, BufRead, Read};
 
+use crate::encoding::{CellDecoder, Encoding};
+
 /// Maximum number of bytes of a text file that can be inspected before they are read.
 const AHEAD_BYTES_MAX: usize = 64 * 1024;
 /// Number of bytes at the beginning of a file that identify the file type.
@@ -36,6 +38,8 @@ enum TextEncoding {
 pub struct TextDecodingReader<R> {
     input: R,
     encoding: TextEncoding,
+    /// Converts the cells of a CSV file that may be in an older encoding. Their bytes pass this reader unchanged.
+    pub(super) cells: CellDecoder,
     /// Bytes of the text file that were read but not decoded yet: an incomplete character at the end of the last read.
     raw: Vec<u8>,
     /// Decoded text of the text file. The caller has read the first `consumed` bytes.
@@ -65,8 +69,14 @@ impl<R: BufRead> TextDecodingReader<R> {
             [0, 1..=255, ..] => (TextEncoding::Utf16Be, 0),
             _ => (TextEncoding::Utf8, 0),
         };
+        let is_unicode = mark > 0 || encoding != TextEncoding::Utf8;
         let mut text = Self {
             input,
+            cells: if is_unicode {
+                CellDecoder::UNICODE
+            } else {
+                CellDecoder::Undecided
+            },
             encoding,
             raw: raw.split_off(mark),
             decoded: Vec::new(),
@@ -75,6 +85,20 @@ impl<R: BufRead> TextDecodingReader<R> {
         };
         text.decode(false);
         Ok(text)
+    }
+
+    /// Whether the first bytes of the file show that it is Unicode.
+    pub fn is_unicode(&self) -> bool {
+        self.cells == CellDecoder::UNICODE
+    }
+
+    /// Sets the encoding of a CSV file, unless its first bytes show that it is Unicode.
+    #[must_use]
+    pub fn with_encoding(mut self, encoding: Option<Encoding>) -> Self {
+        if let (Some(encoding), CellDecoder::Undecided) = (encoding, self.cells) {
+            self.cells = CellDecoder::Known(encoding);
+        }
+        self
     }
 
     /// Number of bytes of the text file that the caller has read, in the encoding of the file.

@@ -250,10 +250,12 @@ impl CreateRequest {
     /// Returns the login name of the new account, if the request has one.
     #[must_use]
     pub fn login_name(&self) -> Option<String> {
-        let named = self
-            .edits
-            .iter()
-            .find(|edit| edit.attribute == LOGIN_NAME)?;
+        self.text(LOGIN_NAME)
+    }
+
+    /// The first value that the request gives an attribute.
+    pub fn text(&self, attribute: AttributeNumber) -> Option<String> {
+        let named = self.edits.iter().find(|edit| edit.attribute == attribute)?;
         match &named.action {
             EditAction::Replace(values) | EditAction::Add(values) => {
                 Some(values.first()?.to_string())

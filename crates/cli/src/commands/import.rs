@@ -50,6 +50,7 @@ use crate::{
         context::Context,
         destination::{CliOutputDestination, check_not_overwritten},
         errors::{Cause, CommandFailure, IntoCommandFailure as _},
+        terminal::CliOutputWriter,
     },
 };
 use dry_run::DryRunCreatedObjects;
@@ -80,7 +81,8 @@ Examples:
 A CSV file begins with a header that names the columns: login_name, real_name and, optionally, password and
 attributes such as mail, in any order. Write several values of an attribute on separate lines within one quoted field.
 Commas, semicolons or tabs separate the columns. A JSON file has one object per line, or an array of objects, with
-login_name, real_name, password and attributes. Files are UTF-8 or UTF-16.
+login_name, real_name, password and attributes. Files are UTF-8 or UTF-16. CSV may also be Windows-1252, or what
+--encoding names.
 
 Special columns:
   real_name                 if it is missing, the given and family name, or the login name
@@ -115,11 +117,8 @@ code 7 if lines were rejected or values left out; the rest is imported.";
 
 #[derive(Args, Debug)]
 pub(crate) struct ImportAccountsArgs {
-    /// Import file; `-` for standard input
-    file: PathBuf,
-    /// The file's format [default: by the file's extension, or else by its content]
-    #[arg(long, value_enum)]
-    format: Option<AccountFileFormat>,
+    #[command(flatten)]
+    source: source::SourceArgs,
     #[command(flatten)]
     how: AccountImportOptions,
     /// Change existing accounts to the values of the file
@@ -185,9 +184,9 @@ impl AccountImportOptions {
 
 pub(crate) async fn run(args: ImportAccountsArgs, context: &Context) -> Result<(), CommandFailure> {
     if let Some(rejected) = &args.how.rejected {
-        check_not_overwritten(&args.file, rejected, "--rejected")?;
+        check_not_overwritten(&args.source.file, rejected, "--rejected")?;
     }
-    let source = source::open(&args.file, args.format, AccountFileFormat::Csv)?;
+    let source = source::open(&args.source, AccountFileFormat::Csv)?;
     if args.invite {
         invitation::check_possible(context).await?;
     }
@@ -242,7 +241,8 @@ pub(crate) async fn import_lines(
     // A thread reads the import file. If the import stops early, the thread ends when it sends its
     // next line, or when the process exits.
     let (sender, receiver) = mpsc::channel(in_flight);
-    let reader = std::thread::spawn(move || send_lines(lines, &sender));
+    let out = context.out;
+    let reader = std::thread::spawn(move || send_lines(lines, &sender, out));
     let importer = Arc::new(AccountImporter::new(
         client.clone(),
         schema,
@@ -364,10 +364,16 @@ async fn report_lines(
 }
 
 fn send_lines(
-    lines: AccountImportFileReader<'_, Box<dyn BufRead + Send>>,
+    mut lines: AccountImportFileReader<'_, Box<dyn BufRead + Send>>,
     sender: &mpsc::Sender<Result<ParsedImportLine, ImportReadError>>,
+    out: CliOutputWriter,
 ) {
-    for line in lines {
+    let mut has_told = false;
+    while let Some(line) = lines.next() {
+        if !has_told && lines.has_guessed_encoding() {
+            out.note(source::GUESSED_ENCODING);
+            has_told = true;
+        }
         if sender.blocking_send(line).is_err() {
             break;
         }

@@ -137,3 +137,42 @@ async fn an_endless_file_is_refused_as_a_password_configuration_or_certificate()
         );
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn csv_of_excel_is_read_as_windows_1252_with_a_note_or_in_a_named_encoding() {
+    let directory = CliTestCluster::start().await;
+    let import = |command: &[&str], content: &[u8]| {
+        let file = directory.file("saved.csv");
+        std::fs::write(&file, content).expect("written");
+        let output = directory.run(&[command, &[&file.to_string_lossy()]].concat());
+        (
+            output.status.code(),
+            String::from_utf8(output.stderr).expect("text"),
+        )
+    };
+
+    let (code, notes) = import(
+        &["import"],
+        b"login_name;real_name\r\nben;Ben\r\njoerg;J\xf6rg Wei\xdf\r\n",
+    );
+    assert!(code == Some(0) && notes.contains("Windows-1252"), "{notes}");
+    assert_eq!(directory.lookup("joerg")["real_name"], "Jörg Weiß");
+
+    let (code, notes) = import(
+        &["group", "import"],
+        b"group_name;description\r\nsales;B\xfcro\r\n",
+    );
+    assert!(code == Some(0) && notes.contains("Windows-1252"), "{notes}");
+    assert!(
+        directory
+            .succeed(&["group", "show", "sales"])
+            .contains("Büro")
+    );
+
+    let cyrillic = b"login_name;real_name\r\nivan;\xc8\xe2\xe0\xed\r\n";
+    let (code, notes) = import(&["import"], cyrillic);
+    assert!(code == Some(7) && notes.contains("--encoding"), "{notes}");
+    let (code, notes) = import(&["import", "--encoding", "windows-1251"], cyrillic);
+    assert!(code == Some(0) && !notes.contains("1252"), "{notes}");
+    assert_eq!(directory.lookup("ivan")["real_name"], "Иван");
+}

@@ -206,7 +206,7 @@ fn invalid_csv_header_is_refused() {
 fn invalid_csv_lines_are_reported_and_skipped() {
     let lines = read(
         AccountFileFormat::Csv,
-        b"login_name,real_name\nana,Ana,x\nbo,Bo,,x\n\"cy\"x,Cy\nd\xff,D\neve,Eve",
+        b"login_name,real_name\nana,Ana,x\nbo,Bo,,x\n\"cy\"x,Cy\nd\x81,D\neve,Eve",
     );
     let bad: Vec<_> = lines[..4]
         .iter()

@@ -280,6 +280,65 @@ async fn an_import_has_a_preview_and_creates_nothing_twice() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn the_preview_names_a_guessed_encoding_and_offers_others() {
+    let server = TestServer::start(AccessMode::Closed).await;
+    create_ana(&server).await;
+    let mut groups = GroupsClient::new(server.connect_as_operator().await);
+    let managers = groups.create_group(group("managers", Some("user_manager")));
+    managers.await.expect("made");
+    let joined = groups.change_members(join("managers", "ana"));
+    joined.await.expect("joined");
+    let cookie = log_in(&server, "sesame").await.expect("logged in");
+    let login = [cookie.as_str()];
+    let page = || server.get_with("/console/import", &login);
+    let empty = page().await;
+    let seal = hidden(&empty, "seal");
+    let headers = [
+        cookie.as_str(),
+        OWN,
+        "Content-Type: multipart/form-data; boundary=x",
+    ];
+    let part = "--x\r\nContent-Disposition: form-data; name=";
+    let head =
+        format!("{part}\"seal\"\r\n\r\n{seal}\r\n{part}\"file\"; filename=\"a.csv\"\r\n\r\n");
+    let upload = [
+        head.as_bytes(),
+        b"login_name;real_name\r\njan;Jan Dvo\xf8\xe1k\r\n\r\n--x--\r\n",
+    ]
+    .concat();
+    let send = async |fields: &str| {
+        let form = format!("seal={seal}&{fields}");
+        server.post("/console/import", &headers[..2], &form).await;
+    };
+
+    server.post("/console/import", &headers, &upload).await;
+    let guessed = page().await;
+    assert!(
+        guessed.contains("Jan Dvoøák") && guessed.contains("read as windows-1252"),
+        "{guessed}"
+    );
+
+    send("do=encoding&encoding=windows-1250").await;
+    send("do=columns").await;
+    let columns = page().await;
+    assert!(
+        columns.contains(">department<") && !columns.contains("saml_key"),
+        "{columns}"
+    );
+    send("do=map").await;
+    let chosen = page().await;
+    assert!(
+        chosen.contains("Jan Dvořák") && chosen.contains("read as windows-1250"),
+        "{chosen}"
+    );
+
+    send("do=bring").await;
+    page_with(&server, "/console/import", &cookie, "Done.").await;
+    let found = server.get_with("/console/accounts?q=jan", &[&cookie]).await;
+    assert!(found.contains("Jan Dvořák"), "{found}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn an_import_creates_new_groups_only_if_asked_to() {
     let server = TestServer::start(AccessMode::Closed).await;
     create_ana(&server).await;

@@ -289,25 +289,34 @@ impl TestServer {
     /// Sends a GET request with additional headers to the test server, and returns the whole
     /// response.
     pub(crate) async fn get_with(&self, path: &str, headers: &[&str]) -> String {
-        self.asked("GET", path, headers, "").await
+        self.asked("GET", path, headers, b"").await
     }
 
     /// Sends a form over HTTP/1.1 to the test server, and returns the whole response.
-    pub(crate) async fn post(&self, path: &str, headers: &[&str], form: &str) -> String {
-        self.asked("POST", path, headers, form).await
+    pub(crate) async fn post(
+        &self,
+        path: &str,
+        headers: &[&str],
+        form: &(impl AsRef<[u8]> + ?Sized),
+    ) -> String {
+        self.asked("POST", path, headers, form.as_ref()).await
     }
 
-    async fn asked(&self, method: &str, path: &str, headers: &[&str], body: &str) -> String {
+    async fn asked(&self, method: &str, path: &str, headers: &[&str], body: &[u8]) -> String {
         let length = format!("Content-Length: {}", body.len());
         let fixed = ["Host: localhost", "Connection: close", &length];
         let headers = [&fixed[..], headers].concat().join("\r\n");
-        let request = format!("{method} {path} HTTP/1.1\r\n{headers}\r\n\r\n{body}");
-        self.http(None, &request).await
+        let head = format!("{method} {path} HTTP/1.1\r\n{headers}\r\n\r\n");
+        self.http(None, &[head.as_bytes(), body].concat()).await
     }
 
     /// Sends an HTTP/1 request, and returns everything that the server sends until the connection
     /// ends.
-    pub(crate) async fn http(&self, files: Option<&ServerTlsFilePaths>, request: &str) -> String {
+    pub(crate) async fn http(
+        &self,
+        files: Option<&ServerTlsFilePaths>,
+        request: &(impl AsRef<[u8]> + ?Sized),
+    ) -> String {
         let mut stream = self.begin_http(files, request).await;
         let mut answer = Vec::new();
         stream.read_to_end(&mut answer).await.expect("answered");
@@ -318,11 +327,11 @@ impl TestServer {
     pub(crate) async fn begin_http(
         &self,
         files: Option<&ServerTlsFilePaths>,
-        request: &str,
+        request: &(impl AsRef<[u8]> + ?Sized),
     ) -> TlsStream<TcpStream> {
         let config = client_config(&self.ca, files, b"http/1.1");
         let mut stream = tls(self.address(), config).await.expect("connected");
-        stream.write_all(request.as_bytes()).await.expect("sent");
+        stream.write_all(request.as_ref()).await.expect("sent");
         stream
     }
 }

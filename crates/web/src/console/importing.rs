@@ -12,10 +12,7 @@ mod run;
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
-use axum::{
-    body::{Body, Bytes},
-    response::Response,
-};
+use axum::{body::Body, response::Response};
 use http::{StatusCode, request::Parts};
 use parking_lot::{Mutex, MutexGuard};
 use quorid_directory::{ObjectId, ObjectSelector, Role};
@@ -54,6 +51,8 @@ const FORM: FileForm = FileForm {
 };
 /// Field of the confirmation by which the visitor has the new groups created.
 const CREATE_GROUPS: &str = "create-groups";
+/// Field by which the visitor chooses the encoding of a CSV file.
+const ENCODING: &str = "encoding";
 /// Maximum number of uploaded imports that a server keeps. Each account has one at most.
 const KEPT_MAX: usize = 4;
 /// Maximum number of lines in the form fields for the column options of an import. Each line is compared with each
@@ -90,8 +89,9 @@ struct WebConsoleImportProgress {
     created_groups: usize,
     /// Unknown columns that were ignored.
     ignored: Vec<String>,
-    /// Content and columns of a CSV file, as long as the visitor may choose other meanings for the columns.
-    csv: Option<(Bytes, Vec<ImportColumn>)>,
+    has_guessed_encoding: bool,
+    /// A CSV file with its columns, as long as the visitor may choose their meanings and the encoding.
+    csv: Option<(UploadedImportFile, Vec<ImportColumn>)>,
 }
 
 /// Line of an uploaded file that is not imported yet.
@@ -156,6 +156,7 @@ impl WebConsoleImportProgress {
             new_groups: NewGroups::default(),
             created_groups: 0,
             ignored: Vec::new(),
+            has_guessed_encoding: false,
             csv: None,
         }
     }
@@ -213,6 +214,7 @@ pub(super) async fn upload(web: &Arc<Web>, head: &Parts, body: Body) -> Response
         maps,
         ignored,
         ignores_others: visit.form.find("ignore-others").is_some(),
+        encoding: None,
     };
     respond_to(&visit, preview(&visit, upload).await)
 }
@@ -220,11 +222,9 @@ pub(super) async fn upload(web: &Arc<Web>, head: &Parts, body: Body) -> Response
 /// Reads a file and keeps its import. If the columns of a CSV file do not fit, the visitor is asked for their meanings.
 async fn preview(visit: &Visit, upload: UploadedImportFile) -> Result<Reply, ServiceError> {
     let refuse = |status, why: &str| Ok(Reply::Page(page(visit).error(status, why)));
-    let (schema, name, content) = (
-        visit.service().schema(),
-        upload.name.clone(),
-        upload.content.clone(),
-    );
+    let schema = visit.service().schema();
+    let name = upload.name.clone();
+    let kept = upload.clone();
     let read = move || {
         let mut columns = Vec::new();
         (upload.read(&schema, &mut columns), columns)
@@ -239,7 +239,7 @@ async fn preview(visit: &Visit, upload: UploadedImportFile) -> Result<Reply, Ser
         },
     };
     let is_planned = state.phase == WebConsoleImportPhase::Planned;
-    state.csv = (!columns.is_empty()).then_some((content, columns));
+    state.csv = (!columns.is_empty()).then_some((kept, columns));
     let import = WebConsoleImportJob {
         file: name,
         state: Mutex::new(state),
@@ -295,20 +295,17 @@ pub(super) async fn route(visit: &Visit) -> Result<Reply, ServiceError> {
         }
         ("map", Some(import)) => {
             let csv = import.state.lock().csv.clone();
-            if let Some((content, columns)) = csv {
-                let (maps, ignored) = mapping::options(&columns, &visit.form);
-                let name = import.file.clone();
-                return preview(
-                    visit,
-                    UploadedImportFile {
-                        name,
-                        content,
-                        maps,
-                        ignored,
-                        ignores_others: false,
-                    },
-                )
-                .await;
+            if let Some((mut upload, columns)) = csv {
+                (upload.maps, upload.ignored) = mapping::options(&columns, &visit.form);
+                upload.ignores_others = false;
+                return preview(visit, upload).await;
+            }
+        }
+        ("encoding", Some(import)) => {
+            let csv = import.state.lock().csv.clone();
+            if let Some((mut upload, _)) = csv {
+                upload.encoding = visit.form.get(ENCODING).parse().ok();
+                return preview(visit, upload).await;
             }
         }
         ("invite", Some(import)) => {

@@ -1,7 +1,7 @@
 //! Imports groups with their members: those of `quorid group import`, and those of a source that also has accounts,
 //! which are imported first.
 
-use std::{collections::HashSet, path::PathBuf, pin::pin};
+use std::{collections::HashSet, pin::pin};
 
 use clap::Args;
 use futures_util::{StreamExt as _, stream};
@@ -39,11 +39,8 @@ use crate::{
 pub(super) const GROUP: &str = "group:";
 #[derive(Args, Debug)]
 pub(crate) struct ImportGroupsArgs {
-    /// Import file; `-` for standard input
-    file: PathBuf,
-    /// The file's format [default: by the file's extension, or else by its content]
-    #[arg(long, value_enum)]
-    format: Option<AccountFileFormat>,
+    #[command(flatten)]
+    source: source::SourceArgs,
     /// Ignore this column or JSON key; can be repeated
     #[arg(long, value_name = "COLUMN")]
     ignore: Vec<String>,
@@ -63,7 +60,7 @@ pub(crate) async fn import_groups(
     args: ImportGroupsArgs,
     context: &Context,
 ) -> Result<(), CommandFailure> {
-    let source = source::open(&args.file, args.format, AccountFileFormat::Jsonl)?;
+    let source = source::open(&args.source, AccountFileFormat::Jsonl)?;
     let schema = schema::load_schema(context).await?;
     let rules = ImportColumnRules::new(schema, Vec::new(), args.ignore, args.update);
     let rules = rules
@@ -79,11 +76,15 @@ pub(crate) async fn import_groups(
             return Err(CommandFailure::usage(why).hint("quorid import"));
         }
     };
-    let lines = lines.or_failure(CommandFailure::usage, &source.name)?;
+    let mut lines = lines.or_failure(CommandFailure::usage, &source.name)?;
     // Read the whole file first, so that no group is imported if reading fails.
-    let lines: Vec<_> = lines
+    let read: Vec<_> = lines
+        .by_ref()
         .collect::<Result<_, _>>()
         .or_failure(CommandFailure::usage, &source.name)?;
+    if lines.has_guessed_encoding() {
+        context.out.note(source::GUESSED_ENCODING);
+    }
     let origin = SourceInfo {
         name: source.name,
         bytes: source.bytes,
@@ -96,7 +97,7 @@ pub(crate) async fn import_groups(
     report.only_groups = true;
     report.ignored = rules.ignored_others();
     let mut groups = Vec::new();
-    for line in lines {
+    for line in read {
         let position = FilePosition {
             line: line.number,
             bytes: line.bytes,

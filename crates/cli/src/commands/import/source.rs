@@ -3,13 +3,30 @@
 use std::{
     fs::File,
     io::{self, BufRead, BufReader},
-    path::Path,
+    path::{Path, PathBuf},
 };
 
-use quorid_formats::{format_of, text::TextDecodingReader};
+use clap::Args;
+use quorid_formats::{encoding::Encoding, format_of, text::TextDecodingReader};
 
 use super::AccountFileFormat;
 use crate::shared::errors::{CommandFailure, IntoCommandFailure as _};
+
+/// Note for a file that was read in an encoding that nobody has named.
+pub(super) const GUESSED_ENCODING: &str = "the file is not UTF-8, and is read as Windows-1252; if names look wrong, give another --encoding";
+
+/// The file of an import.
+#[derive(Args, Debug)]
+pub(super) struct SourceArgs {
+    /// Import file; `-` for standard input
+    pub(super) file: PathBuf,
+    /// The file's format [default: by the file's extension, or else by its content]
+    #[arg(long, value_enum)]
+    format: Option<AccountFileFormat>,
+    /// Encoding of a CSV file, such as windows-1250 or macintosh [default: UTF-8, UTF-16 or windows-1252, by its content]
+    #[arg(long, value_name = "NAME")]
+    encoding: Option<Encoding>,
+}
 
 /// Open input of an import: a file or standard input.
 pub(crate) struct ImportInputStream {
@@ -23,11 +40,11 @@ pub(crate) struct ImportInputStream {
 
 /// Opens an import file. The format is the given one, or else the one of the file's extension, or else the one of its
 /// content. An empty file has the format `usual`.
-pub(crate) fn open(
-    path: &Path,
-    format: Option<AccountFileFormat>,
+pub(super) fn open(
+    args: &SourceArgs,
     usual: AccountFileFormat,
 ) -> Result<ImportInputStream, CommandFailure> {
+    let path = &args.file;
     let (input, bytes, name) = if path.as_os_str() == "-" {
         let input: Box<dyn BufRead + Send> = Box::new(BufReader::new(io::stdin()));
         (input, None, "standard input".to_owned())
@@ -35,14 +52,18 @@ pub(crate) fn open(
         open_file(path)?
     };
     let mut input = TextDecodingReader::open(input).or_failure(CommandFailure::input, &name)?;
-    let format = match format.or_else(|| AccountFileFormat::of(path)) {
+    let format = match args.format.or_else(|| AccountFileFormat::of(path)) {
         Some(format) => format,
         None => format_of(&mut input)
             .or_failure(CommandFailure::input, format_args!("cannot read {name}"))?
             .unwrap_or(usual),
     };
+    if args.encoding.is_some() && format != AccountFileFormat::Csv {
+        let why = format!("{name} is not CSV, so --encoding does not apply");
+        return Err(CommandFailure::usage(why).hint("save the file as UTF-8"));
+    }
     Ok(ImportInputStream {
-        input,
+        input: input.with_encoding(args.encoding),
         format,
         bytes,
         name,

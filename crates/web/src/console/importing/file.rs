@@ -9,6 +9,7 @@ use quorid_formats::{
     AccountFileFormat, PERSON, SERVICE,
     account::ParsedAccount,
     columns::{self, ImportColumnRules},
+    encoding::Encoding,
     format_of,
     lines::{AccountImportFileReader, csv_columns},
     text::TextDecodingReader,
@@ -24,15 +25,23 @@ use super::{
 use crate::html::problem;
 
 /// File that a visitor uploaded to import accounts, with the options for its columns.
+#[derive(Clone)]
 pub(super) struct UploadedImportFile {
     pub(super) name: String,
     pub(super) content: Bytes,
     pub(super) maps: Vec<String>,
     pub(super) ignored: Vec<String>,
     pub(super) ignores_others: bool,
+    pub(super) encoding: Option<Encoding>,
 }
 
 impl UploadedImportFile {
+    /// Whether the file is neither UTF-8 nor marked as UTF-16, so that its encoding is a choice.
+    pub(super) fn has_older_encoding(&self) -> bool {
+        str::from_utf8(&self.content).is_err()
+            && TextDecodingReader::open(&self.content[..]).is_ok_and(|text| !text.is_unicode())
+    }
+
     /// Parses the uploaded import file. This can take seconds, so it must not run on the thread of a connection.
     /// `of_csv` gets the columns of a CSV file, unless the file has an error that no choice of columns can mend.
     pub(super) fn read(
@@ -40,7 +49,11 @@ impl UploadedImportFile {
         schema: &Schema,
         of_csv: &mut Vec<ImportColumn>,
     ) -> Result<WebConsoleImportProgress, String> {
-        let mut text = TextDecodingReader::open(&self.content[..])?;
+        let open = || {
+            TextDecodingReader::open(&self.content[..])
+                .map(|text| text.with_encoding(self.encoding))
+        };
+        let mut text = open()?;
         let format = match AccountFileFormat::of(Path::new(&self.name)) {
             Some(format) => format,
             None => format_of(&mut text)
@@ -52,7 +65,7 @@ impl UploadedImportFile {
             ImportColumnRules::new(schema, maps.collect::<Result<_, _>>()?, self.ignored, false)?;
         let columns = columns.ignoring_others(self.ignores_others);
         if format == AccountFileFormat::Csv {
-            let found = csv_columns(TextDecodingReader::open(&self.content[..])?, &columns)?;
+            let found = csv_columns(open()?, &columns)?;
             *of_csv = mapping::columns(found, &columns);
         }
         let mut state = WebConsoleImportProgress::new();
@@ -65,7 +78,7 @@ impl UploadedImportFile {
             let text = "this group was left out: the command quorid import imports the groups of LDIF files";
             state.remark(group.position.line, &group.line.group_name, text);
         }
-        for line in lines {
+        for line in lines.by_ref() {
             let line = line
                 .inspect_err(|_| of_csv.clear())
                 .map_err(|why| why.to_string())?;
@@ -109,6 +122,7 @@ impl UploadedImportFile {
                 Err(why) => state.rejected.push(refused(login_name, &why.to_string())),
             }
         }
+        state.has_guessed_encoding = lines.has_guessed_encoding();
         state.ignored = columns.ignored_others();
         Ok(state)
     }

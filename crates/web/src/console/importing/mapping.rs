@@ -129,9 +129,16 @@ pub(super) fn form(schema: &Schema, columns: &[ImportColumn]) -> PageForm {
             Some(label) => (AUTOMATIC, label.as_str()),
             None => ("", "choose"),
         };
-        let names = AccountField::all(schema)
+        let names = AccountField::of_persons(schema)
             .filter(|it| ![AccountField::Id, AccountField::TotpSeed].contains(it));
-        let names = names.map(|it| (it.name(), it.name()));
+        let mut names: Vec<_> = names.map(AccountField::name).collect();
+        // The form for the upload may have named a field of services.
+        if !["", AUTOMATIC, IGNORED].contains(&column.chosen.as_str())
+            && !names.contains(&column.chosen.as_str())
+        {
+            names.push(&column.chosen);
+        }
+        let names = names.into_iter().map(|name| (name, name));
         HtmlFormField {
             input: FormInputType::choice([first, (IGNORED, "ignore")].into_iter().chain(names)),
             help: non_empty(help(column)),

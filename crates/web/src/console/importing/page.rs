@@ -1,11 +1,12 @@
 //! Web console page of an import.
 
 use http::StatusCode;
-use quorid_directory::Role;
+use quorid_directory::{REAL_NAME, Role};
+use quorid_formats::encoding::Encoding;
 
 use super::{
-    CREATE_GROUPS, WebConsoleImportJob, WebConsoleImportPhase, groups::NewGroups, mapping, name_of,
-    rejections::RejectedImportLines,
+    CREATE_GROUPS, ENCODING, WebConsoleImportJob, WebConsoleImportPhase, file::UploadedImportFile,
+    groups::NewGroups, mapping, name_of, rejections::RejectedImportLines,
 };
 use crate::{
     console::{invitations, visit::Visit},
@@ -128,6 +129,17 @@ fn of_import(mut page: Page, visit: &Visit, import: &WebConsoleImportJob) -> Pag
         | WebConsoleImportPhase::Done
         | WebConsoleImportPhase::Stopped(_) => page.section(section),
     };
+    if let Some((upload, _)) = state
+        .csv
+        .as_ref()
+        .filter(|(upload, _)| upload.has_older_encoding())
+    {
+        let form = PageForm {
+            is_quiet: true,
+            ..ask("encoding", "Read again", false)
+        };
+        page = page.section(encoding_section(upload, state.has_guessed_encoding, form));
+    }
     if state.phase == WebConsoleImportPhase::Done && state.created > 0 {
         page = page.section(invitations::after_import(
             visit,
@@ -147,10 +159,11 @@ fn of_import(mut page: Page, visit: &Visit, import: &WebConsoleImportJob) -> Pag
             vec![
                 HtmlTableCell::text(pending.line.to_string()),
                 HtmlTableCell::text(name_of(&pending.account)),
+                HtmlTableCell::text(pending.account.text(REAL_NAME).unwrap_or_default()),
             ]
         });
         let mut section = PageSection::new("Accounts that would be created").table(HtmlTable::new(
-            &["Line", "Login name"],
+            &["Line", "Login name", "Name"],
             "",
             rows,
         ));
@@ -182,6 +195,34 @@ fn of_import(mut page: Page, visit: &Visit, import: &WebConsoleImportJob) -> Pag
         ),
         ..page
     }
+}
+
+/// Creates the section that says how a file in an older encoding was read, and offers other encodings.
+fn encoding_section(
+    upload: &UploadedImportFile,
+    has_guessed: bool,
+    mut form: PageForm,
+) -> PageSection {
+    let guess = has_guessed.then(|| "windows-1252".to_owned());
+    let current = upload
+        .encoding
+        .map(|encoding| encoding.to_string())
+        .or(guess);
+    let lead = match &current {
+        Some(name) => format!(
+            "The file is not UTF-8, and was read as {name}. If names look wrong, choose another encoding."
+        ),
+        None => {
+            "The file is not UTF-8. Choose the encoding of the computer that saved it.".to_owned()
+        }
+    };
+    let choices =
+        Encoding::USUAL.map(|(name, languages)| (name.to_owned(), format!("{name}: {languages}")));
+    form.fields.push(HtmlFormField {
+        input: FormInputType::Choice(choices.into()),
+        ..HtmlFormField::new(ENCODING, "Encoding", current.unwrap_or_default())
+    });
+    PageSection::new("Encoding").lead(lead).form(form)
 }
 
 /// Creates the box by which the visitor has the new groups created. `None` if there are none.
