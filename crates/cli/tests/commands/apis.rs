@@ -288,3 +288,22 @@ async fn a_service_is_unusable_until_its_groups_are_set() {
         "{warnings}"
     );
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_api_can_require_a_second_factor() {
+    let directory = CliTestCluster::start().await;
+    directory.set_up_sso();
+    directory.succeed(&[
+        "app",
+        "create",
+        "billing",
+        "--api",
+        "https://billing.example.org",
+    ]);
+    let is_required =
+        || directory.lookup("billing")["attributes"]["needs_second_factor"][0] == "true";
+    directory.succeed(&["factor", "require", "--app", "billing", "--yes"]);
+    assert!(is_required());
+    directory.succeed(&["factor", "waive", "--app", "billing"]);
+    assert!(!is_required());
+}

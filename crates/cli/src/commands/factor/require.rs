@@ -6,7 +6,7 @@ use quorid_api::{
     AccountName, AttributeEdit, Client, Error, GroupName, MemberChanges, Read, SettingChange,
     UpdateAccount, UpdateGroup,
 };
-use quorid_directory::{DirectorySetting, LoginRequirement, REDIRECT_URI};
+use quorid_directory::{API_ADDRESS, DirectorySetting, LoginRequirement, REDIRECT_URI};
 use quorid_lab::table::TextTable;
 use serde_json::{Value, json};
 
@@ -157,7 +157,9 @@ impl StoredLoginRequirement {
         } else if let Some(name) = &options.app {
             let app = AccountName::meant_by(name);
             let app = client.get_account(&app, Read::Linearizable).await?;
-            if names.values(&app.attributes, REDIRECT_URI).is_empty() {
+            let has = |attribute| !names.values(&app.attributes, attribute).is_empty();
+            let applies = has(REDIRECT_URI) || has(API_ADDRESS) && !options.fresh_login;
+            if !applies {
                 let why = format!("`{name}` is not an app, because it has no redirect URI");
                 return Err(CommandFailure::usage(why).hint("quorid app list"));
             }
