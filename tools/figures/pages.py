@@ -64,7 +64,7 @@ TABLE = {
     },
 }
 # Figures that measured.json may lack. The table has no row for a missing one.
-OPTIONAL = {"create_kib", "caught_up_kill_ms"}
+OPTIONAL = {"create_kib"}
 
 # Passages of other pages. The braces have the names of their figures; a dot selects a part of a figure.
 PASSAGES = {
