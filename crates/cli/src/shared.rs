@@ -1,4 +1,4 @@
-//! What several commands need: options, the client, input and output, and the plans of apps.
+//! Code that several commands share: options, the client, input and output, and the plans of apps.
 //!
 //! **Invariant:** nothing here imports a command.
 
