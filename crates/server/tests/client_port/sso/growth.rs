@@ -356,11 +356,21 @@ async fn count_forms(
     press(&account, "Enable", &[]).await;
 }
 
-async fn count_api_tokens(apis: &Apis, costs: &mut Costs) {
+/// Logs in a new person, because the pages of the operator read each of her own sessions and grants.
+async fn count_api_tokens(apis: &Apis, name: &str, costs: &mut Costs) {
     let billing = [("resource", BILLING)];
     let own = costs.count(apis, "client credentials", apis.machine_token(&billing));
     assert!(own.await["access_token"].is_string());
-    let received = apis.log_in(&apis.gitea, &[("scope", "openid read")]).await;
+    apis.create_person(name).await;
+    GroupsClient::new(apis.operator.clone())
+        .change_members(join("readers", name))
+        .await
+        .expect("added");
+    let mut browser = apis.browser();
+    let authorization = apis.gitea.authorization(&[]);
+    browser.log_in(&authorization, name).await.code();
+    let scope = [("scope", "openid read")];
+    let received = apis.tokens(&apis.gitea, &mut browser, &scope).await;
     let exchanged = costs.count(
         apis,
         "exchange",
@@ -403,7 +413,7 @@ async fn only_searches_read_more_rows_in_a_larger_directory() {
                 costs,
             )
             .await;
-            count_api_tokens(&testbed, costs).await;
+            count_api_tokens(&testbed, &format!("t{}-{round}", people.end), costs).await;
         }
     }
     let [small, mut large] = costs;
