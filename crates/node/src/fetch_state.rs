@@ -8,7 +8,7 @@ use quorid_net::named_server::NamedServer;
 use quorid_state::DirectoryStore;
 use quorid_storage::{
     Disk, DurableRaftLog, Fault, LogCoverage, RaftLogSummary, ServerIdentity, StateStore,
-    StateStoreOptions,
+    StateStoreOptions, StoredRaftVote,
 };
 use tokio::time::{Instant, sleep};
 use tonic::Status;
@@ -120,6 +120,28 @@ pub(super) async fn cut_off_replaced(
         return Ok(());
     }
     write_durably(|done| log.truncate(applied.index, done)).await
+}
+
+/// Raises this server's vote to the term of a fetched snapshot. The Raft engine moves the log up to the snapshot, and a
+/// server whose vote is older than its log could follow a deposed leader.
+///
+/// The server votes for itself, like a candidate that has crashed: it supports nobody else in this term, and follows
+/// the term's leader.
+pub(super) async fn raise_vote(
+    log: &dyn DurableRaftLog,
+    store: &DirectoryStore,
+    server_id: u64,
+) -> io::Result<()> {
+    let term = store.durable().applied.map_or(0, |applied| applied.term);
+    if log.state().vote.is_none_or(|vote| vote.term >= term) {
+        return Ok(());
+    }
+    let vote = StoredRaftVote {
+        term,
+        candidate: server_id,
+        committed: false,
+    };
+    write_durably(|done| log.save_vote(vote, done)).await
 }
 
 /// The members that may have a complete state of the directory, without this server.

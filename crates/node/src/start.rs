@@ -238,6 +238,9 @@ impl StartingClusterNode {
         fetch_state::cut_off_replaced(&*log, &store)
             .await
             .or_fault("cutting the log off")?;
+        fetch_state::raise_vote(&*log, &store, identity.server_id)
+            .await
+            .or_fault("saving a vote")?;
         let fault = watch::Sender::new(None);
         let log_store = RaftLogStore::new(
             Arc::clone(&log),

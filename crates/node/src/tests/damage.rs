@@ -114,6 +114,31 @@ async fn a_server_with_a_damaged_or_missing_state_fetches_it_from_another_one() 
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
+async fn a_server_that_fetches_a_state_of_a_later_term_stores_a_vote_of_that_term() {
+    let (mut cluster, follower) = with_accounts().await;
+    let (number, leader) = cluster.leader().await;
+    let earlier_term = leader.state().term;
+    cluster.kill_and_wait(follower).await;
+    fs::remove_file(directory(&cluster, follower).join("state.redb")).expect("removed");
+    let successor = &cluster.servers[3 - number - follower].name;
+    let transferred = leader.transfer_leadership(Some(successor)).await;
+    transferred.expect("handed over");
+    let revision = cluster.write(300..310).await;
+    cluster.all_at(revision).await;
+
+    // The follower reaches the others, but no leader reaches the follower.
+    let (_runtime, start) = cluster.starting(cluster.config(follower)).await;
+    cluster.set_refusing(&cluster.servers[follower].peer_address, true);
+    let started = timeout(DEADLINE, start).await.expect("in time");
+    let node = started.expect("no panic").expect("started");
+
+    let fetched = node.inner.store.durable().applied.expect("a state");
+    let vote = node.inner.log.state().vote.expect("a vote");
+    assert!(fetched.term > earlier_term);
+    assert!(vote.term >= fetched.term, "{vote:?}, {fetched:?}");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn a_running_server_with_a_damaged_state_stops_before_it_answers() {
     let (mut cluster, follower) = with_accounts().await;
     let state = directory(&cluster, follower).join("state.redb");

@@ -419,7 +419,7 @@ impl TestCluster {
     }
 
     /// Sets whether connections of all servers to a peer port are refused.
-    fn set_refusing(&self, peer_address: &str, refusing: bool) {
+    pub(super) fn set_refusing(&self, peer_address: &str, refusing: bool) {
         for network in self.networks.values() {
             network.set_refusing(peer_address, refusing);
         }
