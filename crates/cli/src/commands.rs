@@ -220,9 +220,9 @@ impl CliCommand {
             Self::Migrate(migrate::MigrateCliCommand::Keycloak(c)) => {
                 client(outer, *c, import::keycloak::run)
             }
-            Self::Apply(c) if c.args.schema => {
-                local(&outer, None, |out| out.line(apply::SCHEMA.trim_end()))
-            }
+            Self::Apply(c) if c.args.schema => local(&outer, None, |out| {
+                out.line(quorid_plans::document::SCHEMA.trim_end())
+            }),
             Self::Apply(c) => client(outer, c, apply::run),
             Self::Export(c) => client(outer, c, export::run),
             Self::Bench(c) => client(outer, c, bench::run),

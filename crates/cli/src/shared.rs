@@ -1,23 +1,21 @@
-//! Code that several commands share: options, the client, input and output, and the plans of apps.
+//! Code that several commands share: options, the client, input and output.
 //!
 //! **Invariant:** nothing here imports a command.
 
 pub(crate) mod app;
 pub(crate) mod assignment;
-pub(crate) mod builtin;
 pub(crate) mod cluster_cache;
 pub(crate) mod confirmation;
 pub(crate) mod consistency;
 pub(crate) mod context;
 pub(crate) mod destination;
-pub(crate) mod entry;
+pub(crate) mod document;
 pub(crate) mod errors;
 pub(crate) mod expectation;
+pub(crate) mod files;
 pub(crate) mod installation;
-pub(crate) mod member_changes;
 pub(crate) mod options;
 pub(crate) mod password;
-pub(crate) mod providers;
 pub(crate) mod record;
 pub(crate) mod run;
 pub(crate) mod settings;

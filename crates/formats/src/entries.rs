@@ -186,6 +186,27 @@ pub struct IgnoredLdifItemCounts {
 }
 
 impl IgnoredLdifItemCounts {
+    /// Describes the ignored entries and the ignored values, if there are any.
+    #[must_use]
+    pub fn notes(&self) -> Vec<String> {
+        let mut notes = Vec::new();
+        if self.entries > 0 {
+            notes.push(format!(
+                "ignored {} entries that are neither accounts nor groups",
+                self.entries
+            ));
+        }
+        if !self.values.is_empty() {
+            let values = self
+                .values
+                .iter()
+                .map(|(what, count)| format!("{what} ({count})"));
+            let values = Vec::from_iter(values).join(", ");
+            notes.push(format!("values that were not imported: {values}"));
+        }
+        notes
+    }
+
     /// Counts a value that the import ignores.
     pub fn value(&mut self, what: impl Into<String>) {
         *self.values.entry(what.into()).or_default() += 1;

@@ -29,8 +29,8 @@ pub struct RequestEnvelope<'a> {
     pub method: MethodLabel,
     /// Parent span for the request's trace, if the client sent a trace context.
     pub parent: Option<ParentSpanContext>,
-    /// Remote end of the connection, whose concurrent requests are limited. `None` only in tests
-    /// without a connection.
+    /// Remote end of the connection, whose concurrent requests are limited. `None` for the calls
+    /// of a local client, which the console's own request limits.
     pub remote: Option<&'a Remote>,
     /// Time-out for the whole request.
     pub deadline: Duration,

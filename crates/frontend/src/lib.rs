@@ -12,6 +12,7 @@ pub mod http_status;
 pub mod links;
 pub mod methods;
 pub mod metrics;
+mod providers;
 pub mod route_table;
 pub mod servers;
 mod test_delivery;
@@ -28,6 +29,7 @@ use quorid_runtime::{access::AccessMode, seams::Executor, traces::RequestTracer}
 use quorid_service::{DirectoryService, Timing};
 use tokio::{sync::watch, time::Instant};
 
+pub use self::providers::provider_settings;
 pub use self::{
     callers::{caller, caller_of, caller_without_certificate, login},
     servers::StatusCache,

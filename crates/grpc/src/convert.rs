@@ -55,7 +55,7 @@ pub(super) fn kinds(asked: i32) -> Result<&'static [ObjectKind], RequestError> {
 }
 
 /// Converts a gRPC request to create an account.
-pub fn new_account(
+pub(crate) fn new_account(
     schema: &Schema,
     mut request: proto::CreateAccountRequest,
 ) -> Result<CreateRequest, RequestError> {

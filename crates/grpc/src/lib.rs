@@ -20,6 +20,7 @@ mod groups;
 mod health;
 mod imports;
 mod invitations;
+mod local;
 mod logins;
 mod mail;
 mod providers;
@@ -51,10 +52,10 @@ use tonic::{
 };
 use tonic_reflection::server as reflection;
 
-pub use self::convert::{change as change_message, new_account};
+pub use self::convert::change as change_message;
 use self::errors::RequestError;
 pub use self::invitations::shared_mail;
-pub use self::providers::provider_settings;
+pub use self::local::local_client;
 
 /// Maximum size in bytes of a gRPC message from a client.
 const MESSAGE_BYTES_MAX: usize = 64 * 1024;
@@ -125,8 +126,11 @@ pub fn router(frontend: &Arc<Frontend>) -> axum::Router {
         ))
 }
 
-/// Identifies the client of a gRPC call by its certificate and its `authorization` header.
+/// Identifies the client of a gRPC call by its certificate and its `authorization` header, or as a local one.
 fn caller<T>(request: &Request<T>) -> Result<Caller, Status> {
+    if let Some(local) = request.extensions().get::<Caller>() {
+        return Ok(local.clone());
+    }
     caller_of(
         request.metadata().as_ref(),
         request.extensions(),

@@ -1,21 +1,29 @@
 //! gRPC service `quorid.v1.Providers`: other providers, and the links of persons to them.
 
-use quorid_api::proto::{
-    self, ListProviderLinksRequest, ListProviderLinksResponse, ListProvidersRequest,
-    ListProvidersResponse, ProviderSettings, RemoveProviderLinkRequest, SaveProviderRequest,
-    TestProviderRequest, TestProviderResponse, providers_server::Providers,
-};
-use quorid_service::{
-    AtRevision, ReadConsistency,
-    providers::{Error, Preset, Settings, ShownLink, Status},
-};
+use super::RequestError;
+use super::call::GrpcCall;
+use super::call::GrpcResult;
+use super::call::grpc_service;
+use super::convert;
+use quorid_api::proto;
+use quorid_api::proto::ListProviderLinksRequest;
+use quorid_api::proto::ListProviderLinksResponse;
+use quorid_api::proto::ListProvidersRequest;
+use quorid_api::proto::ListProvidersResponse;
+use quorid_api::proto::RemoveProviderLinkRequest;
+use quorid_api::proto::SaveProviderRequest;
+use quorid_api::proto::TestProviderRequest;
+use quorid_api::proto::TestProviderResponse;
+use quorid_api::proto::providers_server::Providers;
+use quorid_frontend::provider_settings;
+use quorid_service::AtRevision;
+use quorid_service::ReadConsistency;
+use quorid_service::providers::Error;
+use quorid_service::providers::Preset;
+use quorid_service::providers::Settings;
+use quorid_service::providers::ShownLink;
+use quorid_service::providers::Status;
 use zeroize::Zeroizing;
-
-use super::{
-    RequestError,
-    call::{GrpcCall, GrpcResult, grpc_service},
-    convert,
-};
 
 grpc_service!(Providers {
     list_providers(ListProvidersRequest) -> ListProvidersResponse;
@@ -118,24 +126,6 @@ impl GrpcCall<'_> {
             .links(self.caller, &account, ReadConsistency::Stale)
             .await?
             .map(links))
-    }
-}
-
-/// Converts the settings of a provider to their message.
-#[must_use]
-pub fn provider_settings(it: Settings) -> ProviderSettings {
-    ProviderSettings {
-        name: it.name,
-        label: it.label,
-        preset: it.preset.as_str().to_owned(),
-        issuer: it.issuer,
-        client_id: it.client_id,
-        scopes: it.scopes,
-        admits: it.admits,
-        creates: it.creates,
-        links_by: it.links_by,
-        trusted_amr: it.trusted_amr,
-        keys: it.keys,
     }
 }
 

@@ -52,6 +52,7 @@ fn no_crate_bypasses_a_layer() {
             &INTERFACES[..],
             &["quorid-node", "quorid-state", "quorid-storage"][..],
         ),
+        (&["web", "plans"], &["quorid-grpc"]),
         (&["service"], &["tonic", "prost", "axum", "rustls"]),
         (&["service", "node", "state"], &["quorid-api"]),
         (&PURE, &["tokio", "quorid-api", "quorid-storage"]),
@@ -250,7 +251,7 @@ fn the_path_of_a_request_opens_no_files() {
     let names = [
         &PURE[..],
         &INTERFACES,
-        &["api", "formats", "service", "node", "state"],
+        &["api", "formats", "plans", "service", "node", "state"],
     ];
     let all = names.concat().into_iter().flat_map(sources).chain(ports());
     // The client library reads certificates and keys.

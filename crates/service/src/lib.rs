@@ -26,7 +26,6 @@ mod forgotten_passwords;
 mod groups;
 mod guard;
 mod housekeeping;
-mod importing;
 mod invitations;
 mod keyed_lock;
 mod last_login;
@@ -86,7 +85,6 @@ pub use self::{
     forgotten_passwords::PasswordResetLinkMail,
     groups::GroupMember,
     guard::FailedLoginCounts,
-    importing::{AccountImportDryRunOutcome, AccountImportOutcome},
     invitations::{
         Exchange, InvitationId, InvitationStatusForInvitee, Invitations, InviteCommandMessage,
         PendingInviteeRequest,

@@ -12,17 +12,23 @@ mod show;
 
 use std::process::ExitCode;
 
+use add::AddAppArgs;
+use apply::ApplyAppsArgs;
 use clap::{Args, Subcommand};
 use futures_util::{TryStreamExt as _, stream};
+use icon::IconArgs;
+use preview::PreviewArgs;
 use quorid_api::{AccountKinds, DeleteAccount, Read};
 use quorid_lab::table::TextColumn;
+use quorid_plans::{
+    app::{groups::AppGroups, stored, stored::find, warnings},
+    names::Names,
+};
+use secret::SecretArgs;
+use show::ShowAppArgs;
 
 use crate::shared::{
-    app::{
-        record::{self, AppGroups, SsoAppCliOutput, find},
-        warnings,
-    },
-    builtin::Names,
+    app::record::SsoAppCliOutput,
     consistency::ConsistencyOptions,
     context::Context,
     errors::CommandResult,
@@ -31,12 +37,6 @@ use crate::shared::{
     record::if_empty,
     run::{ClientArgs, client},
 };
-use add::AddAppArgs;
-use apply::ApplyAppsArgs;
-use icon::IconArgs;
-use preview::PreviewArgs;
-use secret::SecretArgs;
-use show::ShowAppArgs;
 
 const CREATE_EXAMPLES: &str = "\
 Examples:
@@ -201,7 +201,7 @@ const COLUMNS: &[TextColumn<SsoAppCliOutput>] = &[
 
 async fn list(read: ConsistencyOptions, context: &Context) -> CommandResult {
     let read = read.read(context)?;
-    let access = AppGroups::read(context, read).await?;
+    let access = AppGroups::read(&context.client, read).await?;
     let names = Names::read(&context.client, read).await?;
     // A filter would name attributes that older servers do not know.
     let services = context.client.accounts_of(AccountKinds::Services, "", read);
@@ -209,7 +209,7 @@ async fn list(read: ConsistencyOptions, context: &Context) -> CommandResult {
     for service in &mut services {
         names.normalize(&mut service.attributes);
     }
-    let apps = services.iter().filter(|it| record::is_client(it));
+    let apps = services.iter().filter(|it| stored::is_client(it));
     for warning in apps
         .clone()
         .flat_map(|app| warnings::of_stored(app, &services))
@@ -221,12 +221,12 @@ async fn list(read: ConsistencyOptions, context: &Context) -> CommandResult {
 }
 
 async fn remove(args: RemoveAppArgs, context: &Context) -> CommandResult {
-    let account = find(&args.name, Read::Linearizable, context).await?;
+    let account = find(&args.name, Read::Linearizable, &context.client).await?;
     for warning in warnings::of_stored(&account, &[]) {
         context.out.warn(&warning);
     }
     let client = context.client(args.dry_run);
-    let removal = DeleteAccount::of(record::account_name(&account));
+    let removal = DeleteAccount::of(stored::account_name(&account));
     client.delete_account(removal).await?;
     context.report_deletion(&account.login_name, args.dry_run)
 }

@@ -1,37 +1,27 @@
 //! `quorid apply`: makes the configuration of the directory equal to a file.
-//!
-//! Every run compares anew, and each request depends only on the file and the directory. So the next run completes an
-//! interrupted one.
-
-mod authors;
-mod difference;
-mod directory;
-mod document;
-mod export;
-mod members;
-mod object;
-mod plan;
-mod providers;
-mod receivers;
-mod site;
 
 use std::path::PathBuf;
 
 use clap::Args;
-
-pub(crate) use self::{
-    document::{Document, GroupEntry, ProviderEntry, ServiceEntry},
-    export::export,
-    object::SUPPLIED,
+use quorid_api::Change;
+use quorid_plans::document::{
+    authors,
+    difference::{Action, Difference},
     plan::{Options, Plan},
 };
-use crate::shared::{
-    context::Context,
-    errors::{Cause, CommandFailure, CommandResult},
-};
+use serde_json::json;
 
-/// JSON Schema of the file. A test generates it from [`Document`].
-pub(crate) const SCHEMA: &str = include_str!("apply/schema.json");
+use crate::{
+    commands::changes,
+    shared::{
+        context::Context,
+        document,
+        errors::{Cause, CommandFailure, CommandResult},
+        files::LocalFiles,
+        record::time,
+        terminal::escape,
+    },
+};
 
 pub(crate) const EXAMPLES: &str = "\
 Examples:
@@ -65,42 +55,38 @@ pub(crate) struct ApplyArgs {
 }
 
 pub(crate) async fn run(args: ApplyArgs, context: &Context) -> CommandResult {
-    let document = Document::read(&args.file.unwrap_or_default())?;
+    let mut document = document::read(&args.file.unwrap_or_default())?;
     if args.prune && document.managed_by.is_none() {
         return Err(CommandFailure::usage(
             "--prune deletes only what the file owns, and it owns nothing",
         )
         .hint("managed_by = \"git\" as its first line"));
     }
+    document::load(&mut document)?;
     let plan = Plan::new(
         &document,
         Options {
             prunes: args.prune,
             is_migration: false,
         },
-        context,
+        &context.client,
+        &LocalFiles,
     )
     .await?;
     if args.check {
         return check(&plan, context).await;
     }
-    plan.validate(context).await?;
+    document::validate(&plan, context).await?;
     if plan.differences().next().is_none() {
         context.out.note("the directory equals the file");
     }
-    if args.dry_run {
-        plan.show(context)
-    } else {
-        plan.execute(context).await
-    }
+    document::execute(&plan, args.dry_run, context).await
 }
 
 async fn check(plan: &Plan<'_>, context: &Context) -> CommandResult {
     for difference in plan.differences() {
-        difference.show_found(
-            authors::last_change(difference, context).await?.as_ref(),
-            context,
-        )?;
+        let change = authors::last_change(difference, &context.client).await?;
+        show_found(difference, change.as_ref(), context)?;
     }
     context.out.flush()?;
     match plan.differences().count() {
@@ -114,4 +100,35 @@ async fn check(plan: &Plan<'_>, context: &Context) -> CommandResult {
         )
         .hint("the same command without --check; or change the file")),
     }
+}
+
+/// Prints a difference with the change that has made it.
+fn show_found(
+    difference: &Difference,
+    change: Option<&Change>,
+    context: &Context,
+) -> CommandResult {
+    let mut json = document::to_json(difference);
+    json["last_change"] = json!(change.map(|change| json!({
+        "revision": change.revision,
+        "time": time(change.time),
+        "actor": change.actor,
+        "actor_login_name": change.actor_login_name,
+    })));
+    let state = match difference.action {
+        Action::Create => "missing:",
+        Action::Change => "different:",
+        Action::Delete => "surplus:",
+    };
+    let author = match change {
+        Some(change) => format!(
+            "last changed by {} at {}, revision {}",
+            escape(&changes::by(change)),
+            time(change.time),
+            change.revision
+        ),
+        None => "the history has no such change, so the file has changed".to_owned(),
+    };
+    let text = document::to_text(difference, state);
+    context.out.result(&json, format!("{text}\n  {author}"))
 }

@@ -9,23 +9,23 @@ use clap::Args;
 use futures_util::StreamExt as _;
 use quorid_api::{
     AccountName, AttributeChange, Change, Error, GroupName, HistoryOf, Read, Reason, Since,
-    proto::TokenChange,
-    proto::change::{Done, Password},
-};
-use quorid_directory::{DirectorySetting, SettingValueUnit, VisibleAttributes};
-use serde::Serialize;
-
-use crate::{
-    commands::cluster::settings::span,
-    shared::{
-        consistency::ConsistencyOptions,
-        context::Context,
-        errors::{CommandFailure, CommandResult},
-        record::{author, if_empty, time, with_remark},
-        terminal::{STRONG, escape},
+    proto::{
+        TokenChange,
+        change::{Done, Password},
     },
 };
+use quorid_directory::{DirectorySetting, SettingValueUnit, VisibleAttributes};
+use quorid_plans::settings::span;
+use serde::Serialize;
 use start::Start;
+
+use crate::shared::{
+    consistency::ConsistencyOptions,
+    context::Context,
+    errors::{CommandFailure, CommandResult},
+    record::{author, if_empty, time, with_remark},
+    terminal::{STRONG, escape},
+};
 
 pub(crate) const CHANGES_EXAMPLES: &str = "\
 Examples:

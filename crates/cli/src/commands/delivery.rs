@@ -12,10 +12,10 @@ use quorid_api::{
     proto::control_receiver_request::Control,
 };
 use quorid_directory::delivery::Protocol;
+use quorid_plans::names::Names;
 
 pub(crate) use self::receipt::Receipt;
 use crate::shared::{
-    builtin::Names,
     context::Context,
     errors::{Cause, CommandFailure, CommandResult},
     options::ConnectionOptions,

@@ -9,13 +9,16 @@ use std::{
 };
 
 use clap::{Args, ValueEnum};
+use entries::LdifExporter;
 use futures_util::StreamExt as _;
+pub(crate) use groups::with_members;
 use indicatif::ProgressBar;
 use quorid_api::Attribute;
 use quorid_formats::{AccountFileFormat, is_read_only_attribute, with_text_mark};
+use quorid_plans::document::export;
 
 use crate::{
-    commands::{apply, schema},
+    commands::schema,
     shared::{
         consistency::ConsistencyOptions,
         context::Context,
@@ -24,8 +27,6 @@ use crate::{
         record::AccountCliOutput,
     },
 };
-use entries::LdifExporter;
-pub(crate) use groups::with_members;
 
 pub(crate) const EXAMPLES: &str = "\
 Examples:
@@ -139,7 +140,7 @@ fn is_spreadsheet(file: &Path) -> bool {
 pub(crate) async fn run(args: ExportAccountsArgs, context: &Context) -> Result<(), CommandFailure> {
     let ExportAccountsArgs { file: args, base } = args;
     if args.is_toml() {
-        let text = apply::export(context).await?;
+        let text = export::export(&context.client).await?;
         let mut to = CliOutputDestination::open(args.out.as_deref(), true).await?;
         to.add(text.as_bytes())?;
         return to.finish().map(drop);

@@ -1,6 +1,5 @@
 //! `quorid factor`: lists and resets the second factors of persons, and sets requirements for their logins.
 
-mod affected_persons;
 mod require;
 
 use std::process::ExitCode;
@@ -19,7 +18,7 @@ use crate::shared::{
     run::{ClientArgs, client},
     terminal::escape,
 };
-pub(crate) use affected_persons::{LoginRequirementScope, LoginRequirementWarnings};
+
 use require::{RequireLoginArgs, RequirementOptions};
 
 const LIST_EXAMPLES: &str = "\

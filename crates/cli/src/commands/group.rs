@@ -11,12 +11,12 @@ use quorid_api::{
     GroupName, Member, MemberChanges, MemberName, NewGroup, Read, Reason, UpdateGroup,
     proto::ReferencedAccount,
 };
+use quorid_plans::requirement::{Scope, Warnings};
 use serde::Serialize;
 
 use crate::{
     commands::{
         export::ExportFileCliOptions,
-        factor::{LoginRequirementScope, LoginRequirementWarnings},
         import::{ImportGroupsArgs, import_groups},
     },
     shared::{
@@ -25,7 +25,8 @@ use crate::{
         context::Context,
         errors::{CommandFailure, CommandResult},
         options::ConnectionOptions,
-        record::{self, Fields},
+        record,
+        record::Fields,
         run::{ClientArgs, client},
         terminal::escape,
     },
@@ -282,12 +283,11 @@ async fn create(args: CreateGroupArgs, context: &Context) -> CommandResult {
         add: args.members.clone(),
         remove: Vec::new(),
     };
-    let (edits, scope): (Vec<_>, _) =
-        (edits.collect(), LoginRequirementScope::Group(None, members));
-    let warnings = LoginRequirementWarnings::of_edits(context, &edits, scope).await;
+    let (edits, scope): (Vec<_>, _) = (edits.collect(), Scope::Group(None, members));
+    let warnings = Warnings::of_edits(&context.client, &edits, scope).await;
     let client = context.client(args.dry_run);
     let group = client.create_group_with_members(new, args.members).await?;
-    warnings.print(context.out);
+    context.out.warn_all(warnings.0);
     if context.out.is_json() || args.dry_run {
         return shown(group, context);
     }
@@ -307,11 +307,11 @@ async fn update(
         edits,
         request_id: None,
     };
-    let scope = LoginRequirementScope::Group(Some(change.group.clone()), members.clone());
-    let warnings = LoginRequirementWarnings::of_edits(context, &change.edits, scope).await;
+    let scope = Scope::Group(Some(change.group.clone()), members.clone());
+    let warnings = Warnings::of_edits(&context.client, &change.edits, scope).await;
     let client = context.client(only.dry_run);
     let changed = client.update_group_with_members(change, members).await?;
-    warnings.print(context.out);
+    context.out.warn_all(warnings.0);
     shown(changed, context)
 }
 

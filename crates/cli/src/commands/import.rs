@@ -1,66 +1,48 @@
 //! `quorid import`: creates and updates accounts from a file.
-//!
-//! The file is read during the import, a limited number of requests is sent at the same time, and results are reported
-//! in the order of the lines. An existing account that has the values of its line counts as unchanged, so an
-//! interrupted import can be repeated.
 
-mod absent_persons;
-mod bad_line;
-mod difference;
-mod dry_run;
 #[cfg(any(test, feature = "fuzzing"))]
 pub mod fuzzing;
 mod groups;
-mod importer;
 pub(crate) mod keycloak;
-mod memberships;
-mod pace;
-mod references;
 mod report;
 pub(crate) mod source;
 mod spool;
 
-use std::{
-    collections::HashSet,
-    hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher},
-    io::BufRead,
-    path::PathBuf,
-    pin::pin,
-    sync::Arc,
-};
-
+use crate::commands::invitation;
+use crate::commands::invitation::SendOptions;
+use crate::commands::schema;
+use crate::shared::context::Context;
+use crate::shared::destination::CliOutputDestination;
+use crate::shared::destination::check_not_overwritten;
+use crate::shared::errors::CommandFailure;
+use crate::shared::errors::IntoCommandFailure as _;
+use crate::shared::terminal::CliOutputWriter;
 use clap::Args;
-use futures_util::{Stream, StreamExt as _};
-use quorid_api::AccountName;
-use quorid_directory::{LoginName, Schema};
-pub(crate) use quorid_formats::{AccountFileFormat, FilePosition, lines::AccountImportFileReader};
-use quorid_formats::{
-    columns::{ImportColumnMapping, ImportColumnRules, mapping},
-    lines::{ImportReadError, ParsedImportLine},
-};
+use futures_util::StreamExt as _;
+use futures_util::stream;
+use quorid_directory::Schema;
+use quorid_formats::columns::ImportColumnMapping;
+use quorid_formats::columns::ImportColumnRules;
+use quorid_formats::columns::mapping;
+use quorid_formats::lines::ImportReadError;
+use quorid_formats::lines::ParsedImportLine;
 use quorid_lab::interrupted;
-use tokio::sync::{Mutex, mpsc};
+use quorid_plans::import::Import;
+use quorid_plans::import::report::Recorder;
+use report::ImportProgressReporter;
+use report::LINES;
+use report::Noun;
+use std::future::ready;
+use std::io::BufRead;
+use std::panic::resume_unwind;
+use std::path::PathBuf;
+use tokio::sync::mpsc;
+use tokio_stream::wrappers::ReceiverStream;
 
-use crate::{
-    commands::{
-        invitation::{self, SendOptions},
-        schema,
-    },
-    shared::{
-        context::Context,
-        destination::{CliOutputDestination, check_not_overwritten},
-        errors::{Cause, CommandFailure, IntoCommandFailure as _},
-        terminal::CliOutputWriter,
-    },
-};
-use dry_run::DryRunCreatedObjects;
-use groups::GroupImporter;
+pub(crate) use quorid_formats::{AccountFileFormat, FilePosition, lines::AccountImportFileReader};
+
 pub(crate) use groups::{ImportGroupsArgs, import_groups};
-use importer::{AccountImporter, ImportLineOutcome, ObjectImportEffect};
-use memberships::ImportedMemberships;
-use references::DeferredReferences;
 pub(crate) use report::ENTRIES;
-use report::{ImportProgressReporter, LINES, Noun};
 pub(crate) use spool::EncryptedSpool;
 
 pub(crate) const EXAMPLES: &str = "\
@@ -220,7 +202,6 @@ pub(crate) async fn import_lines(
     invite: Option<SendOptions>,
     context: &Context,
 ) -> Result<(), CommandFailure> {
-    let (schema, update) = (columns.schema, columns.update);
     let in_flight = usize::from(how.in_flight);
     let rejected = match &how.rejected {
         Some(path) => Some(CliOutputDestination::open(Some(path), true).await?),
@@ -230,12 +211,16 @@ pub(crate) async fn import_lines(
         context.out.warn(&format!("line {line}: {text}"));
     }
     columns.warnings().for_each(|it| context.out.warn(&it));
-    let ledger = how
-        .dry_run
-        .then(|| DryRunCreatedObjects::new(schema, update));
-    let mut report = ImportProgressReporter::new(context.out, &origin, rejected, ledger)?;
+    let import = Import {
+        client: context.client(how.dry_run),
+        schema: columns.schema.clone(),
+        in_flight,
+        update: columns.update,
+        creates_groups: true,
+    };
+    let report = ImportProgressReporter::new(context.out, &origin, rejected, how.dry_run)?;
+    let mut report = Recorder::new(report, &import);
     report.imported = invite.map(|_| Vec::new());
-    let client = context.client(how.dry_run);
     let others = lines.others.take();
 
     // A thread reads the import file. If the import stops early, the thread ends when it sends its
@@ -243,51 +228,16 @@ pub(crate) async fn import_lines(
     let (sender, receiver) = mpsc::channel(in_flight);
     let out = context.out;
     let reader = std::thread::spawn(move || send_lines(lines, &sender, out));
-    let importer = Arc::new(AccountImporter::new(
-        client.clone(),
-        schema,
-        update,
-        in_flight,
-    ));
-    let turns = LocksByLoginName::new();
-    let import = async {
-        let outcomes = tokio_stream::wrappers::ReceiverStream::new(receiver)
-            .map(|item| process(&turns, Arc::clone(&importer), item))
-            .buffered(in_flight);
-        let (deferred, mut memberships) = report_lines(outcomes, schema, &mut report).await?;
-        reader
-            .join()
-            .map_err(|_| CommandFailure::fault("the thread that reads the file panicked"))?;
-        references::set_all(&importer, &turns, deferred, in_flight, &mut report).await?;
-        let mut groups = GroupImporter {
-            client: &client,
-            schema,
-            in_flight,
-            update,
-            remove: false,
-        };
-        let Some(mut others) = others else {
-            return memberships.import(&groups, &mut report).await;
-        };
-        memberships
-            .add_primary_groups(&client, others.primary_groups, &mut others.passed_over)
-            .await?;
-        importer.leave_out_namesakes(&mut others.groups);
-        report.begin_groups();
-        report.passed_over = others.passed_over;
-        groups.remove = others.only.is_some();
-        groups.import(others.groups, &mut report).await?;
-        groups.remove = false;
-        memberships.import(&groups, &mut report).await?;
-        match others.only {
-            Some(only) => absent_persons::delete(&client, &only, &mut report).await,
-            None => Ok(()),
-        }
-    };
+    // A panic of the reader must not look like the end of the file, or the import would delete the rest.
+    let end =
+        stream::once(async move { reader.join().unwrap_or_else(|panic| resume_unwind(panic)) });
+    let lines = ReceiverStream::new(receiver).chain(end.filter_map(|()| ready(None)));
+    let import = import.run(lines, others, &mut report);
     let ended = tokio::select! {
         ended = import => ended,
         () = interrupted() => Err(CommandFailure::interrupted()),
     };
+    let mut report = report.into_report();
     report.ignored = columns.ignored_others();
     let (Some(options), Some(accounts), Ok(())) = (invite, report.imported.take(), &ended) else {
         return report.finish(&origin.name, ended.err());
@@ -298,69 +248,6 @@ pub(crate) async fn import_lines(
     let failed = |failure: CommandFailure| failure.after("the accounts were imported");
     let invited = invited.map_err(failed)?.into_result();
     imported.and(invited)
-}
-
-/// Reports the results of imported lines in the order of the file. Returns the references and memberships of the lines,
-/// which are set when all accounts exist.
-async fn report_lines(
-    outcomes: impl Stream<Item = (FilePosition, ImportLineOutcome)>,
-    schema: &Schema,
-    report: &mut ImportProgressReporter,
-) -> Result<(Vec<DeferredReferences>, ImportedMemberships), CommandFailure> {
-    let mut outcomes = pin!(outcomes);
-    let (mut deferred, mut memberships) = (Vec::new(), ImportedMemberships::default());
-    let mut waiting_names = HashSet::new();
-    while let Some((position, outcome)) = outcomes.next().await {
-        let (mut object, line, mut references) = match outcome {
-            ImportLineOutcome::Done(object, line, references) => (object, line, references),
-            ImportLineOutcome::Rejected(line) => {
-                memberships.rejected.insert(position.line);
-                report.rejected(position, &line)?;
-                continue;
-            }
-            ImportLineOutcome::Stopped(failure) => return Err(failure),
-        };
-        let login_name = object.name.clone();
-        if let Some(imported) = &mut report.imported {
-            imported.push(AccountName::Login(login_name.clone()));
-        }
-        for warning in object
-            .warnings
-            .iter()
-            .map(String::as_str)
-            .chain(line.warning())
-        {
-            report.warn(position, &login_name, warning);
-        }
-        for message in line.left_out {
-            report.left_out(position, &login_name, message)?;
-        }
-        memberships.add(position, &login_name, line.groups);
-        // References of an earlier line of the account are set later, and must not replace those of this line.
-        if waiting_names.contains(&login_name) {
-            let mut own = line.attributes;
-            own.retain(|it| difference::is_reference(schema, it) && !references.contains(it));
-            references.extend(own);
-        }
-        // Whether an existing account changes is known only when its references are compared.
-        let mut unreported = None;
-        if references.is_empty() || object.effect == ObjectImportEffect::Created {
-            references.iter().for_each(|it| object.adds(&it.name));
-            report.done(position, object)?;
-        } else {
-            unreported = Some(object);
-        }
-        if !references.is_empty() {
-            waiting_names.insert(login_name.clone());
-            deferred.push(DeferredReferences {
-                position,
-                login_name,
-                references,
-                unreported,
-            });
-        }
-    }
-    Ok((deferred, memberships))
 }
 
 fn send_lines(
@@ -378,63 +265,4 @@ fn send_lines(
             break;
         }
     }
-}
-
-/// Locks by login name, so that lines with the same login name are imported one after the other, in the order of the
-/// file.
-struct LocksByLoginName(Vec<Mutex<()>>);
-
-impl LocksByLoginName {
-    const STRIPES: usize = 1024;
-
-    fn new() -> Self {
-        Self((0..Self::STRIPES).map(|_| Mutex::default()).collect())
-    }
-
-    fn of(&self, login_name: &str) -> &Mutex<()> {
-        let normal = LoginName::parse(login_name).map(|it| it.folded());
-        let name = normal.as_ref().map_or(login_name, LoginName::as_str);
-        let hash = BuildHasherDefault::<DefaultHasher>::new().hash_one(name);
-        let stripe = usize::try_from(hash % Self::STRIPES as u64).unwrap_or_default();
-        &self.0[stripe]
-    }
-}
-
-async fn process(
-    turns: &LocksByLoginName,
-    importer: Arc<AccountImporter>,
-    item: Result<ParsedImportLine, ImportReadError>,
-) -> (FilePosition, ImportLineOutcome) {
-    let line = match item {
-        Ok(line) => line,
-        Err(error) => {
-            let position = FilePosition {
-                line: error.line,
-                bytes: 0,
-            };
-            let cause = if error.is_truncated {
-                Cause::TruncatedFile
-            } else {
-                Cause::Io
-            };
-            let failure = CommandFailure::partly_done(cause, error.to_string());
-            return (position, ImportLineOutcome::Stopped(failure));
-        }
-    };
-    let position = FilePosition {
-        line: line.number,
-        bytes: line.bytes,
-    };
-    let line = match line.content {
-        Ok(line) => line,
-        Err(bad) => return (position, ImportLineOutcome::Rejected(bad.into())),
-    };
-    let _turn = turns.of(&line.login_name).lock().await;
-    // Each line of the import file is processed in a task of its own, so that several lines are processed in parallel
-    // on all cores.
-    let task = tokio::spawn(async move { importer.import(line).await });
-    let outcome = task.await.unwrap_or_else(|error| {
-        ImportLineOutcome::Stopped(CommandFailure::fault(format!("a task ended: {error}")))
-    });
-    (position, outcome)
 }

@@ -7,6 +7,7 @@ use std::process::ExitCode;
 
 use clap::{Args, Subcommand};
 use quorid_api::{AccountName, DeleteAccount, Read};
+use quorid_plans::provider::find;
 use quorid_service::providers::{Preset, why_not_fetched};
 use serde_json::json;
 
@@ -15,7 +16,6 @@ use crate::shared::{
     errors::{Cause, CommandFailure, CommandResult},
     expectation::Expectation,
     options::ConnectionOptions,
-    providers::find,
     run::{ClientArgs, client},
     terminal::escape,
 };
@@ -141,7 +141,10 @@ impl ProviderCommand {
 }
 
 async fn test(NameArgs { name }: NameArgs, context: &Context) -> CommandResult {
-    let settings = find(&name, context).await?.settings.unwrap_or_default();
+    let settings = find(&name, &context.client)
+        .await?
+        .settings
+        .unwrap_or_default();
     let tested = context.client.test_provider(&name).await?;
     tested.map_err(|why| CommandFailure::check_failed(Cause::ProviderFailed, why))?;
     let skipped = why_not_fetched(
@@ -159,7 +162,7 @@ async fn test(NameArgs { name }: NameArgs, context: &Context) -> CommandResult {
 }
 
 async fn remove(NameArgs { name }: NameArgs, context: &Context) -> CommandResult {
-    let provider = find(&name, context).await?;
+    let provider = find(&name, &context.client).await?;
     context
         .client
         .delete_account(DeleteAccount::of(AccountName::meant_by(&provider.id)))

@@ -2,16 +2,14 @@
 
 use std::process::ExitCode;
 
-use clap::{Args, Subcommand, ValueEnum};
+use clap::Subcommand;
 use quorid_api::{AttributeDefinition, NewAttribute, Read};
-use quorid_directory::{
-    AttributeNumber, AttributeProperties, Definition, ReadAccess, Schema, WriteAccess,
-};
+use quorid_directory::Schema;
 use quorid_lab::table::{TextColumn, TextTable};
-use serde::{Deserialize, Serialize};
+use quorid_plans::{names::Names, schema::AttributeSpec};
+use serde::Serialize;
 
 use crate::shared::{
-    builtin::Names,
     consistency::ConsistencyOptions,
     context::Context,
     errors::CommandResult,
@@ -37,107 +35,10 @@ Examples:
 pub(crate) enum SchemaCliCommand {
     /// Adds an attribute that accounts or groups may have
     #[command(alias = "add", after_help = CREATE_EXAMPLES)]
-    Create(ClientArgs<AddAttributeArgs>),
+    Create(ClientArgs<AttributeSpec>),
     /// Lists all attributes of accounts and groups with their properties
     #[command(after_help = LIST_EXAMPLES)]
     List(ClientArgs<ConsistencyOptions>),
-}
-
-/// An attribute of the site.
-#[derive(Args, Debug, Deserialize, Serialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema), schemars(rename = "Attribute"))]
-#[serde(default, deny_unknown_fields)]
-pub(crate) struct AddAttributeArgs {
-    /// Name of the new attribute: up to 63 of the characters a-z, 0-9 and _, beginning with a letter
-    name: String,
-    /// Syntax of the attribute's values: line, text, mail, phone, language, zone, flag, time, path, gecos, ssh_key or
-    /// reference
-    #[arg(long, default_value = "line")]
-    syntax: String,
-    /// Maximum number of values of the attribute that one account or group may have
-    #[arg(long, value_name = "NUMBER", default_value_t = 1)]
-    multi: u32,
-    /// Do not let two accounts or groups have the same value of the attribute
-    #[arg(long)]
-    unique: bool,
-    /// Index the attribute's values, so that searches do not read all accounts
-    #[arg(long)]
-    index: bool,
-    /// Kinds of objects that may have the attribute
-    #[arg(long, value_enum, value_delimiter = ',', default_value = "accounts")]
-    of: Vec<AttributeObjectKindOption>,
-    /// Accounts that may change the attribute: owner, manager or operator
-    #[arg(long, value_name = "WHO", default_value = "manager")]
-    changed_by: String,
-    /// Accounts that may read the attribute in a closed directory: everyone who may log in, or staff
-    #[arg(long, value_name = "WHO", default_value = "everyone")]
-    read_by: String,
-}
-
-impl Default for AddAttributeArgs {
-    fn default() -> Self {
-        Self {
-            name: String::new(),
-            syntax: "line".to_owned(),
-            multi: 1,
-            unique: false,
-            index: false,
-            of: vec![AttributeObjectKindOption::Accounts],
-            changed_by: "manager".to_owned(),
-            read_by: "everyone".to_owned(),
-        }
-    }
-}
-
-impl From<&AddAttributeArgs> for AttributeDefinition {
-    fn from(args: &AddAttributeArgs) -> Self {
-        Self {
-            kinds: args.of.iter().map(|it| it.kind().to_owned()).collect(),
-            name: args.name.clone(),
-            syntax: args.syntax.clone(),
-            values_max: args.multi,
-            unique: args.unique,
-            indexed: args.index,
-            changed_by: args.changed_by.clone(),
-            read_by: args.read_by.clone(),
-            ..Self::default()
-        }
-    }
-}
-
-impl From<AttributeDefinition> for AddAttributeArgs {
-    fn from(row: AttributeDefinition) -> Self {
-        let of = AttributeObjectKindOption::value_variants().iter().copied();
-        Self {
-            of: of
-                .filter(|of| row.kinds.iter().any(|it| it == of.kind()))
-                .collect(),
-            name: row.name,
-            syntax: row.syntax,
-            multi: row.values_max,
-            unique: row.unique,
-            index: row.indexed,
-            changed_by: row.changed_by,
-            read_by: row.read_by,
-        }
-    }
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum, Deserialize, Serialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema), schemars(inline))]
-#[serde(rename_all = "lowercase")]
-enum AttributeObjectKindOption {
-    Accounts,
-    Groups,
-}
-
-impl AttributeObjectKindOption {
-    fn kind(self) -> &'static str {
-        match self {
-            Self::Accounts => "account",
-            Self::Groups => "group",
-        }
-    }
 }
 
 impl SchemaCliCommand {
@@ -149,7 +50,7 @@ impl SchemaCliCommand {
     }
 }
 
-async fn add(args: AddAttributeArgs, context: &Context) -> CommandResult {
+async fn add(args: AttributeSpec, context: &Context) -> CommandResult {
     let new = NewAttribute {
         attribute: (&args).into(),
         request_id: None,
@@ -241,56 +142,6 @@ pub(crate) async fn load_schema(context: &Context) -> CommandResult<&'static Sch
 
 /// Like [`load_schema`], with the given consistency.
 pub(crate) async fn read_schema(context: &Context, read: Read) -> CommandResult<&'static Schema> {
-    let rows = context.client.list_attributes(read).await?;
-    let mut schema = Schema::default();
-    for row in rows {
-        let number = AttributeNumber(row.number);
-        let last = schema.rows().last().map(|row| row.number);
-        // An attribute is left out of the schema if only a newer version of the program understands its definition.
-        if let Ok(definition) = definition(row)
-            && number.is_site_attribute()
-            && last < Some(number)
-        {
-            schema = schema.with(definition.numbered(number));
-        }
-    }
+    let schema = quorid_plans::schema::read(&context.client, read).await?;
     Ok(Box::leak(Box::new(schema)))
-}
-
-/// Checks the definition of an attribute of the site.
-pub(crate) fn definition(row: AttributeDefinition) -> Result<Definition, String> {
-    let has = |kind: &str| row.kinds.iter().any(|it| it == kind);
-    let properties = AttributeProperties {
-        accounts: has("account"),
-        groups: has("group"),
-        name: row.name,
-        syntax: row.syntax,
-        values_max: row.values_max as usize,
-        unique: row.unique,
-        indexed: row.indexed,
-        changed_by: WriteAccess::parse(&row.changed_by)
-            .ok_or("changed_by is owner, manager or operator")?,
-        read_by: ReadAccess::parse(&row.read_by).ok_or("read_by is everyone or staff")?,
-    };
-    Definition::new(properties).map_err(|why| why.to_string())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn an_attribute_with_an_unknown_writer_is_left_out_without_an_error() {
-        let row = |changed_by: &str| AttributeDefinition {
-            name: "badge".to_owned(),
-            kinds: vec!["account".to_owned()],
-            syntax: "line".to_owned(),
-            values_max: 1,
-            changed_by: changed_by.to_owned(),
-            read_by: "staff".to_owned(),
-            ..AttributeDefinition::default()
-        };
-        assert!(definition(row("operator")).is_ok());
-        assert!(definition(row("server")).is_err());
-    }
 }

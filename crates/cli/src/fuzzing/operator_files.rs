@@ -7,23 +7,21 @@ use quorid_api::{Endpoint, fuzzing::assert_endpoint};
 use quorid_directory::AttributeSyntax;
 use quorid_formats::text::read_text;
 use quorid_net::{
-    certs::{self, CertOptions, CertificatePurpose, facts},
+    certs,
+    certs::{CertOptions, CertificatePurpose, facts},
     named_server::NamedServer,
     tls::{Holder, holder_of},
 };
-use quorid_server::config::{self, ValidatedServerConfig};
+use quorid_plans::{app::metadata::Document, document::file};
+use quorid_server::{config, config::ValidatedServerConfig};
 use quorid_storage::ServerIdentity;
 use rustls_pki_types::{CertificateDer, pem::PemObject as _};
 use serde_json::Value;
 
-use crate::{
-    commands::apply,
-    shared::{
-        app::document::Document,
-        options::{ConnectionOptions, parse_duration},
-        password,
-        settings::{EnvironmentVariables, ResolvedCliClientSettings, parse_config},
-    },
+use crate::shared::{
+    options::{ConnectionOptions, parse_duration},
+    password,
+    settings::{EnvironmentVariables, ResolvedCliClientSettings, parse_config},
 };
 
 const DOCUMENT_KIND: u8 = 7;
@@ -166,13 +164,13 @@ fn metadata_document(bytes: &[u8]) {
 
 /// Checks that a file of `quorid apply` is read the same after it was written as JSON.
 fn apply_file(text: &str) {
-    let written = |it| serde_json::to_string::<apply::Document>(&it).expect("JSON has every text");
-    match apply::Document::parse(text, "the file") {
-        Err(failure) => assert_ne!(failure.to_text(), ""),
+    let written = |it| serde_json::to_string::<file::Document>(&it).expect("JSON has every text");
+    match file::Document::parse(text, "the file") {
+        Err(failure) => assert_ne!(failure.message, ""),
         Ok(document) => {
             let json = written(document);
-            let again = apply::Document::parse(&json, "the JSON");
-            let again = again.unwrap_or_else(|failure| panic!("{}: {json}", failure.to_text()));
+            let again = file::Document::parse(&json, "the JSON");
+            let again = again.unwrap_or_else(|failure| panic!("{}: {json}", failure.message));
             assert_eq!(written(again), json);
         }
     }

@@ -5,14 +5,14 @@ pub(crate) mod hints;
 
 use std::{collections::BTreeMap, fmt, io};
 
+pub(crate) use cause::Cause;
 use quorid_api::{Code, Error, InvalidServer, Reason, Rejected, TlsError, Unavailable};
 use quorid_frontend::metrics::code_name;
 use quorid_lab::{LabError, terminal::escape, testbed::TestbedError};
 use quorid_net::certs::CertError;
+use quorid_plans::ErrorKind;
 use quorid_server::config::ServerConfigError;
 use serde_json::{Value, json};
-
-pub(crate) use cause::Cause;
 
 /// Exit codes of the `quorid` process. docs/reference/command-line.md lists them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -250,6 +250,31 @@ impl From<Error> for CommandFailure {
             Error::Tls(error) => error.into(),
             Error::InvalidServer(error) => error.into(),
         }
+    }
+}
+
+impl From<quorid_plans::Error> for CommandFailure {
+    fn from(error: quorid_plans::Error) -> Self {
+        let message = error.message;
+        let failure = match error.kind {
+            ErrorKind::Invalid => Self::usage(message),
+            ErrorKind::Input => Self::input(message),
+            ErrorKind::NotFound(reason) => Self::not_found(reason, message),
+            ErrorKind::NoProvider => Self::not_found(Cause::NoProvider, message),
+            ErrorKind::Refused(reason) => Self::check_failed(reason.into(), message),
+            ErrorKind::InvalidLine => Self::check_failed(Cause::InvalidLine, message),
+            ErrorKind::KindDiffers => Self::check_failed(Cause::KindDiffers, message),
+            ErrorKind::Truncated => Self::partly_done(Cause::TruncatedFile, message),
+            ErrorKind::Unreadable => Self::partly_done(Cause::Io, message),
+            ErrorKind::Unreachable => Self::unavailable(Cause::Unreachable, message),
+            ErrorKind::PartlyDone => Self::partly_done(Cause::LinesRejected, message),
+            ErrorKind::Fault => Self::fault(message),
+            ErrorKind::Request(error) => Self {
+                message,
+                ..Self::from(*error)
+            },
+        };
+        failure.hints(error.hints)
     }
 }
 

@@ -174,12 +174,6 @@ pub(crate) fn by_name(attributes: Vec<Attribute>) -> BTreeMap<String, Vec<String
     attributes.map(|it| (it.name, it.values)).collect()
 }
 
-/// Values of one attribute among those of an account or group.
-pub(crate) fn values<'a>(attributes: &'a [Attribute], name: &str) -> &'a [String] {
-    let found = attributes.iter().find(|it| it.name == name);
-    found.map_or(&[], |it| &it.values)
-}
-
 /// Describes the author of a change for people. `actor` is its form in the API, and `login_name` is empty unless it is an
 /// account that still exists.
 pub(crate) fn author(actor: &str, login_name: &str) -> String {

@@ -153,6 +153,12 @@ impl CliOutputWriter {
         self.print_to_stderr(&json!({"warning": message}), &text);
     }
 
+    pub(crate) fn warn_all(self, warnings: impl IntoIterator<Item = impl AsRef<str>>) {
+        for warning in warnings {
+            self.warn(warning.as_ref());
+        }
+    }
+
     /// Prints a remark for people to standard error. With JSON output, nothing is printed.
     pub(crate) fn note(self, message: &str) {
         self.screen().note(message);

@@ -258,8 +258,10 @@ impl RunningServer {
             url: Box::new(move |code| Some(links.upgrade()?.mailed_link(code))),
         };
         drop(threads.connection_runtime().spawn(invitations.run()));
+        let api = quorid_grpc::router(&frontend);
         let web = Arc::new(Web::new(
             Arc::clone(&frontend),
+            Box::new(move |caller| quorid_grpc::local_client(api.clone(), caller)),
             config.console,
             config.sso,
             config.language,

@@ -8,6 +8,7 @@ mod details;
 pub(super) mod grants;
 pub(super) mod icon;
 pub(super) mod new;
+pub(super) mod plan;
 mod presets;
 pub(super) mod preview;
 mod saml;
@@ -213,22 +214,24 @@ async fn with_secret(visit: &Visit, named: &ObjectSelector) -> Result<Reply, Ser
     // Read first: an error after the secret was created would lose it.
     let app = find(&visit.reading().await?, named)?;
     match tokens::create(visit, named, TokenPurpose::ClientSecret).await {
-        Ok(created) => {
-            let mut page = Page::new(format!("Settings for {}", app.login_name()))
-                .lead("Copy the client secret now: it is shown only once, and no server stores it.")
-                .link("I have copied it", path(&app.id));
-            let (settings, addresses) = settings(visit, &app, Some(&created.text))?;
-            page.sections = presets::settings(visit, &app, Some(&created.text))?;
-            page.sections.push(settings);
-            page.sections.extend(addresses);
-            Ok(Reply::Page(page))
-        }
+        Ok(created) => secret_page(visit, &app, &created.text).map(Reply::Page),
         Err(error) => {
             let (status, text) = error.shown();
             let page = page(visit, named, None).await?;
             Ok(Reply::Page(page.error(status, text)))
         }
     }
+}
+
+fn secret_page(visit: &Visit, app: &DirectoryObject, secret: &str) -> Result<Page, ServiceError> {
+    let mut page = Page::new(format!("Settings for {}", app.login_name()))
+        .lead("Copy the client secret now: it is shown only once, and no server stores it.")
+        .link("I have copied it", path(&app.id));
+    let (settings, addresses) = settings(visit, app, Some(secret))?;
+    page.sections = presets::settings(visit, app, Some(secret))?;
+    page.sections.push(settings);
+    page.sections.extend(addresses);
+    Ok(page)
 }
 
 /// Creates the page section with the settings that an operator copies into the program's configuration. An app has a

@@ -3,23 +3,35 @@
 mod actions;
 pub(super) mod receipt;
 
-use quorid_directory::{ObjectId, ObjectKind, ObjectSelector, Role, delivery::Protocol};
-use quorid_service::{
-    ServiceError,
-    deliveries::{State, Status},
-};
-
-use super::{Reply, confirmation, for_operators_only, not_found_page, objects, visit::Visit};
-use crate::{
-    html::{
-        page::{
-            Badge, ButtonForm, FormInputType, HtmlFormField, HtmlTable, HtmlTableCell, Page,
-            PageForm, PageSection, SuggestionKind, Tone,
-        },
-        problem,
-    },
-    url::Url,
-};
+use super::Reply;
+use super::confirmation;
+use super::for_operators_only;
+use super::not_found_page;
+use super::objects;
+use super::visit::Visit;
+use crate::html::page::Badge;
+use crate::html::page::BoundFields;
+use crate::html::page::ButtonForm;
+use crate::html::page::FormInputType;
+use crate::html::page::HtmlFormField;
+use crate::html::page::HtmlTable;
+use crate::html::page::HtmlTableCell;
+use crate::html::page::Page;
+use crate::html::page::PageForm;
+use crate::html::page::PageSection;
+use crate::html::page::SuggestionKind;
+use crate::html::page::Tone;
+use crate::html::problem;
+use crate::url::Url;
+use quorid_directory::ObjectId;
+use quorid_directory::ObjectKind;
+use quorid_directory::ObjectSelector;
+use quorid_directory::Role;
+use quorid_directory::delivery::Protocol;
+use quorid_plans::receiver::ReceiverSpec;
+use quorid_service::ServiceError;
+use quorid_service::deliveries::State;
+use quorid_service::deliveries::Status;
 
 /// A page about deliveries, with its form.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -49,10 +61,7 @@ pub(super) async fn route(
     );
     match (route, app.parse().ok(), protocol, visit.is_form()) {
         (DeliveryRoute::List, ..) => list(visit).await.map(Reply::Page),
-        (DeliveryRoute::New, _, Some(protocol), true) => actions::add(visit, protocol).await,
-        (DeliveryRoute::New, _, Some(protocol), false) => {
-            Ok(Reply::Page(new_page(visit, protocol)))
-        }
+        (DeliveryRoute::New, _, Some(protocol), _) => actions::add(visit, protocol).await,
         (DeliveryRoute::App, Some(app), _, false) => app_page(visit, app).await.map(Reply::Page),
         (DeliveryRoute::App, Some(app), Some(protocol), true) => {
             actions::control(visit, app, protocol).await
@@ -120,69 +129,48 @@ fn badge(status: &Status) -> Badge {
     tone.badge(status.state.as_str().replace('_', " "))
 }
 
-fn new_page(visit: &Visit, protocol: Protocol) -> Page {
-    let field = |name, label, help: &str| HtmlFormField {
-        help: Some(help.to_owned()),
-        is_required: true,
-        ..HtmlFormField::new(
-            name,
-            label,
-            visit.form.find(name).unwrap_or(visit.query.get(name)),
-        )
+/// Creates the page for a new receiver, and reads its form.
+fn new_page(visit: &Visit, protocol: Protocol) -> (ReceiverSpec, Page) {
+    let mut spec = ReceiverSpec {
+        app: visit.query.get("app").to_owned(),
+        protocol,
+        address: visit.query.get("address").to_owned(),
+        adopt: false,
+        delete: false,
+        paused: false,
     };
-    let flag = |name, label, help: &str| HtmlFormField {
-        help: Some(help.to_owned()),
-        input: FormInputType::Checkbox {
-            is_checked: visit.form.find(name).is_some(),
-        },
-        ..HtmlFormField::new(name, label, "yes")
-    };
-    let app = |help| HtmlFormField {
-        suggestions: Some(SuggestionKind::Accounts),
-        ..field("app", "App", help)
-    };
-    let (title, lead, mut fields) = match protocol {
+    let (title, lead, app_help, address_help) = match protocol {
         Protocol::Scim => (
             "Add a SCIM receiver",
             "The app gets everybody who may open it, and the groups that open it. If it is open to everybody, it gets all persons.",
-            vec![
-                app("The client ID of an existing app."),
-                field(
-                    "address",
-                    "Address",
-                    "The base URL of its SCIM server, without /Users.",
-                ),
-                token_field(),
-                flag(
-                    "adopt",
-                    "Adopt existing users",
-                    "Takes over the app's active users and its groups that have equal names.",
-                ),
-                flag(
-                    "delete",
-                    "Delete after a purge",
-                    "Otherwise, users at the app are only deactivated.",
-                ),
-            ],
+            "The client ID of an existing app.",
+            "The base URL of its SCIM server, without /Users.",
         ),
         Protocol::Webhook => (
             "Add a webhook",
             "The address gets every change of the directory, with all attributes. Passwords and secrets are never sent.",
-            vec![
-                app("The client ID of an app, or a name for a new service account."),
-                field(
-                    "address",
-                    "Address",
-                    "For example https://audit.example.org/hook.",
-                ),
-            ],
+            "The client ID of an app, or a name for a new service account.",
+            "For example https://audit.example.org/hook.",
         ),
     };
-    fields.push(flag(
-        "paused",
-        "Begin paused",
-        "Then you can look at the dry run first.",
-    ));
+    let mut form = BoundFields::new(visit.is_form().then_some(&visit.form));
+    form.text("app", "App", &mut spec.app)
+        .help(app_help)
+        .required()
+        .suggestions = Some(SuggestionKind::Accounts);
+    form.text("address", "Address", &mut spec.address)
+        .help(address_help)
+        .required();
+    if protocol == Protocol::Scim {
+        form.add(token_field());
+        form.flag("adopt", "Adopt existing users", &mut spec.adopt)
+            .help("Takes over the app's active users and its groups that have equal names.");
+        form.flag("delete", "Delete after a purge", &mut spec.delete)
+            .help("Otherwise, users at the app are only deactivated.");
+    }
+    form.flag("paused", "Begin paused", &mut spec.paused)
+        .help("Then you can look at the dry run first.");
+    let mut fields = form.fields;
     fields.extend(confirmation::field(visit));
     let form = PageForm {
         to: Url::NewReceiver.into(),
@@ -191,9 +179,10 @@ fn new_page(visit: &Visit, protocol: Protocol) -> Page {
         submit: "Add",
         ..PageForm::default()
     };
-    Page::new(title)
+    let page = Page::new(title)
         .link("All deliveries", Url::Deliveries)
-        .section(PageSection::default().lead(lead).form(form))
+        .section(PageSection::default().lead(lead).form(form));
+    (spec, page)
 }
 
 fn token_field() -> HtmlFormField {

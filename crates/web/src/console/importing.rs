@@ -1,12 +1,9 @@
-//! Import of accounts from a file that was uploaded to the web console. The server keeps the parsed file, shows a
+//! Import of accounts from a file that was uploaded to the web console. The server keeps the file, shows a dry run as a
 //! preview, and creates the accounts after a confirmation. Repeating an import, at any server, creates no duplicates.
 
 mod file;
-mod groups;
-mod links;
 mod mapping;
 mod page;
-mod plan;
 mod rejections;
 mod run;
 
@@ -16,16 +13,14 @@ use axum::{body::Body, response::Response};
 use http::{StatusCode, request::Parts};
 use parking_lot::{Mutex, MutexGuard};
 use quorid_directory::{ObjectId, ObjectSelector, Role};
-use quorid_service::{CreateRequest, ServiceError};
+use quorid_service::ServiceError;
+use strum::{Display, EnumString};
 use tokio::time::Instant;
 
 use self::{
     file::UploadedImportFile,
-    groups::NewGroups,
-    links::ImportedAccountLink,
     mapping::ImportColumn,
     page::page,
-    plan::plan,
     rejections::{RejectedImportLine, RejectedImportLines},
 };
 use super::{
@@ -36,7 +31,11 @@ use super::{
 };
 use crate::{
     Web,
-    html::{page::Page, problem},
+    html::{
+        forms::{ACTION, FormValues},
+        page::Page,
+        problem,
+    },
     url::Url,
 };
 
@@ -61,6 +60,18 @@ const OPTIONS_MAX: usize = 100;
 /// Time after which an uploaded import is deleted if it is not running.
 const KEPT_FOR: Duration = Duration::from_secs(30 * 60);
 
+/// The buttons of the page.
+#[derive(Clone, Copy, PartialEq, Eq, Display, EnumString)]
+#[strum(serialize_all = "lowercase")]
+enum Action {
+    Bring,
+    Map,
+    Encoding,
+    Invite,
+    Columns,
+    Forget,
+}
+
 /// Imports that were uploaded to this server's web console, by the account that uploaded the file.
 #[derive(Default)]
 pub(crate) struct Imports(Mutex<BTreeMap<ObjectId, Arc<WebConsoleImportJob>>>);
@@ -75,8 +86,6 @@ struct WebConsoleImportProgress {
     phase: WebConsoleImportPhase,
     /// Time at which the current phase of the import began.
     since: Instant,
-    /// Lines for which the import has something to do.
-    left: Vec<PendingImportLine>,
     created: usize,
     /// Created accounts, which the visitor can invite.
     to_invite: Vec<ObjectSelector>,
@@ -84,23 +93,19 @@ struct WebConsoleImportProgress {
     rejected: RejectedImportLines,
     /// Values that accounts are imported without, and other remarks on lines that are not rejected.
     remarks: RejectedImportLines,
-    /// Groups that the lines name and that do not exist yet.
-    new_groups: NewGroups,
-    created_groups: usize,
+    /// Line, login name and real name of the first accounts that are created.
+    first_created: Vec<[String; 3]>,
+    /// The groups that are created, each with its number of members.
+    new_groups: Vec<(String, usize)>,
+    /// Whether the import creates or changes anything.
+    has_changes: bool,
     /// Unknown columns that were ignored.
     ignored: Vec<String>,
     has_guessed_encoding: bool,
-    /// A CSV file with its columns, as long as the visitor may choose their meanings and the encoding.
-    csv: Option<(UploadedImportFile, Vec<ImportColumn>)>,
-}
-
-/// Line of an uploaded file that is not imported yet.
-struct PendingImportLine {
-    line: u64,
-    account: CreateRequest,
-    /// Whether the account exists already, so that at most its links are missing.
-    exists: bool,
-    links: Vec<ImportedAccountLink>,
+    /// The file, until the import begins.
+    upload: Option<UploadedImportFile>,
+    /// The columns of a CSV file, whose meanings the visitor may choose.
+    columns: Vec<ImportColumn>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -147,17 +152,18 @@ impl WebConsoleImportProgress {
         Self {
             phase: WebConsoleImportPhase::Planned,
             since: Instant::now(),
-            left: Vec::new(),
             created: 0,
             to_invite: Vec::new(),
             unchanged: 0,
             rejected: RejectedImportLines::default(),
             remarks: RejectedImportLines::default(),
-            new_groups: NewGroups::default(),
-            created_groups: 0,
+            first_created: Vec::new(),
+            new_groups: Vec::new(),
+            has_changes: false,
             ignored: Vec::new(),
             has_guessed_encoding: false,
-            csv: None,
+            upload: None,
+            columns: Vec::new(),
         }
     }
 
@@ -166,30 +172,29 @@ impl WebConsoleImportProgress {
     }
 
     fn remark(&mut self, line: u64, name: &str, text: &str) {
-        self.remarks.push(RejectedImportLine {
-            line,
-            name: name.to_owned(),
-            why: problem::sentence(text),
-        });
+        self.remarks.push(RejectedImportLine::new(line, name, text));
+    }
+
+    /// The file, as long as the visitor may choose the meanings of its columns and its encoding.
+    fn csv(&self) -> Option<&UploadedImportFile> {
+        self.upload.as_ref().filter(|_| !self.columns.is_empty())
+    }
+
+    /// The CSV file with the columns or the encoding that a form chooses.
+    fn with_choices(&self, action: Action, form: &FormValues) -> Option<UploadedImportFile> {
+        let mut upload = self.csv()?.clone();
+        if action == Action::Map {
+            (upload.maps, upload.ignored) = mapping::options(&self.columns, form);
+            upload.ignores_others = false;
+        } else {
+            upload.encoding = form.get(ENCODING).parse().ok();
+        }
+        Some(upload)
     }
 
     fn is_kept(&self) -> bool {
         self.phase == WebConsoleImportPhase::Running || self.since.elapsed() < KEPT_FOR
     }
-}
-
-impl RejectedImportLine {
-    fn of(line: u64, account: &CreateRequest, error: &ServiceError) -> Self {
-        Self {
-            line,
-            name: name_of(account),
-            why: problem::sentence(&error.to_string()),
-        }
-    }
-}
-
-fn name_of(account: &CreateRequest) -> String {
-    account.login_name().unwrap_or_default()
 }
 
 /// Reads an import file that a visitor uploads to the web console, and shows a preview.
@@ -222,16 +227,18 @@ pub(super) async fn upload(web: &Arc<Web>, head: &Parts, body: Body) -> Response
 /// Reads a file and keeps its import. If the columns of a CSV file do not fit, the visitor is asked for their meanings.
 async fn preview(visit: &Visit, upload: UploadedImportFile) -> Result<Reply, ServiceError> {
     let refuse = |status, why: &str| Ok(Reply::Page(page(visit).error(status, why)));
-    let schema = visit.service().schema();
     let name = upload.name.clone();
-    let kept = upload.clone();
-    let read = move || {
-        let mut columns = Vec::new();
-        (upload.read(&schema, &mut columns), columns)
-    };
-    let (read, columns) = visit.web.threads.run_in_pool(read).await?;
+    let (read, columns) = upload.read_in_pool(&visit.web).await?;
     let mut state = match read.map_err(|why| format!("The file cannot be read: {why}.")) {
-        Ok(state) => plan(visit, state).await?,
+        Ok((state, lines)) => {
+            let client = visit.client(visit.caller.clone()).dry_run();
+            let state = Mutex::new(state);
+            if let Err(error) = run::import(lines, client, true, &state).await {
+                let (status, why) = problem::of_plan(&error)?;
+                return refuse(status, &format!("Nothing was changed. {why}"));
+            }
+            state.into_inner()
+        }
         Err(why) if columns.is_empty() => return refuse(StatusCode::UNPROCESSABLE_ENTITY, &why),
         Err(why) => WebConsoleImportProgress {
             phase: WebConsoleImportPhase::Mapping(mapping::missing_choice(&columns).unwrap_or(why)),
@@ -239,7 +246,8 @@ async fn preview(visit: &Visit, upload: UploadedImportFile) -> Result<Reply, Ser
         },
     };
     let is_planned = state.phase == WebConsoleImportPhase::Planned;
-    state.csv = (!columns.is_empty()).then_some((kept, columns));
+    state.upload = Some(upload);
+    state.columns = columns;
     let import = WebConsoleImportJob {
         file: name,
         state: Mutex::new(state),
@@ -272,56 +280,32 @@ pub(super) async fn route(visit: &Visit) -> Result<Reply, ServiceError> {
     if !visit.is_form() || !visit.has(Role::UserManager) {
         return Ok(Reply::Page(page(visit)));
     }
-    match (visit.form.get("do"), imports.of(visitor)) {
-        ("bring", Some(import)) => {
-            let is_new = {
-                let mut state = import.state.lock();
-                let is_new = state.phase == WebConsoleImportPhase::Planned;
-                if is_new {
-                    state.enter(WebConsoleImportPhase::Running);
-                    state.csv = None;
-                }
-                is_new
-            };
-            if is_new {
-                let web = Arc::clone(&visit.web);
-                let caller = visit.caller.clone().after_request();
-                let with_groups = visit.form.find(CREATE_GROUPS).is_some();
-                tokio::spawn(async move {
-                    let run = import.run(&web, &caller, with_groups);
-                    import.until_end_of(run).await;
-                });
-            }
-        }
-        ("map", Some(import)) => {
-            let csv = import.state.lock().csv.clone();
-            if let Some((mut upload, columns)) = csv {
-                (upload.maps, upload.ignored) = mapping::options(&columns, &visit.form);
-                upload.ignores_others = false;
+    let (Ok(action), Some(import)) = (visit.form.get(ACTION).parse(), imports.of(visitor)) else {
+        return Ok(Reply::To(Url::Import.into()));
+    };
+    match action {
+        Action::Bring => import.begin(visit),
+        Action::Map | Action::Encoding => {
+            let upload = import.state.lock().with_choices(action, &visit.form);
+            if let Some(upload) = upload {
                 return preview(visit, upload).await;
             }
         }
-        ("encoding", Some(import)) => {
-            let csv = import.state.lock().csv.clone();
-            if let Some((mut upload, _)) = csv {
-                upload.encoding = visit.form.get(ENCODING).parse().ok();
-                return preview(visit, upload).await;
-            }
-        }
-        ("invite", Some(import)) => {
+        Action::Invite => {
             let accounts = import.state.lock().to_invite.clone();
             return invitations::execute(visit, invitations::Action::Invite, &accounts).await;
         }
-        ("columns", Some(import)) => {
+        Action::Columns => {
             let mut state = import.state.lock();
-            if state.csv.is_some() {
+            if state.csv().is_some() {
                 state.enter(WebConsoleImportPhase::Mapping(String::new()));
             }
         }
-        ("forget", Some(import)) if import.state.lock().phase != WebConsoleImportPhase::Running => {
-            imports.lock().remove(visitor);
+        Action::Forget => {
+            if import.state.lock().phase != WebConsoleImportPhase::Running {
+                imports.lock().remove(visitor);
+            }
         }
-        _ => {}
     }
     Ok(Reply::To(Url::Import.into()))
 }

@@ -99,7 +99,9 @@ fn success_message(what: &str) -> &'static str {
         "saved" => "Saved.",
         "created" => "Created.",
         "password" => "The password was changed. Sessions that began with the old one have ended.",
-        "sessions" => "All sessions have ended, and no app has access any more.",
+        "sessions" => {
+            "All sessions have ended. Connected apps names those that may keep their own."
+        }
         "restored" => "Restored.",
         "reverted" => "The change was undone.",
         _ => "",
@@ -269,18 +271,40 @@ pub(super) async fn change(visit: &Visit, named: &ObjectSelector) -> Result<Repl
                 page.error(StatusCode::UNPROCESSABLE_ENTITY, text),
             ));
         }
-        Ok(edits) if edits.is_empty() => {
+        Ok(edits) if edits.is_empty() && !apps::plan::is_dry_run(visit) => {
             return Ok(Reply::To(path_here(visit, named).into()));
         }
         Ok(edits) => {
+            let mut warnings = Vec::new();
+            if is_app_page(visit) {
+                let entered = || page(visit, named, Some(again(FormFieldErrors::new(), false)));
+                match apps::plan::of_edits(visit, &object, &edits).await {
+                    Ok(Some(plan)) if apps::plan::is_dry_run(visit) => {
+                        let mut page = entered().await?;
+                        page.sections.insert(0, apps::plan::section(&plan));
+                        return Ok(Reply::Page(page));
+                    }
+                    Ok(plan) => warnings.extend(plan.into_iter().flat_map(|plan| plan.warnings)),
+                    Err(error) => {
+                        let (status, text) = problem::of_plan(&error)?;
+                        return Ok(Reply::Page(entered().await?.error(status, text)));
+                    }
+                }
+            }
             let service = visit.service();
             let change = ChangeRequest {
                 expected_version: expected,
                 ..ChangeRequest::new(named.clone(), edits)
             };
             match service.modify(&visit.caller, change).await {
-                Ok(_) => {
+                Ok(_) if warnings.is_empty() => {
                     return Ok(Reply::To(path_here(visit, named).done("saved")));
+                }
+                Ok(_) => {
+                    let page = page(visit, named, None)
+                        .await?
+                        .with_success(success_message("saved"));
+                    return Ok(Reply::Page(page.with_warnings(&warnings)));
                 }
                 Err(error) if problem::is_session_ended(&error) => return Err(error),
                 Err(error) if problem::is_conflict(&error) => None,

@@ -7,6 +7,7 @@ use quorid_directory::{
     LoginRequirement, ObjectKind, ObjectSelector, REAL_NAME, Role, SECOND_FACTORS, SearchFilter,
     SettingChange, access::OpenTo, has_second_factor, is_app,
 };
+use quorid_plans::requirement::{AffectedPerson, Impact};
 use quorid_service::{ChangeRequest, Fault, Reader, ServiceError, SsoAvailability};
 
 use super::{
@@ -24,6 +25,7 @@ use crate::{
             ButtonForm, FormInputType, HtmlFormField, HtmlTable, HtmlTableCell, Page, PageAction,
             PageForm, PageSection, SuggestionKind, Tone,
         },
+        problem,
     },
     url::Url,
 };
@@ -312,7 +314,11 @@ async fn preview(
     let mut persons = found.objects;
     persons.sort_by_key(has_second_factor);
     let without = persons.iter().filter(|it| !has_second_factor(it)).count();
-    let summary = PageSection::default()
+    let affected = persons.iter().map(|person| AffectedPerson {
+        login_name: person.login_name().to_owned(),
+        has_second_factor: has_second_factor(person),
+    });
+    let mut summary = PageSection::default()
         .lead(consequence(requirement, is_of_app))
         .fact("Affected persons", count(persons.len()))
         .fact("Without a second factor", count(without))
@@ -322,6 +328,10 @@ async fn preview(
             submit: "Require it",
             ..PageForm::default()
         });
+    if !is_partial {
+        let impact = Impact::among(affected.collect(), requirement, is_of_app);
+        summary.items = problem::sentences(&impact.warnings());
+    }
     let rows = persons.iter().take(PAGE).map(|person| {
         let has = has_second_factor(person);
         let badge = if has {

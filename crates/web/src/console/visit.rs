@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use http::HeaderMap;
+use quorid_api::Client;
 use quorid_directory::{Role, Time, ZONE};
 use quorid_languages::Language;
 use quorid_service::{
@@ -15,10 +16,7 @@ use super::{navigation, routes::Route};
 use crate::{
     Web,
     html::{
-        cookies,
-        forms::{self, FormValues},
-        local_time::VisitorTimeZone,
-        page::NavigationBar,
+        cookies, forms, forms::FormValues, local_time::VisitorTimeZone, page::NavigationBar,
         prefix::ProxyPathPrefix,
     },
     login::session,
@@ -105,6 +103,11 @@ impl Visit {
 
     pub(super) fn service(&self) -> &DirectoryService {
         &self.web.service
+    }
+
+    /// Returns the target for plans, with the rights of `caller`.
+    pub(super) fn client(&self, caller: Caller) -> Client {
+        (self.web.local_client)(caller)
     }
 
     /// Returns a reader of the directory for the visitor. A local read is up to date here, because

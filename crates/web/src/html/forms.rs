@@ -5,6 +5,9 @@ use http::{HeaderMap, Uri, header};
 use sha2::{Digest as _, Sha256};
 use zeroize::Zeroizing;
 
+/// Name of the field that tells the forms of one page apart.
+pub(crate) const ACTION: &str = "do";
+
 /// Form fields or query parameters of a web console request. Their values are wiped from memory after use, because some
 /// are passwords.
 #[derive(Default)]

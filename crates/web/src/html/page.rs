@@ -1,6 +1,7 @@
 //! Content of web console pages, which one template converts to HTML. So all pages have labels, work by keyboard and
 //! fit a telephone. Values from the directory are escaped.
 
+mod binding;
 mod form;
 mod table;
 mod widgets;
@@ -15,15 +16,14 @@ use quorid_languages::Language;
 use quorid_service::{Fault, ServiceError, SsoAvailability};
 
 pub(crate) use self::{
+    binding::BoundFields,
     form::{ButtonForm, FormInputType, HtmlFormField, PageForm, PasskeyFormAction, SuggestionKind},
     table::{HtmlTable, HtmlTableCell, UnfinishedSearchNotice},
     widgets::{Badge, Figure, Step, Tone},
 };
 use super::{
-    chart::{self, LastHourMetricChart},
-    icons::Icon,
-    local_time::VisitorTimeZone,
-    prefix::ProxyPathPrefix,
+    chart, chart::LastHourMetricChart, icons::Icon, local_time::VisitorTimeZone,
+    prefix::ProxyPathPrefix, problem,
 };
 use crate::{Web, url::Url};
 
@@ -301,6 +301,18 @@ impl Page {
                 text: text.to_owned(),
                 is_error: false,
             });
+        }
+        self
+    }
+
+    /// Puts the warnings of a change that was made above all other sections.
+    pub(crate) fn with_warnings(mut self, warnings: &[String]) -> Self {
+        if !warnings.is_empty() {
+            let section = PageSection {
+                items: problem::sentences(warnings),
+                ..PageSection::new("Warnings")
+            };
+            self.sections.insert(0, section);
         }
         self
     }

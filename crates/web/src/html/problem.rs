@@ -3,9 +3,11 @@
 use std::{fmt::Display, time::Duration};
 
 use http::StatusCode;
+use quorid_api::{Code, Reason, Rejected};
 use quorid_directory::{Rejection, WeakPasswordReason, provider::Refusal};
 use quorid_languages::Language;
 use quorid_passwords::PasswordHashingError;
+use quorid_plans::ErrorKind;
 use quorid_runtime::access::AccessDenied;
 use quorid_service::{ServerUnavailable, ServiceError};
 
@@ -148,6 +150,56 @@ pub(crate) fn text(error: &ServiceError) -> String {
     format!("{what} {next}").trim_end().to_owned()
 }
 
+/// Returns the status and the text for the error of a plan. Fails if the visitor's session has ended.
+pub(crate) fn of_plan(error: &quorid_plans::Error) -> Result<(StatusCode, String), ServiceError> {
+    let status = match &error.kind {
+        ErrorKind::Request(request) => match &**request {
+            quorid_api::Error::Rejected(rejected) => refusal_status(rejected)?,
+            unanswered @ (quorid_api::Error::Unavailable(_)
+            | quorid_api::Error::Tls(_)
+            | quorid_api::Error::InvalidServer(_)) => {
+                let what = sentence(&unanswered.problem());
+                let text =
+                    format!("{what} Try again in a moment. Changes that were saved are not lost.");
+                return Ok((StatusCode::SERVICE_UNAVAILABLE, text));
+            }
+        },
+        ErrorKind::NotFound(_) | ErrorKind::NoProvider => StatusCode::NOT_FOUND,
+        ErrorKind::Refused(_) | ErrorKind::KindDiffers => StatusCode::CONFLICT,
+        ErrorKind::Invalid
+        | ErrorKind::Input
+        | ErrorKind::InvalidLine
+        | ErrorKind::Truncated
+        | ErrorKind::Unreadable
+        | ErrorKind::PartlyDone => StatusCode::UNPROCESSABLE_ENTITY,
+        ErrorKind::Unreachable | ErrorKind::Fault => StatusCode::INTERNAL_SERVER_ERROR,
+    };
+    Ok((status, sentence(&error.message)))
+}
+
+#[allow(
+    clippy::wildcard_enum_match_arm,
+    reason = "the other codes mean a fault"
+)]
+fn refusal_status(rejected: &Rejected) -> Result<StatusCode, AccessDenied> {
+    if [Reason::LoginNeeded, Reason::WrongToken].contains(&rejected.reason) {
+        return Err(AccessDenied::WrongToken);
+    }
+    Ok(match rejected.code {
+        Code::Unauthenticated | Code::PermissionDenied => StatusCode::FORBIDDEN,
+        Code::NotFound => StatusCode::NOT_FOUND,
+        Code::AlreadyExists | Code::Aborted => StatusCode::CONFLICT,
+        Code::InvalidArgument | Code::FailedPrecondition | Code::OutOfRange => {
+            StatusCode::UNPROCESSABLE_ENTITY
+        }
+        Code::ResourceExhausted if rejected.reason == Reason::TooManyFailures => {
+            StatusCode::TOO_MANY_REQUESTS
+        }
+        Code::ResourceExhausted | Code::Unavailable => StatusCode::SERVICE_UNAVAILABLE,
+        _ => StatusCode::INTERNAL_SERVER_ERROR,
+    })
+}
+
 /// Formats an error message as a sentence for a page, with quotation marks in place of pairs of backticks.
 pub(crate) fn sentence(message: &str) -> String {
     let message = plain_sentence(message);
@@ -160,6 +212,11 @@ pub(crate) fn sentence(message: &str) -> String {
         rest = after;
     }
     quoted + rest
+}
+
+/// Formats warnings as sentences.
+pub(crate) fn sentences(messages: &[String]) -> Vec<String> {
+    messages.iter().map(|message| sentence(message)).collect()
 }
 
 /// Formats an error message as a sentence. Error messages of the server begin in lower case and have no full stop,

@@ -2,18 +2,17 @@
 
 use clap::Args;
 use quorid_api::{AccountName, NewAccount};
+use quorid_plans::names::values;
 
 use crate::{
-    commands::{
-        account::operating_user,
-        invitation::{self, SendOptions},
-    },
+    commands::{account::operating_user, invitation, invitation::SendOptions},
     shared::{
         assignment::{InitialAttributes, looks_like_assignment},
         context::Context,
         errors::{CommandFailure, CommandResult},
-        password::{self, PasswordInputCliOptions, PasswordPrompt},
-        record::{AccountCliOutput, values},
+        password,
+        password::{PasswordInputCliOptions, PasswordPrompt},
+        record::AccountCliOutput,
     },
 };
 

@@ -2,19 +2,19 @@
 
 use clap::Args;
 use quorid_api::{AccountName, Error, Password, PasswordChange, Reason, UpdateAccount};
+use quorid_plans::{
+    app::warnings::after_renaming,
+    requirement::{Scope, Warnings},
+};
 
-use crate::{
-    commands::factor::{LoginRequirementScope, LoginRequirementWarnings},
-    shared::{
-        assignment::AttributeChangeCliOptions,
-        context::Context,
-        errors::{CommandFailure, CommandResult},
-        password::{
-            self, NewPasswordOptions, PasswordInputCliOptions, PasswordInputSource, PasswordPrompt,
-        },
-        record::AccountCliOutput,
-        terminal::escape,
-    },
+use crate::shared::{
+    assignment::AttributeChangeCliOptions,
+    context::Context,
+    errors::{CommandFailure, CommandResult},
+    password,
+    password::{NewPasswordOptions, PasswordInputCliOptions, PasswordInputSource, PasswordPrompt},
+    record::AccountCliOutput,
+    terminal::escape,
 };
 
 pub(crate) const EXAMPLES: &str = "\
@@ -79,8 +79,8 @@ pub(crate) async fn run(args: ModifyAccountArgs, context: &Context) -> CommandRe
     change.edits = edits;
     change.password = password;
     change.etag = args.etag;
-    let scope = LoginRequirementScope::App(change.account.clone());
-    let warnings = LoginRequirementWarnings::of_edits(context, &change.edits, scope).await;
+    let scope = Scope::App(change.account.clone());
+    let warnings = Warnings::of_edits(&context.client, &change.edits, scope).await;
     let client = context.client(args.dry_run);
     let send = async |password| {
         let mut change = change.clone();
@@ -89,9 +89,10 @@ pub(crate) async fn run(args: ModifyAccountArgs, context: &Context) -> CommandRe
     };
     let account =
         with_current_password(current_password, &args.old_login_name, context, send).await?;
-    account.warnings.iter().for_each(|it| context.out.warn(it));
-    warnings.print(context.out);
-    crate::shared::app::after_renaming(&args.old_login_name, &account, context).await;
+    context.out.warn_all(&account.warnings);
+    context.out.warn_all(warnings.0);
+    let warnings = after_renaming(&args.old_login_name, &account, &context.client).await;
+    context.out.warn_all(warnings);
     AccountCliOutput::from(account).show(context)
 }
 

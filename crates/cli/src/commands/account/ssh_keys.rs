@@ -5,10 +5,9 @@ use std::time::SystemTime;
 use clap::Args;
 use quorid_api::{Account, AccountName};
 use quorid_formats::entries::normal_name;
+use quorid_plans::names::values;
 
-use crate::shared::{
-    consistency::ConsistencyOptions, context::Context, errors::CommandResult, record::values,
-};
+use crate::shared::{consistency::ConsistencyOptions, context::Context, errors::CommandResult};
 
 pub(crate) const EXAMPLES: &str = "\
 Examples:

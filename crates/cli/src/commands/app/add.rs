@@ -2,18 +2,23 @@
 
 use clap::Args;
 use quorid_api::Read;
+use quorid_plans::app::{
+    groups::AppGroups,
+    plan::{Mode, Plan},
+    spec::AppSpec,
+    stored::find,
+};
 
 use crate::shared::{
     app::{
-        plan::{ExistingAppUpdateMode, Planned, SsoAppChangeOutcome, SsoAppChangePlan},
-        record::{AppGroups, find},
-        settings::SsoAppSettingsOutput,
+        settings::{SsoAppSettingsOutput, show_preview},
         snippet::Issuer,
-        spec::AppSpec,
     },
     context::Context,
-    errors::CommandResult,
-    expectation::{self, Expectation},
+    errors::{CommandFailure, CommandResult},
+    expectation,
+    expectation::Expectation,
+    files::LocalFiles,
 };
 
 #[derive(Args, Debug)]
@@ -38,35 +43,29 @@ pub(super) async fn run(
     spec.everybody.take_if(|flag| !*flag);
     spec.pkce.take_if(|flag| !*flag);
     let issuer = Issuer::read(context).await?;
-    let access = AppGroups::read(context, Read::Linearizable).await?;
-    let spec = spec.check()?;
+    let client = &context.client;
+    let spec = spec.check(&LocalFiles)?;
     if expected == Expectation::Existing {
-        let found = find(&spec.name, Read::Linearizable, context).await;
-        found.map_err(|mut failure| {
+        let found = find(&spec.name, Read::Linearizable, &context.client).await;
+        found.map_err(|error| {
+            let mut failure = CommandFailure::from(error);
             if failure.concerns_one_object() {
                 failure.hints = vec!["quorid app list".to_owned()];
             }
             failure
         })?;
     }
-    let planned = Planned {
-        apis: spec.api_name().into_iter().collect(),
-        ..Planned::default()
-    };
-    let mode = ExistingAppUpdateMode::Add;
-    let plan = SsoAppChangePlan::new(spec, mode, &access, &planned, context).await?;
-    // An interrupted `create` has left an account that is no app yet, or an app that lacks only its secret.
-    if expected == Expectation::New
-        && plan.is_registered()
-        && plan.outcome() != SsoAppChangeOutcome::Unchanged
-    {
+    let plan = Plan::single(spec, Mode::Add, client, &LocalFiles).await?;
+    if expected == Expectation::New && plan.changes_existing_app() {
         return Err(expectation::exists("app", &plan.spec.name));
     }
     if dry_run {
-        return plan.validate(context).await?.show(&plan, context);
+        plan.validate(client).await?;
+        return show_preview(&plan, context);
     }
-    let prepared = plan.prepare(context).await?;
-    let access = AppGroups::read(context, Read::Linearizable).await?;
-    let app = plan.finish(prepared, context).await?;
+    let prepared = plan.prepare(client).await?;
+    context.out.warn_all(&plan.warnings);
+    let access = AppGroups::read(client, Read::Linearizable).await?;
+    let app = plan.finish(prepared, client).await?;
     SsoAppSettingsOutput::new(&issuer, &plan, &access, app).show(context)
 }

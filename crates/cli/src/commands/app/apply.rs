@@ -3,15 +3,18 @@
 use std::path::PathBuf;
 
 use clap::Args;
+use quorid_plans::app::{batch::Batch, plan::Planned};
 
-use crate::{
-    commands::apply::Document,
-    shared::{
-        app::{plan::Planned, plans::Plans, settings::SsoAppSettingsOutput, snippet::Issuer},
-        context::Context,
-        errors::CommandResult,
-        terminal::escape,
+use crate::shared::{
+    app::{
+        settings::{SsoAppSettingsOutput, report_failure, show_preview},
+        snippet::Issuer,
     },
+    context::Context,
+    document,
+    errors::CommandResult,
+    files::LocalFiles,
+    terminal::escape,
 };
 
 #[derive(Args, Debug)]
@@ -24,15 +27,40 @@ pub(crate) struct ApplyAppsArgs {
 }
 
 pub(super) async fn run(args: ApplyAppsArgs, context: &Context) -> CommandResult {
-    let apps = Document::read(&args.file)?.into_apps()?;
-    Issuer::read(context).await?;
-    let plans = Plans::new(&apps, Planned::default(), context).await?;
-    if !args.dry_run {
-        return plans
-            .run(context, &|settings| show(settings, context))
-            .await;
+    let apps = document::read(&args.file)?.into_apps()?;
+    let issuer = Issuer::read(context).await?;
+    let client = &context.client;
+    let batch = Batch::new(&apps, Planned::default(), client, &LocalFiles).await?;
+    if args.dry_run {
+        return preview(&batch, context).await;
     }
-    plans.preview(context).await
+    let executed = batch.execute(client, |plan, result| match result {
+        Ok((app, access)) => {
+            context.out.warn_all(&plan.warnings);
+            show(
+                &SsoAppSettingsOutput::new(&issuer, plan, access, app),
+                context,
+            )
+        }
+        Err(error) => report_failure(&plan.spec.name, error, context),
+    });
+    executed.await?;
+    context.out.flush()
+}
+
+async fn preview(batch: &Batch, context: &Context) -> CommandResult {
+    let mut failed = 0;
+    for plan in batch.iter() {
+        match plan.validate(&context.client).await {
+            Ok(()) => show_preview(plan, context)?,
+            Err(error) => {
+                failed += 1;
+                report_failure(&plan.spec.name, error, context)?;
+            }
+        }
+    }
+    batch.conclude(failed)?;
+    context.out.flush()
 }
 
 /// Prints what was done to an app, and its client secret if it got one.

@@ -9,10 +9,10 @@ use std::{
 use clap::Args;
 use quorid_api::{ChangeSsoRequest, Read, proto::AppIcon};
 use quorid_directory::LoginPageAppearance;
+use quorid_plans::app::stored::find;
 use serde_json::json;
 
 use crate::shared::{
-    app::record::find,
     context::Context,
     errors::{CommandFailure, CommandResult, IntoCommandFailure as _},
     terminal::escape,
@@ -32,7 +32,7 @@ pub(crate) struct IconArgs {
 
 pub(super) async fn run(args: IconArgs, context: &Context) -> CommandResult {
     let image = args.file.as_deref().map(read).transpose()?;
-    let app = find(&args.name, Read::Linearizable, context).await?;
+    let app = find(&args.name, Read::Linearizable, &context.client).await?;
     let change = ChangeSsoRequest {
         app_icon: Some(AppIcon {
             app_id: app.id.clone(),

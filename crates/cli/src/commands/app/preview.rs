@@ -2,11 +2,14 @@
 
 use clap::Args;
 use quorid_api::{AccountName, Read, proto::PreviewClaimsRequest};
+use quorid_plans::app::{
+    attribute::REDIRECT_URI,
+    stored::{account_name, find, values},
+};
 use serde::Serialize;
 use serde_json::{Map, Value};
 
 use crate::shared::{
-    app::record::{REDIRECT_URI, account_name, find, values},
     context::Context,
     errors::{CommandFailure, CommandResult, IntoCommandFailure as _},
     record::Fields,
@@ -45,7 +48,7 @@ struct Preview {
 }
 
 pub(super) async fn run(args: PreviewArgs, context: &Context) -> CommandResult {
-    let app = find(&args.name, Read::Linearizable, context).await?;
+    let app = find(&args.name, Read::Linearizable, &context.client).await?;
     let account = match &args.person {
         Some(person) => {
             let name = AccountName::meant_by(person);

@@ -5,15 +5,16 @@ use std::time::Duration;
 use clap::Args;
 use quorid_api::{Account, NewToken, Read, TokenName};
 use quorid_directory::PresentedToken;
+use quorid_plans::app::{
+    attribute::PUBLIC_CLIENT,
+    stored::{account_name, client_id, find, values},
+};
 use serde::Serialize;
 
 use crate::{
     commands::token::lifetime,
     shared::{
-        app::{
-            record::{PUBLIC_CLIENT, account_name, client_id, find, values},
-            secrets::{self, SecretRecord},
-        },
+        app::{secrets, secrets::SecretRecord},
         context::Context,
         errors::{CommandFailure, CommandResult},
         terminal::escape,
@@ -50,7 +51,7 @@ struct NewClientSecretJson<'a> {
 }
 
 pub(super) async fn run(args: SecretArgs, context: &Context) -> CommandResult {
-    let app = find(&args.name, Read::Linearizable, context).await?;
+    let app = find(&args.name, Read::Linearizable, &context.client).await?;
     if let Some(id) = args.revoke {
         return revoke(&app, &id, context).await;
     }

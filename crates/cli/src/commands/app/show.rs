@@ -4,21 +4,22 @@
 
 use clap::Args;
 use quorid_api::{Account, Read};
+use quorid_plans::{
+    app::{
+        attribute::{APP_ADDRESS, REDIRECT_URI, SAML_ENTITY},
+        groups::AppGroups,
+        spec,
+        stored::{called_apis, find, values},
+    },
+    names::Names,
+};
 use quorid_presets::{Snippet, SsoAppPreset};
 use serde::Serialize;
 
 use crate::shared::{
     app::{
-        record::{
-            APP_ADDRESS, AppGroups, REDIRECT_URI, SAML_ENTITY, SsoAppCliOutput, called_apis, find,
-            values,
-        },
-        saml,
-        secrets::{self, SecretRecord},
-        snippet::{self, Issuer},
-        spec,
+        record::SsoAppCliOutput, saml, secrets, secrets::SecretRecord, snippet, snippet::Issuer,
     },
-    builtin::Names,
     consistency::ConsistencyOptions,
     context::Context,
     errors::{CommandFailure, CommandResult},
@@ -51,8 +52,8 @@ struct Output {
 
 pub(super) async fn run(args: ShowAppArgs, context: &Context) -> CommandResult {
     let read = args.read.read(context)?;
-    let app = find(&args.name, read, context).await?;
-    let access = AppGroups::read(context, read).await?;
+    let app = find(&args.name, read, &context.client).await?;
+    let access = AppGroups::read(&context.client, read).await?;
     let secrets = secrets::list(&app, read, context).await?;
     let url = values(&app, APP_ADDRESS).first();
     let url = url

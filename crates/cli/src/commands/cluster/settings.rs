@@ -1,21 +1,15 @@
 //! `quorid cluster settings`: shows and changes the settings of the directory, which apply to all servers.
 
-use std::time::Duration;
-
 use clap::Args;
 use quorid_api::{Setting, SettingChange};
-use quorid_directory::VisibleAttributes;
 use quorid_lab::table::{TextColumn, TextTable};
+use quorid_plans::{
+    requirement::Warnings,
+    settings::{parse, shown},
+};
 use serde_json::json;
 
-use crate::{
-    commands::factor::LoginRequirementWarnings,
-    shared::{
-        context::Context,
-        errors::{CommandFailure, CommandResult, IntoCommandFailure as _},
-        terminal::escape,
-    },
-};
+use crate::shared::{context::Context, errors::CommandResult};
 
 pub(crate) const EXAMPLES: &str = "\
 Examples:
@@ -49,9 +43,9 @@ pub(super) async fn run(args: SettingsArgs, context: &Context) -> CommandResult 
     let mut settings = context.client.settings().await?;
     if !(args.set.is_empty() && args.reset.is_empty()) {
         let changes = changes(args, &settings)?;
-        let warnings = LoginRequirementWarnings::of_settings(context, &changes).await;
+        let warnings = Warnings::of_settings(&context.client, &changes).await;
         settings = context.client.change_settings(changes, None).await?;
-        warnings.print(context.out);
+        context.out.warn_all(warnings.0);
     }
     if context.out.is_json() {
         let values = settings.iter().map(|setting| {
@@ -80,61 +74,11 @@ fn changes(args: SettingsArgs, known: &[Setting]) -> CommandResult<Vec<SettingCh
     Ok(changes)
 }
 
-/// Parses the value of one setting.
-pub(crate) fn parse(name: &str, text: &str, known: &[Setting]) -> CommandResult<u64> {
-    let found = known.iter().find(|setting| setting.name == name);
-    let setting = found.ok_or_else(|| unknown(name, known))?;
-    let (value, example) = match setting.unit.as_str() {
-        "ms" => (milliseconds(text), "a duration such as 30d, 12h or 0s"),
-        "bytes" => (text.parse().ok(), "a whole number of bytes"),
-        "categories" => {
-            let parsed = text.parse::<VisibleAttributes>();
-            (Some(parsed.or_failure(CommandFailure::usage, name)?.0), "")
-        }
-        _ => (text.parse().ok(), "a whole number"),
-    };
-    value.ok_or_else(|| {
-        let text = escape(text);
-        CommandFailure::usage(format!(
-            "`{text}` is not a valid value of {name}: give {example}"
-        ))
-    })
-}
-
-fn unknown(name: &str, known: &[Setting]) -> CommandFailure {
-    let known: Vec<_> = known.iter().map(|setting| escape(&setting.name)).collect();
-    let (name, known) = (escape(name), known.join(", "));
-    CommandFailure::usage(format!("there is no setting `{name}`; there are {known}"))
-}
-
 fn assignment(text: &str) -> Result<(String, String), String> {
     let (name, value) = text
         .split_once('=')
         .ok_or_else(|| format!("`{text}` is not NAME=VALUE; write it as in history=90d"))?;
     Ok((name.replace('-', "_"), value.to_owned()))
-}
-
-fn milliseconds(text: &str) -> Option<u64> {
-    let span = humantime::parse_duration(text).ok()?;
-    u64::try_from(span.as_millis()).ok()
-}
-
-pub(crate) fn shown(setting: &Setting, value: u64) -> String {
-    match setting.unit.as_str() {
-        "ms" => span(value),
-        "categories" => VisibleAttributes(value).to_string(),
-        _ => value.to_string(),
-    }
-}
-
-/// Formats a duration, in days if it is a whole number of days. `humantime` would print months and years, whose lengths
-/// vary.
-pub(crate) fn span(ms: u64) -> String {
-    const DAY_MS: u64 = 24 * 3_600 * 1_000;
-    match (ms / DAY_MS, ms % DAY_MS) {
-        (days @ 1.., 0) => format!("{days}d"),
-        _ => humantime::format_duration(Duration::from_millis(ms)).to_string(),
-    }
 }
 
 #[cfg(test)]

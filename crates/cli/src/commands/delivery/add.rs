@@ -3,18 +3,15 @@
 use std::path::{Path, PathBuf};
 
 use clap::{ArgGroup, Args};
-use quorid_api::{
-    AccountName, AttributeEdit, Error, NewAccount, Read, Reason, Receiver, UpdateAccount,
-    proto::control_receiver_request::Control,
-};
-use quorid_directory::{AttributeSyntax, SCIM_ADOPTS, SCIM_DELETES, delivery::Protocol};
+use quorid_api::{Receiver, proto::control_receiver_request::Control};
+use quorid_directory::delivery::Protocol;
+use quorid_plans::receiver::ReceiverSpec;
 use quorid_runtime::seams::{RandomByteSource as _, ThreadRandom};
 use quorid_service::deliveries::{check_secret, webhook_secret};
 use serde_json::json;
 
 use super::{AppArgs, Selection, show};
 use crate::shared::{
-    builtin::Names,
     context::Context,
     errors::{CommandFailure, CommandResult},
     password,
@@ -82,13 +79,8 @@ impl Secret {
         })
     }
 
-    /// Stores the secret, and prints the receiver.
-    async fn set(self, app: &AccountName, protocol: Protocol, context: &Context) -> CommandResult {
-        let control = Control::Secret(self.text.clone());
-        let receiver = context
-            .client
-            .control_receiver(app, protocol.as_str(), control)
-            .await?;
+    /// Prints the receiver that has got the secret, or the secret if it was generated.
+    fn show(self, receiver: Receiver, context: &Context) -> CommandResult {
         if !self.is_generated {
             return show::summary(receiver, context);
         }
@@ -109,104 +101,19 @@ pub(super) async fn add(args: AddArgs, context: &Context) -> CommandResult {
         (Some(address), _) => (Protocol::Scim, address),
         (None, address) => (Protocol::Webhook, address.unwrap_or_default()),
     };
-    let parsed = AttributeSyntax::WebAddress.parse(&address);
-    let address = parsed
-        .map_err(|why| CommandFailure::usage(format!("--{protocol}: {why}")))?
-        .to_string();
-    let (secret, app) = (
-        Secret::read(protocol, args.secret_file.as_deref())?,
-        args.app.name(),
-    );
-    if context.client.sso().await?.issuer.is_empty() {
-        let why = "secrets of receivers are encrypted with the keys of single sign-on, which is not set up";
-        return Err(CommandFailure::usage(why).hint("quorid sso init --help"));
-    }
-    match context.client.receivers(Some(&app)).await {
-        // An earlier run may have ended before it set the secret.
-        Ok(all)
-            if all
-                .iter()
-                .any(|it| it.protocol == protocol.as_str() && it.state != "no_secret") =>
-        {
-            let (name, why) = (
-                &args.app.app,
-                format!("{} has a {protocol} receiver already", args.app.app),
-            );
-            let hints = [
-                format!("quorid delivery secret {name}"),
-                format!("quorid modify {name} --set {protocol}_address=URL"),
-            ];
-            return Err(CommandFailure::usage(why).hints(hints));
-        }
-        Ok(_) => {}
-        // A misspelled app for SCIM would be open to everybody, and so get all persons.
-        Err(Error::Rejected(why))
-            if why.reason == Reason::AccountNotFound && protocol == Protocol::Webhook =>
-        {
-            let service = NewAccount {
-                login_name: args.app.app.clone(),
-                service: true,
-                ..NewAccount::default()
-            };
-            context.client.create_account(service).await?;
-        }
-        Err(error) => return Err(error.into()),
-    }
-    let names = Names::read(&context.client, Read::Stale).await?;
-    let mut change = UpdateAccount::of(app.clone());
-    change.edits.push(AttributeEdit::replace(
-        names.of(protocol.address()),
-        [address.clone()],
-    ));
-    if protocol == Protocol::Scim {
-        for (flag, is_set) in [
-            (names.of(SCIM_ADOPTS), args.adopt),
-            (names.of(SCIM_DELETES), args.delete),
-        ] {
-            change.edits.push(if is_set {
-                AttributeEdit::replace(flag, ["true".to_owned()])
-            } else {
-                AttributeEdit::clear(flag)
-            });
-        }
-    }
-    context.client.update_account(change).await?;
-    // Nothing is sent before the secret is set.
-    if args.paused {
-        context
-            .client
-            .control_receiver(&app, protocol.as_str(), Control::Pause(()))
-            .await?;
-    }
-    secret.set(&app, protocol, context).await?;
-    if is_exposed(&address) {
-        context
-            .out
-            .warn("the address has no TLS, so others on the network can read what is sent");
-    }
-    if protocol == Protocol::Scim
-        && let Err(why) = context
-            .client
-            .test_receiver(&app, protocol.as_str())
-            .await?
-    {
-        context.out.warn(&format!(
-            "the receiver is added, but a test has failed: {}",
-            escape(&why)
-        ));
-    }
-    Ok(())
-}
-
-fn is_exposed(address: &str) -> bool {
-    let is_local = |rest: &str| {
-        ["localhost", "127.", "[::1]"]
-            .iter()
-            .any(|it| rest.starts_with(it))
+    let spec = ReceiverSpec {
+        app: args.app.app,
+        protocol,
+        address,
+        adopt: args.adopt,
+        delete: args.delete,
+        paused: args.paused,
     };
-    address
-        .strip_prefix("http://")
-        .is_some_and(|rest| !is_local(rest))
+    let secret = Secret::read(protocol, args.secret_file.as_deref())?;
+    let receiver = spec.add(&secret.text, &context.client).await?;
+    secret.show(receiver, context)?;
+    context.out.warn_all(spec.warnings(&context.client).await?);
+    Ok(())
 }
 
 pub(super) async fn replace_secret(args: SecretArgs, context: &Context) -> CommandResult {
@@ -219,7 +126,11 @@ pub(super) async fn replace_secret(args: SecretArgs, context: &Context) -> Comma
         CommandFailure::usage("the app has two receivers")
             .hint("--protocol scim, or --protocol webhook")
     })?;
-    Secret::read(protocol, args.secret_file.as_deref())?
-        .set(&args.receiver.app.name(), protocol, context)
-        .await
+    let secret = Secret::read(protocol, args.secret_file.as_deref())?;
+    let app = args.receiver.app.name();
+    let control = Control::Secret(secret.text.clone());
+    let receiver = context
+        .client
+        .control_receiver(&app, protocol.as_str(), control);
+    secret.show(receiver.await?, context)
 }

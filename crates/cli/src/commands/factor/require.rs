@@ -8,13 +8,15 @@ use quorid_api::{
 };
 use quorid_directory::{API_ADDRESS, DirectorySetting, LoginRequirement, REDIRECT_URI};
 use quorid_lab::table::TextTable;
+use quorid_plans::{
+    names::Names,
+    requirement::{Impact, Scope, WITHOUT_SSO},
+};
 use serde_json::{Value, json};
 
-use super::affected_persons::{Impact, LoginRequirementScope, WITHOUT_SSO};
 use crate::{
-    commands::token,
+    commands::{token, token::AccessTokenCliOutput},
     shared::{
-        builtin::Names,
         context::Context,
         errors::{CommandFailure, CommandResult},
         password::can_ask,
@@ -65,17 +67,17 @@ pub(super) async fn require(args: RequireLoginArgs, context: &Context) -> Comman
     }
     let stored = StoredLoginRequirement::read(&args.requirement, client).await?;
     let affected = Impact::read(client, stored.requirement, &stored.scope()).await?;
+    let tokens = affected.tokens.iter().cloned();
+    let tokens: Vec<_> = tokens.map(AccessTokenCliOutput::from).collect();
     if !context.out.is_json() && !affected.persons.is_empty() {
         context.out.line(persons_table(&affected))?;
     }
     if !context.out.is_json() && !affected.tokens.is_empty() {
         context.out.line("\nolder tokens:")?;
-        let tokens = stream::iter(affected.tokens.iter().cloned().map(Ok::<_, Error>));
-        context.out.table(tokens, token::COLUMNS).await?;
+        let rows = stream::iter(tokens.iter().cloned().map(Ok::<_, Error>));
+        context.out.table(rows, token::COLUMNS).await?;
     }
-    for warning in affected.warnings() {
-        context.out.warn(&warning);
-    }
+    context.out.warn_all(affected.warnings());
     if !stored.is_set {
         if !(dry_run || args.yes || affected.persons.is_empty()) {
             let question = format!("Require {}?", stored.description());
@@ -87,7 +89,7 @@ pub(super) async fn require(args: RequireLoginArgs, context: &Context) -> Comman
     }
     let mut json = stored.json(true, dry_run, client);
     json["persons"] = json!(affected.persons);
-    json["tokens"] = json!(affected.tokens);
+    json["tokens"] = json!(tokens);
     json["tokens_needed"] = affected.need_tokens().into();
     let done = match (stored.is_set, dry_run) {
         (true, _) => "already required:",
@@ -187,17 +189,15 @@ impl StoredLoginRequirement {
         })
     }
 
-    fn scope(&self) -> LoginRequirementScope {
+    fn scope(&self) -> Scope {
         match &self.holder {
             LoginRequirementHolder::Group(name) => {
                 let name = GroupName::Name(name.clone());
-                LoginRequirementScope::Group(Some(name), MemberChanges::default())
+                Scope::Group(Some(name), MemberChanges::default())
             }
-            LoginRequirementHolder::App(name) => {
-                LoginRequirementScope::App(AccountName::Login(name.clone()))
-            }
-            LoginRequirementHolder::Roles(_) => LoginRequirementScope::Roles,
-            LoginRequirementHolder::Everybody(_) => LoginRequirementScope::Everybody,
+            LoginRequirementHolder::App(name) => Scope::App(AccountName::Login(name.clone())),
+            LoginRequirementHolder::Roles(_) => Scope::Roles,
+            LoginRequirementHolder::Everybody(_) => Scope::Everybody,
         }
     }
 

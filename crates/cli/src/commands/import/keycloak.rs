@@ -14,17 +14,20 @@ use std::path::PathBuf;
 use clap::Args;
 use quorid_api::Read;
 use quorid_formats::keycloak::{PersonRules, Site};
+use quorid_plans::{
+    document::plan::{Options, Plan},
+    names::Names,
+};
 
 use self::{census::Census, files::Export};
 use super::AccountImportOptions;
 use crate::{
-    commands::{
-        apply::{Options, Plan},
-        schema,
-    },
+    commands::schema,
     shared::{
         context::Context,
+        document::{execute, validate},
         errors::{CommandFailure, CommandResult},
+        files::LocalFiles,
     },
 };
 
@@ -91,7 +94,7 @@ pub(crate) async fn run(args: KeycloakArgs, context: &Context) -> CommandResult 
     };
     drop(survey);
     let census = Census::take(&export, &rules, context).await?;
-    let names = crate::shared::builtin::Names::read(&context.client, Read::Linearizable).await?;
+    let names = Names::read(&context.client, Read::Linearizable).await?;
     let document = document::of(&export, &rules, &census, &names, context).await?;
     let plan = Plan::new(
         &document,
@@ -99,16 +102,13 @@ pub(crate) async fn run(args: KeycloakArgs, context: &Context) -> CommandResult 
             prunes: args.delete,
             is_migration: true,
         },
-        context,
+        &context.client,
+        &LocalFiles,
     )
     .await?;
-    plan.validate(context).await?;
+    validate(&plan, context).await?;
     rules.site.notes.iter().for_each(|it| context.out.warn(it));
-    if args.how.dry_run {
-        plan.show(context)?;
-    } else {
-        plan.execute(context).await?;
-    }
+    execute(&plan, args.how.dry_run, context).await?;
     drop(plan);
     persons::import(export, rules, census, &args, context).await
 }

@@ -5,16 +5,11 @@ use std::{fmt, io::Write as _, time::Instant};
 use indicatif::{ProgressBar, ProgressStyle};
 use quorid_api::AccountName;
 use quorid_formats::{entries::IgnoredLdifItemCounts, without_hashes};
+use quorid_plans::import::report::{Effect, GROUP, Imported, Rejection, Report};
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use super::{
-    FilePosition, SourceInfo,
-    bad_line::RejectedLineWithReason,
-    dry_run::DryRunCreatedObjects,
-    groups::GROUP,
-    importer::{ObjectImportEffect, ObjectImportResult},
-};
+use super::{FilePosition, SourceInfo};
 use crate::{
     commands::invitation,
     shared::{
@@ -91,9 +86,7 @@ pub(super) struct ImportProgressReporter {
     /// Whether the import source has only groups. Then the report's main counts are of groups, not
     /// of accounts.
     pub(super) only_groups: bool,
-    /// Accounts, groups and unique values that the import would create. `None` unless this is a dry
-    /// run.
-    ledger: Option<DryRunCreatedObjects>,
+    is_dry_run: bool,
     last_line: u64,
     /// End of each message about a line, which names its file if the source has several.
     pub(super) place: String,
@@ -106,7 +99,7 @@ impl ImportProgressReporter {
         out: CliOutputWriter,
         origin: &SourceInfo,
         mut file: Option<CliOutputDestination>,
-        ledger: Option<DryRunCreatedObjects>,
+        is_dry_run: bool,
     ) -> Result<Self, CommandFailure> {
         if let Some(file) = &mut file {
             file.add(&csv_line(&["line", "login_name", "reason", "message"]))?;
@@ -125,84 +118,28 @@ impl ImportProgressReporter {
             deleted: None,
             unit: origin.unit,
             only_groups: false,
-            ledger,
+            is_dry_run,
             last_line: 0,
             place: String::new(),
             file,
         })
     }
 
-    /// Whether the import would create the account with this login name. Always false outside a dry
-    /// run.
-    pub(super) fn would_create(&self, login_name: &str) -> bool {
-        let ledger = self.ledger.as_ref();
-        ledger.is_some_and(|ledger| ledger.creates(login_name))
-    }
-
-    /// Switches the import report from counting accounts to counting groups.
-    pub(super) fn begin_groups(&mut self) {
-        self.groups.get_or_insert_default();
-    }
-
-    /// Reports the deletion of a person who is not on the migrated LDAP server.
-    pub(super) fn deleted(&mut self, login_name: &str) -> Result<(), CommandFailure> {
-        *self.deleted.get_or_insert_default() += 1;
-        let text = match (self.out.is_json(), self.ledger.is_some()) {
-            (true, _) => to_json(&json!({"login_name": login_name, "action": "delete"}))?,
-            (false, true) => format!("{} would be deleted", escape(login_name)),
-            (false, false) => format!("{} was deleted", escape(login_name)),
-        };
-        self.progress.suspend(|| self.show(&text))
-    }
-
     fn counted(&mut self) -> &mut ImportOutcomeCounts {
         self.groups.as_mut().unwrap_or(&mut self.accounts)
     }
 
-    /// Reports the result of one line of the import file. A dry run also prints what importing the
-    /// line would do.
-    pub(super) fn done(
-        &mut self,
-        position: FilePosition,
-        object: ObjectImportResult,
-    ) -> Result<(), CommandFailure> {
-        let Some(ledger) = &mut self.ledger else {
-            self.count(position, object.effect);
-            return Ok(());
-        };
-        let object = match ledger.enter(position.line, object) {
-            Ok(object) => object,
-            Err(line) => return self.rejected(position, &line),
-        };
-        self.count(position, object.effect);
-        let text = if self.out.is_json() {
-            to_json(&json!({
-                "line": position.line,
-                "login_name": object.name,
-                "action": match object.effect {
-                    ObjectImportEffect::Created => "create",
-                    ObjectImportEffect::Updated => "update",
-                    ObjectImportEffect::Unchanged => "none",
-                },
-                "fields": object.fields,
-            }))?
-        } else {
-            planned_text(self.unit, position.line, &object)
-        };
-        self.progress.suspend(|| self.show(&text))
-    }
-
     /// Counts a line that needs no request.
     pub(super) fn unchanged(&mut self, position: FilePosition) {
-        self.count(position, ObjectImportEffect::Unchanged);
+        self.count(position, Effect::Unchanged);
     }
 
-    fn count(&mut self, position: FilePosition, effect: ObjectImportEffect) {
+    fn count(&mut self, position: FilePosition, effect: Effect) {
         let counts = self.counted();
         match effect {
-            ObjectImportEffect::Created => counts.created += 1,
-            ObjectImportEffect::Updated => counts.updated += 1,
-            ObjectImportEffect::Unchanged => counts.unchanged += 1,
+            Effect::Created => counts.created += 1,
+            Effect::Updated => counts.updated += 1,
+            Effect::Unchanged => counts.unchanged += 1,
         }
         self.advance(position);
     }
@@ -221,47 +158,10 @@ impl ImportProgressReporter {
         }
     }
 
-    pub(super) fn rejected(
-        &mut self,
-        position: FilePosition,
-        line: &RejectedLineWithReason,
-    ) -> Result<(), CommandFailure> {
-        self.counted().rejected += 1;
-        self.advance(position);
-        self.list(position, line)
-    }
-
-    /// Reports a value that an account is imported without.
-    pub(super) fn left_out(
-        &mut self,
-        position: FilePosition,
-        login_name: &str,
-        message: String,
-    ) -> Result<(), CommandFailure> {
-        self.invalid_values += 1;
-        let line = RejectedLineWithReason {
-            login_name: login_name.to_owned(),
-            cause: Cause::ValueLeftOut,
-            message,
-        };
-        self.list(position, &line)
-    }
-
-    /// Prints a remark on a line that was imported as it is.
-    pub(super) fn warn(&self, position: FilePosition, login_name: &str, text: &str) {
-        let (unit, name) = (self.unit.one, escape(login_name));
-        let text = format!("{unit} {} ({name}): {text}", position.line);
-        self.progress.suspend(|| self.out.warn(&text));
-    }
-
     /// Writes a rejection to the file of `--rejected`, or to standard error.
-    fn list(
-        &mut self,
-        position: FilePosition,
-        line: &RejectedLineWithReason,
-    ) -> Result<(), CommandFailure> {
+    fn list(&mut self, position: FilePosition, line: &Listed) -> Result<(), CommandFailure> {
         // With shifted columns, any value may be a hash.
-        let line = &RejectedLineWithReason {
+        let line = &Listed {
             login_name: without_hashes(&line.login_name),
             cause: line.cause.clone(),
             message: without_hashes(&line.message) + &self.place,
@@ -307,24 +207,12 @@ impl ImportProgressReporter {
 
     /// Tells the user about entries and values of the import source that were ignored.
     fn note_passed_over(&self) {
-        let IgnoredLdifItemCounts { entries, values } = &self.passed_over;
         if !self.ignored.is_empty() {
             self.out
                 .note(&format!("ignored: {}", self.ignored.join(", ")));
         }
-        if *entries > 0 {
-            let text = format!("ignored {entries} entries that are neither accounts nor groups");
-            self.out.note(&text);
-        }
-        if !values.is_empty() {
-            let values = values
-                .iter()
-                .map(|(what, count)| format!("{what} ({count})"));
-            let values: Vec<_> = values.collect();
-            self.out.note(&format!(
-                "values that were not imported: {}",
-                values.join(", ")
-            ));
+        for note in self.passed_over.notes() {
+            self.out.note(&note);
         }
     }
 
@@ -338,7 +226,7 @@ impl ImportProgressReporter {
             "ignored": self.ignored,
             "last_line": self.last_line,
             "complete": complete,
-            "dry_run": self.ledger.is_some(),
+            "dry_run": self.is_dry_run,
             "seconds": seconds,
         });
         if self.only_groups {
@@ -378,7 +266,7 @@ impl ImportProgressReporter {
         stopped: Option<CommandFailure>,
         invited: Option<&invitation::Report>,
     ) -> Result<(), CommandFailure> {
-        let dry_run = self.ledger.is_some();
+        let dry_run = self.is_dry_run;
         let seconds = self.stop_clock();
         self.note_passed_over();
         let summary = if self.out.is_json() {
@@ -456,12 +344,107 @@ impl ImportProgressReporter {
     }
 }
 
-fn planned_text(unit: Noun, number: u64, object: &ObjectImportResult) -> String {
+impl Report for ImportProgressReporter {
+    type Error = CommandFailure;
+
+    /// A dry run also prints what importing the line would do.
+    fn done(&mut self, position: FilePosition, object: Imported) -> Result<(), CommandFailure> {
+        self.count(position, object.effect);
+        if !self.is_dry_run {
+            return Ok(());
+        }
+        let text = if self.out.is_json() {
+            to_json(&json!({
+                "line": position.line,
+                "login_name": object.name,
+                "action": match object.effect {
+                    Effect::Created => "create",
+                    Effect::Updated => "update",
+                    Effect::Unchanged => "none",
+                },
+                "fields": object.fields,
+            }))?
+        } else {
+            planned_text(self.unit, position.line, &object)
+        };
+        self.progress.suspend(|| self.show(&text))
+    }
+
+    fn deleted(&mut self, login_name: &str) -> Result<(), CommandFailure> {
+        *self.deleted.get_or_insert_default() += 1;
+        let text = match (self.out.is_json(), self.is_dry_run) {
+            (true, _) => to_json(&json!({"login_name": login_name, "action": "delete"}))?,
+            (false, true) => format!("{} would be deleted", escape(login_name)),
+            (false, false) => format!("{} was deleted", escape(login_name)),
+        };
+        self.progress.suspend(|| self.show(&text))
+    }
+
+    fn rejected(&mut self, position: FilePosition, line: Rejection) -> Result<(), CommandFailure> {
+        self.counted().rejected += 1;
+        self.advance(position);
+        let failure = CommandFailure::from(line.error);
+        let line = Listed {
+            login_name: line.login_name,
+            cause: failure.cause,
+            message: failure.message,
+        };
+        self.list(position, &line)
+    }
+
+    fn left_out(
+        &mut self,
+        position: FilePosition,
+        name: &str,
+        message: String,
+    ) -> Result<(), CommandFailure> {
+        self.invalid_values += 1;
+        let line = Listed {
+            login_name: name.to_owned(),
+            cause: Cause::ValueLeftOut,
+            message,
+        };
+        self.list(position, &line)
+    }
+
+    fn warn(&mut self, position: FilePosition, name: &str, text: &str) {
+        let text = format!(
+            "{} {} ({}): {text}",
+            self.unit.one,
+            position.line,
+            escape(name)
+        );
+        self.progress.suspend(|| self.out.warn(&text));
+    }
+
+    fn begin_groups(&mut self) {
+        self.groups.get_or_insert_default();
+    }
+
+    fn pass_over(&mut self, counts: IgnoredLdifItemCounts) {
+        self.passed_over = counts;
+    }
+
+    fn accepted(&mut self, login_name: &str) {
+        if let Some(imported) = &mut self.imported {
+            imported.push(AccountName::Login(login_name.to_owned()));
+        }
+    }
+}
+
+/// A rejected line or a value that was left out, as the report lists it.
+struct Listed {
+    login_name: String,
+    cause: Cause,
+    message: String,
+}
+
+fn planned_text(unit: Noun, number: u64, object: &Imported) -> String {
     let fields = object.fields.join(", ");
     let what = match object.effect {
-        ObjectImportEffect::Created => format!("would be created with {fields}"),
-        ObjectImportEffect::Updated => format!("would be updated: {fields}"),
-        ObjectImportEffect::Unchanged => "unchanged".to_owned(),
+        Effect::Created => format!("would be created with {fields}"),
+        Effect::Updated => format!("would be updated: {fields}"),
+        Effect::Unchanged => "unchanged".to_owned(),
     };
     format!(
         "{} {number} ({}): {}",
@@ -471,7 +454,7 @@ fn planned_text(unit: Noun, number: u64, object: &ObjectImportResult) -> String 
     )
 }
 
-fn rejected_text(unit: Noun, number: u64, line: &RejectedLineWithReason) -> String {
+fn rejected_text(unit: Noun, number: u64, line: &Listed) -> String {
     let name = if ["", GROUP].contains(&line.login_name.as_str()) {
         String::new()
     } else {
@@ -514,8 +497,8 @@ mod tests {
         }
     }
 
-    fn bad(login_name: &str) -> RejectedLineWithReason {
-        RejectedLineWithReason {
+    fn bad(login_name: &str) -> Listed {
+        Listed {
             login_name: login_name.to_owned(),
             cause: Reason::InvalidLoginName.into(),
             message: "it has a\u{7}".to_owned(),
@@ -540,11 +523,13 @@ mod tests {
             CliOutputWriter::default(),
             &origin(Some(10)),
             Some(file),
-            None,
+            false,
         )
         .unwrap();
         let position = FilePosition { line: 2, bytes: 5 };
-        report.rejected(position, &bad("=a\"b")).unwrap();
+        report
+            .rejected(position, Rejection::invalid("=a\"b", "no"))
+            .unwrap();
         let failure = report.finish("`x.csv`", None).unwrap_err();
         assert_eq!(failure.exit as u8, 7);
         assert!(failure.message.contains("1 line was rejected"));
@@ -558,12 +543,9 @@ mod tests {
     #[test]
     fn import_that_stopped_says_how_far_it_got() {
         let mut report =
-            ImportProgressReporter::new(CliOutputWriter::default(), &origin(None), None, None)
+            ImportProgressReporter::new(CliOutputWriter::default(), &origin(None), None, false)
                 .unwrap();
-        report.count(
-            FilePosition { line: 2, bytes: 5 },
-            ObjectImportEffect::Created,
-        );
+        report.count(FilePosition { line: 2, bytes: 5 }, Effect::Created);
         let stopped = CommandFailure::partly_done(Cause::TruncatedFile, "line 3: cut off");
         let failure = report.finish("`x.csv`", Some(stopped)).unwrap_err();
         assert_eq!(failure.exit as u8, 7);

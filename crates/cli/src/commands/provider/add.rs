@@ -9,16 +9,16 @@ use clap::{Args, builder::PossibleValuesParser};
 use quorid_api::{AccountName, AttributeEdit, ProviderSettings, Read, UpdateAccount};
 use quorid_directory::provider::Permission;
 use quorid_formats::text::read_text;
+use quorid_plans::{names::Names, provider::find};
 use quorid_service::providers::{Preset, redirect_uri};
 
 use super::show::Output;
 use crate::shared::{
-    builtin::Names,
     context::Context,
     errors::{CommandFailure, CommandResult, IntoCommandFailure as _},
-    expectation::{self, Expectation},
+    expectation,
+    expectation::Expectation,
     password,
-    providers::find,
     terminal::escape,
 };
 
@@ -186,7 +186,7 @@ pub(super) async fn add(
         );
     }
     let before = if expected == Expectation::Existing {
-        Some(find(&args.name, context).await?)
+        Some(find(&args.name, &context.client).await?)
     } else {
         context
             .client

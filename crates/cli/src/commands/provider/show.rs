@@ -6,14 +6,13 @@ use clap::Args;
 use futures_util::{TryStreamExt as _, stream};
 use quorid_api::{AccountName, Provider, Read};
 use quorid_directory::{CONFIRMED_LOGIN_NAME, SSH_PUBLIC_KEY, provider::Permission};
+use quorid_plans::{names::Names, provider::find};
 use serde::Serialize;
 
 use super::{NameArgs, PersonArgs};
 use crate::shared::{
-    builtin::Names,
     context::Context,
     errors::CommandResult,
-    providers::find,
     record::{Fields, if_empty},
 };
 
@@ -212,7 +211,7 @@ pub(super) async fn list(_: ListArgs, context: &Context) -> CommandResult {
 }
 
 pub(super) async fn show(args: NameArgs, context: &Context) -> CommandResult {
-    let provider = find(&args.name, context).await?;
+    let provider = find(&args.name, &context.client).await?;
     let names = Names::read(&context.client, Read::Linearizable).await?;
     let mut output = Output::read(provider, &names, context).await?;
     if !output.client_id.is_empty() {

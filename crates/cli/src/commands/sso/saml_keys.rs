@@ -6,14 +6,13 @@ use clap::{Args, Subcommand};
 use futures_util::TryStreamExt as _;
 use quorid_api::{Account, AccountKinds, ChangeSsoRequest, Read};
 use quorid_directory::{SAML_ENTITY, SAML_KEY, SsoConfiguration};
+use quorid_plans::names::{Names, values};
 
 use super::show;
 use crate::shared::{
-    builtin::Names,
     context::Context,
     errors::{CommandFailure, CommandResult},
     options::ConnectionOptions,
-    record::values,
     run::{ClientArgs, NoArgs, client},
 };
 

@@ -1,13 +1,14 @@
 //! Instructions for a machine: how it gets scopes, and a command that gets a token.
 
 use quorid_api::Account;
+use quorid_plans::app::{
+    attribute::{API_ADDRESS, CLIENT_KEY, WORKLOAD},
+    groups::{AppGroups, Grants},
+    stored::values,
+};
 use quorid_presets::{HIDDEN_SECRET, Snippet};
 
-use super::{
-    grants::Grants,
-    record::{API_ADDRESS, AppGroups, CLIENT_KEY, WORKLOAD, values},
-    snippet::Issuer,
-};
+use super::snippet::Issuer;
 use crate::shared::{record::if_empty, terminal::escape};
 
 const ASSERTION: &str = " -d client_assertion_type=urn:ietf:params:oauth:client-assertion-type:jwt-bearer \
@@ -68,17 +69,20 @@ fn joins(machine: &str, api: &Account, access: &AppGroups) -> Vec<String> {
     let opener = access.groups_of(&api.id).next();
     let opener =
         opener.map(|group| format!("For any token of {name}: {}", join(&group.group_name)));
-    let scopes = Grants::of(api, access).api_scopes.into_iter().map(|scope| {
-        let command = scope.groups.first().map_or_else(
-            || {
-                let option = quoted(&format!("{}=GROUP", scope.name));
-                let add = format!("quorid app add {} --scope {option}", quoted(name));
-                format!("{add} && {}", join("GROUP"))
-            },
-            |group| join(group),
-        );
-        format!("For {} of {name}: {command}", scope.name)
-    });
+    let scopes = Grants::read(api, access)
+        .api_scopes
+        .into_iter()
+        .map(|scope| {
+            let command = scope.groups.first().map_or_else(
+                || {
+                    let option = quoted(&format!("{}=GROUP", scope.name));
+                    let add = format!("quorid app add {} --scope {option}", quoted(name));
+                    format!("{add} && {}", join("GROUP"))
+                },
+                |group| join(group),
+            );
+            format!("For {} of {name}: {command}", scope.name)
+        });
     opener.into_iter().chain(scopes).collect()
 }
 

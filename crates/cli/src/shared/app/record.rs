@@ -1,99 +1,45 @@
 //! Text and JSON output for single sign-on apps.
 
-use std::{collections::BTreeMap, future::ready};
-
-use futures_util::TryStreamExt as _;
-use quorid_api::{Account, AccountName, Client, Code, Error, Group, Read};
-use quorid_directory::{
-    AttributeValue, DirectoryObject, Schema,
-    access::OpenTo,
-    client::{self, Flow},
-    is_api, is_app,
-};
+use super::secrets::SecretRecord;
+use crate::shared::record::Fields;
+use crate::shared::record::by_name;
+use crate::shared::record::if_empty;
+use quorid_api::Account;
+use quorid_directory::access::OpenTo;
+use quorid_directory::client;
+use quorid_directory::client::Flow;
+use quorid_directory::is_api;
+use quorid_directory::is_app;
+use quorid_plans::app::attribute::ALLOWS_REGISTRATION;
+use quorid_plans::app::attribute::API_ADDRESS;
+use quorid_plans::app::attribute::APP_ADDRESS;
+use quorid_plans::app::attribute::APP_NAME;
+use quorid_plans::app::attribute::ASKS_CONSENT;
+use quorid_plans::app::attribute::CLAIM;
+use quorid_plans::app::attribute::CLIENT_ALIAS;
+use quorid_plans::app::attribute::CLIENT_KEY;
+use quorid_plans::app::attribute::GROUP_FILTER;
+use quorid_plans::app::attribute::ID_TOKEN_LIFETIME;
+use quorid_plans::app::attribute::LOGOUT_NOTICE_ADDRESS;
+use quorid_plans::app::attribute::LOGOUT_URI;
+use quorid_plans::app::attribute::PUBLIC_CLIENT;
+use quorid_plans::app::attribute::REDIRECT_URI;
+use quorid_plans::app::attribute::SAML_ATTRIBUTE;
+use quorid_plans::app::attribute::SAML_ENTITY;
+use quorid_plans::app::attribute::SAML_KEY;
+use quorid_plans::app::attribute::SIGNING_ALGORITHM;
+use quorid_plans::app::attribute::STAFF_CLAIM;
+use quorid_plans::app::attribute::SUBJECT;
+use quorid_plans::app::attribute::WORKLOAD;
+use quorid_plans::app::groups::AppGroups;
+use quorid_plans::app::groups::Grant;
+use quorid_plans::app::groups::Grants;
+use quorid_plans::app::keys::fingerprint;
+use quorid_plans::app::stored::call_names;
+use quorid_plans::app::stored::to_service;
+use quorid_plans::app::stored::values;
 use serde::Serialize;
-
-use super::{grants::Grants, keys::fingerprint, secrets::SecretRecord};
-use crate::shared::{
-    builtin::Names,
-    context::Context,
-    errors::{CommandFailure, CommandResult},
-    record::{self, Fields, SERVICE, by_name},
-};
-
-/// Usual names of the attributes that make a service account an app. [`Names`] translates requests and responses.
-pub(crate) const REDIRECT_URI: &str = "redirect_uri";
-pub(crate) const LOGOUT_URI: &str = "logout_uri";
-pub(crate) const LOGOUT_NOTICE_ADDRESS: &str = "logout_notice_address";
-pub(crate) const APP_ADDRESS: &str = "app_address";
-pub(crate) const APP_NAME: &str = "app_name";
-pub(crate) const PUBLIC_CLIENT: &str = "public_client";
-pub(crate) const ASKS_CONSENT: &str = "asks_consent";
-pub(crate) const ID_TOKEN_LIFETIME: &str = "id_token_lifetime";
-pub(crate) const SIGNING_ALGORITHM: &str = "signing_algorithm";
-pub(crate) const API_ADDRESS: &str = "api_address";
-pub(crate) const API_SCOPE: &str = "api_scope";
-pub(crate) const CALLS_API: &str = "calls_api";
-pub(crate) const CLAIM: &str = "claim";
-pub(crate) const STAFF_CLAIM: &str = "staff_claim";
-pub(crate) const GROUP_FILTER: &str = "group_filter";
-pub(crate) const SUBJECT: &str = "subject";
-pub(crate) const CLIENT_ALIAS: &str = "client_alias";
-pub(crate) const CLIENT_KEY: &str = "client_key";
-pub(crate) const WORKLOAD: &str = "workload";
-pub(crate) const ALLOWS_REGISTRATION: &str = "allows_registration";
-pub(crate) const OPEN_TO: &str = "open_to";
-pub(crate) const CLIENT_FLOW: &str = "client_flow";
-pub(crate) const NEEDS_PKCE: &str = "needs_pkce";
-pub(crate) const SAML_ENTITY: &str = "saml_entity";
-pub(crate) const SAML_ATTRIBUTE: &str = "saml_attribute";
-pub(crate) const SAML_KEY: &str = "saml_key";
-/// Name of the group attribute that lists the apps to which the group's members may log in.
-pub(crate) const OPENS_APP: &str = "opens_app";
-/// Name of the group attribute that lists the scopes and roles of the group's members.
-pub(crate) const GRANTS: &str = "grants";
-
-/// Attributes of which each makes a service account usable: as an app, an API or a machine.
-pub(crate) const ENABLING: [&str; 3] = [REDIRECT_URI, API_ADDRESS, CALLS_API];
-
-/// The groups that open apps, or grant scopes and roles.
-#[derive(Debug)]
-pub(crate) struct AppGroups(Vec<Group>);
-
-impl AppGroups {
-    /// Finds the groups with access to each app. Reads all groups, because the directory cannot
-    /// search groups by app.
-    pub(crate) async fn read(context: &Context, read: Read) -> CommandResult<Self> {
-        let names = Names::read(&context.client, read).await?;
-        let concerns_apps = |group: &Group| {
-            let has = |name| !record::values(&group.attributes, name).is_empty();
-            ready(has(OPENS_APP) || has(GRANTS))
-        };
-        let groups = context.client.groups(read).map_ok(|mut group| {
-            names.normalize(&mut group.attributes);
-            group
-        });
-        Ok(Self(groups.try_filter(concerns_apps).try_collect().await?))
-    }
-
-    pub(crate) fn all(&self) -> impl Iterator<Item = &Group> {
-        self.0.iter()
-    }
-
-    /// To whom an app is open, with the names of its groups.
-    pub(crate) fn open_to(&self, app: &Account) -> OpenTo<String> {
-        let names = self
-            .groups_of(&app.id)
-            .map(|group| group.group_name.clone());
-        OpenTo::new(&values(app, OPEN_TO).concat(), names.collect())
-    }
-
-    pub(crate) fn groups_of(&self, app_id: &str) -> impl Iterator<Item = &Group> {
-        let apps = |attributes| record::values(attributes, OPENS_APP).iter();
-        self.0
-            .iter()
-            .filter(move |group| apps(&group.attributes).any(|id| id == app_id))
-    }
-}
+use std::collections::BTreeMap;
 
 /// An app, as its service account describes it.
 #[derive(Debug, Serialize)]
@@ -154,7 +100,7 @@ pub(crate) struct SsoAppCliOutput {
 impl SsoAppCliOutput {
     /// `apis` has the APIs that the app calls.
     pub(crate) fn new(account: Account, access: &AppGroups, apis: &[Account]) -> Self {
-        let grants = Grants::of(&account, access);
+        let grants = Grants::read(&account, access);
         let calls = call_names(&account, apis);
         let [claims, staff_claims] = [CLAIM, STAFF_CLAIM].map(|attribute| {
             let pairs = values(&account, attribute).iter();
@@ -231,7 +177,7 @@ impl SsoAppCliOutput {
         rows.push("flows", &self.flows.join(", "));
         rows.push("needs PKCE", yes(self.pkce));
         rows.push("API audience", &self.api);
-        self.grants.add_rows(&mut rows);
+        add_grants(&mut rows, &self.grants);
         rows.all("calls API", &self.calls);
         for (title, claims) in [("claim", &self.claims), ("staff claim", &self.staff_claims)] {
             for (name, attribute) in claims {
@@ -267,99 +213,15 @@ pub(crate) fn open_to(everybody: bool, groups: &[String], needs_scope: bool) -> 
     }
 }
 
-/// Finds an app, an API or a machine by its name. Fails for other accounts.
-pub(crate) async fn find(name: &str, read: Read, context: &Context) -> CommandResult<Account> {
-    let mut account = context
-        .client
-        .get_account(&AccountName::meant_by(name), read)
-        .await?;
-    Names::read(&context.client, read)
-        .await?
-        .normalize(&mut account.attributes);
-    if is_client(&account) {
-        Ok(account)
-    } else {
-        let name = &account.login_name;
-        let failure = CommandFailure::usage(format!(
-            "`{name}` is not an app: it has no redirect URI, is no API, and calls none"
-        ));
-        Err(failure.hint("quorid app list"))
-    }
-}
-
-/// Reads an account, with the usual names of attributes. `None` if it does not exist.
-pub(crate) async fn get(
-    name: &AccountName,
-    read: Read,
-    names: &Names,
-    client: &Client,
-) -> Result<Option<Account>, Error> {
-    match client.get_account(name, read).await {
-        Ok(mut account) => {
-            names.normalize(&mut account.attributes);
-            Ok(Some(account))
+/// Adds the scopes of an API and the roles of an app to its text.
+pub(crate) fn add_grants(rows: &mut Fields, grants: &Grants) {
+    for (title, grants) in [("API scope", &grants.api_scopes), ("role", &grants.roles)] {
+        for Grant { name, groups } in grants {
+            let groups = groups.join(", ");
+            rows.push(
+                title,
+                &format!("{name}, granted by {}", if_empty(&groups, "no group")),
+            );
         }
-        Err(Error::Rejected(why)) if why.code == Code::NotFound => Ok(None),
-        Err(error) => Err(error),
     }
-}
-
-/// Reads the APIs that an app calls, without deleted ones.
-pub(crate) async fn called_apis(
-    app: &Account,
-    read: Read,
-    names: &Names,
-    client: &Client,
-) -> Result<Vec<Account>, Error> {
-    let mut apis = Vec::new();
-    for id in values(app, CALLS_API) {
-        apis.extend(get(&AccountName::meant_by(id), read, names, client).await?);
-    }
-    Ok(apis)
-}
-
-/// Names of the APIs that an app calls. One that is not among `apis`, such as a deleted one, stays an id.
-pub(crate) fn call_names(app: &Account, apis: &[Account]) -> Vec<String> {
-    let name = |id: &String| {
-        let api = apis.iter().find(|api| api.id == *id);
-        api.map_or(id, |api| &api.login_name).clone()
-    };
-    values(app, CALLS_API).iter().map(name).collect()
-}
-
-/// The client id to give to an app: its first alias, or its name.
-pub(crate) fn client_id(app: &Account) -> &str {
-    values(app, CLIENT_ALIAS).first().unwrap_or(&app.login_name)
-}
-
-/// Whether an account is an app, an API or a machine.
-pub(crate) fn is_client(account: &Account) -> bool {
-    account.kind == SERVICE && ENABLING.iter().any(|it| !values(account, it).is_empty())
-}
-
-/// The built-in attributes of an account, in the form that the rules of the directory take.
-pub(crate) fn to_service(account: &Account) -> DirectoryObject {
-    let attributes = account.attributes.iter().filter_map(|attribute| {
-        let row = Schema::builtin().by_usual_name(&attribute.name)?;
-        Some((
-            row.number,
-            attribute
-                .values
-                .iter()
-                .cloned()
-                .map(AttributeValue::Text)
-                .collect(),
-        ))
-    });
-    DirectoryObject::draft_service(attributes.collect())
-}
-
-/// Values of an attribute of an account.
-pub(crate) fn values<'a>(account: &'a Account, attribute: &str) -> &'a [String] {
-    record::values(&account.attributes, attribute)
-}
-
-/// Refers to an account by its id, so that API calls still find it if it is renamed meanwhile.
-pub(crate) fn account_name(account: &Account) -> AccountName {
-    AccountName::meant_by(&account.id)
 }

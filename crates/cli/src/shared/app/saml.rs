@@ -1,117 +1,11 @@
-//! Apps that use SAML: their properties from metadata or a preset, and the settings to enter in them.
+//! The settings to enter in an app that uses SAML.
 
-use std::{fs::File, path::Path};
-
-use quorid_api::{Account, ChangeSsoRequest, SsoConfiguration};
-use quorid_directory::{AttributeSyntax, OauthSyntax};
-use quorid_formats::text::read_text;
-use quorid_presets::{SamlPreset, is_plain_name};
-use quorid_saml::{CERTIFICATE_PATH, LOGIN_PATH, METADATA_PATH, START_PATH, ServiceProvider};
+use quorid_api::{Account, SsoConfiguration};
+use quorid_plans::app::{attribute::SAML_KEY, stored::values};
+use quorid_saml::{CERTIFICATE_PATH, LOGIN_PATH, METADATA_PATH, START_PATH};
 use serde::Serialize;
 
-use super::{
-    record::{SAML_ATTRIBUTE, SAML_ENTITY, SAML_KEY, values},
-    spec::{AppSpec, distinct, valid},
-};
-use crate::shared::{
-    context::Context,
-    errors::{CommandFailure, CommandResult, IntoCommandFailure as _},
-    record::Fields,
-};
-
-/// Properties that only SAML apps have.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Spec {
-    pub(crate) attributes: Vec<(&'static str, Vec<String>)>,
-    pub(crate) preset: Option<&'static SamlPreset>,
-    /// Whether the app's metadata accepts only mail addresses as names.
-    pub(crate) needs_mail: bool,
-}
-
-impl AppSpec {
-    /// Takes the options for SAML. The consumers of metadata and presets become redirect URIs.
-    pub(crate) fn take_saml(&mut self) -> CommandResult<Spec> {
-        let mut spec = Spec {
-            preset: self.preset.as_deref().and_then(SamlPreset::named),
-            ..Spec::default()
-        };
-        let (mut entity, mut attributes) = (self.saml_entity.take(), self.saml_attributes.take());
-        if let Some(preset) = spec.preset {
-            let why = format!("the preset {} needs {}", preset.name, preset.tenant);
-            let tenant = self.tenant.take().filter(|it| is_plain_name(it));
-            let tenant = tenant.ok_or_else(|| CommandFailure::usage(why).hint("--tenant NAME"))?;
-            let fill = |text: &str| text.replace("{tenant}", &tenant);
-            entity.get_or_insert(fill(preset.entity_id));
-            attributes
-                .get_or_insert_default()
-                .extend(preset.attributes.iter().map(|it| fill(it)));
-            self.redirect_uris.push(fill(preset.consumer));
-            self.preset = None;
-        }
-        if self.tenant.is_some() {
-            return Err(
-                CommandFailure::usage("a tenant belongs to a preset for SAML").hint("--preset aws"),
-            );
-        }
-        if let Some(file) = self.metadata.take() {
-            let app = read_metadata(&file)?;
-            entity.get_or_insert(app.entity_id);
-            self.redirect_uris.extend(app.consumers);
-            spec.needs_mail = app.needs_mail;
-        }
-        let wanted = [
-            (
-                SAML_ENTITY,
-                AttributeSyntax::Oauth(OauthSyntax::ClientId),
-                entity.map(|it| vec![it]),
-            ),
-            (
-                SAML_ATTRIBUTE,
-                AttributeSyntax::Oauth(OauthSyntax::SamlAttribute),
-                attributes,
-            ),
-            (
-                SAML_KEY,
-                AttributeSyntax::Line { bytes_max: 16 },
-                self.saml_key.take().map(|it| vec![it]),
-            ),
-        ];
-        for (attribute, syntax, texts) in wanted {
-            if let Some(texts) = texts {
-                let values = texts.iter().map(|it| valid(syntax, it, attribute));
-                spec.attributes
-                    .push((attribute, distinct(values.collect::<Result<_, _>>()?)));
-            }
-        }
-        Ok(spec)
-    }
-}
-
-fn read_metadata(file: &Path) -> CommandResult<ServiceProvider> {
-    let doing = format!("cannot read the metadata `{}`", file.display());
-    let text = File::open(file)
-        .and_then(read_text)
-        .or_failure(CommandFailure::input, &doing)?;
-    ServiceProvider::parse(&text).or_failure(CommandFailure::input, doing)
-}
-
-/// Fails unless the servers have the key that an app should get.
-pub(crate) async fn check_key(id: &str, context: &Context) -> CommandResult {
-    if context
-        .client
-        .sso()
-        .await?
-        .saml_keys
-        .iter()
-        .any(|it| it.id == id)
-    {
-        return Ok(());
-    }
-    Err(
-        CommandFailure::usage(format!("there is no key for SAML with the id `{id}`"))
-            .hint("quorid sso show"),
-    )
-}
+use crate::shared::record::Fields;
 
 /// The identity provider, as one app needs to know it.
 #[derive(Debug, Serialize)]
@@ -125,18 +19,6 @@ pub(crate) struct Settings {
 }
 
 impl Settings {
-    /// Makes the first key for SAML if there is none. `None` for an app that does not use SAML.
-    pub(crate) async fn prepare(app: &Account, context: &Context) -> CommandResult<Option<Self>> {
-        if values(app, SAML_ENTITY).is_empty() {
-            return Ok(None);
-        }
-        let first_key = ChangeSsoRequest {
-            saml_keys_min: 1,
-            ..ChangeSsoRequest::default()
-        };
-        Ok(Self::of(app, &context.client.change_sso(first_key).await?))
-    }
-
     pub(crate) fn of(app: &Account, sso: &SsoConfiguration) -> Option<Self> {
         let chosen = sso
             .saml_keys

@@ -1,21 +1,30 @@
 //! Settings that an operator pastes into an app.
 
+use quorid_plans::{
+    Change,
+    app::{
+        attribute::{API_ADDRESS, CLIENT_KEY, REDIRECT_URI, WORKLOAD},
+        groups::{AppGroups, Grants},
+        plan::{Kind, Outcome, Plan, Registered},
+        stored::{call_names, client_id, values},
+    },
+};
 use quorid_presets::Snippet;
 use serde::Serialize;
 use serde_json::json;
 
 use super::{
-    grants::Grants,
     machine,
-    plan::{Kind, SsoAppChangeOutcome, SsoAppChangePlan, SsoAppRegistrationResult},
-    record::{
-        API_ADDRESS, AppGroups, CLIENT_KEY, REDIRECT_URI, WORKLOAD, call_names, client_id, open_to,
-        values,
-    },
-    saml,
-    snippet::{self, Issuer},
+    record::{add_grants, open_to},
+    saml, snippet,
+    snippet::Issuer,
 };
-use crate::shared::{context::Context, errors::CommandResult, record::Fields, terminal::escape};
+use crate::shared::{
+    context::Context,
+    errors::{CommandFailure, CommandResult},
+    record::Fields,
+    terminal::escape,
+};
 
 /// Scopes with all data that apps usually need.
 const SCOPES: &str = "openid profile email groups";
@@ -68,69 +77,95 @@ pub(crate) struct SsoAppSettingsOutput {
     has_workload: bool,
 }
 
-impl SsoAppChangeOutcome {
-    /// Prints what a command would do to an app.
-    pub(crate) fn show(&self, plan: &SsoAppChangePlan, context: &Context) -> CommandResult {
-        let (outcome, changed) = self.name_and_changes();
-        let json = json!({
-            "name": plan.spec.name,
-            "outcome": outcome,
-            "changed": changed,
-            "groups": plan.groups(),
-            "everybody": plan.is_for_everybody(),
-            "redirect_hosts": plan.redirect_hosts,
-            "dry_run": true,
-            "revision": context.client.session_revision(),
-        });
-        context.out.result(&json, escape(&self.summary(plan, true)))
-    }
+/// Prints what a plan would do.
+pub(crate) fn show_preview(plan: &Plan, context: &Context) -> CommandResult {
+    context.out.warn_all(&plan.warnings);
+    let json = json!({
+        "name": plan.spec.name,
+        "outcome": outcome_name(plan),
+        "changed": changed(plan),
+        "changes": plan.changes,
+        "groups": plan.groups(),
+        "everybody": plan.is_for_everybody(),
+        "redirect_hosts": plan.redirect_hosts,
+        "dry_run": true,
+        "revision": context.client.session_revision(),
+    });
+    let text = escape(&summary(plan, true)).into_owned() + &change_lines(&plan.changes);
+    context.out.result(&json, text)
+}
 
-    /// Name of the outcome in JSON output, and the names of the changed properties.
-    fn name_and_changes(&self) -> (&'static str, &[String]) {
-        match self {
-            Self::Created => ("created", &[]),
-            Self::Changed(changed) => ("changed", changed),
-            Self::Unchanged => ("unchanged", &[]),
-        }
-    }
+/// An indented line for each change, with its old and new values.
+pub(crate) fn change_lines(changes: &[Change]) -> String {
+    let lines = changes
+        .iter()
+        .map(|change| format!("\n  {}", escape(&change.to_string())));
+    lines.collect()
+}
 
-    /// Describes in one line what was done or would be done, and who may open the app.
-    fn summary(&self, plan: &SsoAppChangePlan, dry_run: bool) -> String {
-        let (name, changed) = (&plan.spec.name, self.name_and_changes().1.join(", "));
-        let kind = match plan.kind {
-            Kind::App => "app",
-            Kind::Api { .. } => "API",
-            Kind::Machine => "machine",
-        };
-        let mut line = match (self, dry_run) {
-            (Self::Created, true) => format!("would create the {kind} {name}"),
-            (Self::Created, false) => format!("created the {kind} {name}"),
-            (Self::Changed(_), true) => format!("would change the {kind} {name}: {changed}"),
-            (Self::Changed(_), false) => format!("changed the {kind} {name}: {changed}"),
-            (Self::Unchanged, _) => format!("the {kind} {name} exists already"),
-        };
-        if plan.kind != Kind::Machine {
-            let needs_scope = plan.kind == Kind::Api { has_scopes: true };
-            line += &format!(
-                "; open to {}",
-                open_to(plan.is_for_everybody(), plan.groups(), needs_scope)
-            );
-        }
-        if !plan.redirect_hosts.is_empty() {
-            line += &format!("; logins return to {}", plan.redirect_hosts.join(", "));
-        }
-        line
+/// Prints the failure of one app of a file.
+pub(crate) fn report_failure(
+    name: &str,
+    error: quorid_plans::Error,
+    context: &Context,
+) -> CommandResult {
+    let failure = CommandFailure::from(error);
+    if context.out.is_json() {
+        let error = json!({"name": name, "outcome": "failed", "error": failure.to_json()});
+        return context.out.json(&error);
+    }
+    context
+        .out
+        .warn(&format!("app `{name}`: {}", failure.message));
+    Ok(())
+}
+
+fn outcome_name(plan: &Plan) -> &'static str {
+    match plan.outcome() {
+        Outcome::Created => "created",
+        Outcome::Changed => "changed",
+        Outcome::Unchanged => "unchanged",
     }
 }
 
+/// Names of the changed properties of an app that existed already.
+fn changed(plan: &Plan) -> Vec<String> {
+    if plan.outcome() == Outcome::Created {
+        return Vec::new();
+    }
+    plan.changes
+        .iter()
+        .map(|change| change.name.clone())
+        .collect()
+}
+
+/// Describes in one line what was done or would be done, and who may open the app.
+fn summary(plan: &Plan, dry_run: bool) -> String {
+    let name = &plan.spec.name;
+    let changed = changed(plan).join(", ");
+    let kind = plan.kind.name();
+    let mut line = match (plan.outcome(), dry_run) {
+        (Outcome::Created, true) => format!("would create the {kind} {name}"),
+        (Outcome::Created, false) => format!("created the {kind} {name}"),
+        (Outcome::Changed, true) => format!("would change the {kind} {name}: {changed}"),
+        (Outcome::Changed, false) => format!("changed the {kind} {name}: {changed}"),
+        (Outcome::Unchanged, _) => format!("the {kind} {name} exists already"),
+    };
+    if plan.kind != Kind::Machine {
+        let needs_scope = plan.kind == Kind::Api { has_scopes: true };
+        line += &format!(
+            "; open to {}",
+            open_to(plan.is_for_everybody(), plan.groups(), needs_scope)
+        );
+    }
+    if !plan.redirect_hosts.is_empty() {
+        line += &format!("; logins return to {}", plan.redirect_hosts.join(", "));
+    }
+    line
+}
+
 impl SsoAppSettingsOutput {
-    pub(crate) fn new(
-        issuer: &Issuer,
-        plan: &SsoAppChangePlan,
-        access: &AppGroups,
-        app: SsoAppRegistrationResult,
-    ) -> Self {
-        let (outcome, changed) = app.outcome.name_and_changes();
+    pub(crate) fn new(issuer: &Issuer, plan: &Plan, access: &AppGroups, app: Registered) -> Self {
         let (account, apis) = (&app.account, &app.called_apis);
         let secret = app.secret.unwrap_or_default();
         let snippet = match plan.spec.preset {
@@ -148,9 +183,9 @@ impl SsoAppSettingsOutput {
         let issuer = issuer.url.as_str();
         Self {
             name: plan.spec.name.clone(),
-            outcome,
-            changed: changed.to_vec(),
-            summary: app.outcome.summary(plan, false),
+            outcome: outcome_name(plan),
+            changed: changed(plan),
+            summary: summary(plan, false),
             groups: plan.groups().to_vec(),
             everybody: plan.is_for_everybody(),
             issuer: issuer.to_owned(),
@@ -164,13 +199,13 @@ impl SsoAppSettingsOutput {
             redirect_uris: values(account, REDIRECT_URI).to_vec(),
             redirect_hosts: plan.redirect_hosts.clone(),
             api: values(account, API_ADDRESS).concat(),
-            grants: Grants::of(account, access),
+            grants: Grants::read(account, access),
             calls: call_names(account, apis),
             resources: resources.cloned().collect(),
             has_key: !values(account, CLIENT_KEY).is_empty(),
             has_workload: !values(account, WORKLOAD).is_empty(),
             snippet,
-            saml: app.saml,
+            saml: app.saml.and_then(|sso| saml::Settings::of(account, &sso)),
             client_secret: secret,
         }
     }
@@ -200,7 +235,7 @@ impl SsoAppSettingsOutput {
         rows.push("scopes", self.scopes);
         rows.all("redirect URI", &self.redirect_uris);
         rows.all("resource", &self.resources);
-        self.grants.add_rows(&mut rows);
+        add_grants(&mut rows, &self.grants);
         let (summary, snippet) = (escape(&self.summary), snippet::to_text(&self.snippet));
         let text = format!("{summary}\n\n{}{snippet}", rows.to_text());
         context.show(self, text)?;

@@ -3,9 +3,12 @@
 use std::{net::Ipv4Addr, path};
 
 use quorid_api::Account;
+use quorid_plans::app::{
+    attribute::{ID_TOKEN_LIFETIME, LOGOUT_NOTICE_ADDRESS},
+    stored::{client_id, values},
+};
 use quorid_presets::{PUBLIC_AUTHORITIES, Snippet, SnippetValues, SsoAppPreset};
 
-use super::record::{ID_TOKEN_LIFETIME, LOGOUT_NOTICE_ADDRESS, client_id, values};
 use crate::shared::{
     context::Context,
     errors::{CommandFailure, CommandResult},

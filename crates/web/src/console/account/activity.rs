@@ -1,9 +1,11 @@
 //! The sections of an account's page about its logins: the ways to log in, recent logins, sessions and connected apps.
 
+use quorid_api::AccountName;
 use quorid_directory::{
     AccountToken, DirectoryObject, ObjectKind, ObjectSelector, SecondFactorKind,
 };
 use quorid_languages::Language;
+use quorid_plans::logout;
 use quorid_service::{LoginEntry, ReadConsistency, RecentLogins, ServiceError};
 
 use crate::{
@@ -13,7 +15,10 @@ use crate::{
         providers,
         visit::Visit,
     },
-    html::page::{ButtonForm, HtmlTable, HtmlTableCell, Page, PageSection, Tone},
+    html::{
+        page::{ButtonForm, HtmlTable, HtmlTableCell, Page, PageSection, Tone},
+        problem,
+    },
     url::Url,
 };
 
@@ -65,6 +70,11 @@ pub(super) async fn add(
         )
         .half(),
     );
+    if apps.is_empty() {
+        page.sections
+            .push(former_apps(visit, account).await?.half());
+        return Ok(());
+    }
     let rows = apps.iter().map(|(app, grants)| {
         let latest = grants.iter().map(|it| it.token.created.time).max();
         vec![
@@ -73,16 +83,37 @@ pub(super) async fn add(
         ]
     });
     let head = &["App", "Last login"];
-    page.sections.push(
-        first_rows(
-            "Connected apps",
-            head,
-            "No app has access to its data.",
-            rows,
-        )
-        .half(),
-    );
+    page.sections
+        .push(first_rows("Connected apps", head, "", rows).half());
     Ok(())
+}
+
+/// Lists the apps whose access has ended, but that may still treat the account as logged in, as `quorid disable` does.
+async fn former_apps(
+    visit: &Visit,
+    account: &DirectoryObject,
+) -> Result<PageSection, ServiceError> {
+    let name = AccountName::meant_by(&account.id.to_string());
+    let client = visit.client(visit.caller.clone());
+    let apps = match logout::connected_apps(&name, &client).await {
+        Ok(apps) => apps,
+        Err(error) => {
+            return Ok(PageSection::new("Connected apps").lead(problem::of_plan(&error)?.1));
+        }
+    };
+    let rows = apps.iter().map(|app| {
+        vec![
+            HtmlTableCell::text(&app.client_id),
+            HtmlTableCell::text(app.consequence()),
+        ]
+    });
+    let head = &["App", "Its access has ended, and it"];
+    Ok(first_rows(
+        "Connected apps",
+        head,
+        "No app has access to its data.",
+        rows,
+    ))
 }
 
 fn first_rows(

@@ -274,6 +274,7 @@ pub(super) fn section(
         hidden: vec![("version", app.version.etag())],
         fields: ordered,
         submit: "Save",
+        has_dry_run: true,
         ..PageForm::default()
     }))
 }

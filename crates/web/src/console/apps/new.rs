@@ -2,29 +2,27 @@
 
 use http::StatusCode;
 use quorid_directory::{
-    API_ADDRESS, API_SCOPE, APP_ADDRESS, AttributeEdit, AttributeNumber, AttributeValue, CALLS_API,
-    CLIENT_FLOW, CLIENT_KEY, DirectoryObject, EditAction, GRANTS, OPENS_APP, ObjectId, ObjectKind,
-    ObjectSelector, PUBLIC_CLIENT, REDIRECT_URI, SAML_ENTITY, SIGNING_ALGORITHM, WORKLOAD,
-    client::Flow, grant_value,
+    API_ADDRESS, APP_ADDRESS, APP_NAME, ASKS_CONSENT, AttributeNumber, CALLS_API, CLIENT_FLOW,
+    CLIENT_KEY, ObjectId, ObjectKind, ObjectSelector, PUBLIC_CLIENT, REDIRECT_URI, WORKLOAD,
+    client::Flow,
 };
-use quorid_oidc::JwtSigningAlgorithm;
+use quorid_plans::app::{
+    groups::Grant,
+    plan::{Mode, Plan},
+    spec::AppSpec,
+};
 use quorid_presets::SsoAppPreset;
-use quorid_service::{
-    ChangeRequest, CreateRequest, Reader, ServiceError, SsoAvailability, SsoUpdate, SsoUpdateError,
-};
+use quorid_service::{ChangeRequest, Fault, Reader, ServiceError, SsoAvailability};
 
 use super::{
-    Kind, change_group, details, how_to_set_up, page, path, presets, reference, saml, with_secret,
+    Kind, details, find, how_to_set_up, page, path, plan, plan::Pasted, presets, saml, secret_page,
 };
 use crate::{
-    console::{
-        Reply, confirmation,
-        fields::{self, FormFieldErrors},
-        memberships,
-        visit::Visit,
-    },
+    console::{Reply, confirmation, fields, fields::FormFieldErrors, memberships, visit::Visit},
     html::{
-        page::{FormInputType, HtmlFormField, Page, PageForm, PageSection, SuggestionKind},
+        page::{
+            FormInputType, HtmlFormField, Page, PageForm, PageSection, SuggestionKind, non_empty,
+        },
         problem,
     },
     url::Url,
@@ -131,19 +129,6 @@ impl Form {
     }
 }
 
-/// The writes that a valid form asks for.
-struct Draft {
-    edits: Vec<AttributeEdit>,
-    groups: Vec<(ObjectId, Relation)>,
-}
-
-/// The relation of a group to the new service account.
-enum Relation {
-    Opens,
-    Grants { scope: String },
-    Contains,
-}
-
 /// Reason why a form created nothing.
 enum Refusal {
     Fields(FormFieldErrors),
@@ -154,6 +139,15 @@ enum Refusal {
 impl From<ServiceError> for Refusal {
     fn from(error: ServiceError) -> Self {
         Self::Service(error)
+    }
+}
+
+impl From<quorid_plans::Error> for Refusal {
+    fn from(error: quorid_plans::Error) -> Self {
+        match problem::of_plan(&error) {
+            Ok((status, text)) => Self::Other(status, text),
+            Err(error) => Self::Service(error),
+        }
     }
 }
 
@@ -216,6 +210,7 @@ async fn form_page(
         ),
         fields: all,
         submit: form.submit,
+        has_dry_run: true,
         ..PageForm::default()
     };
     let page = match preset {
@@ -283,167 +278,124 @@ pub(in crate::console) async fn create(visit: &Visit, kind: Kind) -> Result<Repl
     Ok(Reply::Page(page.error(status, text)))
 }
 
-/// Makes several writes, in the same order as `quorid app add`. The redirect URIs are set last, so nobody can log in to
-/// an app before its allowed groups are set.
+/// Executes the plan of the form, or only shows it.
 async fn write(visit: &Visit, kind: Kind) -> Result<Reply, Refusal> {
-    let Draft { edits, groups } = draft(visit, &visit.reading().await?, kind)?;
-    // A refusal of the last write would leave an unfinished app.
-    let mut trial = visit.caller.clone();
-    trial.dry_run = true;
-    visit
-        .service()
-        .create(
-            &trial,
-            CreateRequest::new(ObjectKind::Service, edits.clone()),
-        )
-        .await?;
-    let (addresses, edits): (Vec<_>, Vec<_>) = edits
-        .into_iter()
-        .partition(|edit| edit.attribute == REDIRECT_URI);
-    if edits.iter().any(|it| it.attribute == SAML_ENTITY) {
-        let first_key = SsoUpdate {
-            saml_keys_min: 1,
-            ..SsoUpdate::default()
-        };
-        match visit
-            .service()
-            .sso()
-            .configure(&confirmation::caller(visit)?, first_key, &visit.web.threads)
-            .await
-        {
-            Ok(_) => {}
-            Err(SsoUpdateError::Failed(error)) => return Err(error.into()),
-            Err(why) => {
-                return Err(Refusal::Other(
-                    StatusCode::CONFLICT,
-                    problem::sentence(&why.to_string()),
-                ));
-            }
+    let mut pasted = Pasted::default();
+    let spec = spec(visit, &visit.reading().await?, kind, &mut pasted)?.check(&pasted)?;
+    let client = visit.client(confirmation::caller(visit)?);
+    let plan = Plan::single(spec, Mode::Add, &client, &pasted).await?;
+    if plan.changes_existing_app() {
+        let text = format!("the app `{}` exists already", plan.spec.name);
+        return Err(Refusal::Other(
+            StatusCode::CONFLICT,
+            problem::sentence(&text),
+        ));
+    }
+    let mut joined = Vec::new();
+    if kind == Kind::Machine {
+        let reading = visit.reading().await?;
+        for name in group_lines(visit, kind) {
+            joined.push(group_id(&reading, name)?);
         }
     }
-    let new = CreateRequest::new(ObjectKind::Service, edits);
-    let created = visit
-        .service()
-        .create(&confirmation::caller(visit)?, new)
-        .await?;
-    let app = created.value.object;
-    let named = ObjectSelector::AccountId(app.id);
-    let needs_secret = app.text(PUBLIC_CLIENT) != "true"
-        && app.values(CLIENT_KEY).is_empty()
-        && app.values(WORKLOAD).is_empty()
-        && !saml::is_used_by(&app);
-    match finish(visit, &app, groups, addresses).await {
-        Err(error) => {
-            let text = format!(
-                "The service account was created, but the {} is not finished: {} Add below what is missing.",
-                kind.name(),
-                problem::text(&error)
-            );
-            let page = page(visit, &named, None).await?;
-            Ok(Reply::Page(page.error(problem::status(&error), text)))
-        }
-        Ok(()) if needs_secret => Ok(with_secret(visit, &named).await?),
-        Ok(()) => Ok(Reply::To(path(&app.id).done("created"))),
+    if plan::is_dry_run(visit) {
+        plan.validate(&client).await?;
+        let mut page = form_page(visit, kind, &FormFieldErrors::new()).await?;
+        page.sections.insert(0, plan::section(&plan));
+        return Ok(Reply::Page(page));
     }
+    let prepared = plan.prepare(&client).await?;
+    let app = plan.finish(prepared, &client).await?;
+    let id = app
+        .account
+        .id
+        .parse()
+        .map_err(|why| ServiceError::from(Fault::new("reading an id", why)))?;
+    let named = ObjectSelector::AccountId(id);
+    // The secret is shown in any case, so a membership that fails is only a warning.
+    let mut warnings = plan.warnings;
+    for group in joined {
+        let join = ChangeRequest::adding_member(ObjectSelector::GroupId(group), named.clone());
+        if let Err(error) = visit.service().modify(&visit.caller, join).await {
+            warnings.push(format!(
+                "the machine has not joined all its groups: {error}"
+            ));
+        }
+    }
+    let page = match app.secret {
+        Some(secret) => secret_page(visit, &find(&visit.reading().await?, &named)?, &secret)?,
+        None if warnings.is_empty() => return Ok(Reply::To(path(&id).done("created"))),
+        None => page(visit, &named, None).await?.with_success("Created."),
+    };
+    Ok(Reply::Page(page.with_warnings(&warnings)))
 }
 
-async fn finish(
+/// Reads the form. Its fields check the syntax of each value, and the spec checks all else.
+fn spec(
     visit: &Visit,
-    app: &DirectoryObject,
-    groups: Vec<(ObjectId, Relation)>,
-    addresses: Vec<AttributeEdit>,
-) -> Result<(), ServiceError> {
-    let named = ObjectSelector::AccountId(app.id);
-    for (group, relation) in groups {
-        let (attribute, value) = match relation {
-            Relation::Opens => (OPENS_APP, reference(&app.id)),
-            Relation::Grants { scope } => {
-                let grant = grant_value(app.login_name(), &scope);
-                (GRANTS, AttributeValue::Text(grant))
-            }
-            Relation::Contains => {
-                let group = ObjectSelector::GroupId(group);
-                let join = ChangeRequest::adding_member(group, named.clone());
-                visit.service().modify(&visit.caller, join).await?;
-                continue;
-            }
-        };
-        change_group(visit, group, attribute, EditAction::Add(vec![value])).await?;
-    }
-    if !addresses.is_empty() {
-        let change = ChangeRequest::new(named, addresses);
-        visit.service().modify(&visit.caller, change).await?;
-    }
-    Ok(())
-}
-
-/// Checks the whole form before the first write.
-fn draft(visit: &Visit, reading: &Reader, kind: Kind) -> Result<Draft, Refusal> {
+    reading: &Reader,
+    kind: Kind,
+    pasted: &mut Pasted,
+) -> Result<AppSpec, Refusal> {
     let form = Form::of(visit, kind);
     let edits = fields::edits(reading, None, ObjectKind::Service, &visit.form)?;
-    let mut edits = edits.map_err(Refusal::Fields)?;
-    if let Some(preset) = preset_for(visit, kind) {
-        presets::complete(preset, reading, &mut edits).map_err(Refusal::Fields)?;
-    }
-    if kind == Kind::App && saml::is_chosen(visit) {
-        edits.extend(
-            saml::edits(visit, reading)
-                .map_err(|why| Refusal::Other(StatusCode::UNPROCESSABLE_ENTITY, why))?,
-        );
-    }
-    let (required, if_missing) = form.required;
-    if edits.iter().all(|edit| edit.attribute != required) {
-        let wrong = FormFieldErrors::from([(required, if_missing.to_owned())]);
-        return Err(Refusal::Fields(wrong));
-    }
-    let (mut groups, mut scopes) = (Vec::new(), Vec::new());
-    let lines = visit.form.get(form.groups[0]).lines().map(str::trim);
-    for line in lines.filter(|line| !line.is_empty()) {
-        match kind {
-            Kind::App => groups.push((group_id(reading, line)?, Relation::Opens)),
-            Kind::Machine => groups.push((group_id(reading, line)?, Relation::Contains)),
-            Kind::Api => {
-                let (scope, group) = line.split_once('=').unwrap_or((line, ""));
-                let scope = parse_scope(reading, scope.trim())?;
-                if !group.is_empty() {
-                    let scope = scope.to_string();
-                    groups.push((group_id(reading, group)?, Relation::Grants { scope }));
-                }
-                // Several groups may grant one scope.
-                if !scopes.contains(&scope) {
-                    scopes.push(scope);
-                }
-            }
-        }
-    }
-    let lacks_flows = visit.form.find(HAS_FLOWS).is_some()
-        && edits.iter().all(|edit| edit.attribute != CLIENT_FLOW);
-    let mut set = |attribute, values| {
-        let action = EditAction::Replace(values);
-        edits.push(AttributeEdit { attribute, action });
-    };
-    if lacks_flows {
-        let usual = form
-            .flows
+    let edits = edits.map_err(Refusal::Fields)?;
+    let list = |attribute| {
+        edits
             .iter()
-            .map(|flow| AttributeValue::Text(flow.to_string()));
-        set(CLIENT_FLOW, usual.collect());
+            .find(|edit| edit.attribute == attribute)
+            .map(plan::texts)
+    };
+    let one = |attribute| list(attribute)?.pop();
+    let flag = |attribute| one(attribute).map(|value| value == "true");
+    let preset = preset_for(visit, kind);
+    let is_saml = kind == Kind::App && saml::is_chosen(visit);
+    let (required, if_missing) = form.required;
+    if preset.is_none() && !is_saml && list(required).is_none() {
+        return Err(Refusal::Fields([(required, if_missing.to_owned())].into()));
     }
-    if !scopes.is_empty() {
-        set(API_SCOPE, scopes);
+    let usual_flows = || form.flows.iter().map(Flow::to_string).collect();
+    let mut spec = AppSpec {
+        // As typed, because a spelling with capitals becomes a further client id.
+        name: visit.form.get("a-login_name").trim().to_owned(),
+        preset: Some(preset.map_or("", |preset| preset.name).to_owned()),
+        url: one(APP_ADDRESS),
+        display_name: one(APP_NAME),
+        redirect_uris: list(REDIRECT_URI).unwrap_or_default(),
+        public: flag(PUBLIC_CLIENT),
+        consent: flag(ASKS_CONSENT),
+        flows: list(CLIENT_FLOW).or_else(|| visit.form.find(HAS_FLOWS).map(|_| usual_flows())),
+        api: one(API_ADDRESS),
+        calls: list(CALLS_API),
+        keys: list(CLIENT_KEY).map(|keys| keys.iter().map(|key| pasted.add(key)).collect()),
+        workloads: list(WORKLOAD),
+        metadata: is_saml.then(|| pasted.add(visit.form.get("metadata"))),
+        ..AppSpec::default()
+    };
+    let lines = group_lines(visit, kind);
+    match kind {
+        _ if lines.is_empty() => {}
+        Kind::App => spec.groups = Some(lines.into_iter().map(str::to_owned).collect()),
+        Kind::Api => spec.scopes = Some(lines.into_iter().map(scope).collect()),
+        Kind::Machine => {}
     }
-    if kind == Kind::Api {
-        let algorithm = JwtSigningAlgorithm::Es256.as_str().to_owned();
-        set(SIGNING_ALGORITHM, vec![AttributeValue::Text(algorithm)]);
-    }
-    Ok(Draft { edits, groups })
+    Ok(spec)
 }
 
-fn parse_scope(reading: &Reader, text: &str) -> Result<AttributeValue, Refusal> {
-    fields::parse(reading, API_SCOPE, text).map_err(|why| {
-        let text = format!("The scope \"{text}\" is not valid. {why} Nothing was created.");
-        Refusal::Other(StatusCode::UNPROCESSABLE_ENTITY, text)
-    })
+/// The lines of the field that names groups.
+fn group_lines(visit: &Visit, kind: Kind) -> Vec<&str> {
+    let [name, ..] = Form::of(visit, kind).groups;
+    let lines = visit.form.get(name).lines().map(str::trim);
+    lines.filter(|line| !line.is_empty()).collect()
+}
+
+/// Reads `SCOPE` or `SCOPE=GROUP`.
+fn scope(line: &str) -> Grant {
+    let (name, group) = line.split_once('=').unwrap_or((line, ""));
+    Grant {
+        name: name.trim().to_owned(),
+        groups: Vec::from_iter(non_empty(group.trim())),
+    }
 }
 
 fn group_id(reading: &Reader, name: &str) -> Result<ObjectId, Refusal> {

@@ -1,21 +1,16 @@
-//! Presets of known programs: their list, the attributes that they give a new app, and the settings to paste.
+//! Presets of known programs: their list, and the settings to paste.
 
 use quorid_directory::{
-    APP_ADDRESS, AttributeEdit, AttributeNumber, DirectoryObject, EditAction, ID_TOKEN_LIFETIME,
-    LOGIN_NAME, LOGOUT_NOTICE_ADDRESS, LOGOUT_URI, PUBLIC_CLIENT, REDIRECT_URI,
+    APP_ADDRESS, DirectoryObject, ID_TOKEN_LIFETIME, LOGOUT_NOTICE_ADDRESS, REDIRECT_URI,
 };
 use quorid_presets::{
-    HIDDEN_SECRET, PRESETS, PUBLIC_AUTHORITIES, Snippet, SnippetValues, SsoAppPreset,
-    is_plain_name, plain_address,
+    HIDDEN_SECRET, PRESETS, PUBLIC_AUTHORITIES, Snippet, SnippetValues, SsoAppPreset, plain_address,
 };
-use quorid_service::{Reader, ServiceError, SsoAvailability};
+use quorid_service::{ServiceError, SsoAvailability};
 
 use super::client_id;
 use crate::{
-    console::{
-        fields::{self, FormFieldErrors},
-        visit::Visit,
-    },
+    console::visit::Visit,
     html::page::{AppLinkTile, PageSection},
     url::Url,
 };
@@ -39,58 +34,6 @@ pub(super) fn list() -> PageSection {
              that have no login of their own.",
         )
     }
-}
-
-/// Adds what a preset sets to the edits of a form for a new app.
-pub(super) fn complete(
-    preset: &SsoAppPreset,
-    reading: &Reader,
-    edits: &mut Vec<AttributeEdit>,
-) -> Result<(), FormFieldErrors> {
-    let wrong = |attribute, why: &str| FormFieldErrors::from([(attribute, why.to_owned())]);
-    if !is_plain_name(given(edits, LOGIN_NAME)) {
-        let why = "Use only the letters a to z, digits, dots, hyphens and underscores.";
-        return Err(wrong(LOGIN_NAME, why));
-    }
-    let url = plain_address(given(edits, APP_ADDRESS));
-    let url = url.filter(|url| !url.is_empty() || !preset.needs_url());
-    let why = "Give only a host, a port and a path, such as https://app.example.org.";
-    let url = preset.spell(url.ok_or_else(|| wrong(APP_ADDRESS, why))?);
-    edits.retain(|edit| edit.attribute != APP_ADDRESS);
-
-    let only_if = |is_set, template| Vec::from_iter(Some(template).filter(|_| is_set));
-    let mut templates = vec![
-        (APP_ADDRESS, only_if(!url.is_empty(), "{url}/")),
-        (REDIRECT_URI, preset.redirect_uris.to_vec()),
-        (LOGOUT_URI, preset.logout_uris.to_vec()),
-        (PUBLIC_CLIENT, only_if(preset.is_public, "true")),
-    ];
-    for (name, template) in preset.defaults() {
-        let row = reading.schema().by_usual_name(name);
-        templates.extend(row.map(|row| (row.number, vec![template])));
-    }
-    for (attribute, templates) in templates {
-        if templates.is_empty() || !given(edits, attribute).is_empty() {
-            continue;
-        }
-        let parse = |it: &&str| fields::parse(reading, attribute, &it.replace("{url}", &url));
-        let values = templates.iter().map(parse).collect::<Result<_, _>>();
-        let action = EditAction::Replace(values.map_err(|why| wrong(APP_ADDRESS, &why))?);
-        edits.push(AttributeEdit { attribute, action });
-    }
-    Ok(())
-}
-
-/// The text that the edits give an attribute; empty if there is none.
-fn given(edits: &[AttributeEdit], attribute: AttributeNumber) -> &str {
-    let edit = edits.iter().find(|edit| edit.attribute == attribute);
-    let Some(EditAction::Replace(values)) = edit.map(|edit| &edit.action) else {
-        return "";
-    };
-    values
-        .first()
-        .and_then(|it| it.as_text())
-        .unwrap_or_default()
 }
 
 /// Creates a section with the settings of each preset that fits an app.

@@ -1,13 +1,11 @@
 //! SAML parts of the pages of apps: metadata in the form of a new app, and the settings to enter in the app.
 
-use quorid_directory::{
-    AttributeEdit, DirectoryObject, EditAction, REDIRECT_URI, SAML_ENTITY, SAML_KEY, SUBJECT,
-};
-use quorid_saml::{LOGIN_PATH, METADATA_PATH, ServiceProvider};
-use quorid_service::{Issuer, Reader};
+use quorid_directory::{DirectoryObject, SAML_ENTITY, SAML_KEY};
+use quorid_saml::{LOGIN_PATH, METADATA_PATH};
+use quorid_service::Issuer;
 
 use crate::{
-    console::{fields, visit::Visit},
+    console::visit::Visit,
     html::page::{FormInputType, HtmlFormField, PageSection},
 };
 
@@ -42,12 +40,12 @@ pub(super) fn is_chosen(visit: &Visit) -> bool {
 
 /// Whether an app's form has a field for this attribute.
 pub(super) fn shows(app: &DirectoryObject, attribute: &str) -> bool {
-    !if is_used_by(app) {
-        &ONLY_OAUTH[..]
+    let hidden: &[&str] = if is_used_by(app) {
+        &ONLY_OAUTH
     } else {
-        &ONLY_SAML[..]
-    }
-    .contains(&attribute)
+        &ONLY_SAML
+    };
+    !hidden.contains(&attribute)
 }
 
 pub(super) fn metadata_field(visit: &Visit) -> HtmlFormField {
@@ -57,29 +55,6 @@ pub(super) fn metadata_field(visit: &Visit) -> HtmlFormField {
         is_required: true,
         ..HtmlFormField::new("metadata", "Metadata", visit.form.get("metadata"))
     }
-}
-
-/// The attributes that the form's metadata gives. The error is a sentence.
-pub(super) fn edits(visit: &Visit, reading: &Reader) -> Result<Vec<AttributeEdit>, String> {
-    let app = ServiceProvider::parse(visit.form.get("metadata"))
-        .map_err(|why| format!("The metadata is refused: {why}."))?;
-    let subject = app.needs_mail.then(|| (SUBJECT, vec!["mail".to_owned()]));
-    let mut edits = Vec::new();
-    for (attribute, texts) in [
-        (SAML_ENTITY, vec![app.entity_id]),
-        (REDIRECT_URI, app.consumers),
-    ]
-    .into_iter()
-    .chain(subject)
-    {
-        let parse = |text: &String| {
-            fields::parse(reading, attribute, text)
-                .map_err(|why| format!("The metadata has \"{text}\". {why}"))
-        };
-        let action = EditAction::Replace(texts.iter().map(parse).collect::<Result<_, _>>()?);
-        edits.push(AttributeEdit { attribute, action });
-    }
-    Ok(edits)
 }
 
 pub(super) fn settings(section: PageSection, sso: &Issuer, app: &DirectoryObject) -> PageSection {

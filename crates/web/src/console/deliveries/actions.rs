@@ -2,13 +2,12 @@
 
 use http::StatusCode;
 use quorid_directory::{
-    AttributeEdit, AttributeNumber, AttributeSyntax, AttributeValue, EditAction, LOGIN_NAME,
-    LoginName, ObjectId, ObjectKind, ObjectSelector, Revision, SCIM_ADOPTS, SCIM_DELETES,
+    AttributeEdit, EditAction, LoginName, ObjectId, ObjectSelector, Revision,
     delivery::{Control, Protocol},
 };
 use quorid_service::{
-    Caller, ChangeRequest, CreateRequest, ServiceError, SsoAvailability,
-    deliveries::{Error, State, check_secret, webhook_secret},
+    ChangeRequest, Fault, ServiceError,
+    deliveries::{Error, check_secret, webhook_secret},
 };
 use zeroize::Zeroizing;
 
@@ -29,93 +28,44 @@ fn refuse(page: Page, error: &Error) -> Reply {
     })
 }
 
-fn edit(attribute: AttributeNumber, value: Option<AttributeValue>) -> AttributeEdit {
-    AttributeEdit {
-        attribute,
-        action: value.map_or(EditAction::Clear, |it| EditAction::Replace(vec![it])),
-    }
-}
-
+/// Shows the form for a new receiver, or adds the receiver.
 pub(super) async fn add(visit: &Visit, protocol: Protocol) -> Result<Reply, ServiceError> {
-    Ok(try_add(visit, protocol)
-        .await
-        .unwrap_or_else(|error| refuse(new_page(visit, protocol), &error)))
-}
-
-async fn try_add(visit: &Visit, protocol: Protocol) -> Result<Reply, Error> {
-    let (service, form) = (visit.service(), &visit.form);
-    let address = AttributeSyntax::WebAddress.parse(form.get("address"));
-    let address = address.map_err(|why| Error::Invalid(format!("address: {why}")))?;
-    let name = LoginName::parse(form.get("app").trim())
-        .map_err(|why| Error::Invalid(format!("app: {why}")))?;
-    let (secret, caller) = (secret(visit, protocol)?, confirmation::caller(visit)?);
-    if matches!(service.sso().availability()?, SsoAvailability::Off) {
-        return Err(Error::Invalid(
-            "set up single sign-on first, because its keys encrypt the receiver's secret"
-                .to_owned(),
-        ));
+    let (spec, page) = new_page(visit, protocol);
+    if !visit.is_form() {
+        return Ok(Reply::Page(page));
     }
-    let named = ObjectSelector::LoginName(name.clone());
-    let mut edits = vec![edit(protocol.address(), Some(address))];
-    let found = visit.reading().await?.find(&named)?;
-    let app = match (found, protocol) {
-        (None, Protocol::Scim) => {
-            return Err(Error::Invalid(format!("no app has the client ID `{name}`")));
-        }
-        (None, Protocol::Webhook) => {
-            edits.push(edit(
-                LOGIN_NAME,
-                Some(AttributeValue::Text(name.to_string())),
-            ));
-            service
-                .create(&caller, CreateRequest::new(ObjectKind::Service, edits))
-                .await?
-                .value
-                .object
-                .id
-        }
-        (Some(app), _) => {
-            let receivers = service
-                .deliveries()
-                .list(&visit.caller, Some(&named))
-                .await?
-                .value;
-            if receivers
-                .iter()
-                .any(|it| it.id.protocol == protocol && it.state != State::NoSecret)
-            {
-                return Err(Error::Invalid(format!(
-                    "`{name}` has such a receiver already"
-                )));
-            }
-            let flag = |attribute, field| {
-                edit(
-                    attribute,
-                    form.find(field)
-                        .map(|_| AttributeValue::Text("true".to_owned())),
-                )
-            };
-            if protocol == Protocol::Scim {
-                edits.extend([flag(SCIM_ADOPTS, "adopt"), flag(SCIM_DELETES, "delete")]);
-            }
-            service
-                .modify(
-                    &caller,
-                    ChangeRequest::new(ObjectSelector::AccountId(app.id), edits),
-                )
-                .await?;
-            app.id
+    let confirmed =
+        secret(visit, protocol).and_then(|secret| Ok((secret, confirmation::caller(visit)?)));
+    let (secret, caller) = match confirmed {
+        Ok(confirmed) => confirmed,
+        Err(error) => return Ok(refuse(page, &error)),
+    };
+    let client = visit.client(caller);
+    let receiver = match spec.add(&secret, &client).await {
+        Ok(receiver) => receiver,
+        Err(error) => {
+            let (status, text) = problem::of_plan(&error)?;
+            return Ok(Reply::Page(page.error(status, text)));
         }
     };
-    // Nothing is sent before the secret is set.
-    if form.find("paused").is_some() {
-        let receiver = (&ObjectSelector::AccountId(app), protocol);
-        service
-            .deliveries()
-            .control(&caller, receiver, Control::Pause, None)
-            .await?;
-    }
-    set_secret(visit, &caller, (app, protocol), &secret).await
+    let named = LoginName::parse(&receiver.app).map_err(|why| Fault::new("reading a name", why))?;
+    let added = visit.service().deliveries();
+    let added = added
+        .list(&visit.caller, Some(&ObjectSelector::LoginName(named)))
+        .await?;
+    let Some(app) = added.value.first().map(|status| status.id.app) else {
+        return Ok(Reply::To(Url::Deliveries.into()));
+    };
+    let warnings = spec.warnings(&client).await;
+    let warnings = warnings.unwrap_or_else(|error| vec![error.message]);
+    let page = match protocol {
+        Protocol::Scim if warnings.is_empty() => {
+            return Ok(Reply::To(Url::Receivers(app).done("saved")));
+        }
+        Protocol::Scim => app_page(visit, app).await?.with_success("Saved."),
+        Protocol::Webhook => secret_page(app, &secret),
+    };
+    Ok(Reply::Page(page.with_warnings(&warnings)))
 }
 
 /// The token in the form, or a new secret for webhooks.
@@ -127,26 +77,11 @@ fn secret(visit: &Visit, protocol: Protocol) -> Result<Zeroizing<String>, Error>
     check_secret(protocol, &secret).map(|()| secret)
 }
 
-async fn set_secret(
-    visit: &Visit,
-    caller: &Caller,
-    (app, protocol): (ObjectId, Protocol),
-    secret: &str,
-) -> Result<Reply, Error> {
-    let receiver = (&ObjectSelector::AccountId(app), protocol);
-    visit
-        .service()
-        .deliveries()
-        .set_secret(caller, receiver, secret, None)
-        .await?;
-    if protocol == Protocol::Scim {
-        return Ok(Reply::To(Url::Receivers(app).done("saved")));
-    }
+fn secret_page(app: ObjectId, secret: &str) -> Page {
     let lead = "The receiver verifies the webhooks with this secret. It is shown only now.";
-    let page = Page::new("Secret for webhooks").button("I have copied it", Url::Receivers(app));
-    Ok(Reply::Page(page.section(
-        PageSection::default().lead(lead).setting("Secret", secret),
-    )))
+    Page::new("Secret for webhooks")
+        .button("I have copied it", Url::Receivers(app))
+        .section(PageSection::default().lead(lead).setting("Secret", secret))
 }
 
 pub(super) async fn replace_secret(
@@ -172,13 +107,17 @@ pub(super) async fn replace_secret(
         return Ok(Reply::Page(page));
     }
     let replace = async {
-        set_secret(
-            visit,
-            &confirmation::caller(visit)?,
-            (app, protocol),
-            &secret(visit, protocol)?,
-        )
-        .await
+        let caller = confirmation::caller(visit)?;
+        let secret = secret(visit, protocol)?;
+        let receiver = (&ObjectSelector::AccountId(app), protocol);
+        let deliveries = visit.service().deliveries();
+        deliveries
+            .set_secret(&caller, receiver, &secret, None)
+            .await?;
+        Ok(match protocol {
+            Protocol::Scim => Reply::To(Url::Receivers(app).done("saved")),
+            Protocol::Webhook => Reply::Page(secret_page(app, &secret)),
+        })
     };
     Ok(replace.await.unwrap_or_else(|error| refuse(page, &error)))
 }
@@ -222,11 +161,12 @@ async fn try_control(
                 .map_err(|why| Error::Invalid(format!("the test has failed: {why}")));
         }
         "remove" => {
+            let edit = AttributeEdit {
+                attribute: protocol.address(),
+                action: EditAction::Clear,
+            };
             service
-                .modify(
-                    caller,
-                    ChangeRequest::new(app.clone(), vec![edit(protocol.address(), None)]),
-                )
+                .modify(caller, ChangeRequest::new(app.clone(), vec![edit]))
                 .await?;
             return Ok("saved");
         }

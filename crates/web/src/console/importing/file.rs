@@ -3,26 +3,22 @@
 use std::path::Path;
 
 use axum::body::Bytes;
-use quorid_api::proto::{Account, CreateAccountRequest};
 use quorid_directory::Schema;
 use quorid_formats::{
-    AccountFileFormat, PERSON, SERVICE,
-    account::ParsedAccount,
-    columns::{self, ImportColumnRules},
+    AccountFileFormat, columns,
+    columns::ImportColumnRules,
     encoding::Encoding,
+    entries::LdifRemainder,
     format_of,
-    lines::{AccountImportFileReader, csv_columns},
+    lines::{AccountImportFileReader, ParsedImportLine, csv_columns},
     text::TextDecodingReader,
 };
-use quorid_grpc::new_account;
+use quorid_service::ServiceError;
 
 use super::{
-    PendingImportLine, WebConsoleImportProgress,
-    links::ImportedAccountLink,
-    mapping::{self, ImportColumn},
-    rejections::RejectedImportLine,
+    WebConsoleImportProgress, mapping, mapping::ImportColumn, rejections::RejectedImportLine,
 };
-use crate::html::problem;
+use crate::Web;
 
 /// File that a visitor uploaded to import accounts, with the options for its columns.
 #[derive(Clone)]
@@ -35,6 +31,16 @@ pub(super) struct UploadedImportFile {
     pub(super) encoding: Option<Encoding>,
 }
 
+/// The content of a file, for the importer.
+pub(super) struct Lines {
+    pub(super) schema: Schema,
+    pub(super) accounts: Vec<ParsedImportLine>,
+    pub(super) others: Option<LdifRemainder>,
+}
+
+/// The lines of a file with what parsing has found, or the reason why it cannot be read.
+type Parsed = Result<(WebConsoleImportProgress, Lines), String>;
+
 impl UploadedImportFile {
     /// Whether the file is neither UTF-8 nor marked as UTF-16, so that its encoding is a choice.
     pub(super) fn has_older_encoding(&self) -> bool {
@@ -42,13 +48,22 @@ impl UploadedImportFile {
             && TextDecodingReader::open(&self.content[..]).is_ok_and(|text| !text.is_unicode())
     }
 
-    /// Parses the uploaded import file. This can take seconds, so it must not run on the thread of a connection.
-    /// `of_csv` gets the columns of a CSV file, unless the file has an error that no choice of columns can mend.
-    pub(super) fn read(
-        self,
-        schema: &Schema,
-        of_csv: &mut Vec<ImportColumn>,
-    ) -> Result<WebConsoleImportProgress, String> {
+    /// Parses the file in the thread pool, because this can take seconds. Also returns the columns of a CSV file, unless
+    /// it has an error that no choice of columns can mend.
+    pub(super) async fn read_in_pool(
+        &self,
+        web: &Web,
+    ) -> Result<(Parsed, Vec<ImportColumn>), ServiceError> {
+        let upload = self.clone();
+        let schema = web.service.schema();
+        let read = move || {
+            let mut columns = Vec::new();
+            (upload.read(&schema, &mut columns), columns)
+        };
+        Ok(web.threads.run_in_pool(read).await?)
+    }
+
+    fn read(self, schema: &Schema, of_csv: &mut Vec<ImportColumn>) -> Parsed {
         let open = || {
             TextDecodingReader::open(&self.content[..])
                 .map(|text| text.with_encoding(self.encoding))
@@ -74,78 +89,27 @@ impl UploadedImportFile {
             state.remark(line, "", text);
         }
         columns.warnings().for_each(|it| state.remark(1, "", &it));
-        for group in lines.others.take().into_iter().flat_map(|it| it.groups) {
-            let text = "this group was left out: the command quorid import imports the groups of LDIF files";
-            state.remark(group.position.line, &group.line.group_name, text);
-        }
+        let mut source = Lines {
+            schema: schema.clone(),
+            others: lines.others.take(),
+            accounts: Vec::new(),
+        };
         for line in lines.by_ref() {
             let line = line
                 .inspect_err(|_| of_csv.clear())
                 .map_err(|why| why.to_string())?;
-            let number = line.number;
-            let refused = |name, why: &str| RejectedImportLine {
-                line: number,
-                name,
-                why: problem::sentence(why),
-            };
-            let mut new = match line.content {
-                Ok(new) => new,
-                Err(bad) => {
-                    state.rejected.push(refused(bad.login_name, &bad.message));
-                    continue;
+            match &line.content {
+                // A file can have half a million of these. Only the groups of LDIF depend on them.
+                Err(invalid) if source.others.is_none() => {
+                    let rejected =
+                        RejectedImportLine::new(line.number, &invalid.login_name, &invalid.message);
+                    state.rejected.push(rejected);
                 }
-            };
-            let login_name = new.login_name.clone();
-            // The password must not work without its second factor.
-            if new.credentials.is_some() {
-                state.rejected.push(refused(
-                    login_name,
-                    "only the command quorid import takes totp_seed",
-                ));
-                continue;
-            }
-            let links = ImportedAccountLink::take_all(schema, &mut new);
-            let mut remarks = std::mem::take(&mut new.left_out);
-            remarks.extend(new.warning().map(str::to_owned));
-            match new_account(schema, request(new)) {
-                Ok(account) => {
-                    remarks
-                        .iter()
-                        .for_each(|it| state.remark(number, &login_name, it));
-                    state.left.push(PendingImportLine {
-                        line: number,
-                        account,
-                        exists: false,
-                        links,
-                    });
-                }
-                Err(why) => state.rejected.push(refused(login_name, &why.to_string())),
+                Ok(_) | Err(_) => source.accounts.push(line),
             }
         }
         state.has_guessed_encoding = lines.has_guessed_encoding();
         state.ignored = columns.ignored_others();
-        Ok(state)
-    }
-}
-
-/// Creates the API request that creates an account from a line of an import file.
-fn request(line: ParsedAccount) -> CreateAccountRequest {
-    let kind = if line.is_new_service() {
-        SERVICE
-    } else {
-        PERSON
-    };
-    CreateAccountRequest {
-        account: Some(Account {
-            real_name: line.new_real_name(),
-            kind: kind.to_owned(),
-            login_name: line.login_name,
-            attributes: line.attributes,
-            ..Account::default()
-        }),
-        assign_posix_number: line.assign_posix_number,
-        password: line.password.unwrap_or_default(),
-        password_hash: line.password_hash.unwrap_or_default(),
-        ..CreateAccountRequest::default()
+        Ok((state, source))
     }
 }

@@ -6,9 +6,10 @@ use quorid_formats::{
     may_limit_logins,
 };
 
+use super::Action;
 use crate::{
     html::{
-        forms::FormValues,
+        forms::{ACTION, FormValues},
         page::{FormInputType, HtmlFormField, PageForm, non_empty, shortened},
     },
     url::Url,
@@ -152,7 +153,7 @@ pub(super) fn form(schema: &Schema, columns: &[ImportColumn]) -> PageForm {
     });
     PageForm {
         to: Url::Import.into(),
-        hidden: vec![("do", "map".to_owned())],
+        hidden: vec![(ACTION, Action::Map.to_string())],
         fields: fields.collect(),
         submit: "Show preview",
         ..PageForm::default()

@@ -1,18 +1,21 @@
 //! Web console page of an import.
 
 use http::StatusCode;
-use quorid_directory::{REAL_NAME, Role};
+use quorid_directory::Role;
 use quorid_formats::encoding::Encoding;
 
 use super::{
-    CREATE_GROUPS, ENCODING, WebConsoleImportJob, WebConsoleImportPhase, file::UploadedImportFile,
-    groups::NewGroups, mapping, name_of, rejections::RejectedImportLines,
+    Action, CREATE_GROUPS, ENCODING, WebConsoleImportJob, WebConsoleImportPhase,
+    file::UploadedImportFile, mapping, rejections::RejectedImportLines,
 };
 use crate::{
     console::{invitations, visit::Visit},
-    html::page::{
-        FormInputType, HtmlFormField, HtmlTable, HtmlTableCell, Page, PageForm, PageSection,
-        non_empty,
+    html::{
+        forms::ACTION,
+        page::{
+            FormInputType, HtmlFormField, HtmlTable, HtmlTableCell, Page, PageForm, PageSection,
+            non_empty,
+        },
     },
     url::Url,
 };
@@ -74,32 +77,29 @@ fn form() -> PageSection {
 fn of_import(mut page: Page, visit: &Visit, import: &WebConsoleImportJob) -> Page {
     let state = import.state.lock();
     let done = state.created + state.unchanged + state.rejected.count();
-    let ask = |what: &'static str, submit, is_danger| PageForm {
+    let ask = |action: Action, submit| PageForm {
         to: Url::Import.into(),
-        hidden: vec![("do", what.to_owned())],
+        hidden: vec![(ACTION, action.to_string())],
         submit,
-        is_danger,
         ..PageForm::default()
     };
     let mut section = PageSection::new(&import.file);
     if !state.ignored.is_empty() {
         section = section.fact("Ignored columns", state.ignored.join(", "));
     }
-    let new = || state.left.iter().filter(|it| !it.exists);
     let rejected = format!("{} lines", state.rejected.count());
     let section = match &state.phase {
         WebConsoleImportPhase::Mapping(why) => {
             if !why.is_empty() {
                 page = page.error(StatusCode::OK, why);
             }
-            let columns = state.csv.as_ref().map_or(&[][..], |(_, columns)| columns);
             section
                 .lead("Choose the field that each column fills. Nothing was changed yet.")
-                .form(mapping::form(&visit.service().schema(), columns))
+                .form(mapping::form(&visit.service().schema(), &state.columns))
         }
         WebConsoleImportPhase::Planned => section
             .lead("Nothing was changed yet.")
-            .fact("Would be created", new().count())
+            .fact("Would be created", state.created)
             .fact("Are there already", state.unchanged)
             .fact("Would be rejected", rejected),
         WebConsoleImportPhase::Running => section
@@ -108,7 +108,7 @@ fn of_import(mut page: Page, visit: &Visit, import: &WebConsoleImportJob) -> Pag
         WebConsoleImportPhase::Done => section
             .lead("Done.")
             .fact("Created", state.created)
-            .fact("New groups", state.created_groups)
+            .fact("New groups", state.new_groups.len())
             .fact("Were there already", state.unchanged)
             .fact("Rejected", rejected),
         WebConsoleImportPhase::Stopped(why) => section
@@ -118,8 +118,8 @@ fn of_import(mut page: Page, visit: &Visit, import: &WebConsoleImportJob) -> Pag
             .fact("Created", state.created),
     };
     let mut page = match &state.phase {
-        WebConsoleImportPhase::Planned if !state.left.is_empty() => {
-            let mut form = ask("bring", "Create them", false);
+        WebConsoleImportPhase::Planned if state.has_changes => {
+            let mut form = ask(Action::Bring, "Create them");
             form.fields.extend(groups_field(&state.new_groups));
             page.section(section.form(form))
         }
@@ -129,21 +129,17 @@ fn of_import(mut page: Page, visit: &Visit, import: &WebConsoleImportJob) -> Pag
         | WebConsoleImportPhase::Done
         | WebConsoleImportPhase::Stopped(_) => page.section(section),
     };
-    if let Some((upload, _)) = state
-        .csv
-        .as_ref()
-        .filter(|(upload, _)| upload.has_older_encoding())
-    {
+    if let Some(upload) = state.csv().filter(|upload| upload.has_older_encoding()) {
         let form = PageForm {
             is_quiet: true,
-            ..ask("encoding", "Read again", false)
+            ..ask(Action::Encoding, "Read again")
         };
         page = page.section(encoding_section(upload, state.has_guessed_encoding, form));
     }
     if state.phase == WebConsoleImportPhase::Done && state.created > 0 {
         page = page.section(invitations::after_import(
             visit,
-            ask("invite", "Send invitations", false),
+            ask(Action::Invite, "Send invitations"),
         ));
     }
     for (title, lines) in [
@@ -154,35 +150,30 @@ fn of_import(mut page: Page, visit: &Visit, import: &WebConsoleImportJob) -> Pag
             page = page.section(list(title, lines));
         }
     }
-    if state.phase == WebConsoleImportPhase::Planned && new().count() > 0 {
-        let rows = new().take(SHOWN_MAX).map(|pending| {
-            vec![
-                HtmlTableCell::text(pending.line.to_string()),
-                HtmlTableCell::text(name_of(&pending.account)),
-                HtmlTableCell::text(pending.account.text(REAL_NAME).unwrap_or_default()),
-            ]
-        });
+    if state.phase == WebConsoleImportPhase::Planned && state.created > 0 {
+        let rows = state.first_created.iter();
+        let rows = rows.map(|cells| cells.iter().map(HtmlTableCell::text).collect());
         let mut section = PageSection::new("Accounts that would be created").table(HtmlTable::new(
             &["Line", "Login name", "Name"],
             "",
             rows,
         ));
-        if new().count() > SHOWN_MAX {
+        if state.created > SHOWN_MAX {
             section = section.lead(format!("The first {SHOWN_MAX}."));
         }
         page = page.section(section);
     }
-    if state.phase == WebConsoleImportPhase::Planned && state.csv.is_some() {
+    if state.phase == WebConsoleImportPhase::Planned && state.csv().is_some() {
         let form = PageForm {
             is_quiet: true,
-            ..ask("columns", "Change the columns", false)
+            ..ask(Action::Columns, "Change the columns")
         };
         page = page.section(PageSection::new("Columns").form(form));
     }
     if state.phase != WebConsoleImportPhase::Running {
         let form = PageForm {
             is_quiet: true,
-            ..ask("forget", "Choose another file", false)
+            ..ask(Action::Forget, "Choose another file")
         };
         page = page.section(PageSection::new("Another file").form(form));
     }
@@ -226,11 +217,11 @@ fn encoding_section(
 }
 
 /// Creates the box by which the visitor has the new groups created. `None` if there are none.
-fn groups_field(groups: &NewGroups) -> Option<HtmlFormField> {
-    let count = groups.iter().len();
+fn groups_field(groups: &[(String, usize)]) -> Option<HtmlFormField> {
+    let count = groups.len();
     let named = groups.iter().take(SHOWN_MAX);
     let mut names: Vec<_> = named
-        .map(|it| format!("{} ({})", it.name, it.members))
+        .map(|(name, members)| format!("{name} ({members})"))
         .collect();
     names.extend((count > SHOWN_MAX).then(|| format!("and {} more", count - SHOWN_MAX)));
     (count > 0).then(|| HtmlFormField {

@@ -1,12 +1,26 @@
 //! List of the lines of an import file that were rejected.
 
+use quorid_formats::without_hashes;
+
 use super::page::SHOWN_MAX;
+use crate::html::problem;
 
 /// Line of an import file that was rejected.
 pub(super) struct RejectedImportLine {
     pub(super) line: u64,
     pub(super) name: String,
     pub(super) why: String,
+}
+
+impl RejectedImportLine {
+    /// Hides the hashes in name and message, because with shifted columns any value may be one.
+    pub(super) fn new(line: u64, name: &str, message: &str) -> Self {
+        Self {
+            line,
+            name: without_hashes(name),
+            why: problem::sentence(&without_hashes(message)),
+        }
+    }
 }
 
 /// Lines of an import file that were rejected. Only the first ones are stored, because the error messages for a whole

@@ -1,28 +1,66 @@
-//! Creates the accounts, groups and links of a confirmed import.
+//! Runs the importer of the command line for an uploaded file, and keeps its results for the page.
 
-use std::{panic::AssertUnwindSafe, time::Duration};
+use std::{panic::AssertUnwindSafe, sync::Arc};
 
-use futures_util::{FutureExt as _, StreamExt as _, stream};
+use futures_util::{FutureExt as _, stream};
+use parking_lot::Mutex;
+use quorid_api::Client;
 use quorid_directory::{LoginName, ObjectSelector};
-use quorid_passwords::PasswordHashingError;
-use quorid_service::{AccountImportOutcome, Caller, Fault, ServiceError};
-use tokio::time::sleep;
+use quorid_formats::{FilePosition, entries::IgnoredLdifItemCounts};
+use quorid_plans::{
+    Error, ErrorKind,
+    import::{
+        Import,
+        report::{Effect, GROUP, Imported, Recorder, Rejection, Report},
+    },
+};
+use quorid_service::Fault;
 
 use super::{
-    PendingImportLine, WebConsoleImportJob, WebConsoleImportPhase, groups::NewGroups, name_of,
+    CREATE_GROUPS, WebConsoleImportJob, WebConsoleImportPhase, WebConsoleImportProgress,
+    file::{Lines, UploadedImportFile},
+    page::SHOWN_MAX,
     rejections::RejectedImportLine,
 };
-use crate::{Web, html::problem};
+use crate::{Web, console::visit::Visit, html::problem};
 
-/// Number of accounts that an import creates concurrently.
-const IN_FLIGHT: usize = 8;
-/// Pause of an import before the next attempt if the queue for password hashing is full.
-const BUSY: Duration = Duration::from_millis(200);
+/// Number of lines that an import sends at the same time.
+const IN_FLIGHT: usize = 16;
 
 impl WebConsoleImportJob {
+    /// Starts an import whose preview the visitor has confirmed. It stops when the visitor's session ends.
+    pub(super) fn begin(self: Arc<Self>, visit: &Visit) {
+        let upload = {
+            let mut state = self.state.lock();
+            let is_planned = state.phase == WebConsoleImportPhase::Planned;
+            let Some(upload) = state.upload.take_if(|_| is_planned) else {
+                return;
+            };
+            *state = WebConsoleImportProgress::new();
+            state.enter(WebConsoleImportPhase::Running);
+            upload
+        };
+        let web = Arc::clone(&visit.web);
+        let client = visit.client(visit.caller.clone().after_request());
+        let creates_groups = visit.form.find(CREATE_GROUPS).is_some();
+        tokio::spawn(async move {
+            let run = async {
+                let phase = match self.run(&web, upload, client, creates_groups).await {
+                    Ok(()) => WebConsoleImportPhase::Done,
+                    Err(error) => WebConsoleImportPhase::Stopped(match problem::of_plan(&error) {
+                        Ok((_, why)) => why,
+                        Err(ended) => problem::text(&ended),
+                    }),
+                };
+                self.state.lock().enter(phase);
+            };
+            self.until_end_of(run).await;
+        });
+    }
+
     /// Waits for `run`, which creates the accounts of an import. If it panics, the import is marked as stopped, so that
     /// its page does not show it as running forever.
-    pub(super) async fn until_end_of(&self, run: impl Future<Output = ()>) {
+    async fn until_end_of(&self, run: impl Future<Output = ()>) {
         if AssertUnwindSafe(run).catch_unwind().await.is_err() {
             let fault = Fault::new("importing accounts", "a task of this server panicked");
             let why = problem::text(&fault.into());
@@ -30,136 +68,100 @@ impl WebConsoleImportJob {
         }
     }
 
-    /// Creates the accounts of an import while the visitor's session is valid, and then their links.
-    pub(super) async fn run(&self, web: &Web, caller: &Caller, with_groups: bool) {
-        let phase = match self.create_all(web, caller, with_groups).await {
-            Ok(()) => WebConsoleImportPhase::Done,
-            Err(error) => WebConsoleImportPhase::Stopped(problem::text(&error)),
-        };
-        self.state.lock().enter(phase);
-    }
-
-    /// Creates the new groups if the visitor wants that. Returns those that still do not exist.
-    async fn create_groups(
+    async fn run(
         &self,
         web: &Web,
-        caller: &Caller,
-        is_wanted: bool,
-    ) -> Result<NewGroups, ServiceError> {
-        let all = std::mem::take(&mut self.state.lock().new_groups);
-        let mut missing = all.clone();
-        for group in all.iter() {
-            let why = if is_wanted {
-                match group.create(&web.service, caller).await {
-                    Ok(()) => {
-                        missing.remove(&group.name);
-                        self.state.lock().created_groups += 1;
-                        continue;
-                    }
-                    Err(error) if is_of_line(&error) => error.to_string(),
-                    Err(error) => return Err(error),
-                }
-            } else {
-                "there is no such group".to_owned()
-            };
-            self.state
-                .lock()
-                .remark(group.first_line, "", &group.left_out(&why));
-        }
-        Ok(missing)
+        upload: UploadedImportFile,
+        client: Client,
+        creates_groups: bool,
+    ) -> quorid_plans::Result {
+        let read = upload.read_in_pool(web).await;
+        let (read, _) = read.map_err(|error| Error::new(ErrorKind::Fault, error.to_string()))?;
+        let (mut state, lines) = read.map_err(Error::input)?;
+        state.enter(WebConsoleImportPhase::Running);
+        *self.state.lock() = state;
+        import(lines, client, creates_groups, &self.state).await
     }
+}
 
-    async fn create_all(
-        &self,
-        web: &Web,
-        caller: &Caller,
-        with_groups: bool,
-    ) -> Result<(), ServiceError> {
-        let missing = self.create_groups(web, caller, with_groups).await?;
-        let left = std::mem::take(&mut self.state.lock().left);
-        let imports = stream::iter(left).map(|pending| async move {
-            if pending.exists {
-                return (pending, None);
+/// Imports the lines, or only validates them if the client makes dry runs.
+pub(super) async fn import(
+    lines: Lines,
+    client: Client,
+    creates_groups: bool,
+    state: &Mutex<WebConsoleImportProgress>,
+) -> quorid_plans::Result {
+    let import = Import {
+        client,
+        schema: lines.schema,
+        in_flight: IN_FLIGHT,
+        update: false,
+        creates_groups,
+    };
+    let mut report = Recorder::new(Tally(state), &import);
+    let accounts = stream::iter(Vec::from_iter(lines.accounts.into_iter().map(Ok)));
+    import.run(accounts, lines.others, &mut report).await
+}
+
+/// Counts the results in the state that the page shows.
+struct Tally<'a>(&'a Mutex<WebConsoleImportProgress>);
+
+impl Report for Tally<'_> {
+    type Error = Error;
+
+    fn done(&mut self, position: FilePosition, object: Imported) -> quorid_plans::Result {
+        let mut state = self.0.lock();
+        state.has_changes |= object.effect != Effect::Unchanged;
+        match (object.name.strip_prefix(GROUP), object.effect) {
+            (Some(group), Effect::Created) => {
+                state.new_groups.push((group.to_owned(), object.members))
             }
-            loop {
-                match web
-                    .service
-                    .import_account(caller, pending.account.clone())
-                    .await
-                {
-                    // Logins use the same queue for password hashing. If the queue is full, the import waits and then
-                    // tries the account again.
-                    Err(ServiceError::Password(PasswordHashingError::Busy { .. })) => {
-                        sleep(BUSY).await
-                    }
-                    outcome => return (pending, Some(outcome)),
+            (Some(_), Effect::Updated | Effect::Unchanged) => {}
+            (None, Effect::Updated | Effect::Unchanged) => state.unchanged += 1,
+            (None, Effect::Created) => {
+                state.created += 1;
+                let name = LoginName::parse(&object.name);
+                state.to_invite.extend(name.map(ObjectSelector::LoginName));
+                if state.first_created.len() < SHOWN_MAX {
+                    let row = [position.line.to_string(), object.name, object.real_name];
+                    state.first_created.push(row);
                 }
-            }
-        });
-        let mut imports = Box::pin(imports.buffered(IN_FLIGHT));
-        let mut links = Vec::new();
-        while let Some((pending, outcome)) = imports.next().await {
-            let PendingImportLine { line, account, .. } = &pending;
-            let mut state = self.state.lock();
-            match outcome {
-                None => {}
-                Some(Ok(AccountImportOutcome::Created)) => {
-                    state.created += 1;
-                    state
-                        .to_invite
-                        .extend(LoginName::parse(&name_of(account)).map(ObjectSelector::LoginName));
-                }
-                Some(Ok(AccountImportOutcome::Unchanged)) => state.unchanged += 1,
-                Some(Err(error)) if is_of_line(&error) => {
-                    state
-                        .rejected
-                        .push(RejectedImportLine::of(*line, account, &error));
-                    continue;
-                }
-                Some(Err(error)) => return Err(error),
-            }
-            let (line, name) = (*line, name_of(account));
-            links.extend(
-                pending
-                    .links
-                    .into_iter()
-                    .filter(|link| link.group().is_none_or(|it| !missing.contains(it)))
-                    .map(|link| (line, name.clone(), link)),
-            );
-        }
-        let changes = stream::iter(links).map(|(line, name, link)| async move {
-            let changed = web.service.modify(caller, link.change.clone()).await;
-            (line, name, link, changed)
-        });
-        let mut changes = Box::pin(changes.buffered(IN_FLIGHT));
-        while let Some((line, name, link, changed)) = changes.next().await {
-            match changed {
-                Ok(_) => {}
-                Err(error) if is_of_line(&error) => {
-                    self.state.lock().remark(line, &name, &link.left_out(error))
-                }
-                Err(error) => return Err(error),
             }
         }
         Ok(())
     }
-}
 
-/// Whether the error concerns only one account of an import. Any other error would occur for the next accounts too.
-fn is_of_line(error: &ServiceError) -> bool {
-    matches!(
-        error,
-        ServiceError::Rejected { .. } | ServiceError::Password(PasswordHashingError::Weak(_))
-    )
+    fn rejected(&mut self, position: FilePosition, line: Rejection) -> quorid_plans::Result {
+        let line = RejectedImportLine::new(position.line, &line.login_name, &line.error.message);
+        self.0.lock().rejected.push(line);
+        Ok(())
+    }
+
+    fn left_out(
+        &mut self,
+        position: FilePosition,
+        name: &str,
+        message: String,
+    ) -> quorid_plans::Result {
+        self.warn(position, name, &message);
+        Ok(())
+    }
+
+    fn warn(&mut self, position: FilePosition, name: &str, text: &str) {
+        self.0.lock().remark(position.line, name, text);
+    }
+
+    fn pass_over(&mut self, counts: IgnoredLdifItemCounts) {
+        let mut state = self.0.lock();
+        for note in counts.notes() {
+            state.remark(1, "", &note);
+        }
+    }
 }
 
 #[cfg(test)]
 mod tests {
-    use parking_lot::Mutex;
-    use quorid_directory::WeakPasswordReason;
-
     use super::*;
-    use crate::console::importing::WebConsoleImportProgress;
 
     #[tokio::test]
     async fn import_stops_after_a_panic() {
@@ -175,18 +177,5 @@ mod tests {
             matches!(&phase, WebConsoleImportPhase::Stopped(why) if why.contains("fault")),
             "{phase:?}"
         );
-    }
-
-    #[test]
-    fn overload_and_server_errors_do_not_reject_a_line() {
-        let fault = Fault::new("hashing", "no memory");
-        for (error, is_line) in [
-            (PasswordHashingError::Weak(WeakPasswordReason::Common), true),
-            (PasswordHashingError::Busy { queue: 1 }, false),
-            (PasswordHashingError::Fault(fault), false),
-        ] {
-            let error = ServiceError::Password(error);
-            assert_eq!(is_of_line(&error), is_line, "{error}");
-        }
     }
 }

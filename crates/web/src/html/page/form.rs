@@ -28,6 +28,8 @@ pub(crate) struct PageForm {
     pub(crate) username: Option<String>,
     pub(crate) fields: Vec<HtmlFormField>,
     pub(crate) submit: &'static str,
+    /// Whether a second button asks for the plan of the form, and changes nothing.
+    pub(crate) has_dry_run: bool,
     /// Whether the form has a destructive action, such as deleting an account. Its button is red then.
     pub(crate) is_danger: bool,
     /// Whether the form's submit button has a less prominent style.
@@ -149,6 +151,9 @@ impl FormInputType {
 }
 
 impl PageForm {
+    /// Name of the button of [`has_dry_run`](Self::has_dry_run).
+    pub(crate) const DRY_RUN: &str = "dry-run";
+
     /// The fields in groups, each with its heading. The first group may have none.
     pub(super) fn groups(&self) -> Vec<(Option<&'static str>, &[HtmlFormField])> {
         let groups = self.fields.chunk_by(|_, next| next.legend.is_none());

@@ -3,18 +3,17 @@
 use futures_util::TryStreamExt as _;
 use quorid_api::{AccountName, Code, Error, GroupName, Password, Read};
 use quorid_formats::keycloak::{Client, PersonRules};
+use quorid_plans::{
+    document::{
+        SUPPLIED,
+        file::{Document, GroupEntry, ProviderEntry, ServiceEntry},
+    },
+    entry::{Attributes, Entry, Values},
+    names::{Names, values},
+};
 
 use super::{census::Census, files::Export};
-use crate::{
-    commands::apply::{Document, GroupEntry, ProviderEntry, SUPPLIED, ServiceEntry},
-    shared::{
-        builtin::Names,
-        context::Context,
-        entry::{Attributes, Entry, Values},
-        errors::CommandResult,
-        record::values,
-    },
-};
+use crate::shared::{context::Context, errors::CommandResult};
 
 /// Name of the group of those who have lost their second factors. They add one at their next login.
 pub(super) fn factor_group(export: &Export) -> String {

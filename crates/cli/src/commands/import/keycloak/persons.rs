@@ -14,6 +14,14 @@ use quorid_formats::{
     FilePosition, account::ParsedAccount, entries::normal_name, keycloak::PersonRules,
 };
 use quorid_lab::interrupted;
+use quorid_plans::{
+    import::{
+        Import,
+        accounts::{AccountImporter, LineOutcome},
+        report::{Effect, GROUP, Imported, Recorder, Report as _},
+    },
+    members::change_members,
+};
 use tokio::sync::mpsc;
 use uuid::Uuid;
 
@@ -27,16 +35,12 @@ use super::{
 use crate::{
     commands::import::{
         SourceInfo,
-        dry_run::DryRunCreatedObjects,
-        groups::GROUP,
-        importer::{AccountImporter, ImportLineOutcome, ObjectImportEffect, ObjectImportResult},
         report::{ImportProgressReporter, LINES},
     },
     shared::{
         context::Context,
         destination::CliOutputDestination,
         errors::{CommandFailure, CommandResult},
-        member_changes::change_members,
     },
 };
 
@@ -86,8 +90,15 @@ pub(super) async fn import(
         Some(path) => Some(CliOutputDestination::open(Some(path), true).await?),
         None => None,
     };
-    let ledger = how.dry_run.then(|| DryRunCreatedObjects::new(schema, true));
-    let mut report = ImportProgressReporter::new(context.out, &origin, rejected, ledger)?;
+    let import = Import {
+        client: context.client(how.dry_run),
+        schema: schema.clone(),
+        in_flight: usize::from(how.in_flight),
+        update: true,
+        creates_groups: true,
+    };
+    let report = ImportProgressReporter::new(context.out, &origin, rejected, how.dry_run)?;
+    let mut report = Recorder::new(report, &import);
     let mut groups = Vec::from_iter(rules.site.groups().iter().map(|it| it.name.clone()));
     let factor_group = factor_group(&export);
     groups.push(factor_group.clone());
@@ -98,10 +109,12 @@ pub(super) async fn import(
             .filter(|it| it.is_owned && !it.is_exported)
             .map(|it| it.id),
     );
-    let (client, in_flight) = (context.client(how.dry_run), usize::from(how.in_flight));
-    let (items, receiver) = mpsc::channel(in_flight);
+    let Import {
+        client, in_flight, ..
+    } = &import;
+    let (items, receiver) = mpsc::channel(*in_flight);
     let reader = std::thread::spawn(move || read(&export, &rules, &census, &items));
-    let importer = AccountImporter::new(client.clone(), schema, true, in_flight);
+    let importer = AccountImporter::new(&import);
     let sender = Arc::new(Sender {
         importer,
         client: client.clone(),
@@ -109,19 +122,19 @@ pub(super) async fn import(
         factor_group,
     });
     let done = async {
-        let memberships = send(receiver, &sender, in_flight, &mut report).await?;
+        let memberships = send(receiver, &sender, *in_flight, &mut report).await?;
         reader
             .join()
             .map_err(|_| CommandFailure::fault("the thread that reads the files panicked"))??;
-        remove_absent(&client, absent, args.delete, &mut report).await?;
+        remove_absent(client, absent, args.delete, &mut report).await?;
         report.begin_groups();
-        memberships.set(&client, &groups, &mut report).await
+        memberships.set(client, &groups, &mut report).await
     };
     let ended = tokio::select! {
         ended = done => ended,
         () = interrupted() => Err(CommandFailure::interrupted()),
     };
-    report.finish(&origin.name, ended.err())
+    report.into_report().finish(&origin.name, ended.err())
 }
 
 fn read(
@@ -172,7 +185,7 @@ async fn send(
     receiver: mpsc::Receiver<Item>,
     sender: &Arc<Sender>,
     in_flight: usize,
-    report: &mut ImportProgressReporter,
+    report: &mut Recorder<ImportProgressReporter>,
 ) -> CommandResult<Memberships> {
     let outcomes = tokio_stream::wrappers::ReceiverStream::new(receiver).map(async |mut item| {
         let (sender, needs_factor) = (Arc::clone(sender), item.needs_factor);
@@ -194,16 +207,16 @@ async fn send(
                 report.unchanged(item.position);
                 true
             }
-            Some(ImportLineOutcome::Done(object, ..)) => {
-                report.done(item.position, object)?;
+            Some(LineOutcome::Done(object, ..)) => {
+                report.record(item.position, object)?;
                 true
             }
-            Some(ImportLineOutcome::Rejected(mut line)) => {
+            Some(LineOutcome::Rejected(mut line)) => {
                 line.login_name.clone_from(&item.login_name);
-                report.rejected(item.position, &line)?;
+                report.rejected(item.position, line)?;
                 item.id.is_some()
             }
-            Some(ImportLineOutcome::Stopped(failure)) => return Err(failure),
+            Some(LineOutcome::Stopped(failure)) => return Err(failure.into()),
         };
         for message in item.left_out {
             report.left_out(item.position, &item.login_name, message)?;
@@ -234,7 +247,7 @@ async fn remove_absent(
     client: &Client,
     absent: Vec<Uuid>,
     deletes: bool,
-    report: &mut ImportProgressReporter,
+    report: &mut Recorder<ImportProgressReporter>,
 ) -> CommandResult {
     for name in absent.into_iter().map(AccountName::Id) {
         let account = client.get_account(&name, Read::Linearizable).await?;
@@ -264,7 +277,7 @@ impl Memberships {
         mut self,
         client: &Client,
         groups: &[String],
-        report: &mut ImportProgressReporter,
+        report: &mut Recorder<ImportProgressReporter>,
     ) -> CommandResult {
         let indexes: HashMap<&str, usize> = self.persons.iter().map(|it| &**it).zip(0..).collect();
         let member =
@@ -323,15 +336,9 @@ impl Memberships {
             }
         }
         for (group, joining, leaving) in changes {
-            let object = ObjectImportResult {
-                effect: ObjectImportEffect::Updated,
-                name: format!("{GROUP}{group}"),
-                fields: vec![format!("{} join, {} leave", joining.len(), leaving.len())],
-                attributes: Vec::new(),
-                content: 0,
-                warnings: Vec::new(),
-            };
-            report.done(FilePosition { line: 0, bytes: 0 }, object)?;
+            let fields = vec![format!("{} join, {} leave", joining.len(), leaving.len())];
+            let object = Imported::new(Effect::Updated, format!("{GROUP}{group}"), fields);
+            report.record(FilePosition { line: 0, bytes: 0 }, object)?;
         }
         Ok(())
     }

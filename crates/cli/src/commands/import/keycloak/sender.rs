@@ -3,10 +3,9 @@
 use quorid_api::{AccountName, Client, MemberChanges, MemberName};
 use quorid_directory::{MIGRATED_STATE, Schema};
 use quorid_formats::{account::ParsedAccount, entries::normal_name};
-
-use crate::{
-    commands::import::importer::{AccountImporter, ImportLineOutcome},
-    shared::member_changes::change_members,
+use quorid_plans::{
+    import::accounts::{AccountImporter, LineOutcome},
+    members::change_members,
 };
 
 pub(super) struct Sender {
@@ -18,7 +17,7 @@ pub(super) struct Sender {
 }
 
 impl Sender {
-    pub(super) async fn send(&self, line: ParsedAccount, needs_factor: bool) -> ImportLineOutcome {
+    pub(super) async fn send(&self, line: ParsedAccount, needs_factor: bool) -> LineOutcome {
         if self.client.is_dry_run() {
             return self.importer.import_known(line).await;
         }
@@ -29,7 +28,7 @@ impl Sender {
         let mut created = None;
         if let Some(first) = first {
             let outcome = self.importer.import_known(first).await;
-            if !matches!(outcome, ImportLineOutcome::Done(..)) {
+            if !matches!(outcome, LineOutcome::Done(..)) {
                 return outcome;
             }
             created = line.id.is_none().then_some(outcome);
@@ -44,15 +43,15 @@ impl Sender {
                 remove: Vec::new(),
             };
             if let Err(error) = change_members(&self.client, &self.factor_group, joining).await {
-                return ImportLineOutcome::Stopped(error.into());
+                return LineOutcome::Stopped(error.into());
             }
         }
         let Some(created) = created else {
             return self.importer.import_known(line).await;
         };
         match self.importer.import(line).await {
-            ImportLineOutcome::Done(..) => created,
-            failed @ (ImportLineOutcome::Rejected(_) | ImportLineOutcome::Stopped(_)) => failed,
+            LineOutcome::Done(..) => created,
+            failed @ (LineOutcome::Rejected(_) | LineOutcome::Stopped(_)) => failed,
         }
     }
 

@@ -1,0 +1,144 @@
+//! Reads the file of `quorid apply`, executes its plan, and prints the results.
+
+use std::{
+    fs, io,
+    path::{Path, PathBuf},
+};
+
+use quorid_api::Password;
+use quorid_formats::text::read_text;
+use quorid_plans::{
+    Files as _,
+    document::{
+        difference::Difference,
+        file::Document,
+        plan::{Plan, Progress},
+    },
+};
+use serde_json::{Value, json};
+
+use crate::shared::{
+    app::settings::{change_lines, report_failure},
+    context::Context,
+    errors::{CommandFailure, CommandResult, IntoCommandFailure as _},
+    files::LocalFiles,
+    password,
+    terminal::escape,
+};
+
+/// Reads a file. The files that it names are relative to it.
+pub(crate) fn read(path: &Path) -> CommandResult<Document> {
+    let (name, text) = if path.as_os_str() == "-" {
+        ("standard input".to_owned(), read_text(io::stdin()))
+    } else {
+        (format!("`{}`", path.display()), LocalFiles.read(path))
+    };
+    let text = text.or_failure(CommandFailure::input, format!("cannot read {name}"))?;
+    let mut document = Document::parse(&text, &name)?;
+    for file in document.files() {
+        *file = path.parent().unwrap_or(Path::new("")).join(&file);
+    }
+    Ok(document)
+}
+
+/// Adds the secrets and the logo from the files that a document names.
+pub(crate) fn load(document: &mut Document) -> CommandResult {
+    for app in &mut document.app {
+        app.value.secret = read_secret(app.value.secret_file.as_ref(), &app.place)?;
+    }
+    for provider in &mut document.provider {
+        provider.value.secret = read_secret(provider.value.secret_file.as_ref(), &provider.place)?;
+    }
+    for receiver in &mut document.receiver {
+        receiver.value.secret = read_secret(receiver.value.secret_file.as_ref(), &receiver.place)?;
+    }
+    if let Some(sso) = &mut document.sso
+        && let Some(logo) = &sso.value.logo
+    {
+        let doing = format!("{}: cannot read `{}`", sso.place, logo.display());
+        sso.value.image = Some(fs::read(logo).or_failure(CommandFailure::input, doing)?);
+    }
+    Ok(())
+}
+
+/// Reads the secret in a file, without the white space around it.
+fn read_secret(file: Option<&PathBuf>, place: &str) -> CommandResult<Option<Password>> {
+    let secret = file.map(|file| password::from_file(file)).transpose();
+    let secret = secret.map_err(|failure| failure.after(place))?;
+    Ok(secret.map(|secret| Password::from(secret.reveal().trim())))
+}
+
+/// Lets the servers validate a plan, and prints its warnings.
+pub(crate) async fn validate(plan: &Plan<'_>, context: &Context) -> CommandResult {
+    plan.validate(&context.client).await?;
+    context.out.warn_all(plan.warnings());
+    Ok(())
+}
+
+/// Executes a plan, or only prints what it would do.
+pub(crate) async fn execute(plan: &Plan<'_>, dry_run: bool, context: &Context) -> CommandResult {
+    if dry_run {
+        for difference in plan.differences() {
+            let mut json = to_json(difference);
+            json["dry_run"] = json!(true);
+            let text = to_text(difference, &format!("would {}", difference.action.verb()));
+            context
+                .out
+                .result(&json, text + &change_lines(&difference.changes))?;
+        }
+        return context.out.flush();
+    }
+    let executed = plan.execute(&context.client, &mut Printer(context)).await;
+    executed.map_err(|failure| {
+        if failure.hints.is_empty() {
+            failure.hint("the same command again; it continues where it stopped")
+        } else {
+            failure
+        }
+    })
+}
+
+struct Printer<'a>(&'a Context);
+
+impl Progress for Printer<'_> {
+    type Error = CommandFailure;
+
+    fn done(&mut self, difference: &Difference, secret: Option<&str>) -> CommandResult {
+        let mut json = to_json(difference);
+        json["dry_run"] = json!(false);
+        let mut text = to_text(difference, &format!("{}d", difference.action.verb()));
+        if let Some(secret) = secret {
+            json["client_secret"] = json!(secret);
+            text += &format!("\n  client secret  {secret}");
+        }
+        self.0.out.result(&json, text)?;
+        self.0.out.flush()
+    }
+
+    fn failed(&mut self, app: &str, error: quorid_plans::Error) -> CommandResult {
+        report_failure(app, error, self.0)
+    }
+
+    fn warn(&mut self, warning: &str) {
+        self.0.out.warn(warning);
+    }
+}
+
+pub(crate) fn to_json(difference: &Difference) -> Value {
+    json!({
+        "kind": difference.kind,
+        "name": difference.name,
+        "action": difference.action.verb(),
+        "fields": difference.fields(),
+        "changes": difference.changes,
+    })
+}
+
+pub(crate) fn to_text(difference: &Difference, beginning: &str) -> String {
+    let text = format!("{beginning} the {} {}", difference.kind, difference.name);
+    let mut text = text.trim_end().to_owned();
+    if !difference.changes.is_empty() {
+        text += &format!(": {}", difference.fields().join(", "));
+    }
+    escape(&text).into_owned()
+}

@@ -1,0 +1,53 @@
+//! The files and documents that a spec names, from the disk and the network of this machine.
+
+use std::{env, fs::File, io, path::Path, sync::Arc};
+
+use bytes::Bytes;
+use futures_util::future::BoxFuture;
+use http::{Request, header};
+use quorid_api::pem;
+use quorid_formats::text::read_text;
+use quorid_plans::{Error, ErrorKind, Files, Result};
+use quorid_presets::PUBLIC_AUTHORITIES;
+use quorid_runtime::{http_client::Client, seams::TcpNetwork};
+use tokio_rustls::rustls::{ClientConfig, RootCertStore, crypto::ring};
+
+const FILE_HINT: &str = "--document-file FILE, with a copy of the document";
+
+pub(crate) struct LocalFiles;
+
+impl Files for LocalFiles {
+    fn read(&self, path: &Path) -> io::Result<String> {
+        File::open(path).and_then(read_text)
+    }
+
+    fn fetch<'a>(&'a self, url: &'a str) -> BoxFuture<'a, Result<Vec<u8>>> {
+        Box::pin(async move {
+            let client = Client::new(Arc::new(TcpNetwork), Some(tls()?));
+            let request = Request::get(url)
+                .header(header::ACCEPT, "application/json")
+                .header(header::USER_AGENT, "quorid");
+            let body = async { client.send(request, Bytes::new()).await?.bytes().await };
+            body.await
+                .map_err(|why| Error::new(ErrorKind::Unreachable, why.to_string()).hint(FILE_HINT))
+        })
+    }
+}
+
+/// Trusts the authorities of the system, or those in the file that `SSL_CERT_FILE` names.
+fn tls() -> Result<Arc<ClientConfig>> {
+    let file = env::var_os("SSL_CERT_FILE").unwrap_or_else(|| PUBLIC_AUTHORITIES.into());
+    let authorities = pem::authorities(Path::new(&file)).map_err(|why| {
+        Error::invalid(why.to_string())
+            .hint("the environment variable SSL_CERT_FILE, with the authorities to trust")
+            .hint(FILE_HINT)
+    })?;
+    let mut roots = RootCertStore::empty();
+    roots.add_parsable_certificates(authorities);
+    let config = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()))
+        .with_safe_default_protocol_versions()
+        .expect("ring supports TLS 1.2 and 1.3")
+        .with_root_certificates(roots)
+        .with_no_client_auth();
+    Ok(Arc::new(config))
+}

@@ -1,0 +1,66 @@
+//! Usual names of the attributes that make a service account an app. [`Names`](crate::names::Names) translates requests
+//! and responses.
+
+#![allow(missing_docs, reason = "docs/reference/attributes.md describes each")]
+
+pub const REDIRECT_URI: &str = "redirect_uri";
+pub const LOGOUT_URI: &str = "logout_uri";
+pub const LOGOUT_NOTICE_ADDRESS: &str = "logout_notice_address";
+pub const APP_ADDRESS: &str = "app_address";
+pub const APP_NAME: &str = "app_name";
+pub const PUBLIC_CLIENT: &str = "public_client";
+pub const ASKS_CONSENT: &str = "asks_consent";
+pub const ID_TOKEN_LIFETIME: &str = "id_token_lifetime";
+pub const SIGNING_ALGORITHM: &str = "signing_algorithm";
+pub const API_ADDRESS: &str = "api_address";
+pub const API_SCOPE: &str = "api_scope";
+pub const CALLS_API: &str = "calls_api";
+pub const CLAIM: &str = "claim";
+pub const STAFF_CLAIM: &str = "staff_claim";
+pub const GROUP_FILTER: &str = "group_filter";
+pub const SUBJECT: &str = "subject";
+pub const CLIENT_ALIAS: &str = "client_alias";
+pub const CLIENT_KEY: &str = "client_key";
+pub const WORKLOAD: &str = "workload";
+pub const ALLOWS_REGISTRATION: &str = "allows_registration";
+pub const OPEN_TO: &str = "open_to";
+pub const CLIENT_FLOW: &str = "client_flow";
+pub(crate) const NEEDS_PKCE: &str = "needs_pkce";
+pub const SAML_ENTITY: &str = "saml_entity";
+pub const SAML_ATTRIBUTE: &str = "saml_attribute";
+pub const SAML_KEY: &str = "saml_key";
+/// Name of the group attribute that lists the apps to which the group's members may log in.
+pub const OPENS_APP: &str = "opens_app";
+/// Name of the group attribute that lists the scopes and roles of the group's members.
+pub const GRANTS: &str = "grants";
+
+/// Attributes of which each makes a service account usable: as an app, an API or a machine.
+pub(crate) const ENABLING: [&str; 3] = [REDIRECT_URI, API_ADDRESS, CALLS_API];
+
+/// The attributes for which a spec has keys of its own.
+pub const KEYED_ATTRIBUTES: [&str; 24] = [
+    ALLOWS_REGISTRATION,
+    API_ADDRESS,
+    API_SCOPE,
+    APP_NAME,
+    ASKS_CONSENT,
+    CALLS_API,
+    CLAIM,
+    CLIENT_ALIAS,
+    CLIENT_FLOW,
+    GROUP_FILTER,
+    ID_TOKEN_LIFETIME,
+    LOGOUT_NOTICE_ADDRESS,
+    LOGOUT_URI,
+    NEEDS_PKCE,
+    OPEN_TO,
+    PUBLIC_CLIENT,
+    REDIRECT_URI,
+    SAML_ATTRIBUTE,
+    SAML_ENTITY,
+    SAML_KEY,
+    SIGNING_ALGORITHM,
+    STAFF_CLAIM,
+    SUBJECT,
+    WORKLOAD,
+];

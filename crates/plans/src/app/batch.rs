@@ -1,0 +1,122 @@
+//! Registers and changes the apps of a file, for `quorid app apply` and `quorid apply`.
+
+use std::collections::BTreeSet;
+
+use quorid_api::{Client, Read};
+
+use super::{
+    attribute::{API_ADDRESS, CLIENT_ALIAS},
+    groups::AppGroups,
+    plan::{Mode, Plan, Planned, Registered},
+    spec::{AppSpec, CheckedSpec},
+};
+use crate::{Error, ErrorKind, Files, Result, entry::Entry};
+
+/// The planned changes of a file's apps. APIs come first.
+pub struct Batch(Vec<(String, Plan)>);
+
+impl Batch {
+    /// Checks all apps of the file before any of them is changed.
+    pub async fn new(
+        apps: &[Entry<AppSpec>],
+        mut planned: Planned,
+        client: &Client,
+        files: &dyn Files,
+    ) -> Result<Self> {
+        let mut specs = Vec::new();
+        for Entry { place, value } in apps {
+            specs.push((
+                place,
+                value.clone().check(files).map_err(|it| it.after(place))?,
+            ));
+        }
+        check_unique(&specs)?;
+        specs.sort_by_key(|(_, spec)| spec.api_name().is_none());
+        planned
+            .apis
+            .extend(specs.iter().filter_map(|(_, spec)| spec.api_name()));
+        let access = AppGroups::read(client, Read::Linearizable).await?;
+        let mut plans = Vec::new();
+        for (place, spec) in specs {
+            let plan = Plan::new(spec, Mode::Replace, &access, &planned, client, files).await;
+            plans.push((place.clone(), plan.map_err(|it| it.after(place))?));
+        }
+        Ok(Self(plans))
+    }
+
+    /// The plan of each app, in the order of their execution.
+    pub fn iter(&self) -> impl Iterator<Item = &Plan> {
+        self.0.iter().map(|(_, plan)| plan)
+    }
+
+    /// Lets the servers validate every app.
+    pub async fn validate(&self, client: &Client) -> Result {
+        for (place, plan) in &self.0 {
+            plan.validate(client).await.map_err(|it| it.after(place))?;
+        }
+        Ok(())
+    }
+
+    /// Makes the changes, and calls `done` with the result of each app. An app that fails does not stop the others.
+    ///
+    /// All apps are prepared before any is finished. So apps may call each other in any order, also in a circle, and
+    /// none can call an API whose groups are not set yet.
+    pub async fn execute<E: From<Error>>(
+        &self,
+        client: &Client,
+        mut done: impl FnMut(&Plan, Result<(Registered, &AppGroups)>) -> Result<(), E>,
+    ) -> Result<(), E> {
+        let mut failed = BTreeSet::new();
+        let mut prepared = Vec::new();
+        for plan in self.iter() {
+            match plan.prepare(client).await {
+                Ok(account) => prepared.push((plan, account)),
+                Err(error) => {
+                    failed.insert(&plan.spec.name);
+                    done(plan, Err(error))?;
+                }
+            }
+        }
+        let access = AppGroups::read(client, Read::Linearizable).await?;
+        for (plan, account) in prepared {
+            let mut calls = plan.spec.calls.iter().flatten();
+            let finished = match calls.find(|api| failed.contains(api)) {
+                Some(api) => Err(Error::input(format!(
+                    "it calls the API `{api}`, which has failed"
+                ))),
+                None => plan.finish(account, client).await,
+            };
+            if finished.is_err() {
+                failed.insert(&plan.spec.name);
+            }
+            done(plan, finished.map(|app| (app, &access)))?;
+        }
+        Ok(self.conclude(failed.len())?)
+    }
+
+    /// Fails if any app has failed.
+    pub fn conclude(&self, failed: usize) -> Result {
+        if failed == 0 {
+            return Ok(());
+        }
+        let message = format!("{failed} of {} apps failed", self.0.len());
+        Err(Error::new(ErrorKind::PartlyDone, message)
+            .hint("the same command again; it continues where it stopped"))
+    }
+}
+
+/// The servers validate each app alone, so they would not notice this in a dry run.
+fn check_unique(specs: &[(&String, CheckedSpec)]) -> Result {
+    for (attribute, what) in [(API_ADDRESS, "API address"), (CLIENT_ALIAS, "client id")] {
+        let mut seen = BTreeSet::new();
+        for (place, spec) in specs {
+            let name = (attribute == CLIENT_ALIAS).then_some(&spec.name);
+            let values = BTreeSet::from_iter(spec.values(attribute).iter().chain(name));
+            if let Some(twice) = values.into_iter().find(|value| !seen.insert(*value)) {
+                let why = format!("the {what} `{twice}` appears twice in the file");
+                return Err(Error::input(why).after(place));
+            }
+        }
+    }
+    Ok(())
+}

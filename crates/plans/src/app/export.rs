@@ -1,0 +1,87 @@
+//! Describes a stored app by the keys of a file.
+
+use quorid_api::{Account, Client, Read};
+use quorid_directory::access::OpenTo;
+use quorid_presets::SsoAppPreset;
+
+use super::{
+    attribute::{
+        ALLOWS_REGISTRATION, API_ADDRESS, APP_ADDRESS, APP_NAME, ASKS_CONSENT, CALLS_API, CLAIM,
+        CLIENT_ALIAS, CLIENT_FLOW, GROUP_FILTER, ID_TOKEN_LIFETIME, LOGOUT_NOTICE_ADDRESS,
+        LOGOUT_URI, NEEDS_PKCE, PUBLIC_CLIENT, REDIRECT_URI, SAML_ATTRIBUTE, SAML_ENTITY,
+        SIGNING_ALGORITHM, STAFF_CLAIM, SUBJECT, WORKLOAD,
+    },
+    groups::{AppGroups, Grants},
+    spec::{AppSpec, address},
+    stored::{call_names, is_client, values},
+};
+use crate::{Result, files::NoFiles, names::Names};
+
+/// Makes the entries of stored apps.
+pub(crate) struct Exporter(AppGroups);
+
+impl Exporter {
+    pub(crate) async fn new(client: &Client) -> Result<Self> {
+        AppGroups::read(client, Read::Linearizable).await.map(Self)
+    }
+
+    /// The entry of a service, and whether it has its address. `None` unless `quorid app` could have made the service.
+    pub(crate) fn entry(
+        &self,
+        service: &Account,
+        services: &[Account],
+        names: &Names,
+    ) -> Option<(AppSpec, bool)> {
+        let mut app = service.clone();
+        names.normalize(&mut app.attributes);
+        let list = |attribute| Some(values(&app, attribute).to_vec()).filter(|it| !it.is_empty());
+        let one = |attribute| values(&app, attribute).first().cloned();
+        let flag = |attribute| (values(&app, attribute) == ["true"]).then_some(true);
+        let Grants { api_scopes, roles } = Grants::read(&app, &self.0);
+        let is_opened = list(REDIRECT_URI).or(list(API_ADDRESS)).is_some();
+        let calls = call_names(&app, services);
+        let url = one(APP_ADDRESS).and_then(|stored| {
+            address(&stored)
+                .ok()
+                .filter(|it| format!("{it}/") == stored)
+        });
+        let open_to = self.0.open_to(&app);
+        let spec = AppSpec {
+            name: app.login_name.clone(),
+            // Otherwise the preset with the app's name would add its addresses.
+            preset: SsoAppPreset::named(&app.login_name).map(|_| String::new()),
+            url,
+            redirect_uris: list(REDIRECT_URI).unwrap_or_default(),
+            logout_uris: list(LOGOUT_URI).unwrap_or_default(),
+            logout_notice_address: one(LOGOUT_NOTICE_ADDRESS),
+            groups: is_opened.then(|| open_to.groups().to_vec()),
+            everybody: (open_to == OpenTo::Groups(Vec::new())).then_some(false),
+            flows: list(CLIENT_FLOW),
+            pkce: flag(NEEDS_PKCE),
+            public: flag(PUBLIC_CLIENT),
+            consent: flag(ASKS_CONSENT),
+            display_name: one(APP_NAME),
+            id_token_lifetime: one(ID_TOKEN_LIFETIME),
+            signing_algorithm: one(SIGNING_ALGORITHM),
+            api: one(API_ADDRESS),
+            scopes: Some(api_scopes).filter(|it| !it.is_empty()),
+            // A deleted API has only its id, which no file can name.
+            calls: Some(calls).filter(|all| {
+                !all.is_empty() && all.iter().all(|it| !values(&app, CALLS_API).contains(it))
+            }),
+            workloads: list(WORKLOAD),
+            roles: Some(roles).filter(|it| !it.is_empty()),
+            claims: list(CLAIM),
+            staff_claims: list(STAFF_CLAIM),
+            group_filter: list(GROUP_FILTER),
+            subject: one(SUBJECT),
+            client_ids: list(CLIENT_ALIAS),
+            registration: flag(ALLOWS_REGISTRATION),
+            saml_entity: one(SAML_ENTITY),
+            saml_attributes: list(SAML_ATTRIBUTE),
+            ..AppSpec::default()
+        };
+        let has_address = spec.url.is_some();
+        (is_client(&app) && spec.clone().check(&NoFiles).is_ok()).then_some((spec, has_address))
+    }
+}

@@ -1,0 +1,290 @@
+//! Client ID metadata documents: JSON at an https URL, which is also the client id. MCP clients use them.
+//!
+//! The command line copies a document for an operator. Servers never fetch one, so that its owner cannot add redirect
+//! URIs later.
+
+use std::{
+    collections::{BTreeSet, HashSet},
+    net::IpAddr,
+    path::PathBuf,
+};
+
+use http::Uri;
+use quorid_directory::{AttributeSyntax, OauthSyntax};
+use quorid_formats::text::read_text;
+use serde_json::{Map, Value};
+
+use crate::{Error, Files, Result};
+
+/// Where a document is read from.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Source {
+    /// Address of the document, which is also the client id.
+    pub url: String,
+    /// Copy to read instead of the URL.
+    pub file: Option<PathBuf>,
+}
+
+/// The parts of a document that an app gets.
+#[derive(Debug, PartialEq, Eq)]
+pub struct Document {
+    /// `client_name`, not validated: the operator may give another one.
+    pub name: Option<String>,
+    /// Valid, distinct, and at least one.
+    pub redirect_uris: Vec<String>,
+}
+
+/// Reason why a document is refused.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+pub enum DocumentError {
+    /// The document is no JSON of the expected shape.
+    #[error("it is not a JSON object: {0}")]
+    Json(String),
+    /// It names another client id than its address.
+    #[error("its client_id is not its URL")]
+    ClientId,
+    /// It has a client secret.
+    #[error("it has a client secret, which everybody can read there")]
+    Secret,
+    /// It logs in by a key, and the operator has given none.
+    #[error("its token_endpoint_auth_method is private_key_jwt, which needs the client's key")]
+    NeedsKey,
+    /// It logs in by a method that is not supported.
+    #[error("its token_endpoint_auth_method is neither none nor private_key_jwt")]
+    Method,
+    /// It has no redirect URI.
+    #[error("its redirect_uris are not a list of one or more addresses")]
+    NoRedirectUris,
+    /// One of its redirect URIs is invalid.
+    #[error("entry {position} of its redirect_uris: {why}")]
+    RedirectUri {
+        /// Its place in the list.
+        position: usize,
+        /// What is wrong with it.
+        why: String,
+    },
+    /// A redirect URI has no TLS.
+    #[error("its redirect URI {0} needs https: only a loopback address may use http")]
+    Unencrypted(String),
+}
+
+impl Source {
+    /// Checks that `url` can be the client id of a document.
+    pub fn new(url: &str, file: Option<PathBuf>) -> Result<Self> {
+        let is_valid =
+            |syntax: AttributeSyntax| syntax.parse(url).is_ok_and(|it| it.to_string() == url);
+        let has_plain_path = url.parse::<Uri>().is_ok_and(|uri| {
+            uri.path() != "/" && !uri.path().split('/').any(|it| [".", ".."].contains(&it))
+        });
+        if url.starts_with("https://")
+            && is_valid(AttributeSyntax::WebAddress)
+            && is_valid(AttributeSyntax::Oauth(OauthSyntax::ClientId))
+            && has_plain_path
+        {
+            let url = url.to_owned();
+            return Ok(Self { url, file });
+        }
+        let why = format!(
+            "`{url}` cannot be the URL of a metadata document: it needs https and a path, and no user, `#` or `..`"
+        );
+        Err(Error::invalid(why).hint("--document https://app.example.org/client.json"))
+    }
+
+    /// Fetches or reads the document. `has_key` tells whether the app gets or has a client key.
+    pub async fn read(&self, has_key: bool, files: &dyn Files) -> Result<Document> {
+        let doing = format!("cannot use the metadata document {}", self.url);
+        let text = match &self.file {
+            Some(file) => files
+                .read(file)
+                .map_err(|why| Error::input(format!("cannot read `{}`: {why}", file.display())))?,
+            None => {
+                let body = files.fetch(&self.url).await;
+                let body = body.map_err(|error| error.after(&doing))?;
+                read_text(body.as_slice()).map_err(|why| Error::input(format!("{doing}: {why}")))?
+            }
+        };
+        Document::parse(&self.url, &text, has_key).map_err(|why| {
+            let hint = (why == DocumentError::NeedsKey).then_some("--client-key public.pem");
+            Error::input(format!("{doing}: {why}")).hints(hint)
+        })
+    }
+}
+
+impl Document {
+    /// Parses the document that was found at `url`. Ignores all keys that it does not need, such as `grant_types`.
+    pub fn parse(url: &str, text: &str, has_key: bool) -> Result<Self, DocumentError> {
+        let fields: Map<String, Value> =
+            serde_json::from_str(text).map_err(|why| DocumentError::Json(why.to_string()))?;
+        let field = |name: &str| fields.get(name).filter(|it| !it.is_null());
+        if field("client_id").and_then(Value::as_str) != Some(url) {
+            return Err(DocumentError::ClientId);
+        }
+        if field("client_secret").is_some() {
+            return Err(DocumentError::Secret);
+        }
+        match field("token_endpoint_auth_method").map(Value::as_str) {
+            None | Some(Some("none")) => {}
+            Some(Some("private_key_jwt")) if has_key => {}
+            Some(Some("private_key_jwt")) => return Err(DocumentError::NeedsKey),
+            Some(_) => return Err(DocumentError::Method),
+        }
+        let listed = field("redirect_uris").and_then(Value::as_array);
+        let listed = listed.filter(|it| !it.is_empty());
+        let mut redirect_uris = Vec::new();
+        let mut seen = HashSet::new();
+        for (position, uri) in (1..).zip(listed.ok_or(DocumentError::NoRedirectUris)?) {
+            let uri = uri.as_str().ok_or(DocumentError::NoRedirectUris)?;
+            let uri = AttributeSyntax::RedirectUri.parse(uri).map_err(|why| {
+                let why = why.to_string();
+                DocumentError::RedirectUri { position, why }
+            })?;
+            let uri = uri.to_string();
+            if is_remote_http(&uri) {
+                return Err(DocumentError::Unencrypted(uri));
+            }
+            if seen.insert(uri.clone()) {
+                redirect_uris.push(uri);
+            }
+        }
+        let name = field("client_name").and_then(Value::as_str);
+        Ok(Self {
+            name: name.map(str::to_owned),
+            redirect_uris,
+        })
+    }
+}
+
+/// Whether a redirect URI would send codes over the network without TLS (RFC 9700, section 2.6).
+fn is_remote_http(uri: &str) -> bool {
+    let is_loopback = |host: &str| {
+        let address = host.trim_matches(['[', ']']).parse::<IpAddr>();
+        host == "localhost" || address.is_ok_and(|address| address.is_loopback())
+    };
+    let uri = uri.to_ascii_lowercase();
+    let parsed = uri.parse::<Uri>();
+    uri.starts_with("http:") && !parsed.is_ok_and(|uri| uri.host().is_some_and(is_loopback))
+}
+
+/// The distinct hosts to which redirect URIs lead. A program's own scheme stands for its host, as in `editor:`.
+pub fn redirect_hosts(uris: &[String]) -> Vec<String> {
+    let host = |uri: &String| {
+        let uri = uri.to_ascii_lowercase();
+        let (scheme, rest) = uri.split_once(':').unwrap_or_default();
+        if !["http", "https"].contains(&scheme) {
+            return format!("{scheme}:");
+        }
+        let authority = rest.trim_start_matches('/').split(['/', '?']).next();
+        authority.unwrap_or_default().to_owned()
+    };
+    Vec::from_iter(uris.iter().map(host).collect::<BTreeSet<_>>())
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    const URL: &str = "https://assistant.example.org/client.json";
+    const CALLBACK: &str = "http://127.0.0.1/callback";
+
+    fn parse(key: &str, value: Value, has_key: bool) -> Result<Document, DocumentError> {
+        let mut document =
+            json!({"client_id": URL, "client_name": "Assistant", "redirect_uris": [CALLBACK]});
+        document[key] = value;
+        Document::parse(URL, &document.to_string(), has_key)
+    }
+
+    #[test]
+    fn name_and_redirect_uris_are_copied_and_the_rest_is_ignored() {
+        let method = "token_endpoint_auth_method";
+        for (key, value, has_key) in [
+            ("grant_types", json!(["implicit", "urn:example"]), false),
+            ("logo_uri", json!({"any": 1}), false),
+            ("redirect_uris", json!([CALLBACK, CALLBACK]), false),
+            (method, json!("none"), false),
+            (method, json!(null), false),
+            (method, json!("private_key_jwt"), true),
+        ] {
+            let expected = Document {
+                name: Some("Assistant".to_owned()),
+                redirect_uris: vec![CALLBACK.to_owned()],
+            };
+            assert_eq!(parse(key, value, has_key), Ok(expected), "{key}");
+        }
+    }
+
+    #[test]
+    fn a_document_of_another_client_or_with_a_secret_is_refused() {
+        use DocumentError::{ClientId, Method, NeedsKey, NoRedirectUris, Secret};
+        let method = "token_endpoint_auth_method";
+        for (key, value, has_key, expected) in [
+            ("client_id", json!(format!("{URL}/")), false, ClientId),
+            ("client_id", json!(null), false, ClientId),
+            ("client_secret", json!("s"), false, Secret),
+            ("client_secret", json!("s"), true, Secret),
+            (method, json!("private_key_jwt"), false, NeedsKey),
+            (method, json!("client_secret_basic"), true, Method),
+            (method, json!(["none"]), false, Method),
+            ("redirect_uris", json!([]), false, NoRedirectUris),
+            ("redirect_uris", json!(CALLBACK), false, NoRedirectUris),
+            ("redirect_uris", json!([1]), false, NoRedirectUris),
+        ] {
+            assert_eq!(parse(key, value, has_key), Err(expected), "{key}");
+        }
+        let script = parse("redirect_uris", json!([CALLBACK, "javascript:x"]), false);
+        assert!(matches!(
+            script,
+            Err(DocumentError::RedirectUri { position: 2, .. })
+        ));
+        let page = Document::parse(URL, "<html>", false);
+        assert!(matches!(page, Err(DocumentError::Json(_))));
+    }
+
+    #[test]
+    fn only_a_loopback_redirect_uri_may_use_http() {
+        for (uri, is_refused) in [
+            ("http://localhost:8000/callback", false),
+            ("http://[::1]:8000", false),
+            ("https://a.example.org/callback", false),
+            ("editor://a.example.org/callback", false),
+            ("http://a.example.org/callback", true),
+            ("HTTP://a.example.org/callback", true),
+            ("http://localhost.example.org/", true),
+            ("http://127.0.0.1.example.org/", true),
+            ("http://192.0.2.1/", true),
+        ] {
+            let expected = is_refused.then(|| DocumentError::Unencrypted(uri.to_owned()));
+            let document = parse("redirect_uris", json!([CALLBACK, uri]), false);
+            assert_eq!(document.err(), expected, "{uri}");
+        }
+    }
+
+    #[test]
+    fn a_url_needs_https_and_a_path() {
+        assert!(Source::new(URL, None).is_ok());
+        for url in [
+            "http://assistant.example.org/client.json",
+            "https://assistant.example.org",
+            "https://assistant.example.org/",
+            "https://assistant.example.org/a/../client.json",
+            "https://assistant.example.org/client.json#a",
+            "https://ana@assistant.example.org/client.json",
+            "client.json",
+        ] {
+            assert!(Source::new(url, None).is_err(), "{url}");
+        }
+    }
+
+    #[test]
+    fn each_redirect_host_is_named_once() {
+        let uris = [
+            "https://A.example.org/x",
+            "https://a.example.org?y=https://b.example.org/",
+            "http://[::1]:8000/",
+            "editor://a.example.org/callback",
+        ];
+        let hosts = redirect_hosts(&uris.map(str::to_owned));
+        assert_eq!(hosts, ["[::1]:8000", "a.example.org", "editor:"]);
+    }
+}

@@ -1,0 +1,496 @@
+//! Plans and sends the requests that register or change an app, an API or a machine.
+//!
+//! Their order ensures that an interruption never gives access to the wrong people. Repeating the
+//! command sends only the requests that are still needed.
+
+mod attributes;
+mod client_ids;
+mod groups;
+
+use std::{collections::BTreeSet, pin::pin};
+
+use futures_util::TryStreamExt as _;
+use quorid_api::{
+    Account, AccountName, Attribute, AttributeEdit, ChangeSsoRequest, Client, Error as ApiError,
+    NewAccount, NewToken, Read, Reason, SsoConfiguration, UpdateAccount, UpdateGroup,
+};
+use quorid_directory::access::EVERYBODY;
+use quorid_formats::SERVICE;
+
+use self::{attributes::Stored, groups::GroupChanges};
+use super::{
+    attribute::{
+        API_ADDRESS, API_SCOPE, CALLS_API, CLAIM, CLIENT_KEY, ENABLING, OPEN_TO, PUBLIC_CLIENT,
+        REDIRECT_URI, SAML_ENTITY, SAML_KEY, STAFF_CLAIM, WORKLOAD,
+    },
+    groups::AppGroups,
+    keys,
+    metadata::redirect_hosts,
+    spec::{CheckedSpec, distinct},
+    stored,
+    stored::{account_name, is_client, values},
+    warnings,
+};
+use crate::{Change, Error, ErrorKind, Files, Result, names::Names, provider};
+
+/// Whether a command adds to the lists of an existing app, such as addresses and groups, or replaces them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Mode {
+    /// The requested values are added to those that the app has.
+    Add,
+    /// The requested values replace those that the app has.
+    Replace,
+}
+
+/// The names of things that do not exist yet, and that the same command creates.
+#[derive(Clone, Debug, Default)]
+pub struct Planned {
+    /// Names of APIs.
+    pub apis: BTreeSet<String>,
+    /// In lower case.
+    pub groups: BTreeSet<String>,
+    /// Names of providers.
+    pub providers: BTreeSet<String>,
+    /// Names of custom attributes.
+    pub attributes: BTreeSet<String>,
+}
+
+/// The changes of the directory that register or change an app.
+#[derive(Debug)]
+pub struct Plan {
+    /// What was asked for.
+    pub spec: CheckedSpec,
+    mode: Mode,
+    /// Service account of the app; `None` if it does not exist yet.
+    present: Option<Account>,
+    edits: Vec<AttributeEdit>,
+    names: Names,
+    group_changes: GroupChanges,
+    /// Called APIs that the same command registers, and claims of attributes that it adds.
+    planned_values: Vec<String>,
+    /// Settings that are allowed, but rarely meant.
+    pub warnings: Vec<String>,
+    /// The properties that change, with their old and new values.
+    pub changes: Vec<Change>,
+    /// The part that the account has after the change.
+    pub kind: Kind,
+    /// Hosts of the redirect URIs, if the app has a metadata document.
+    pub redirect_hosts: Vec<String>,
+}
+
+/// The kind of a service. An app may be an API too, and both may call APIs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Kind {
+    /// People log in to it.
+    App,
+    /// It accepts access tokens.
+    Api {
+        /// Whether its tokens need a grant.
+        has_scopes: bool,
+    },
+    /// It calls APIs in its own name.
+    Machine,
+}
+
+impl Kind {
+    /// The name within a sentence.
+    #[must_use]
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::App => "app",
+            Self::Api { .. } => "API",
+            Self::Machine => "machine",
+        }
+    }
+}
+
+/// Result of a command that registers or changes an app.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Outcome {
+    /// The service account is new.
+    Created,
+    /// The app existed, and some properties differ.
+    Changed,
+    /// Everything is as the spec says.
+    Unchanged,
+}
+
+/// An account whose groups are set. Only such an account may become usable.
+#[derive(Debug)]
+pub struct Prepared(Account);
+
+/// State of an app after a command has registered or changed it.
+#[derive(Debug)]
+pub struct Registered {
+    /// The service account after the change.
+    pub account: Account,
+    /// The APIs for which it gets tokens.
+    pub called_apis: Vec<Account>,
+    /// Whether it has no client secret.
+    pub is_public: bool,
+    /// New client secret; `None` if the app is public, or has a key or a secret already.
+    pub secret: Option<String>,
+    /// Single sign-on with its keys for SAML, if the app uses SAML.
+    pub saml: Option<SsoConfiguration>,
+}
+
+impl Plan {
+    /// Batch one app by itself. Changes nothing.
+    pub async fn single(
+        spec: CheckedSpec,
+        mode: Mode,
+        client: &Client,
+        files: &dyn Files,
+    ) -> Result<Self> {
+        let access = AppGroups::read(client, Read::Linearizable).await?;
+        let planned = Planned {
+            apis: spec.api_name().into_iter().collect(),
+            ..Planned::default()
+        };
+        Self::new(spec, mode, &access, &planned, client, files).await
+    }
+
+    /// Batch the changes for an app by comparing it with the directory. Changes nothing.
+    pub async fn new(
+        mut spec: CheckedSpec,
+        mode: Mode,
+        access: &AppGroups,
+        planned: &Planned,
+        client: &Client,
+        files: &dyn Files,
+    ) -> Result<Self> {
+        let name = AccountName::Login(spec.name.clone());
+        let names = Names::read(client, Read::Linearizable).await?;
+        let present = stored::get(&name, Read::Linearizable, &names, client).await?;
+        if present.as_ref().is_some_and(|it| it.kind != SERVICE) {
+            let why = format!("`{}` is the account of a person", spec.name);
+            return Err(Error::invalid(why).hint("another name for the app"));
+        }
+        let account = &present.clone().unwrap_or_default();
+        let stored = Stored { account, mode };
+        let mut planned_values = resolve_calls(&mut spec, &planned.apis, &names, client).await?;
+        let claims = spec.values(CLAIM).iter().chain(spec.values(STAFF_CLAIM));
+        planned_values.extend(
+            claims
+                .filter(|it| {
+                    it.split_once('=')
+                        .is_some_and(|(_, name)| planned.attributes.contains(name))
+                })
+                .cloned(),
+        );
+        stored.load(&mut spec, files).await?;
+        stored.add_defaults(&mut spec);
+        stored.check(&spec)?;
+        if let [key] = spec.values(SAML_KEY) {
+            check_saml_key(key, client).await?;
+        }
+        for (name, _) in spec
+            .values(WORKLOAD)
+            .iter()
+            .filter_map(|it| it.split_once(':'))
+            .filter(|(name, _)| !planned.providers.contains(*name))
+        {
+            provider::find(name, client).await?;
+        }
+        client_ids::check(&spec, account, &names, client).await?;
+        let redirect_uris = stored.after(&spec, REDIRECT_URI);
+        let kind = if !redirect_uris.is_empty() {
+            Kind::App
+        } else if stored.after(&spec, API_ADDRESS).is_empty() {
+            Kind::Machine
+        } else {
+            let has_scopes = !stored.after(&spec, API_SCOPE).is_empty();
+            Kind::Api { has_scopes }
+        };
+        let hosts = spec.document.as_ref();
+        let group_changes = GroupChanges::new(&spec, stored, access, planned, client).await?;
+        let mut warnings =
+            warnings::of_request(&spec, account, &redirect_uris, &names, client).await?;
+        warnings.extend_from_slice(&group_changes.warnings);
+        let edits = stored.edits(&spec);
+        let mut changes = stored.changes(&edits);
+        for change in &mut changes {
+            make_readable(change, &names, client).await?;
+        }
+        changes.extend_from_slice(&group_changes.changes);
+        Ok(Self {
+            redirect_hosts: hosts.map_or_else(Vec::new, |_| redirect_hosts(&redirect_uris)),
+            group_changes,
+            warnings,
+            changes,
+            edits,
+            spec,
+            mode,
+            present,
+            names,
+            planned_values,
+            kind,
+        })
+    }
+
+    /// Names of all groups whose members may log in to the app after the planned changes.
+    pub fn groups(&self) -> &[String] {
+        &self.group_changes.open_to
+    }
+
+    /// Whether everybody may open the app after the planned changes.
+    pub fn is_for_everybody(&self) -> bool {
+        self.group_changes.everybody && self.kind != Kind::Machine
+    }
+
+    /// Asks the servers to validate the planned changes of the app, without making them.
+    pub async fn validate(&self, client: &Client) -> Result {
+        let client = client.dry_run();
+        // The servers would refuse a reference to something that does not exist yet.
+        let is_planned = |attribute: &str, value: &String| {
+            [CALLS_API, CLAIM, STAFF_CLAIM].contains(&attribute)
+                && self.planned_values.contains(value)
+        };
+        if let Some(account) = &self.present {
+            let mut edits = self.edits.clone();
+            edits.retain_mut(
+                |AttributeEdit {
+                     attribute, values, ..
+                 }| {
+                    let clears = values.is_empty();
+                    values.retain(|value| !is_planned(attribute, value));
+                    clears || !values.is_empty()
+                },
+            );
+            self.update(&client, account.clone(), edits).await?;
+        } else {
+            self.create(&client, is_planned).await?;
+        }
+        Ok(())
+    }
+
+    /// Creates the account, which nobody can use yet, and changes the groups. After each request, a person has no
+    /// right that is neither an old nor a new one.
+    pub async fn prepare(&self, client: &Client) -> Result<Prepared> {
+        // Otherwise, the last request could be refused after the groups have changed.
+        self.validate(client).await?;
+        let account = match &self.present {
+            Some(account) => account.clone(),
+            None => {
+                let is_enabling = |attribute: &str, _: &String| ENABLING.contains(&attribute);
+                self.create(client, is_enabling).await?
+            }
+        };
+        let prepared = async {
+            let changes = &self.group_changes;
+            send(client, changes.moved_grants(&self.names)).await?;
+            send(client, changes.revocations(&self.names)).await?;
+            // An API without scopes needs no grant, so it gets its scopes before more groups may open it.
+            let mut scopes = self.edits_of(&account);
+            scopes.retain(|it| it.attribute == API_SCOPE && !it.values.is_empty());
+            let account = self.update(client, account, scopes).await?;
+            if changes.opens_to_all {
+                self.open_to_everybody(client, &account).await?;
+            }
+            send(client, changes.access(&account.id, &self.names)).await?;
+            send(client, changes.grants(&self.names)).await?;
+            Ok(Prepared(account))
+        };
+        prepared.await.map_err(|failure| self.interrupted(failure))
+    }
+
+    /// Sets the remaining attributes, which make a new app usable, and gives it a client secret if it needs one.
+    pub async fn finish(&self, Prepared(account): Prepared, client: &Client) -> Result<Registered> {
+        let read = Read::Linearizable;
+        let finished = async {
+            let edits = self.edits_of(&account);
+            let account = self.update(client, account, edits).await?;
+            let called_apis = stored::called_apis(&account, read, &self.names, client).await?;
+            let is_public = values(&account, PUBLIC_CLIENT) == ["true"];
+            let has_key = [CLIENT_KEY, WORKLOAD]
+                .iter()
+                .any(|it| !values(&account, it).is_empty());
+            let secrets = client.client_secrets(Some(&account_name(&account)), read);
+            let has_secret = pin!(secrets).try_next().await?.is_some();
+            let saml = if values(&account, SAML_ENTITY).is_empty() {
+                None
+            } else {
+                let first_key = ChangeSsoRequest {
+                    saml_keys_min: 1,
+                    ..ChangeSsoRequest::default()
+                };
+                Some(client.change_sso(first_key).await?)
+            };
+            let secret = if is_public || has_key || has_secret || saml.is_some() {
+                None
+            } else {
+                let created = client.create_client_secret(NewToken::of(account_name(&account)));
+                Some(created.await?.text)
+            };
+            Ok(Registered {
+                account,
+                called_apis,
+                is_public,
+                secret,
+                saml,
+            })
+        };
+        finished.await.map_err(|failure| self.interrupted(failure))
+    }
+
+    /// Comes before the groups are removed, so that their members keep their logins.
+    async fn open_to_everybody(&self, client: &Client, account: &Account) -> Result {
+        let change = UpdateAccount {
+            edits: vec![AttributeEdit::replace(
+                self.names.actual(OPEN_TO),
+                [EVERYBODY.to_owned()],
+            )],
+            ..UpdateAccount::of(account_name(account))
+        };
+        match client.update_account(change).await {
+            // Below feature level 14, the removal of the last group opens the app.
+            Err(ApiError::Rejected(why))
+                if [Reason::FeatureLevel, Reason::UnknownAttribute].contains(&why.reason) =>
+            {
+                Ok(())
+            }
+            changed => Ok(changed.map(drop)?),
+        }
+    }
+
+    fn interrupted(&self, failure: Error) -> Error {
+        if self.present.is_some() {
+            return failure;
+        }
+        let done = format!("the service account `{}` was created, but", self.spec.name);
+        failure
+            .after(&done)
+            .hint("the same command again; it continues where it stopped")
+    }
+
+    fn edits_of(&self, account: &Account) -> Vec<AttributeEdit> {
+        let mode = self.mode;
+        Stored { account, mode }.edits(&self.spec)
+    }
+
+    /// Creates the app's service account, without the values for which `omits` is true.
+    async fn create(
+        &self,
+        client: &Client,
+        omits: impl Fn(&str, &String) -> bool,
+    ) -> Result<Account> {
+        let attributes = self.spec.attributes.iter().map(|(name, values)| Attribute {
+            name: self.names.actual(name).to_owned(),
+            values: Vec::from_iter(values.iter().filter(|it| !omits(name, it)).cloned()),
+        });
+        let new = NewAccount {
+            login_name: self.spec.name.clone(),
+            service: true,
+            attributes: attributes.filter(|it| !it.values.is_empty()).collect(),
+            ..NewAccount::default()
+        };
+        let mut account = client.create_account(new).await?;
+        self.names.normalize(&mut account.attributes);
+        Ok(account)
+    }
+
+    async fn update(
+        &self,
+        client: &Client,
+        account: Account,
+        mut edits: Vec<AttributeEdit>,
+    ) -> Result<Account> {
+        if edits.is_empty() {
+            return Ok(account);
+        }
+        for edit in &mut edits {
+            edit.attribute = self.names.actual(&edit.attribute).to_owned();
+        }
+        let change = UpdateAccount {
+            edits,
+            ..UpdateAccount::of(account_name(&account))
+        };
+        let mut account = client.update_account(change).await?;
+        self.names.normalize(&mut account.attributes);
+        Ok(account)
+    }
+
+    /// Ids of the groups that change.
+    pub(crate) fn changed_groups(&self) -> Vec<String> {
+        self.group_changes.ids().cloned().collect()
+    }
+
+    /// What executing the plan does.
+    pub fn outcome(&self) -> Outcome {
+        if self.present.is_none() {
+            Outcome::Created
+        } else if self.changes.is_empty() {
+            Outcome::Unchanged
+        } else {
+            Outcome::Changed
+        }
+    }
+
+    /// Whether creating the app would change an existing one. An interrupted creation has left an account that is no
+    /// app yet, or an app that lacks only its secret.
+    pub fn changes_existing_app(&self) -> bool {
+        self.present.as_ref().is_some_and(is_client) && !self.changes.is_empty()
+    }
+}
+
+/// Replaces the ids of APIs by their names, and keys by their fingerprints.
+async fn make_readable(change: &mut Change, names: &Names, client: &Client) -> Result {
+    for value in change.old.iter_mut().chain(&mut change.new) {
+        if change.name == CLIENT_KEY {
+            *value = format!("SHA-256 {}", keys::fingerprint(value));
+        } else if change.name == CALLS_API {
+            let name = AccountName::meant_by(value);
+            if let Some(api) = stored::get(&name, Read::Linearizable, names, client).await? {
+                *value = api.login_name;
+            }
+        }
+    }
+    Ok(())
+}
+
+async fn check_saml_key(id: &str, client: &Client) -> Result {
+    if client.sso().await?.saml_keys.iter().any(|key| key.id == id) {
+        return Ok(());
+    }
+    let why = format!("there is no key for SAML with the id `{id}`");
+    Err(Error::invalid(why).hint("quorid sso show"))
+}
+
+/// Sets `calls_api` to the ids of the called APIs. Those that are only planned stay names, which are also returned.
+async fn resolve_calls(
+    spec: &mut CheckedSpec,
+    planned_apis: &BTreeSet<String>,
+    names: &Names,
+    client: &Client,
+) -> Result<Vec<String>> {
+    let Some(calls) = &spec.calls else {
+        return Ok(Vec::new());
+    };
+    let (mut references, mut planned) = (Vec::new(), Vec::new());
+    for name in calls {
+        let selector = AccountName::meant_by(name);
+        let found = stored::get(&selector, Read::Linearizable, names, client).await?;
+        let reference = match found {
+            Some(api) if !values(&api, API_ADDRESS).is_empty() => api.id,
+            _ if planned_apis.contains(name) => {
+                planned.push(name.clone());
+                name.clone()
+            }
+            _ => {
+                let why = format!("there is no API `{name}`");
+                let failure = Error::new(ErrorKind::NotFound(Reason::AccountNotFound), why);
+                return Err(failure.hint("quorid app add NAME --api URL registers one"));
+            }
+        };
+        references.push(reference);
+    }
+    spec.set(CALLS_API, distinct(references));
+    Ok(planned)
+}
+
+async fn send(client: &Client, changes: Vec<UpdateGroup>) -> Result {
+    for change in changes {
+        client.update_group(change).await?;
+    }
+    Ok(())
+}

@@ -1,0 +1,417 @@
+//! Completes the requested attributes of an app from files, presets and the directory, and compares them with the
+//! stored ones.
+
+use quorid_api::{Account, AttributeEdit, proto::attribute_edit::Action};
+use quorid_directory::{
+    access::{EVERYBODY, GROUPS},
+    grant_value,
+};
+use quorid_presets::SsoAppPreset;
+
+use super::Mode;
+use crate::{
+    Change, Error, Files, Result,
+    app::{
+        attribute::{
+            ALLOWS_REGISTRATION, API_ADDRESS, API_SCOPE, APP_ADDRESS, APP_NAME, CALLS_API, CLAIM,
+            CLIENT_ALIAS, CLIENT_FLOW, CLIENT_KEY, GROUP_FILTER, LOGOUT_URI, NEEDS_PKCE, OPEN_TO,
+            PUBLIC_CLIENT, REDIRECT_URI, SAML_ATTRIBUTE, SAML_ENTITY, SAML_KEY, SIGNING_ALGORITHM,
+            STAFF_CLAIM, SUBJECT, WORKLOAD,
+        },
+        keys,
+        spec::{CheckedSpec, claim_name, display_name, distinct},
+        stored::{is_client, values},
+    },
+};
+
+/// Attributes with several values, to which `quorid app add` adds.
+const LISTS: [&str; 10] = [
+    REDIRECT_URI,
+    LOGOUT_URI,
+    API_SCOPE,
+    CALLS_API,
+    CLAIM,
+    STAFF_CLAIM,
+    GROUP_FILTER,
+    CLIENT_ALIAS,
+    CLIENT_KEY,
+    WORKLOAD,
+];
+
+/// The claims that every SAML app can get.
+const SAML_CLAIMS: [&str; 12] = [
+    "sub",
+    "preferred_username",
+    "name",
+    "given_name",
+    "family_name",
+    "email",
+    "email_verified",
+    "locale",
+    "zoneinfo",
+    "updated_at",
+    "groups",
+    "roles",
+];
+
+/// An app's stored attributes, and the way in which a command changes them.
+#[derive(Clone, Copy)]
+pub(super) struct Stored<'a> {
+    /// Has no attributes if the app is new.
+    pub(super) account: &'a Account,
+    pub(super) mode: Mode,
+}
+
+impl Stored<'_> {
+    fn has(self, attribute: &str) -> bool {
+        !values(self.account, attribute).is_empty()
+    }
+
+    fn only_adds(self, spec: &CheckedSpec, attribute: &str) -> bool {
+        // A former consumer would stay the default, and get the assertions for the new entity.
+        let is_described = attribute == REDIRECT_URI && spec.requested(SAML_ENTITY).is_some();
+        self.mode == Mode::Add && LISTS.contains(&attribute) && !is_described
+    }
+
+    /// Values that an attribute has after the command.
+    pub(super) fn after(self, spec: &CheckedSpec, attribute: &str) -> Vec<String> {
+        let stored = values(self.account, attribute);
+        match spec.requested(attribute) {
+            Some(wanted) if self.only_adds(spec, attribute) => distinct([stored, wanted].concat()),
+            Some(wanted) => wanted.to_vec(),
+            None => stored.to_vec(),
+        }
+    }
+
+    /// Adds the client keys, and what the metadata document says.
+    pub(super) async fn load(self, spec: &mut CheckedSpec, files: &dyn Files) -> Result {
+        if let Some(paths) = spec.key_files.take() {
+            let keys = paths.iter().map(|path| keys::read(path, files));
+            spec.set(CLIENT_KEY, distinct(keys.collect::<Result<_, _>>()?));
+        }
+        let Some(source) = spec.document.clone() else {
+            return Ok(());
+        };
+        let has_key = !self.after(spec, CLIENT_KEY).is_empty();
+        spec.set_default(PUBLIC_CLIENT, (!has_key).then_some("true"));
+        // A file is applied again and again, often unattended. It must not accept what the document's owner adds later.
+        let is_copied =
+            self.has(REDIRECT_URI) && values(self.account, CLIENT_ALIAS).contains(&source.url);
+        if is_copied && source.file.is_none() && self.mode == Mode::Replace {
+            return Ok(());
+        }
+        let document = source.read(has_key, files).await?;
+        spec.set(REDIRECT_URI, document.redirect_uris);
+        if let (Some(name), None) = (document.name, spec.requested(APP_NAME)) {
+            let name = display_name(&name).map_err(|it| it.hint("--display-name TEXT"))?;
+            spec.set(APP_NAME, vec![name]);
+        }
+        Ok(())
+    }
+
+    /// Adds the defaults of the preset, and those of APIs.
+    pub(super) fn add_defaults(self, spec: &mut CheckedSpec) {
+        for (attribute, template) in spec.preset.into_iter().flat_map(SsoAppPreset::defaults) {
+            let at = |url: &str| template.replace("{url}", url.trim_end_matches('/'));
+            // A value that the preset has set moves with the app's address.
+            let mut urls = values(self.account, APP_ADDRESS).iter();
+            let is_default = urls.any(|url| values(self.account, attribute) == [at(url)]);
+            // An app that is in use may rely on the lifetime of its tokens and sessions, so it gets only a name.
+            let is_missing =
+                !self.has(attribute) && (attribute == APP_NAME || !self.has(REDIRECT_URI));
+            if is_default || is_missing {
+                spec.set_default(attribute, Some(&at(&spec.url)));
+            }
+        }
+        if let Some(preset) = spec.saml.preset.filter(|_| !self.has(APP_NAME)) {
+            spec.set_default(APP_NAME, Some(preset.title));
+        }
+        if let Some(wanted) = spec
+            .requested(SAML_ATTRIBUTE)
+            .filter(|_| self.mode == Mode::Add)
+        {
+            let is_kept = |old: &&String| wanted.iter().all(|it| claim_name(it) != claim_name(old));
+            let kept = values(self.account, SAML_ATTRIBUTE).iter().filter(is_kept);
+            spec.set(SAML_ATTRIBUTE, kept.chain(wanted).cloned().collect());
+        }
+        if spec.groups.iter().flatten().next().is_some()
+            && values(self.account, OPEN_TO) == [EVERYBODY]
+        {
+            spec.set_default(OPEN_TO, Some(GROUPS));
+        }
+        // An app that is in use knows its people by their present names.
+        if spec.saml.needs_mail && !self.has(REDIRECT_URI) {
+            spec.set_default(SUBJECT, Some("mail"));
+        }
+        // The algorithm also signs an app's ID tokens, and some programs verify only RS256.
+        let is_new_api = spec.requested(API_ADDRESS).is_some() && !self.has(API_ADDRESS);
+        if is_new_api && self.after(spec, REDIRECT_URI).is_empty() && !self.has(SIGNING_ALGORITHM) {
+            spec.set_default(SIGNING_ALGORITHM, Some("ES256"));
+        }
+    }
+
+    /// Refuses properties that make no sense for what the service is after the command.
+    pub(super) fn check(self, spec: &CheckedSpec) -> Result {
+        let name = &spec.name;
+        let has = |attribute| !self.after(spec, attribute).is_empty();
+        let is_set = |attribute| self.after(spec, attribute) == ["true"];
+        let asks = |attribute| !spec.values(attribute).is_empty();
+        let refuse = |why: String, hint: &str| Err(Error::invalid(why).hint(hint));
+        let (is_app, is_api) = (has(REDIRECT_URI), has(API_ADDRESS));
+        let redirect = "--redirect-uri, as the app's documentation names it";
+        if asks(API_SCOPE) && !is_api {
+            let why = format!("`{name}` is not an API, and only APIs have scopes");
+            return refuse(
+                why,
+                "--api with its address; a client gets scopes from groups",
+            );
+        }
+        self.check_saml(spec)?;
+        if !is_app && !is_api && !has(CALLS_API) {
+            let why = format!("the app `{name}` needs a redirect URI");
+            let end = is_client(self.account).then(|| format!("quorid app remove {name}"));
+            return Err(Error::invalid(why)
+                .hint(redirect)
+                .hint("--preset and --url, for the programs that `quorid app add --help` lists")
+                .hint("--api for an API, or --calls for a machine")
+                .hints(end));
+        }
+        let has_roles = spec.roles.iter().flatten().next().is_some();
+        if !is_app && (has_roles || asks(PUBLIC_CLIENT)) {
+            let why = format!("`{name}` needs a redirect URI to be public or to have roles");
+            return refuse(why, redirect);
+        }
+        if !is_app && !is_api && spec.groups.iter().flatten().next().is_some() {
+            let why = format!("`{name}` is a machine, which no group opens");
+            return refuse(
+                why,
+                &format!("quorid group add GROUP {name} makes it a member"),
+            );
+        }
+        if is_set(PUBLIC_CLIENT) && has(CLIENT_KEY) {
+            let why = format!("`{name}` cannot be public and have a client key");
+            let hint = format!("quorid modify {name} --clear public_client, or --clear client_key");
+            return Err(Error::invalid(why).hints(is_client(self.account).then_some(hint)));
+        }
+        if has(WORKLOAD) && is_set(PUBLIC_CLIENT) {
+            let why = format!("`{name}` cannot be public and have a workload");
+            return refuse(why, "no --public");
+        }
+        let was_confidential =
+            is_client(self.account) && values(self.account, PUBLIC_CLIENT) != ["true"];
+        if was_confidential
+            && is_set(PUBLIC_CLIENT)
+            && (asks(ALLOWS_REGISTRATION) || spec.document.is_some())
+        {
+            let why = format!(
+                "`{name}` would become public, and its tokens would work without its secret"
+            );
+            return refuse(
+                why,
+                &format!("another name; or first: quorid app add {name} --public"),
+            );
+        }
+        if is_set(ALLOWS_REGISTRATION) && !is_set(PUBLIC_CLIENT) {
+            let why = format!("`{name}` must be public to allow registration");
+            return refuse(why, "public = true, or registration = false");
+        }
+        let scopes = self.after(spec, API_SCOPE);
+        for role in spec.roles.iter().flatten().map(|it| &it.name) {
+            let value = grant_value(name, role);
+            if scopes.iter().any(|it| grant_value(name, it) == value) {
+                let why = format!("the role `{role}` would grant the scope of the same name");
+                return refuse(why, "another name for the role");
+            }
+        }
+        Ok(())
+    }
+
+    fn check_saml(self, spec: &CheckedSpec) -> Result {
+        let name = &spec.name;
+        let asks = |attribute: &&str| !spec.values(attribute).is_empty();
+        let refuse = |why: String, hint: &str| Err(Error::invalid(why).hint(hint));
+        let Some(entity) = self.after(spec, SAML_ENTITY).pop() else {
+            if [SAML_ATTRIBUTE, SAML_KEY].iter().any(asks) {
+                return refuse(
+                    format!("`{name}` does not use SAML"),
+                    "--metadata FILE, or --saml-entity ID",
+                );
+            }
+            return Ok(());
+        };
+        if let Some(preset) = spec.preset {
+            let why = format!(
+                "`{name}` uses SAML, but the preset {} is for OpenID Connect",
+                preset.name
+            );
+            return refuse(why, &format!("--saml-entity {entity}, and no --preset"));
+        }
+        let of_oauth = [
+            API_ADDRESS,
+            CALLS_API,
+            PUBLIC_CLIENT,
+            CLIENT_ALIAS,
+            CLIENT_KEY,
+            WORKLOAD,
+            CLIENT_FLOW,
+            NEEDS_PKCE,
+        ];
+        if of_oauth.iter().any(asks) || is_client(self.account) && !self.has(SAML_ENTITY) {
+            return refuse(
+                format!("`{name}` cannot use both SAML and OAuth"),
+                "another name for one of them",
+            );
+        }
+        let own = [self.after(spec, CLAIM), self.after(spec, STAFF_CLAIM)].concat();
+        let known = Vec::from_iter(
+            SAML_CLAIMS
+                .into_iter()
+                .chain(own.iter().map(|it| claim_name(it))),
+        );
+        let mut named = spec
+            .values(SAML_ATTRIBUTE)
+            .iter()
+            .filter_map(|it| it.split(['{', '}']).nth(1));
+        match named.find(|it| !known.contains(it)) {
+            Some(claim) => refuse(
+                format!("`{name}` has no claim `{claim}`"),
+                &format!("one of {}; --claim adds others", known.join(", ")),
+            ),
+            None => Ok(()),
+        }
+    }
+
+    /// Edits that give the account the requested values.
+    pub(super) fn edits(self, spec: &CheckedSpec) -> Vec<AttributeEdit> {
+        let mut edits = self.replaced_claims(spec);
+        for (name, wanted) in &spec.attributes {
+            let present = values(self.account, name);
+            let missing = wanted.iter().filter(|it| !present.contains(it));
+            let missing: Vec<_> = missing.cloned().collect();
+            // The first alias is the client id that apps are told.
+            let is_same = missing.is_empty()
+                && wanted.len() == present.len()
+                && (*name != CLIENT_ALIAS || wanted.first() == present.first());
+            if self.only_adds(spec, name) {
+                edits.extend((!missing.is_empty()).then(|| AttributeEdit::add(name, missing)));
+            } else if !is_same && wanted.is_empty() {
+                edits.push(AttributeEdit::clear(name));
+            } else if !is_same {
+                edits.push(AttributeEdit::replace(name, wanted.iter().cloned()));
+            }
+        }
+        edits
+    }
+
+    /// The old and new values of each attribute that these edits change.
+    pub(super) fn changes(self, edits: &[AttributeEdit]) -> Vec<Change> {
+        let names = distinct(edits.iter().map(|edit| edit.attribute.clone()).collect());
+        let change = |name: &String| {
+            let before = values(self.account, name);
+            let mut after = before.to_vec();
+            for edit in edits.iter().filter(|edit| edit.attribute == *name) {
+                match edit.action() {
+                    Action::Add => after.extend_from_slice(&edit.values),
+                    Action::Remove => after.retain(|value| !edit.values.contains(value)),
+                    Action::Replace | Action::Clear | Action::Assign | Action::Unspecified => {
+                        after.clone_from(&edit.values);
+                    }
+                }
+            }
+            Change::between(name, before, &after)
+        };
+        names.iter().map(change).collect()
+    }
+
+    /// Removes the stored claims whose names get another attribute, or move between `claim` and `staff_claim`.
+    fn replaced_claims(self, spec: &CheckedSpec) -> Vec<AttributeEdit> {
+        let requested = [spec.values(CLAIM), spec.values(STAFF_CLAIM)].concat();
+        let is_requested = |old: &str| requested.iter().any(|it| claim_name(it) == claim_name(old));
+        let kept = [CLAIM, STAFF_CLAIM]
+            .into_iter()
+            .filter(|it| self.only_adds(spec, it) || spec.requested(it).is_none());
+        kept.filter_map(|attribute| {
+            let old = values(self.account, attribute).iter();
+            let old = old.filter(|it| is_requested(it) && !spec.values(attribute).contains(it));
+            let old: Vec<_> = old.cloned().collect();
+            (!old.is_empty()).then(|| AttributeEdit::remove(attribute, old))
+        })
+        .collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use quorid_api::Attribute;
+
+    use super::*;
+    use crate::{app::spec::AppSpec, files::NoFiles};
+
+    fn account(attributes: &[(&str, &[&str])]) -> Account {
+        let attributes = attributes.iter().map(|(name, values)| Attribute {
+            name: (*name).to_owned(),
+            values: values.iter().map(|it| (*it).to_owned()).collect(),
+        });
+        Account {
+            attributes: attributes.collect(),
+            ..Account::default()
+        }
+    }
+
+    fn edits(spec: &AppSpec, account: &Account, mode: Mode) -> Vec<AttributeEdit> {
+        Stored { account, mode }.edits(&spec.clone().check(&NoFiles).expect("valid"))
+    }
+
+    #[test]
+    fn only_what_differs_is_changed() {
+        let account = account(&[
+            (
+                REDIRECT_URI,
+                &["https://a.example/old", "https://a.example/new"],
+            ),
+            (PUBLIC_CLIENT, &["true"]),
+            (APP_NAME, &["Wiki"]),
+        ]);
+        let spec = AppSpec {
+            name: "wiki".to_owned(),
+            redirect_uris: vec!["https://a.example/new".to_owned()],
+            public: Some(false),
+            consent: Some(false),
+            display_name: Some("Our wiki".to_owned()),
+            ..AppSpec::default()
+        };
+        let rest = [
+            AttributeEdit::replace(APP_NAME, ["Our wiki".to_owned()]),
+            AttributeEdit::clear(PUBLIC_CLIENT),
+        ];
+        assert_eq!(edits(&spec, &account, Mode::Add), rest);
+        let uris = AttributeEdit::replace(REDIRECT_URI, ["https://a.example/new".to_owned()]);
+        let expected = [vec![uris], rest.to_vec()].concat();
+        assert_eq!(edits(&spec, &account, Mode::Replace), expected);
+    }
+
+    #[test]
+    fn a_claim_replaces_the_stored_one_of_its_name() {
+        let account = account(&[
+            (CLAIM, &["dept=title", "lang=locale"]),
+            (STAFF_CLAIM, &["no=employee_number"]),
+        ]);
+        let new = ["dept=department", "no=phone"].map(str::to_owned);
+        let spec = AppSpec {
+            name: "wiki".to_owned(),
+            claims: Some(new.to_vec()),
+            ..AppSpec::default()
+        };
+        let moved = AttributeEdit::remove(STAFF_CLAIM, ["no=employee_number".to_owned()]);
+        let added = [
+            AttributeEdit::remove(CLAIM, ["dept=title".to_owned()]),
+            moved.clone(),
+            AttributeEdit::add(CLAIM, new.clone()),
+        ];
+        assert_eq!(edits(&spec, &account, Mode::Add), added);
+        assert_eq!(
+            edits(&spec, &account, Mode::Replace),
+            [moved, AttributeEdit::replace(CLAIM, new)]
+        );
+    }
+}

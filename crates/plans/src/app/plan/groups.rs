@@ -1,0 +1,241 @@
+//! Plans the changes of groups for an app: which of them open it, and which grant its scopes and roles.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use quorid_api::{AttributeEdit, Client, Group, GroupName, Read, UpdateGroup};
+use quorid_directory::{
+    access::{EVERYBODY, OpenTo},
+    grant_value,
+};
+
+use super::{Mode, Planned, attributes::Stored};
+use crate::{
+    Change, Result,
+    app::{
+        attribute::{API_SCOPE, GRANTS, OPEN_TO, OPENS_APP},
+        groups::AppGroups,
+        spec::CheckedSpec,
+        stored::{is_client, values},
+    },
+    names::Names,
+};
+
+/// Values of `grants`, by the id of their group.
+type GrantsByGroup = BTreeMap<String, BTreeSet<String>>;
+
+/// Planned changes of groups. Groups are named by their ids.
+#[derive(Debug, Default)]
+pub(super) struct GroupChanges {
+    /// Groups whose members get access to the app.
+    opened: Vec<String>,
+    /// Groups whose members lose access to the app.
+    closed: Vec<String>,
+    granted: GrantsByGroup,
+    revoked: GrantsByGroup,
+    /// Whether the app is restricted now, and is to be opened to everybody.
+    pub(super) opens_to_all: bool,
+    /// Whether everybody may open the app after the changes.
+    pub(super) everybody: bool,
+    /// Names of all groups whose members may open the app after the changes.
+    pub(super) open_to: Vec<String>,
+    /// Old and new values of `groups` and `grants`, as far as they change.
+    pub(super) changes: Vec<Change>,
+    /// Warnings of older grants that take effect now, such as those for an earlier service of the same name.
+    pub(super) warnings: Vec<String>,
+}
+
+/// The groups that a request names, by the name in the request.
+type NamedGroups<'a> = BTreeMap<&'a str, Group>;
+
+impl GroupChanges {
+    /// Fails if a group does not exist.
+    pub(super) async fn new(
+        spec: &CheckedSpec,
+        stored: Stored<'_>,
+        access: &AppGroups,
+        planned: &Planned,
+        client: &Client,
+    ) -> Result<Self> {
+        let grants = spec.scopes.iter().chain(&spec.roles).flatten();
+        let names = spec.groups.iter().flatten();
+        let mut named = NamedGroups::new();
+        for name in BTreeSet::from_iter(names.chain(grants.flat_map(|it| &it.groups))) {
+            let group = if planned.groups.contains(&name.to_ascii_lowercase()) {
+                // Requests take a name wherever they take an id.
+                Group {
+                    id: name.clone(),
+                    group_name: name.clone(),
+                    ..Group::default()
+                }
+            } else {
+                client
+                    .get_group(&GroupName::meant_by(name), Read::Linearizable)
+                    .await?
+            };
+            named.insert(name, group);
+        }
+        let mut changes = Self::default();
+        changes.compare_access(spec, stored, access, &named);
+        changes.compare_grants(spec, stored, access, &named);
+        Ok(changes)
+    }
+
+    fn compare_access(
+        &mut self,
+        spec: &CheckedSpec,
+        stored: Stored<'_>,
+        access: &AppGroups,
+        named: &NamedGroups<'_>,
+    ) {
+        let wanted = spec.groups.iter().flatten().map(|it| &named[it.as_str()]);
+        let replaces = spec.everybody || stored.mode == Mode::Replace && spec.groups.is_some();
+        let mut known = BTreeSet::new();
+        for group in access.groups_of(&stored.account.id) {
+            known.insert(&group.id);
+            if replaces && !wanted.clone().any(|it| it.id == group.id) {
+                self.closed.push(group.id.clone());
+            } else {
+                self.open_to.push(group.group_name.clone());
+            }
+        }
+        for group in wanted.filter(|it| known.insert(&it.id)) {
+            self.opened.push(group.id.clone());
+            self.open_to.push(group.group_name.clone());
+        }
+        self.opens_to_all = spec.everybody && access.open_to(stored.account) != OpenTo::Everybody;
+        let stated = stored.after(spec, OPEN_TO).concat();
+        self.everybody =
+            spec.everybody || OpenTo::new(&stated, self.open_to.clone()) == OpenTo::Everybody;
+        if self.everybody {
+            self.open_to.clear();
+        }
+        if self.opens_to_all || !self.opened.is_empty() || !self.closed.is_empty() {
+            let everybody = vec![EVERYBODY.to_owned()];
+            let before = match access.open_to(stored.account) {
+                OpenTo::Everybody if is_client(stored.account) => everybody.clone(),
+                OpenTo::Everybody => Vec::new(),
+                OpenTo::Groups(groups) => groups,
+            };
+            let after = if self.everybody {
+                &everybody
+            } else {
+                &self.open_to
+            };
+            self.changes.push(Change::between("groups", &before, after));
+        }
+    }
+
+    fn compare_grants(
+        &mut self,
+        spec: &CheckedSpec,
+        stored: Stored<'_>,
+        access: &AppGroups,
+        named: &NamedGroups<'_>,
+    ) {
+        let value_of = |name: &String| grant_value(&spec.name, name);
+        let mut change = Change::without_values(GRANTS);
+        let mut missing = BTreeMap::new();
+        for grant in spec.scopes.iter().chain(&spec.roles).flatten() {
+            let groups = grant.groups.iter().map(|it| &named[it.as_str()]);
+            missing.extend(
+                groups.map(|group| ((group.id.clone(), value_of(&grant.name)), &group.group_name)),
+            );
+        }
+        let [old_scopes, new_scopes] = [values(stored.account, API_SCOPE), spec.values(API_SCOPE)]
+            .map(|scopes| scopes.iter().map(value_of).collect::<BTreeSet<_>>());
+        for (group, value) in access.granted(&spec.name) {
+            if missing
+                .remove(&(group.id.clone(), value.to_owned()))
+                .is_some()
+            {
+                continue;
+            }
+            let (was_scope, is_scope) = (old_scopes.contains(value), new_scopes.contains(value));
+            let is_listed = if was_scope || is_scope {
+                spec.scopes.is_some()
+            } else {
+                spec.roles.is_some()
+            };
+            if is_listed && stored.mode == Mode::Replace {
+                let revoked = self.revoked.entry(group.id.clone()).or_default();
+                revoked.insert(value.to_owned());
+                change.old.push(format!("{value}={}", group.group_name));
+            } else if !is_client(stored.account) || is_scope && !was_scope {
+                let (group, app) = (&group.group_name, &spec.name);
+                self.warnings.push(format!(
+                    "the group `{group}` has grants={value} already, which now holds for `{app}`"
+                ));
+            }
+        }
+        for ((group, value), group_name) in missing {
+            change.new.push(format!("{value}={group_name}"));
+            self.granted.entry(group).or_default().insert(value);
+        }
+        if !self.granted.is_empty() || !self.revoked.is_empty() {
+            self.changes.push(change);
+        }
+    }
+
+    pub(super) fn ids(&self) -> impl Iterator<Item = &String> {
+        self.opened
+            .iter()
+            .chain(&self.closed)
+            .chain(self.granted.keys())
+            .chain(self.revoked.keys())
+    }
+
+    /// Gives groups the scopes and roles that move to them, unless their members may be about to lose the app. A member
+    /// of both groups would otherwise lose the login that needs such a scope.
+    pub(super) fn moved_grants(&self, names: &Names) -> Vec<UpdateGroup> {
+        let mut moved = self.granted.clone();
+        moved.retain(|group, values| {
+            values.retain(|value| self.revoked.values().any(|revoked| revoked.contains(value)));
+            !values.is_empty() && (self.closed.is_empty() || self.opened.contains(group))
+        });
+        additions(&moved, names)
+    }
+
+    /// Takes scopes and roles from groups.
+    pub(super) fn revocations(&self, names: &Names) -> Vec<UpdateGroup> {
+        let revoke = |(group, values): (&String, &BTreeSet<_>)| {
+            update(
+                group,
+                AttributeEdit::remove(names.actual(GRANTS), values.clone()),
+            )
+        };
+        self.revoked.iter().map(revoke).collect()
+    }
+
+    /// Changes who may open the app. Additions come first, so that nobody is locked out in between.
+    pub(super) fn access(&self, app_id: &str, names: &Names) -> Vec<UpdateGroup> {
+        let (attribute, id) = (names.actual(OPENS_APP), || [app_id.to_owned()]);
+        let open = |group: &String| update(group, AttributeEdit::add(attribute, id()));
+        let close = |group: &String| update(group, AttributeEdit::remove(attribute, id()));
+        let opened = self.opened.iter().map(open);
+        opened.chain(self.closed.iter().map(close)).collect()
+    }
+
+    /// Gives scopes and roles to groups.
+    pub(super) fn grants(&self, names: &Names) -> Vec<UpdateGroup> {
+        additions(&self.granted, names)
+    }
+}
+
+fn additions(granted: &GrantsByGroup, names: &Names) -> Vec<UpdateGroup> {
+    let grant = |(group, values): (&String, &BTreeSet<_>)| {
+        update(
+            group,
+            AttributeEdit::add(names.actual(GRANTS), values.clone()),
+        )
+    };
+    granted.iter().map(grant).collect()
+}
+
+fn update(group: &str, edit: AttributeEdit) -> UpdateGroup {
+    UpdateGroup {
+        group: GroupName::meant_by(group),
+        etag: None,
+        edits: vec![edit],
+        request_id: None,
+    }
+}

@@ -1,0 +1,576 @@
+//! Requested properties of an app, from options, a file or a form, and their checks.
+
+mod saml;
+mod tokens;
+
+use std::{collections::HashSet, path::PathBuf};
+
+use clap::{ArgAction, Args, builder::PossibleValuesParser};
+use quorid_api::Password;
+use quorid_directory::{AttributeSyntax, access::GROUPS, client::Flow};
+use quorid_presets::{PRESETS, SAML_PRESETS, SsoAppPreset, is_plain_name, plain_address};
+use serde::{Deserialize, Serialize};
+
+pub use self::saml::SamlSpec;
+pub(crate) use self::tokens::claim_name;
+use super::{
+    attribute::{
+        ALLOWS_REGISTRATION, API_ADDRESS, APP_ADDRESS, APP_NAME, ASKS_CONSENT, CALLS_API,
+        ID_TOKEN_LIFETIME, LOGOUT_NOTICE_ADDRESS, LOGOUT_URI, NEEDS_PKCE, OPEN_TO, PUBLIC_CLIENT,
+        REDIRECT_URI, SIGNING_ALGORITHM,
+    },
+    groups::Grant,
+    metadata::Source,
+};
+use crate::{Error, Files, Result, entry::Attributes};
+
+const APIS: &str = "APIs and machines";
+const CLAIMS: &str = "Claims";
+const CLIENT_IDS: &str = "Client ids";
+const SAML: &str = "SAML";
+
+/// Requested properties of a single sign-on app, from options or from a file. Omitted properties stay unchanged.
+#[derive(Args, Clone, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
+#[cfg_attr(
+    test,
+    derive(schemars::JsonSchema),
+    schemars(rename = "App", description = "An app, an API or a machine.")
+)]
+#[serde(deny_unknown_fields)]
+pub struct AppSpec {
+    /// Name of the app, which becomes its client id
+    pub name: String,
+    /// Use the redirect URIs and settings of this known program [default: the preset with the app's name, if any]
+    #[arg(long, hide_possible_values = false, value_parser = preset_names())]
+    pub preset: Option<String>,
+    /// Address under which people open the app, such as https://git.example.org
+    #[arg(long)]
+    pub url: Option<String>,
+    /// Address to which the browser returns after a login to the app; may be given more than once
+    #[arg(long = "redirect-uri", value_name = "URI")]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub redirect_uris: Vec<String>,
+    /// Address to which the browser returns after a logout from the app; may be given more than
+    /// once
+    #[arg(long = "logout-uri", value_name = "URI")]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub logout_uris: Vec<String>,
+    /// Address at which the servers notify the app that a user's session has ended (back-channel logout)
+    #[arg(long = "logout-notice", value_name = "URL")]
+    pub logout_notice_address: Option<String>,
+    /// Group whose members may open the app; may be given more than once [default: everybody may]
+    #[arg(long = "group", value_name = "GROUP_NAME")]
+    pub groups: Option<Vec<String>>,
+    /// Open the app to everybody, instead of its groups
+    #[arg(long, action = ArgAction::SetTrue, conflicts_with = "groups")]
+    pub everybody: Option<bool>,
+    /// Allow only these flows; may be given more than once [default: all, but no client_credentials for an agent]
+    #[arg(long = "flow", value_name = "FLOW", hide_possible_values = false, value_parser = Flow::ALL.map(Flow::as_str))]
+    pub flows: Option<Vec<String>>,
+    /// Refuse logins without PKCE, as for a public client
+    #[arg(long, action = ArgAction::SetTrue)]
+    pub pkce: Option<bool>,
+    /// Register a public client, which has no client secret: for mobile, desktop and browser apps
+    #[arg(long, action = ArgAction::SetTrue)]
+    pub public: Option<bool>,
+    /// Ask people for consent before the app gets their data
+    #[arg(long, action = ArgAction::SetTrue)]
+    pub consent: Option<bool>,
+    /// Name of the app that people see [default: the name of the preset]
+    #[arg(long, value_name = "TEXT")]
+    pub display_name: Option<String>,
+    /// Time for which the app's ID tokens are valid, from 1m to 24h [default: 1h, or that of the preset]
+    #[arg(long, value_name = "TIME")]
+    pub id_token_lifetime: Option<String>,
+    /// Algorithm that signs the app's tokens: RS256 or ES256 [default: RS256; ES256 for an API]
+    #[arg(long, value_name = "NAME")]
+    pub signing_algorithm: Option<String>,
+    /// Register an API with this address, which is the audience of its tokens
+    #[arg(long, value_name = "URL", help_heading = APIS)]
+    pub api: Option<String>,
+    /// Scope of the API, and a group that grants it to its members; may be given more than once
+    #[arg(long = "scope", value_name = "NAME[=GROUP]", value_parser = Grant::parse_scope, help_heading = APIS)]
+    #[serde(
+        default,
+        deserialize_with = "Grant::table",
+        serialize_with = "Grant::write_table",
+        skip_serializing_if = "Option::is_none"
+    )]
+    #[cfg_attr(
+        test,
+        schemars(with = "Option<std::collections::BTreeMap<String, Vec<String>>>")
+    )]
+    pub scopes: Option<Vec<Grant>>,
+    /// Name of an API for which the app or machine may get tokens; may be given more than once
+    #[arg(long, value_name = "API", help_heading = APIS)]
+    pub calls: Option<Vec<String>>,
+    /// PEM file with a public key, RSA or P-256, that replaces the client secret; may be given more than once
+    // Otherwise, clap would quote a pasted key as an unknown option.
+    #[arg(long = "client-key", value_name = "FILE", allow_hyphen_values = true, help_heading = APIS)]
+    pub keys: Option<Vec<PathBuf>>,
+    /// Provider and exact subject of the tokens that replace the client secret; may be given more than once
+    #[arg(long = "workload", value_name = "PROVIDER:SUBJECT", help_heading = APIS)]
+    pub workloads: Option<Vec<String>>,
+    /// Value of the claim `roles` for the members of a group; may be given more than once
+    #[arg(long = "role", value_name = "NAME=GROUP", value_parser = Grant::parse_role, help_heading = CLAIMS)]
+    #[serde(
+        default,
+        deserialize_with = "Grant::table",
+        serialize_with = "Grant::write_table",
+        skip_serializing_if = "Option::is_none"
+    )]
+    #[cfg_attr(
+        test,
+        schemars(with = "Option<std::collections::BTreeMap<String, Vec<String>>>")
+    )]
+    pub roles: Option<Vec<Grant>>,
+    /// Claim with the value of an attribute; may be given more than once
+    #[arg(long = "claim", value_name = "NAME=ATTRIBUTE", help_heading = CLAIMS)]
+    #[serde(
+        default,
+        deserialize_with = "tokens::claim_table",
+        serialize_with = "tokens::write_claim_table",
+        skip_serializing_if = "Option::is_none"
+    )]
+    #[cfg_attr(
+        test,
+        schemars(with = "Option<std::collections::BTreeMap<String, String>>")
+    )]
+    pub claims: Option<Vec<String>>,
+    /// The same for an attribute that otherwise only staff read
+    #[arg(long = "staff-claim", value_name = "NAME=ATTRIBUTE", help_heading = CLAIMS)]
+    #[serde(
+        default,
+        deserialize_with = "tokens::claim_table",
+        serialize_with = "tokens::write_claim_table",
+        skip_serializing_if = "Option::is_none"
+    )]
+    #[cfg_attr(
+        test,
+        schemars(with = "Option<std::collections::BTreeMap<String, String>>")
+    )]
+    pub staff_claims: Option<Vec<String>>,
+    /// Send only the groups whose names match, such as 'git-*'; may be given more than once [default: all]
+    #[arg(long, value_name = "PATTERN", help_heading = CLAIMS)]
+    pub group_filter: Option<Vec<String>>,
+    /// Value of the claim `sub`: id, mail, login_name or former_subject [default: id]
+    #[arg(long, value_name = "ATTRIBUTE", help_heading = CLAIMS)]
+    pub subject: Option<String>,
+    /// Further client id, such as one that a program has built in; may be given more than once
+    #[arg(long = "client-id", value_name = "ID", help_heading = CLIENT_IDS)]
+    pub client_ids: Option<Vec<String>>,
+    /// Copy name and redirect URIs from this client ID metadata document; the URL becomes a client id
+    #[arg(long, value_name = "URL", help_heading = CLIENT_IDS)]
+    pub document: Option<String>,
+    /// Read the metadata document from this file instead of fetching it
+    #[arg(long, value_name = "FILE", help_heading = CLIENT_IDS)]
+    pub document_file: Option<PathBuf>,
+    /// Give this app's client id to programs that register with its redirect URIs; it is public and asks for consent
+    #[arg(long, action = ArgAction::SetTrue, help_heading = CLIENT_IDS)]
+    pub registration: Option<bool>,
+    /// Register an app that uses SAML, from the file with its metadata
+    #[arg(long, value_name = "FILE", help_heading = SAML)]
+    pub metadata: Option<PathBuf>,
+    /// Entity id of a SAML app without metadata; --redirect-uri is its assertion consumer
+    #[arg(long, value_name = "ID", help_heading = SAML)]
+    pub saml_entity: Option<String>,
+    /// Attribute to send instead of the usual ones, such as 'mail={email}'; may be given more than once
+    #[arg(long = "saml-attribute", value_name = "NAME=VALUE", help_heading = SAML)]
+    pub saml_attributes: Option<Vec<String>>,
+    /// Id of the key that signs for this app [default: the oldest]
+    #[arg(long, value_name = "ID", help_heading = SAML)]
+    pub saml_key: Option<String>,
+    /// Your account at the service of a preset for SAML, such as the number of an AWS account
+    #[arg(long, value_name = "NAME", help_heading = SAML)]
+    pub tenant: Option<String>,
+    /// File with the client secret, of at least 32 random characters. Without one, a secret is generated
+    #[arg(skip)]
+    pub secret_file: Option<PathBuf>,
+    /// The content of `secret_file`.
+    #[arg(skip)]
+    #[serde(skip)]
+    pub secret: Option<Password>,
+    /// Further attributes, such as needs_second_factor
+    #[arg(skip)]
+    #[serde(default, skip_serializing_if = "Attributes::is_empty")]
+    pub attributes: Attributes,
+}
+
+/// The values of the option `--preset`.
+pub fn preset_names() -> PossibleValuesParser {
+    let of_saml = SAML_PRESETS.iter().map(|preset| preset.name);
+    PossibleValuesParser::new(PRESETS.iter().map(|preset| preset.name).chain(of_saml))
+}
+
+/// Checked properties of an app.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct CheckedSpec {
+    /// Login name of the service account.
+    pub name: String,
+    /// The known program whose settings are used.
+    pub preset: Option<&'static SsoAppPreset>,
+    /// Address of the app without a slash at its end; empty if it was not given.
+    pub url: String,
+    /// Requested values of the app's attributes, by attribute name. An empty list clears the
+    /// attribute.
+    pub attributes: Vec<(&'static str, Vec<String>)>,
+    /// Names of the groups whose members may open the app; `None` keeps the present ones.
+    pub groups: Option<Vec<String>>,
+    /// Whether everybody may open the app afterwards. `groups` is empty then.
+    pub everybody: bool,
+    /// Scopes of an API with their groups. `None` keeps the present ones.
+    pub scopes: Option<Vec<Grant>>,
+    /// Roles with their groups. `None` keeps the present ones.
+    pub roles: Option<Vec<Grant>>,
+    /// Names of the called APIs, in small letters. The plan makes an attribute of them, as of keys and document.
+    pub calls: Option<Vec<String>>,
+    /// Files with its public keys. `None` keeps the present keys.
+    pub key_files: Option<Vec<PathBuf>>,
+    /// Its client ID metadata document.
+    pub document: Option<Source>,
+    /// What concerns SAML.
+    pub saml: SamlSpec,
+}
+
+impl AppSpec {
+    /// The files that the properties name.
+    pub fn files(&mut self) -> impl Iterator<Item = &mut PathBuf> {
+        let single = [
+            &mut self.document_file,
+            &mut self.metadata,
+            &mut self.secret_file,
+        ];
+        self.keys
+            .iter_mut()
+            .flatten()
+            .chain(single.into_iter().flatten())
+    }
+
+    /// The names of the groups that the properties name.
+    pub(crate) fn group_names(&self) -> impl Iterator<Item = &String> {
+        let grants = self.scopes.iter().chain(&self.roles).flatten();
+        self.groups
+            .iter()
+            .flatten()
+            .chain(grants.flat_map(|it| &it.groups))
+    }
+
+    /// Validates the requested properties of the app and adds those from its preset.
+    pub fn check(mut self, files: &dyn Files) -> Result<CheckedSpec> {
+        let name = login_name(&self.name)?;
+        let everybody = self.opens_to_everybody()?;
+        let mut saml = self.take_saml(files)?;
+        let document = self.document_source()?;
+        let token_attributes = self.token_attributes(&name)?;
+        let url = self.url.as_deref().map(address).transpose()?;
+        let preset = match self.preset.as_deref() {
+            Some("") => None,
+            Some(preset) => {
+                Some(SsoAppPreset::named(preset).ok_or_else(|| unknown_preset(preset))?)
+            }
+            None if document.is_some() || !saml.attributes.is_empty() => None,
+            None => SsoAppPreset::named(&name).filter(|it| url.is_some() || !it.needs_url()),
+        };
+        if let Some(preset) = preset.filter(|it| it.needs_url() && url.is_none()) {
+            let why = format!("the preset {} needs the address of the app", preset.name);
+            return Err(Error::invalid(why).hint("--url https://app.example.org"));
+        }
+        let url = url.unwrap_or_default();
+        let url = preset.map(|it| it.spell(&url)).unwrap_or(url);
+        let expanded = |uris: fn(&SsoAppPreset) -> &'static [&'static str]| {
+            let uris = preset.map_or(&[][..], uris).iter();
+            uris.map(|uri| uri.replace("{url}", &url))
+                .collect::<Vec<_>>()
+        };
+        let mut attributes = Vec::new();
+        for (attribute, preset_uris, uris) in [
+            (
+                REDIRECT_URI,
+                expanded(|it| it.redirect_uris),
+                self.redirect_uris,
+            ),
+            (LOGOUT_URI, expanded(|it| it.logout_uris), self.logout_uris),
+        ] {
+            let mut all = preset_uris;
+            for uri in uris {
+                let uri = valid(AttributeSyntax::RedirectUri, &uri, attribute)?;
+                if !all.contains(&uri) {
+                    all.push(uri);
+                }
+            }
+            if !all.is_empty() {
+                attributes.push((attribute, all));
+            }
+        }
+        if let Some(notice) = self.logout_notice_address {
+            let notice = valid(AttributeSyntax::WebAddress, &notice, LOGOUT_NOTICE_ADDRESS)?;
+            attributes.push((LOGOUT_NOTICE_ADDRESS, vec![notice]));
+        }
+        if !url.is_empty() {
+            attributes.push((APP_ADDRESS, vec![format!("{url}/")]));
+        }
+        if let Some(name) = self.display_name {
+            attributes.push((APP_NAME, vec![display_name(&name)?]));
+        }
+        if let Some(time) = self.id_token_lifetime {
+            let time = valid(AttributeSyntax::TokenLifetime, &time, "ID token lifetime")?;
+            attributes.push((ID_TOKEN_LIFETIME, vec![time]));
+        }
+        if let Some(name) = self.signing_algorithm {
+            let name = valid(AttributeSyntax::SigningAlgorithm, &name, SIGNING_ALGORITHM)?;
+            attributes.push((SIGNING_ALGORITHM, vec![name]));
+        }
+        if self.everybody == Some(false) {
+            attributes.push((OPEN_TO, vec![GROUPS.to_owned()]));
+        }
+        attributes.extend(token_attributes);
+        attributes.append(&mut saml.attributes);
+        let registers = self.registration == Some(true);
+        let is_public = registers || preset.is_some_and(|it| it.is_public);
+        let asks_consent = registers || document.is_some();
+        if asks_consent && self.consent == Some(false) {
+            let why = "an app with registration or a metadata document always asks for consent";
+            return Err(Error::invalid(why));
+        }
+        for (attribute, flag) in [
+            (PUBLIC_CLIENT, self.public.or(is_public.then_some(true))),
+            (ASKS_CONSENT, self.consent.or(asks_consent.then_some(true))),
+            (ALLOWS_REGISTRATION, self.registration),
+            (NEEDS_PKCE, self.pkce),
+        ] {
+            if let Some(flag) = flag {
+                attributes.push((attribute, Vec::from_iter(flag.then(|| "true".to_owned()))));
+            }
+        }
+        Ok(CheckedSpec {
+            name,
+            preset,
+            url,
+            attributes,
+            groups: self.groups.or(everybody.then(Vec::new)),
+            everybody,
+            scopes: self.scopes,
+            roles: self.roles,
+            calls: self
+                .calls
+                .map(|all| all.iter().map(|it| it.to_ascii_lowercase()).collect()),
+            key_files: self.keys,
+            document,
+            saml,
+        })
+    }
+
+    /// An empty list of groups means everybody, unless the file says otherwise.
+    fn opens_to_everybody(&self) -> Result<bool> {
+        let has_no_groups = self.groups.as_ref().map(Vec::is_empty);
+        if self.everybody == Some(true) && has_no_groups == Some(false) {
+            return Err(Error::invalid(
+                "an app is open to everybody or to groups, not to both",
+            ));
+        }
+        Ok(self.everybody.or(has_no_groups).unwrap_or(false))
+    }
+
+    fn document_source(&self) -> Result<Option<Source>> {
+        let has_uris = self.preset.is_some() || !self.redirect_uris.is_empty();
+        match (&self.document, &self.document_file) {
+            (None, None) => Ok(None),
+            (None, Some(_)) => {
+                let why = "the file of a metadata document needs the document's URL";
+                Err(Error::invalid(why).hint("--document URL"))
+            }
+            (Some(_), _) if has_uris => Err(Error::invalid(
+                "an app with a metadata document gets its redirect URIs from there; give no others, and no preset",
+            )),
+            (Some(url), file) => Source::new(url, file.clone()).map(Some),
+        }
+    }
+}
+
+impl CheckedSpec {
+    /// The spec of an existing app whose attributes get these values, which the caller has parsed.
+    pub fn with_attributes(name: &str, attributes: Vec<(&'static str, Vec<String>)>) -> Self {
+        let mut spec = Self {
+            name: name.to_owned(),
+            attributes,
+            ..Self::default()
+        };
+        let calls = spec
+            .attributes
+            .extract_if(.., |(name, _)| *name == CALLS_API);
+        spec.calls = calls.last().map(|(_, apis)| apis);
+        spec
+    }
+
+    /// Requested values of one attribute of the app; empty if none are requested.
+    pub fn values(&self, attribute: &str) -> &[String] {
+        self.requested(attribute).unwrap_or_default()
+    }
+
+    /// Like [`values`](Self::values), but `None` if the attribute stays as it is.
+    pub fn requested(&self, attribute: &str) -> Option<&[String]> {
+        let found = self.attributes.iter().find(|(name, _)| *name == attribute);
+        found.map(|(_, values)| values.as_slice())
+    }
+
+    /// Replaces the values of an attribute.
+    pub fn set(&mut self, attribute: &'static str, values: Vec<String>) {
+        self.attributes.retain(|(name, _)| *name != attribute);
+        self.attributes.push((attribute, values));
+    }
+
+    /// Sets or clears an attribute, unless it is requested already.
+    pub(crate) fn set_default(&mut self, attribute: &'static str, value: Option<&str>) {
+        if self.requested(attribute).is_none() {
+            self.set(attribute, Vec::from_iter(value.map(str::to_owned)));
+        }
+    }
+
+    /// The name, if the service is requested to be an API.
+    pub fn api_name(&self) -> Option<String> {
+        self.requested(API_ADDRESS).map(|_| self.name.clone())
+    }
+}
+
+/// Checks the name of an app, and returns it in small letters. Apps send it in URLs and forms, and some accept only
+/// these characters in their settings.
+pub fn login_name(name: &str) -> Result<String> {
+    if is_plain_name(name) {
+        Ok(name.to_ascii_lowercase())
+    } else {
+        Err(Error::invalid(format!(
+            "`{name}` cannot be the name of an app: it may have the characters a-z, A-Z, 0-9, `.`, `_` and `-`"
+        ))
+        .hint("a short name such as gitea; --display-name sets the name that people see, and --client-id any client id"))
+    }
+}
+
+/// Checks the address of an app and removes slashes at its end. The address is inserted into commands and configuration
+/// files, so it must not contain a character with a meaning there.
+pub fn address(text: &str) -> Result<String> {
+    let text = valid(AttributeSyntax::WebAddress, text, "address of the app")?;
+    match plain_address(&text) {
+        Some(address) => Ok(address.to_owned()),
+        None => Err(Error::invalid(format!(
+            "`{text}` cannot be the address of an app: it has more than a host, a port and a path"
+        ))
+        .hint("--url https://app.example.org")),
+    }
+}
+
+/// Checks the name that login pages show.
+pub fn display_name(text: &str) -> Result<String> {
+    valid(
+        AttributeSyntax::Line { bytes_max: 64 },
+        text,
+        "display name",
+    )
+}
+
+/// Removes repeated values, and keeps the order.
+pub(crate) fn distinct(mut values: Vec<String>) -> Vec<String> {
+    let mut seen = HashSet::new();
+    values.retain(|value| seen.insert(value.clone()));
+    values
+}
+
+/// Returns a text in its normal form, or refuses it. `what` names it in the message.
+pub fn valid(syntax: AttributeSyntax, text: &str, what: &str) -> Result<String> {
+    let value = syntax.parse(text).map_err(|why| {
+        let what = what.replace('_', " ");
+        Error::invalid(format!("{what} `{text}`: {why}"))
+    })?;
+    Ok(value.to_string())
+}
+
+fn unknown_preset(name: &str) -> Error {
+    let known: Vec<_> = PRESETS.iter().map(|preset| preset.name).collect();
+    let failure = Error::invalid(format!("there is no preset `{name}`"));
+    failure.hint(format!(
+        "one of {}; or --redirect-uri without a preset",
+        known.join(", ")
+    ))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::files::NoFiles;
+
+    fn spec(name: &str) -> AppSpec {
+        AppSpec {
+            name: name.to_owned(),
+            ..AppSpec::default()
+        }
+    }
+
+    fn at(name: &str, url: &str) -> AppSpec {
+        AppSpec {
+            url: Some(url.to_owned()),
+            ..spec(name)
+        }
+    }
+
+    #[test]
+    fn a_preset_is_found_by_the_name_of_the_app_and_adds_its_addresses() {
+        let mut gitea = at("gitea", "https://git.example.org/");
+        gitea.redirect_uris = vec!["https://old.example.org/callback".to_owned()];
+        let gitea = gitea.check(&NoFiles).expect("valid");
+        assert_eq!(gitea.preset.map(|it| it.name), Some("gitea"));
+        let expected = [
+            "https://git.example.org/user/oauth2/quorid/callback",
+            "https://old.example.org/callback",
+        ];
+        assert_eq!(gitea.values(REDIRECT_URI), expected);
+        assert_eq!(gitea.values(APP_ADDRESS), ["https://git.example.org/"]);
+    }
+
+    #[test]
+    fn a_redirect_uri_is_enough_for_an_app_that_is_named_like_a_preset() {
+        let mut gitea = spec("gitea");
+        gitea.redirect_uris = vec!["https://git.example.org/callback".to_owned()];
+        let gitea = gitea.check(&NoFiles).expect("valid");
+        assert_eq!(gitea.preset, None);
+        assert_eq!(
+            gitea.values(REDIRECT_URI),
+            ["https://git.example.org/callback"]
+        );
+    }
+
+    #[test]
+    fn a_preset_of_programs_without_secrets_makes_the_app_public() {
+        let app = spec("kubelogin").check(&NoFiles).expect("valid");
+        assert_eq!(app.values(PUBLIC_CLIENT), ["true"]);
+    }
+
+    #[test]
+    fn wrong_names_addresses_and_presets_are_refused() {
+        let unknown = AppSpec {
+            preset: Some("giteas".to_owned()),
+            ..at("git", "https://git.example.org")
+        };
+        let without_url = AppSpec {
+            preset: Some("gitea".to_owned()),
+            ..spec("git")
+        };
+        let fragment = AppSpec {
+            redirect_uris: vec!["https://git.example.org/#done".to_owned()],
+            ..spec("git")
+        };
+        for (wrong, part) in [
+            (spec("git tea"), "a-z"),
+            (spec(""), "a-z"),
+            (at("gitea", "git.example.org"), "https://app.example.org/"),
+            (
+                at("gitea", "https://git.example.org/$(id)"),
+                "a host, a port and a path",
+            ),
+            (unknown, "giteas"),
+            (without_url, "needs the address"),
+            (fragment, "without `#`"),
+        ] {
+            let failure = wrong.check(&NoFiles).expect_err("refused");
+            assert!(failure.message.contains(part), "{}", failure.message);
+        }
+    }
+}

@@ -1,0 +1,90 @@
+//! The properties of an app that uses SAML, from metadata or a preset.
+
+use std::path::Path;
+
+use quorid_directory::{AttributeSyntax, OauthSyntax};
+use quorid_presets::{SamlPreset, is_plain_name};
+use quorid_saml::ServiceProvider;
+
+use super::{AppSpec, distinct, valid};
+use crate::{
+    Error, Files, Result,
+    app::attribute::{SAML_ATTRIBUTE, SAML_ENTITY, SAML_KEY},
+};
+
+/// Properties that only SAML apps have.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct SamlSpec {
+    /// Attributes of the service account, with their values.
+    pub attributes: Vec<(&'static str, Vec<String>)>,
+    /// The known program whose settings are used.
+    pub preset: Option<&'static SamlPreset>,
+    /// Whether the app's metadata accepts only mail addresses as names.
+    pub needs_mail: bool,
+}
+
+impl AppSpec {
+    /// Takes the options for SAML. The consumers of metadata and presets become redirect URIs.
+    pub(super) fn take_saml(&mut self, files: &dyn Files) -> Result<SamlSpec> {
+        let mut spec = SamlSpec {
+            preset: self.preset.as_deref().and_then(SamlPreset::named),
+            ..SamlSpec::default()
+        };
+        let (mut entity, mut attributes) = (self.saml_entity.take(), self.saml_attributes.take());
+        if let Some(preset) = spec.preset {
+            let why = format!("the preset {} needs {}", preset.name, preset.tenant);
+            let tenant = self.tenant.take().filter(|it| is_plain_name(it));
+            let tenant = tenant.ok_or_else(|| Error::invalid(why).hint("--tenant NAME"))?;
+            let fill = |text: &str| text.replace("{tenant}", &tenant);
+            entity.get_or_insert(fill(preset.entity_id));
+            attributes
+                .get_or_insert_default()
+                .extend(preset.attributes.iter().map(|it| fill(it)));
+            self.redirect_uris.push(fill(preset.consumer));
+            self.preset = None;
+        }
+        if self.tenant.is_some() {
+            return Err(
+                Error::invalid("a tenant belongs to a preset for SAML").hint("--preset aws")
+            );
+        }
+        if let Some(file) = self.metadata.take() {
+            let app = read_metadata(&file, files)?;
+            entity.get_or_insert(app.entity_id);
+            self.redirect_uris.extend(app.consumers);
+            spec.needs_mail = app.needs_mail;
+        }
+        let wanted = [
+            (
+                SAML_ENTITY,
+                AttributeSyntax::Oauth(OauthSyntax::ClientId),
+                entity.map(|it| vec![it]),
+            ),
+            (
+                SAML_ATTRIBUTE,
+                AttributeSyntax::Oauth(OauthSyntax::SamlAttribute),
+                attributes,
+            ),
+            (
+                SAML_KEY,
+                AttributeSyntax::Line { bytes_max: 16 },
+                self.saml_key.take().map(|it| vec![it]),
+            ),
+        ];
+        for (attribute, syntax, texts) in wanted {
+            if let Some(texts) = texts {
+                let values = texts.iter().map(|it| valid(syntax, it, attribute));
+                spec.attributes
+                    .push((attribute, distinct(values.collect::<Result<_, _>>()?)));
+            }
+        }
+        Ok(spec)
+    }
+}
+
+fn read_metadata(file: &Path, files: &dyn Files) -> Result<ServiceProvider> {
+    let doing = format!("cannot read {}", files.describe("the metadata", file));
+    let refuse = |why: String| Error::input(why).after(&doing);
+    let text = files.read(file).map_err(|why| refuse(why.to_string()))?;
+    ServiceProvider::parse(&text).map_err(|why| refuse(why.to_string()))
+}

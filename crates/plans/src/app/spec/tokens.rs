@@ -1,0 +1,110 @@
+//! Checks of the properties that concern APIs, machines and the claims of tokens.
+
+use std::collections::BTreeMap;
+
+use quorid_directory::{AttributeSyntax, OauthSyntax, Schema, grant_value};
+use serde::{Deserialize as _, Deserializer, Serializer};
+
+use super::{AppSpec, distinct, valid};
+use crate::{
+    Error, Result,
+    app::attribute::{
+        API_ADDRESS, API_SCOPE, CLAIM, CLIENT_ALIAS, CLIENT_FLOW, GROUP_FILTER, STAFF_CLAIM,
+        SUBJECT, WORKLOAD,
+    },
+};
+
+impl AppSpec {
+    /// Returns the attributes for these properties, and normalises the names of scopes. `name` is the login name.
+    pub(super) fn token_attributes(
+        &mut self,
+        name: &str,
+    ) -> Result<Vec<(&'static str, Vec<String>)>> {
+        let oauth = |syntax, text: &str, what| valid(AttributeSyntax::Oauth(syntax), text, what);
+        for scope in self.scopes.iter_mut().flatten() {
+            scope.name = oauth(OauthSyntax::Scope, &scope.name, "scope")?;
+        }
+        for (grants, what) in [(&self.scopes, "scope"), (&self.roles, "role")] {
+            for grant in grants.iter().flatten() {
+                oauth(OauthSyntax::Grant, &grant_value(name, &grant.name), what)?;
+            }
+        }
+        if self.flows.as_ref().is_some_and(Vec::is_empty) {
+            return Err(Error::invalid("the list of flows is empty")
+                .hint(format!("at least one flow, or: quorid disable {name}")));
+        }
+        let scopes = self.scopes.as_ref();
+        let scopes = scopes.map(|all| all.iter().map(|it| it.name.clone()).collect());
+        let mut attributes = Vec::new();
+        for (attribute, values) in [
+            (API_ADDRESS, self.api.clone().map(|it| vec![it])),
+            (API_SCOPE, scopes),
+            (CLAIM, self.claims.take()),
+            (STAFF_CLAIM, self.staff_claims.take()),
+            (GROUP_FILTER, self.group_filter.take()),
+            (SUBJECT, self.subject.take().map(|it| vec![it])),
+            (CLIENT_ALIAS, self.aliases(name)),
+            (CLIENT_FLOW, self.flows.take()),
+            (WORKLOAD, self.workloads.take()),
+        ] {
+            let Some(values) = values else { continue };
+            let checked = values
+                .iter()
+                .map(|it| valid(syntax_of(attribute), it, attribute));
+            attributes.push((attribute, distinct(checked.collect::<Result<_, _>>()?)));
+        }
+        check_claim_names(&attributes)?;
+        Ok(attributes)
+    }
+
+    /// Further client ids, with the one to print first. `None` keeps the stored ones.
+    fn aliases(&self, name: &str) -> Option<Vec<String>> {
+        let spelling = (self.name != name).then_some(&self.name);
+        let given = self.client_ids.iter().flatten();
+        let all = self.document.iter().chain(given).chain(spelling);
+        let all: Vec<_> = all.cloned().collect();
+        (self.client_ids.is_some() || !all.is_empty()).then_some(all)
+    }
+}
+
+fn check_claim_names(attributes: &[(&str, Vec<String>)]) -> Result {
+    let claims = attributes
+        .iter()
+        .filter(|(name, _)| [CLAIM, STAFF_CLAIM].contains(name));
+    let mut names = Vec::new();
+    for name in claims.flat_map(|(_, all)| all).map(|it| claim_name(it)) {
+        if names.contains(&name) {
+            let why = format!("the claim `{name}` is given twice");
+            return Err(Error::invalid(why));
+        }
+        names.push(name);
+    }
+    Ok(())
+}
+
+/// The part of `NAME=ATTRIBUTE` before the equals sign.
+pub(crate) fn claim_name(claim: &str) -> &str {
+    claim.split_once('=').map_or(claim, |(name, _)| name)
+}
+
+/// Reads a file's table from claims to attributes, as values `NAME=ATTRIBUTE`.
+pub(super) fn claim_table<'de, D: Deserializer<'de>>(
+    file: D,
+) -> Result<Option<Vec<String>>, D::Error> {
+    let table = Option::<BTreeMap<String, String>>::deserialize(file)?;
+    let claim = |(name, attribute)| format!("{name}={attribute}");
+    Ok(table.map(|table| table.into_iter().map(claim).collect()))
+}
+
+/// The reverse of [`claim_table`].
+pub(super) fn write_claim_table<S: Serializer>(
+    claims: &Option<Vec<String>>,
+    file: S,
+) -> Result<S::Ok, S::Error> {
+    file.collect_map(claims.iter().flatten().filter_map(|it| it.split_once('=')))
+}
+
+fn syntax_of(attribute: &str) -> AttributeSyntax {
+    let row = Schema::builtin().by_name(attribute);
+    row.expect("the attribute is built in").syntax
+}

@@ -1,0 +1,93 @@
+//! Warnings of settings that are allowed, but rarely meant.
+
+use futures_util::TryStreamExt as _;
+use quorid_api::{Account, AccountKinds, Client, Read};
+use quorid_directory::provider::is_provider;
+
+use super::{
+    attribute::{ALLOWS_REGISTRATION, CLIENT_ALIAS, REDIRECT_URI},
+    groups::AppGroups,
+    spec::CheckedSpec,
+    stored::{is_client, to_service, values},
+};
+use crate::{Result, names::Names};
+
+/// Names the mixtures from below feature level 14 that a client is part of.
+pub fn of_stored(app: &Account, services: &[Account]) -> Vec<String> {
+    let name = &app.login_name;
+    let mut warnings = Vec::new();
+    if is_provider(&to_service(app)) {
+        warnings.push(format!(
+            "`{name}` is also a provider; removing or disabling one does the same to the other"
+        ));
+    }
+    let has_name =
+        |other: &&Account| other.id != app.id && values(other, CLIENT_ALIAS).contains(name);
+    if let Some(other) = services.iter().find(has_name) {
+        warnings.push(format!(
+            "`{name}` is also a client id of `{}`, which gets its requests",
+            other.login_name
+        ));
+    }
+    warnings
+}
+
+/// Warns of what a request makes of an app that will have these redirect URIs.
+pub(crate) async fn of_request(
+    spec: &CheckedSpec,
+    stored: &Account,
+    redirect_uris: &[String],
+    names: &Names,
+    client: &Client,
+) -> Result<Vec<String>> {
+    let name = &spec.name;
+    let mut warnings = Vec::new();
+    let is_new_url = |alias: &String| {
+        alias.starts_with("https://") && !values(stored, CLIENT_ALIAS).contains(alias)
+    };
+    if spec.document.is_none()
+        && !redirect_uris.is_empty()
+        && spec.values(CLIENT_ALIAS).iter().any(is_new_url)
+    {
+        warnings.push(format!(
+            "a client id with https:// makes `{name}` an agent: people are asked at each login, so prompt=none fails"
+        ));
+    }
+    if !spec.values(ALLOWS_REGISTRATION).is_empty()
+        && values(stored, ALLOWS_REGISTRATION).is_empty()
+    {
+        let filter = format!("{}=true", names.actual(ALLOWS_REGISTRATION));
+        let others = client.accounts_of(AccountKinds::Services, &filter, Read::Linearizable);
+        for mut other in others.try_collect::<Vec<_>>().await? {
+            names.normalize(&mut other.attributes);
+            if let Some(uri) = redirect_uris
+                .iter()
+                .find(|uri| values(&other, REDIRECT_URI).contains(uri))
+            {
+                warnings.push(format!(
+                    "`{}` also allows registration with {uri}; programs get the older of the two apps",
+                    other.login_name
+                ));
+            }
+        }
+    }
+    Ok(warnings)
+}
+
+/// Warns if groups still grant scopes or roles under the former name of a service.
+pub async fn after_renaming(former: &str, service: &Account, client: &Client) -> Vec<String> {
+    let name = &service.login_name;
+    if !is_client(service) || former.eq_ignore_ascii_case(name) {
+        return Vec::new();
+    }
+    // The renaming has succeeded, also if the groups cannot be read.
+    let Ok(access) = AppGroups::read(client, Read::Linearizable).await else {
+        return Vec::new();
+    };
+    let former = former.to_ascii_lowercase();
+    let warnings = access.granted(&former).map(|(group, grant)| {
+        let group = &group.group_name;
+        format!("grants={grant} of the group `{group}` does not hold for `{name}`; grant it under the new name")
+    });
+    warnings.collect()
+}

@@ -1,0 +1,84 @@
+//! The old and new values of one property in a plan.
+
+use std::fmt;
+
+use serde::Serialize;
+
+/// Number of values that the text of a change names on each side.
+const SHOWN_MAX: usize = 10;
+
+/// A property that a plan changes. Both lists are empty if the values are secret, or only change their order.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct Change {
+    /// Name of the attribute, or a word such as `groups`, `members` or `secret`.
+    pub name: String,
+    /// The values that it loses.
+    pub old: Vec<String>,
+    /// The values that it gets.
+    pub new: Vec<String>,
+}
+
+impl Change {
+    /// Compares the values before and after, and leaves out those that stay.
+    pub(crate) fn between(name: &str, before: &[String], after: &[String]) -> Self {
+        let only = |these: &[String], those: &[String]| {
+            let others = these.iter().filter(|value| !those.contains(value));
+            others.cloned().collect()
+        };
+        Self {
+            name: name.to_owned(),
+            old: only(before, after),
+            new: only(after, before),
+        }
+    }
+
+    /// A change whose values are not shown.
+    pub(crate) fn without_values(name: &str) -> Self {
+        Self::between(name, &[], &[])
+    }
+}
+
+impl fmt::Display for Change {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { name, old, new } = self;
+        match (old.is_empty(), new.is_empty()) {
+            (true, true) => write!(f, "{name}: changes"),
+            (true, false) => write!(f, "{name}: adds {}", listed(new)),
+            (false, true) => write!(f, "{name}: removes {}", listed(old)),
+            (false, false) => write!(f, "{name}: {} -> {}", listed(old), listed(new)),
+        }
+    }
+}
+
+fn listed(values: &[String]) -> String {
+    match values.split_at_checked(SHOWN_MAX) {
+        Some((shown, more)) if !more.is_empty() => {
+            format!("{} and {} more", shown.join(", "), more.len())
+        }
+        Some(_) | None => values.join(", "),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_change_names_only_the_values_that_go_or_come() {
+        let words = |text: &str| Vec::from_iter(text.split_whitespace().map(str::to_owned));
+        for (before, after, expected) in [
+            ("a", "b", "x: a -> b"),
+            ("a", "a b", "x: adds b"),
+            ("a b", "b", "x: removes a"),
+            ("a b", "b a", "x: changes"),
+            (
+                "",
+                "a b c d e f g h i j k l",
+                "x: adds a, b, c, d, e, f, g, h, i, j and 2 more",
+            ),
+        ] {
+            let change = Change::between("x", &words(before), &words(after));
+            assert_eq!(change.to_string(), expected);
+        }
+    }
+}

@@ -1,0 +1,21 @@
+//! Documents: the configuration of a directory in one file, and the plan that makes the directory equal to it.
+//!
+//! Every run compares anew, and each request depends only on the file and the directory. So the next run completes an
+//! interrupted one.
+
+pub mod authors;
+pub mod difference;
+mod directory;
+pub mod export;
+pub mod file;
+mod members;
+mod object;
+pub mod plan;
+mod providers;
+mod receivers;
+mod site;
+
+pub use self::object::SUPPLIED;
+
+/// JSON Schema of the file. A test generates it from [`Document`](file::Document).
+pub const SCHEMA: &str = include_str!("document/schema.json");

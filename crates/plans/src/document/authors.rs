@@ -1,0 +1,58 @@
+//! Finds the change in the history that has made a difference.
+
+use quorid_api::{Change, Client, Code, Error as ApiError, Read};
+
+use super::difference::{Action, Difference};
+use crate::Result;
+
+/// Number of changes that are read of each object.
+const CHANGES_MAX: u32 = 200;
+/// Number of revisions that are searched for a setting, which has no history of its own.
+const REVISIONS_MAX: u64 = 100_000;
+
+/// The newest change of something that differs.
+pub async fn last_change(difference: &Difference, client: &Client) -> Result<Option<Change>> {
+    let is_cause = |change: &Change| {
+        difference.action != Action::Change
+            || difference.fields().iter().any(|it| touches(change, it))
+    };
+    let mut found = Vec::new();
+    for source in &difference.sources {
+        match client
+            .list_history(source, CHANGES_MAX, "", Read::Linearizable)
+            .await
+        {
+            Ok(page) => found.extend(page.changes.into_iter().find(is_cause)),
+            Err(ApiError::Rejected(why)) if why.code == Code::NotFound => {}
+            Err(error) => return Err(error.into()),
+        }
+    }
+    let mut since = client.last_revision().saturating_sub(REVISIONS_MAX);
+    let mut has_more = difference.sources.is_empty() && difference.action == Action::Change;
+    while has_more {
+        let page = match client.list_changes(since, 0, Read::Linearizable).await {
+            // The history is shorter, and 0 stands for its beginning.
+            Err(ApiError::Rejected(_)) if since > 0 => {
+                client.list_changes(0, 0, Read::Linearizable).await?
+            }
+            page => page?,
+        };
+        (since, has_more) = (page.revision, page.more);
+        found.extend(
+            page.changes
+                .into_iter()
+                .rfind(|it| it.id.is_empty() && is_cause(it)),
+        );
+    }
+    Ok(found.into_iter().max_by_key(|it| it.revision))
+}
+
+fn touches(change: &Change, field: &str) -> bool {
+    let attribute = match field {
+        "members" => return !change.members.is_empty(),
+        "secret" => return !change.tokens.is_empty(),
+        "groups" => "opens_app",
+        field => field,
+    };
+    change.attributes.iter().any(|it| it.attribute == attribute)
+}

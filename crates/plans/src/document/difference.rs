@@ -1,0 +1,74 @@
+//! One difference between a file and the directory.
+
+use quorid_api::HistoryOf;
+
+use crate::Change;
+
+/// What a plan does with an object.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Action {
+    /// Only the file has it.
+    Create,
+    /// Some of its properties differ.
+    Change,
+    /// Only the directory has it.
+    Delete,
+}
+
+impl Action {
+    /// The name in output.
+    #[must_use]
+    pub fn verb(self) -> &'static str {
+        match self {
+            Self::Create => "create",
+            Self::Change => "change",
+            Self::Delete => "delete",
+        }
+    }
+}
+
+/// A part of the file that differs from the directory.
+#[derive(Debug)]
+pub struct Difference {
+    /// The part of the file, such as `group`.
+    pub kind: &'static str,
+    /// Name of the object; empty for the settings and for single sign-on.
+    pub name: String,
+    /// What the plan does.
+    pub action: Action,
+    /// The properties of an existing object that change.
+    pub changes: Vec<Change>,
+    /// The objects in whose histories its cause is. There are none for settings.
+    pub(super) sources: Vec<HistoryOf>,
+}
+
+impl Difference {
+    /// Creates a difference without sources. `None` if the thing exists and nothing changes.
+    pub(super) fn new(
+        kind: &'static str,
+        name: &str,
+        is_new: bool,
+        changes: Vec<Change>,
+    ) -> Option<Self> {
+        (is_new || !changes.is_empty()).then(|| Self {
+            kind,
+            name: name.to_owned(),
+            action: if is_new {
+                Action::Create
+            } else {
+                Action::Change
+            },
+            changes: if is_new { Vec::new() } else { changes },
+            sources: Vec::new(),
+        })
+    }
+
+    /// Names of the properties that change.
+    #[must_use]
+    pub fn fields(&self) -> Vec<&str> {
+        self.changes
+            .iter()
+            .map(|change| change.name.as_str())
+            .collect()
+    }
+}

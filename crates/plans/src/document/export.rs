@@ -1,0 +1,175 @@
+//! `quorid export --format toml`: the configuration as a file whose application changes nothing.
+
+use quorid_api::{Client, Read, Setting};
+use quorid_directory::{
+    AttributeNumber, AttributeSyntax, SCIM_ADOPTS, SCIM_DELETES, delivery::Protocol,
+    provider::Permission,
+};
+
+use super::{
+    directory::{Directory, Kind, Stored, is_listed, usual_name},
+    file::{Document, GroupEntry, ProviderEntry, ReceiverEntry, ServiceEntry, SsoEntry},
+    members::Members,
+};
+use crate::{
+    Error, ErrorKind, Result,
+    app::{attribute::KEYED_ATTRIBUTES, export::Exporter},
+    entry::{Attributes, Values},
+    schema::AttributeSpec,
+    settings,
+};
+
+const HEAD: &str = "\
+# Configuration for `quorid apply`. It has no persons, secrets or images.
+# For another cluster, add a secret_file to each app, provider and receiver that has a secret.
+# To let this file own its objects, and for --prune:
+# managed_by = \"git\"
+
+";
+
+/// Returns the configuration of the directory as TOML.
+pub async fn export(client: &Client) -> Result<String> {
+    let directory = Directory::read(client).await?;
+    let mut document = Document::default();
+    let changed = client
+        .settings()
+        .await?
+        .into_iter()
+        .filter(|it| it.value != it.default_value);
+    document.settings = changed
+        .map(|it| (it.name.clone(), setting(&it).into()))
+        .collect();
+    let sso = client.sso().await?;
+    let text = |text: String| Some(text).filter(|text| !text.is_empty());
+    document.sso = text(sso.issuer).map(|issuer| {
+        SsoEntry {
+            issuer: Some(issuer),
+            name: text(sso.name),
+            accent: text(sso.color),
+            ..SsoEntry::default()
+        }
+        .into()
+    });
+    let rows = client
+        .list_attributes(Read::Linearizable)
+        .await?
+        .into_iter()
+        .filter(|it| AttributeNumber(it.number).is_site_attribute());
+    document.attribute = rows.map(|it| AttributeSpec::from(it).into()).collect();
+    let (apps, providers) = (Exporter::new(client).await?, client.providers(None).await?);
+    for ((kind, _), stored) in &directory.objects {
+        let name = stored.name.clone();
+        let attributes = |has_key: &dyn Fn(&str) -> bool| attributes(&directory, stored, has_key);
+        let provider = providers
+            .iter()
+            .find(|it| it.id == stored.id)
+            .and_then(|it| it.settings.clone());
+        let account = directory.services.iter().find(|it| it.id == stored.id);
+        if *kind == Kind::Group {
+            let [_, services, groups] = Members::read(client, &directory, &stored.id).await?;
+            let groups = groups
+                .iter()
+                .filter_map(|it| directory.get(Kind::Group, it))
+                .map(|it| it.name.clone());
+            let (member_services, member_groups) =
+                (Some(Vec::from_iter(services)), Some(groups.collect()));
+            document.group.push(
+                GroupEntry {
+                    name,
+                    members: None,
+                    member_services,
+                    member_groups,
+                    attributes: attributes(&|_| false),
+                }
+                .into(),
+            );
+        } else if let Some(settings) = provider {
+            let attributes = attributes(&|it| it.starts_with("provider_") || it == "app_name");
+            let flag = |permission: Permission| {
+                (directory.text(stored, permission.attribute()) == "true").then_some(true)
+            };
+            document.provider.push(
+                ProviderEntry {
+                    allow_local_logins: flag(Permission::LocalLogins),
+                    allow_guests: flag(Permission::Guests),
+                    confirm_names: flag(Permission::Names),
+                    attributes,
+                    ..settings.into()
+                }
+                .into(),
+            );
+        } else if let Some((mut app, has_address)) =
+            account.and_then(|it| apps.entry(it, &directory.services, &directory.names))
+        {
+            app.attributes = attributes(&|it| {
+                KEYED_ATTRIBUTES.contains(&it) || has_address && it == "app_address"
+            });
+            document.app.push(app.into());
+        } else {
+            document.service.push(
+                ServiceEntry {
+                    name,
+                    attributes: attributes(&|_| false),
+                    secret: None,
+                }
+                .into(),
+            );
+        }
+        document
+            .receiver
+            .extend(receivers(&directory, stored).map(Into::into));
+    }
+    let text = toml::to_string(&document);
+    let text =
+        text.map_err(|why| Error::new(ErrorKind::Fault, format!("cannot write TOML: {why}")))?;
+    Ok(format!("{HEAD}{text}"))
+}
+
+fn setting(setting: &Setting) -> Values {
+    let text = settings::shown(setting, setting.value);
+    text.parse().map_or(Values::Text(text), Values::Number)
+}
+
+/// The table `attributes` of an entry. `has_key` gets the usual name of an attribute.
+fn attributes(
+    directory: &Directory,
+    stored: &Stored,
+    has_key: &dyn Fn(&str) -> bool,
+) -> Attributes {
+    let listed = stored.attributes.iter().filter_map(|(name, texts)| {
+        let row = directory
+            .schema
+            .by_name(name)
+            .ok()
+            .filter(|it| is_listed(it) && !has_key(usual_name(it)))?;
+        let values = match texts.as_slice() {
+            [text] if row.syntax == AttributeSyntax::Flag => Values::Flag(text == "true"),
+            [text] if row.values_max == 1 => Values::Text(text.clone()),
+            _ => Values::List(texts.clone()),
+        };
+        Some((name.clone(), values))
+    });
+    listed.collect()
+}
+
+fn receivers(directory: &Directory, app: &Stored) -> impl Iterator<Item = ReceiverEntry> {
+    let address = |protocol: Protocol| {
+        Some(directory.text(app, protocol.address()).to_owned()).filter(|it| !it.is_empty())
+    };
+    let flag = |number| (directory.text(app, number) == "true").then_some(true);
+    let entry = || ReceiverEntry {
+        app: app.name.clone(),
+        ..ReceiverEntry::default()
+    };
+    let scim = address(Protocol::Scim).map(|it| ReceiverEntry {
+        scim: Some(it),
+        adopt: flag(SCIM_ADOPTS),
+        delete: flag(SCIM_DELETES),
+        ..entry()
+    });
+    scim.into_iter()
+        .chain(address(Protocol::Webhook).map(|it| ReceiverEntry {
+            webhook: Some(it),
+            ..entry()
+        }))
+}

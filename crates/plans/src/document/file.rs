@@ -1,0 +1,450 @@
+//! The file of `quorid apply` and `quorid app apply`: its types, and parsing it with the line of each entry.
+
+#![allow(
+    missing_docs,
+    reason = "the comments are the descriptions in the published JSON Schema"
+)]
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    path::PathBuf,
+};
+
+use quorid_api::Password;
+use serde::{Deserialize, Serialize};
+use serde_json::value::RawValue;
+use toml::Spanned;
+
+use crate::{
+    Error, Result,
+    app::spec::AppSpec,
+    entry::{Attributes, Entry, Values},
+    schema::AttributeSpec,
+};
+
+/// Configuration of a directory of Quorid. What it leaves out stays as it is.
+#[derive(Debug, Default, Deserialize, Serialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema), schemars(rename = "quorid apply"))]
+#[serde(default, deny_unknown_fields)]
+pub struct Document {
+    /// Address of this schema, for editors.
+    #[serde(rename = "$schema")]
+    pub schema: Option<String>,
+    /// Name under which the file owns its groups, services, apps and providers.
+    pub managed_by: Option<String>,
+    /// Settings of the directory, as `quorid cluster settings` lists them.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub settings: BTreeMap<String, Entry<Values>>,
+    pub sso: Option<Entry<SsoEntry>>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub attribute: Vec<Entry<AttributeSpec>>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub group: Vec<Entry<GroupEntry>>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub service: Vec<Entry<ServiceEntry>>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub provider: Vec<Entry<ProviderEntry>>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub app: Vec<Entry<AppSpec>>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub receiver: Vec<Entry<ReceiverEntry>>,
+}
+
+/// Single sign-on.
+#[derive(Debug, Default, Deserialize, Serialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema), schemars(rename = "Sso"))]
+#[serde(deny_unknown_fields)]
+pub struct SsoEntry {
+    /// Address of the servers for browsers and apps. A file sets it up, but does not replace it.
+    pub issuer: Option<String>,
+    /// Name of the organisation on the login page.
+    pub name: Option<String>,
+    /// Colour of buttons and links, as #rrggbb.
+    pub accent: Option<String>,
+    /// File with the logo.
+    pub logo: Option<PathBuf>,
+    /// The content of `logo`.
+    #[serde(skip)]
+    pub image: Option<Vec<u8>>,
+}
+
+/// A group. A list of members that is left out stays as it is.
+#[derive(Debug, Default, Deserialize, Serialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema), schemars(rename = "Group"))]
+#[serde(deny_unknown_fields)]
+pub struct GroupEntry {
+    pub name: String,
+    /// Login names of all persons in it.
+    pub members: Option<Vec<String>>,
+    /// Names of all services, apps and machines in it.
+    pub member_services: Option<Vec<String>>,
+    /// Names of all groups in it.
+    pub member_groups: Option<Vec<String>>,
+    /// Attributes, such as description and role.
+    #[serde(default, skip_serializing_if = "Attributes::is_empty")]
+    pub attributes: Attributes,
+}
+
+/// A service account that is no app.
+#[derive(Debug, Default, Deserialize, Serialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema), schemars(rename = "Service"))]
+#[serde(deny_unknown_fields)]
+pub struct ServiceEntry {
+    pub name: String,
+    /// Attributes, such as description.
+    #[serde(default, skip_serializing_if = "Attributes::is_empty")]
+    pub attributes: Attributes,
+    /// Client secret from a migration.
+    #[serde(skip)]
+    pub secret: Option<Password>,
+}
+
+/// Another provider, with all its settings.
+#[derive(Debug, Default, Deserialize, Serialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema), schemars(rename = "Provider"))]
+#[serde(deny_unknown_fields)]
+pub struct ProviderEntry {
+    pub name: String,
+    /// google, entra, gitlab, github or oidc. The default is that of a well-known issuer, or the one with the provider's name, or else oidc.
+    pub preset: Option<String>,
+    /// The address before /.well-known/openid-configuration. The default is that of the preset.
+    pub issuer: Option<String>,
+    /// Id of a tenant of Entra ID, instead of its issuer.
+    pub tenant: Option<String>,
+    /// Without one, only workloads use the provider.
+    pub client_id: Option<String>,
+    /// File with the client secret. Without one, the stored secret stays.
+    pub secret_file: Option<PathBuf>,
+    /// Name on the login page.
+    pub display_name: Option<String>,
+    /// Further scopes to ask for.
+    pub scopes: Option<Vec<String>>,
+    /// Domains whose people are admitted.
+    pub domains: Option<Vec<String>>,
+    /// Organisations of GitHub, or groups elsewhere, whose members are admitted.
+    pub organisations: Option<Vec<String>>,
+    /// Claims that people need, as CLAIM=VALUE.
+    pub admits: Option<Vec<String>>,
+    /// Whether an admitted person gets an account at the first login.
+    pub create_accounts: Option<bool>,
+    /// Whether the accounts that it creates may log in without it.
+    pub allow_local_logins: Option<bool>,
+    /// Whether the guests of a tenant of Entra ID are admitted.
+    pub allow_guests: Option<bool>,
+    /// Whether the login names of new accounts are confirmed, so that they get SSH keys.
+    pub confirm_names: Option<bool>,
+    /// CLAIM=CLIENT: links the account whose external id from this SCIM client equals the claim.
+    pub link_by: Option<String>,
+    /// Values of the claim amr that count as a second factor.
+    pub trusted_amr: Option<Vec<String>>,
+    /// JSON Web Key Set as text, for workloads whose issuer the servers cannot reach.
+    pub keys: Option<String>,
+    /// Further attributes, such as disabled.
+    #[serde(default, skip_serializing_if = "Attributes::is_empty")]
+    pub attributes: Attributes,
+    /// The content of `secret_file`, or the client secret from a migration.
+    #[serde(skip)]
+    pub secret: Option<Password>,
+}
+
+/// A receiver of deliveries. It has either `scim` or `webhook`.
+#[derive(Debug, Default, Deserialize, Serialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema), schemars(rename = "Receiver"))]
+#[serde(deny_unknown_fields)]
+pub struct ReceiverEntry {
+    /// Name of its app or service.
+    pub app: String,
+    /// Base URL of the app's SCIM server.
+    pub scim: Option<String>,
+    /// URL that gets every change.
+    pub webhook: Option<String>,
+    /// File with the SCIM token, or with the secret for webhooks. Without one, the stored secret stays.
+    pub secret_file: Option<PathBuf>,
+    /// Whether the app's users and groups with equal names are taken over.
+    pub adopt: Option<bool>,
+    /// Whether what is purged here is deleted there.
+    pub delete: Option<bool>,
+    /// The content of `secret_file`.
+    #[serde(skip)]
+    pub secret: Option<Password>,
+}
+
+/// The entries of a file as something that has a position.
+#[derive(Deserialize)]
+#[serde(default, bound = "T: Deserialize<'de>")]
+struct Positions<T> {
+    settings: BTreeMap<String, T>,
+    sso: Option<T>,
+    attribute: Vec<T>,
+    group: Vec<T>,
+    service: Vec<T>,
+    provider: Vec<T>,
+    app: Vec<T>,
+    receiver: Vec<T>,
+}
+
+impl<T> Default for Positions<T> {
+    fn default() -> Self {
+        let [attribute, group, service, provider, app, receiver] = Default::default();
+        Self {
+            settings: BTreeMap::new(),
+            sso: None,
+            attribute,
+            group,
+            service,
+            provider,
+            app,
+            receiver,
+        }
+    }
+}
+
+impl Document {
+    /// The files that the entries name.
+    pub fn files(&mut self) -> impl Iterator<Item = &mut PathBuf> {
+        let of_apps = self.app.iter_mut().flat_map(|app| app.value.files());
+        let providers = self.provider.iter_mut();
+        let of_providers = providers.flat_map(|provider| &mut provider.value.secret_file);
+        let receivers = self.receiver.iter_mut();
+        let of_receivers = receivers.flat_map(|receiver| &mut receiver.value.secret_file);
+        let logo = self.sso.iter_mut().flat_map(|sso| &mut sso.value.logo);
+        of_apps.chain(of_providers).chain(of_receivers).chain(logo)
+    }
+
+    /// Parses TOML or JSON. `name` begins each message.
+    ///
+    /// JSON begins with a brace or with one of the comments that people add to it. TOML never does.
+    pub fn parse(text: &str, name: &str) -> Result<Self> {
+        let line =
+            |offset: usize| format!("{name}, line {}", text[..offset].matches('\n').count() + 1);
+        let mut document: Self;
+        if ["{", "//", "/*"]
+            .iter()
+            .any(|it| text.trim_start().starts_with(it))
+        {
+            let invalid = |error: serde_json::Error| {
+                let is_comment = text
+                    .lines()
+                    .nth(error.line().saturating_sub(1))
+                    .is_some_and(|it| it.trim_start().starts_with('/'));
+                Error::input(format!("{name}: invalid JSON: {error}"))
+                    .hints(is_comment.then_some("no comments, or TOML"))
+            };
+            document = serde_json::from_str(text).map_err(invalid)?;
+            let positions = serde_json::from_str(text).map_err(invalid)?;
+            document.locate(positions, |it: &RawValue| {
+                line(it.get().as_ptr().addr() - text.as_ptr().addr())
+            });
+        } else {
+            // The error's own text would quote the line, which may have a pasted secret.
+            let invalid = |error: toml::de::Error| {
+                Error::input(format!(
+                    "{}: invalid TOML: {}",
+                    line(error.span().map_or(0, |it| it.start)),
+                    error.message()
+                ))
+            };
+            document = toml::from_str(text).map_err(invalid)?;
+            document.locate(
+                toml::from_str(text).map_err(invalid)?,
+                |it: Spanned<toml::Value>| line(it.span().start),
+            );
+        }
+        // A file that a failed step has emptied must not look like one that is applied.
+        if text
+            .lines()
+            .all(|it| it.trim().is_empty() || it.trim_start().starts_with('#'))
+        {
+            return Err(Error::input(format!(
+                "{name} is empty: it has no app, group or setting"
+            )));
+        }
+        // An empty owner would stand for all that was made by hand.
+        if document
+            .managed_by
+            .as_ref()
+            .is_some_and(|it| it.trim().is_empty() || it.contains(':'))
+        {
+            return Err(Error::input(format!(
+                "{name}: managed_by needs a name without a colon, such as \"git\""
+            )));
+        }
+        document.check_names()?;
+        Ok(document)
+    }
+
+    fn locate<T>(&mut self, positions: Positions<T>, line: impl Fn(T) -> String) {
+        fn set<'a, V: 'a>(
+            entries: impl IntoIterator<Item = &'a mut Entry<V>>,
+            lines: impl Iterator<Item = String>,
+            name: impl Fn(&V) -> String,
+        ) {
+            for (entry, line) in entries.into_iter().zip(lines) {
+                entry.place = format!("{line}{}", name(&entry.value));
+            }
+        }
+        let lines = |all: Vec<T>| all.into_iter().map(&line);
+        set(
+            self.settings.values_mut(),
+            positions.settings.into_values().map(&line),
+            |_| String::new(),
+        );
+        set(&mut self.sso, positions.sso.into_iter().map(&line), |_| {
+            ": sso".to_owned()
+        });
+        set(&mut self.attribute, lines(positions.attribute), |_| {
+            String::new()
+        });
+        set(&mut self.group, lines(positions.group), |it| {
+            format!(": group `{}`", it.name)
+        });
+        set(&mut self.service, lines(positions.service), |it| {
+            format!(": service `{}`", it.name)
+        });
+        set(&mut self.provider, lines(positions.provider), |it| {
+            format!(": provider `{}`", it.name)
+        });
+        set(&mut self.app, lines(positions.app), |it| {
+            format!(": app `{}`", it.name)
+        });
+        set(&mut self.receiver, lines(positions.receiver), |it| {
+            format!(": receiver of `{}`", it.app)
+        });
+    }
+
+    fn check_names(&self) -> Result {
+        let groups = self
+            .group
+            .iter()
+            .map(|it| (&it.place, "group", &it.value.name));
+        let services = self
+            .service
+            .iter()
+            .map(|it| (&it.place, "account", &it.value.name));
+        let providers = self
+            .provider
+            .iter()
+            .map(|it| (&it.place, "account", &it.value.name));
+        let apps = self
+            .app
+            .iter()
+            .map(|it| (&it.place, "account", &it.value.name));
+        let receivers = self.receiver.iter().map(|it| {
+            (
+                &it.place,
+                if it.value.scim.is_some() {
+                    "scim"
+                } else {
+                    "webhook"
+                },
+                &it.value.app,
+            )
+        });
+        let mut seen = BTreeSet::new();
+        let mut all = groups
+            .chain(services)
+            .chain(providers)
+            .chain(apps)
+            .chain(receivers);
+        match all.find(|(_, kind, name)| !seen.insert((*kind, name.trim().to_ascii_lowercase()))) {
+            Some((place, ..)) => {
+                Err(Error::input("this name appears twice in the file").after(place))
+            }
+            None => Ok(()),
+        }
+    }
+
+    /// The apps, if the file has nothing that only `quorid apply` reads.
+    pub fn into_apps(self) -> Result<Vec<Entry<AppSpec>>> {
+        let lengths = [
+            self.settings.len(),
+            self.attribute.len(),
+            self.group.len(),
+            self.service.len(),
+            self.provider.len(),
+            self.receiver.len(),
+        ];
+        let has_more =
+            |it: &Entry<AppSpec>| it.value.secret_file.is_some() || !it.value.attributes.is_empty();
+        if lengths != [0; 6]
+            || self.sso.is_some()
+            || self.managed_by.is_some()
+            || self.app.iter().any(has_more)
+        {
+            return Err(Error::input(
+                "the file has more than apps, or has secret_file or attributes",
+            )
+            .hint("quorid apply"));
+        }
+        Ok(self.app)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn toml_and_json_describe_the_same_apps_with_their_lines() {
+        let toml =
+            "\n[[app]]\nname = \"gitea\"\nurl = \"https://git.example.org\"\ngroups = [\"dev\"]\n";
+        let json = " {\"app\": [\n{\"name\": \"gitea\", \"url\": \"https://git.example.org\", \"groups\": [\"dev\"]}]}";
+        let [toml, json] =
+            [toml, json].map(|it| Document::parse(it, "f").expect("valid").app.remove(0));
+        assert_eq!(toml.value, json.value);
+        assert_eq!(Vec::from_iter(toml.value.group_names()), ["dev"]);
+        assert_eq!([toml.place, json.place], ["f, line 2: app `gitea`"; 2]);
+    }
+
+    #[test]
+    fn unknown_keys_missing_names_and_repeated_apps_are_refused() {
+        for (text, part) in [
+            (
+                "[[app]]\nname = \"a\"\nredirect_uri = \"https://a.example\"\n",
+                "line 3: invalid TOML: unknown field `redirect_uri`",
+            ),
+            ("[[app]]\nurl = \"https://a.example\"\n", "name"),
+            (
+                "[[app]]\nname = \"a\"\n[[app]]\nname = \"A\"\n",
+                "line 3: app `A`: this name appears twice",
+            ),
+            (
+                "[[app]]\nname = \"a\"\n[[service]]\nname = \"a\"\n",
+                "twice",
+            ),
+            ("[[app]]\nname = \"a\"\nscopes = [\"read\"]\n", "map"),
+            ("[settings]\nhistory = 1.5\n", "a whole number"),
+            ("managed_by = \"\"\n", "needs a name"),
+            ("managed_by = \"keycloak:office\"\n", "needs a name"),
+            ("{\"app\": {}}", "JSON"),
+            ("// our apps\n{\"app\": []}", "invalid JSON"),
+            ("name,url\n", "TOML"),
+            ("", "app"),
+        ] {
+            let failure = Document::parse(text, "f").expect_err("refused");
+            assert!(
+                failure.message.contains(part),
+                "{text}: {}",
+                failure.message
+            );
+        }
+    }
+
+    #[test]
+    fn the_surface_of_the_file_is_the_committed_schema() {
+        let generator = schemars::generate::SchemaSettings::draft07().into_generator();
+        let schema = format!(
+            "{:#}\n",
+            generator.into_root_schema_for::<Document>().as_value()
+        );
+        if std::env::var_os("UPDATE_SURFACE").is_some() {
+            std::fs::write(
+                concat!(env!("CARGO_MANIFEST_DIR"), "/src/document/schema.json"),
+                schema,
+            )
+            .expect("written");
+        } else {
+            assert!(schema == crate::document::SCHEMA, "run `make surface`");
+        }
+    }
+}

@@ -1,0 +1,282 @@
+//! A group or a service account as a file wants it, and the requests that make it so.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use futures_util::TryStreamExt as _;
+use quorid_api::{
+    AccountName, Attribute, AttributeEdit, Client, GroupName, NewAccount, NewGroup, Password, Read,
+    Token, TokenName, UpdateAccount, UpdateGroup,
+};
+use quorid_directory::{AttributeSyntax, ObjectKind, PresentedToken, Schema, SchemaAttribute};
+
+use super::{
+    directory::{Directory, Kind, Stored, is_listed, is_reference, key, usual_name},
+    members::Members,
+};
+use crate::{Error, Result, entry::Attributes};
+
+/// Label of the client secrets that a file or a migration has supplied. The next one replaces them.
+pub const SUPPLIED: &str = "from a file";
+/// Attributes that stay unless a file names them: an account that was disabled in an emergency, numbers that own files,
+/// and the mark that keeps a service closed without its last group.
+const KEPT: [&str; 3] = ["disabled", "posix_number", "open_to"];
+
+#[derive(Debug)]
+pub(super) struct Object {
+    pub(super) kind: Kind,
+    pub(super) name: String,
+    pub(super) place: String,
+    /// Checked values. An empty list removes the attribute.
+    pub(super) attributes: BTreeMap<String, Vec<String>>,
+    /// Whether the object loses the attributes that are not listed.
+    pub(super) is_whole: bool,
+    pub(super) members: Members,
+    pub(super) secret: Option<Password>,
+}
+
+/// The changes of a client secret.
+#[derive(Default)]
+pub(super) struct SecretChange {
+    is_missing: bool,
+    /// Ids of the secrets that an earlier file has supplied.
+    outdated: Vec<String>,
+}
+
+impl SecretChange {
+    pub(super) fn is_empty(&self) -> bool {
+        !self.is_missing && self.outdated.is_empty()
+    }
+}
+
+impl Object {
+    pub(super) fn new(kind: Kind, name: &str, place: &str) -> Self {
+        let (name, place) = (name.trim().to_owned(), place.to_owned());
+        Self {
+            kind,
+            name,
+            place,
+            attributes: BTreeMap::new(),
+            is_whole: false,
+            members: Members::default(),
+            secret: None,
+        }
+    }
+
+    /// Checks and adds attributes. `is_allowed` refuses those that another key of the file sets.
+    pub(super) fn set_all(
+        &mut self,
+        schema: &Schema,
+        attributes: &Attributes,
+        is_allowed: impl Fn(&SchemaAttribute) -> bool,
+    ) -> Result {
+        for (name, values) in attributes {
+            let row = schema.by_name(name).map_err(|_| {
+                Error::input(format!("there is no attribute `{name}`")).hint("quorid schema list")
+            })?;
+            if !is_allowed(row) {
+                return Err(Error::input(format!(
+                    "`{name}` is not set under attributes, but by another key or by the servers"
+                )));
+            }
+            self.set(row, &values.texts())?;
+        }
+        Ok(())
+    }
+
+    pub(super) fn set(&mut self, row: &SchemaAttribute, texts: &[String]) -> Result {
+        let refuse = |why: String| Error::input(format!("{}: {why}", row.name));
+        let (kind, plural) = match self.kind {
+            Kind::Group => (ObjectKind::Group, "groups"),
+            Kind::Service => (ObjectKind::Service, "services"),
+        };
+        if !row.kinds.contains(&kind) {
+            return Err(refuse(format!("{plural} do not have this attribute")));
+        }
+        let mut values = Vec::new();
+        for text in texts {
+            let value = row
+                .syntax
+                .parse(text)
+                .map_err(|why| refuse(why.to_string()))?
+                .to_string();
+            values.extend((!values.contains(&value)).then_some(value));
+        }
+        if values.len() > row.values_max {
+            return Err(refuse(format!(
+                "it takes at most {} values",
+                row.values_max
+            )));
+        }
+        self.attributes.insert(row.name.to_string(), values);
+        Ok(())
+    }
+
+    pub(super) fn stored<'a>(&self, directory: &'a Directory) -> Option<&'a Stored> {
+        directory.get(self.kind, &self.name)
+    }
+
+    /// The attributes that differ, with their new values.
+    pub(super) fn changes(&self, schema: &Schema, stored: Option<&Stored>) -> Vec<Attribute> {
+        let present = stored.iter().flat_map(|it| it.attributes.keys());
+        let is_surplus = |name: &&String| {
+            self.is_whole
+                && schema
+                    .by_name(name)
+                    .is_ok_and(|it| is_listed(it) && !KEPT.contains(&usual_name(it)))
+        };
+        let names = BTreeSet::from_iter(self.attributes.keys().chain(present.filter(is_surplus)));
+        let differing = names.into_iter().filter_map(|name| {
+            let (row, values) = (schema.by_name(name).ok()?, self.attributes.get(name));
+            let differs = comparable(row, values)
+                != comparable(row, stored.and_then(|it| it.attributes.get(name)));
+            differs.then(|| Attribute {
+                name: name.clone(),
+                values: values.cloned().unwrap_or_default(),
+            })
+        });
+        differing.collect()
+    }
+
+    /// Creates or changes the object in one request, which fails if somebody has changed it since it was read.
+    pub(super) async fn send(
+        &self,
+        client: &Client,
+        stored: Option<&Stored>,
+        mut attributes: Vec<Attribute>,
+    ) -> Result {
+        let Some(stored) = stored else {
+            attributes.retain(|it| !it.values.is_empty());
+            let name = self.name.clone();
+            match self.kind {
+                Kind::Group => drop(
+                    client
+                        .create_group(NewGroup {
+                            group_name: name,
+                            attributes,
+                            ..NewGroup::default()
+                        })
+                        .await?,
+                ),
+                Kind::Service => drop(
+                    client
+                        .create_account(NewAccount {
+                            login_name: name,
+                            service: true,
+                            attributes,
+                            ..NewAccount::default()
+                        })
+                        .await?,
+                ),
+            }
+            return Ok(());
+        };
+        let edit = |it: Attribute| {
+            if it.values.is_empty() {
+                AttributeEdit::clear(&it.name)
+            } else {
+                AttributeEdit::replace(&it.name, it.values)
+            }
+        };
+        let (edits, etag) = (
+            Vec::from_iter(attributes.into_iter().map(edit)),
+            Some(stored.etag.clone()),
+        );
+        match self.kind {
+            _ if edits.is_empty() => {}
+            Kind::Group => drop(
+                client
+                    .update_group(UpdateGroup {
+                        group: GroupName::meant_by(&stored.id),
+                        etag,
+                        edits,
+                        request_id: None,
+                    })
+                    .await?,
+            ),
+            Kind::Service => drop(
+                client
+                    .update_account(UpdateAccount {
+                        etag,
+                        edits,
+                        ..UpdateAccount::of(AccountName::meant_by(&stored.id))
+                    })
+                    .await?,
+            ),
+        }
+        Ok(())
+    }
+
+    pub(super) async fn secret_change(
+        &self,
+        client: &Client,
+        stored: Option<&Stored>,
+    ) -> Result<SecretChange> {
+        let (Some(secret), Some(stored)) = (&self.secret, stored) else {
+            return Ok(SecretChange {
+                is_missing: self.secret.is_some(),
+                ..SecretChange::default()
+            });
+        };
+        let chosen = stored
+            .id
+            .parse()
+            .ok()
+            .and_then(|id| PresentedToken::chosen(&id, secret.reveal()));
+        let ids = Vec::from_iter(
+            chosen
+                .into_iter()
+                .chain(PresentedToken::parse(secret.reveal()))
+                .map(|it| it.id.to_string()),
+        );
+        let tokens: Vec<Token> = client
+            .client_secrets(Some(&AccountName::meant_by(&stored.id)), Read::Linearizable)
+            .try_collect()
+            .await?;
+        let (same, others): (Vec<_>, Vec<_>) =
+            tokens.into_iter().partition(|it| ids.contains(&it.id));
+        let outdated = others
+            .into_iter()
+            .filter(|it| it.label == SUPPLIED)
+            .map(|it| it.id);
+        Ok(SecretChange {
+            is_missing: same.is_empty(),
+            outdated: outdated.collect(),
+        })
+    }
+
+    pub(super) async fn send_secret(&self, client: &Client, change: &SecretChange) -> Result {
+        if let Some(secret) = self.secret.as_ref().filter(|_| change.is_missing) {
+            client
+                .import_client_secret(
+                    &AccountName::Login(self.name.clone()),
+                    secret.reveal(),
+                    SUPPLIED,
+                )
+                .await?;
+        }
+        for id in &change.outdated {
+            client
+                .revoke_tokens(&TokenName::Id(id.clone()), None)
+                .await?;
+        }
+        Ok(())
+    }
+}
+
+/// Values without their order and spelling. A flag that is false equals none.
+fn comparable(row: &SchemaAttribute, texts: Option<&Vec<String>>) -> BTreeSet<String> {
+    let texts = texts
+        .into_iter()
+        .flatten()
+        .filter(|it| row.syntax != AttributeSyntax::Flag || *it != "false");
+    let normal = |text: &String| {
+        if is_reference(row) {
+            key(text)
+        } else {
+            row.syntax
+                .parse(text)
+                .map_or_else(|_| text.clone(), |it| it.to_string())
+        }
+    };
+    texts.map(normal).collect()
+}

@@ -1,0 +1,138 @@
+//! Checks of the names by which entries refer to each other and to the directory.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use futures_util::{StreamExt as _, TryStreamExt as _, stream};
+use quorid_api::{AccountName, Client, Read};
+use quorid_directory::{AttributeSyntax, Schema};
+
+use super::entries::Wanted;
+use crate::{
+    Error, Result,
+    document::{
+        difference::Difference,
+        directory::{Directory, Kind, key},
+        file::Document,
+        members::find_cycle,
+    },
+};
+
+/// Number of persons that are looked up at the same time.
+const IN_FLIGHT: usize = 32;
+
+/// Refuses a name that will not exist, and groups that would contain themselves.
+pub(super) async fn references(
+    document: &Document,
+    wanted: &[Wanted],
+    pruned: &[(Kind, Difference)],
+    directory: &Directory,
+    schema: &Schema,
+    client: &Client,
+) -> Result {
+    let mut names = BTreeSet::from_iter(directory.objects.keys().cloned());
+    names.extend(
+        wanted
+            .iter()
+            .map(|it| (it.object.kind, key(&it.object.name))),
+    );
+    for (kind, difference) in pruned {
+        names.remove(&(*kind, key(&difference.name)));
+    }
+    let exists = |kind, name: &str| names.contains(&(kind, key(name)));
+    let require = |kind, name: &String, place: &str| {
+        let what = if kind == Kind::Group {
+            "group"
+        } else {
+            "service or app"
+        };
+        if exists(kind, name) {
+            Ok(())
+        } else {
+            Err(Error::input(format!("there is no {what} `{name}`")).after(place))
+        }
+    };
+    for entry in &document.receiver {
+        require(Kind::Service, &entry.value.app, &entry.place)?;
+    }
+    // Any other unknown group of an app is found by its own plan, which also takes ids.
+    for entry in &document.app {
+        let mut gone = entry
+            .value
+            .group_names()
+            .filter(|it| directory.get(Kind::Group, it).is_some());
+        gone.try_for_each(|it| require(Kind::Group, it, &entry.place))?;
+    }
+    let mut persons = BTreeMap::new();
+    for Wanted { object, .. } in wanted {
+        let (members, place) = (&object.members, object.place.as_str());
+        let of_syntax = |syntax| {
+            object
+                .attributes
+                .iter()
+                .filter(move |(name, _)| schema.by_name(name).is_ok_and(|it| it.syntax == syntax))
+                .flat_map(|it| it.1)
+        };
+        members
+            .groups
+            .iter()
+            .flatten()
+            .chain(of_syntax(AttributeSyntax::GroupReference))
+            .try_for_each(|it| require(Kind::Group, it, place))?;
+        members
+            .services
+            .iter()
+            .flatten()
+            .try_for_each(|it| require(Kind::Service, it, place))?;
+        if let Some(name) = members
+            .persons
+            .iter()
+            .flatten()
+            .find(|it| exists(Kind::Service, it))
+        {
+            return Err(
+                Error::input(format!("`{name}` is no person; list it in member_services"))
+                    .after(place),
+            );
+        }
+        let referenced =
+            of_syntax(AttributeSyntax::Reference).filter(|it| !exists(Kind::Service, it));
+        persons.extend(
+            members
+                .persons
+                .iter()
+                .flatten()
+                .chain(referenced)
+                .map(|it| (it, place)),
+        );
+    }
+    let lookups = stream::iter(persons).map(async |(name, place)| {
+        let found = client
+            .get_account(&AccountName::Login(name.clone()), Read::Linearizable)
+            .await;
+        found
+            .map(drop)
+            .map_err(|error| Error::from(error).after(place))
+    });
+    lookups.buffered(IN_FLIGHT).try_collect::<()>().await?;
+    cycles(wanted, directory, client).await
+}
+
+async fn cycles(wanted: &[Wanted], directory: &Directory, client: &Client) -> Result {
+    let nesting = wanted
+        .iter()
+        .filter_map(|it| Some((&it.object, it.object.members.groups.as_ref()?)));
+    let mut inner = BTreeMap::from_iter(
+        nesting
+            .clone()
+            .map(|(object, groups)| (key(&object.name), groups.clone())),
+    );
+    for (object, _) in nesting {
+        if let Some(way) = find_cycle(client, directory, &mut inner, &key(&object.name)).await? {
+            return Err(
+                Error::input(format!("it would contain itself: {}", way.join(" > ")))
+                    .after(&object.place),
+            );
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,171 @@
+//! The providers of a file. The servers store all settings of one in a single request.
+
+use quorid_api::{Client, Password, Provider, ProviderSettings};
+use quorid_directory::{Schema, provider::Permission};
+use quorid_service::{
+    providers::{Preset, Settings},
+    secret_fingerprint,
+};
+
+use super::{file::ProviderEntry, object::Object};
+use crate::{Change, Error, Result};
+
+/// The settings to store for a provider.
+pub(super) struct Saving {
+    settings: ProviderSettings,
+    secret: Option<Password>,
+    /// The attributes that differ, and `secret`.
+    pub(super) changes: Vec<Change>,
+}
+
+impl Saving {
+    /// Checks an entry, and compares it. `None` if the stored provider equals it.
+    pub(super) fn new(entry: &ProviderEntry, stored: Option<&Provider>) -> Result<Option<Self>> {
+        let old = stored
+            .and_then(|it| it.settings.clone())
+            .unwrap_or_default();
+        let new = settings(entry, &old)?;
+        let secret = entry.secret.clone();
+        let fingerprint = stored.map_or("", |it| &it.secret_fingerprint);
+        if !new.client_id.is_empty()
+            && secret.is_none()
+            && (fingerprint.is_empty() || old.issuer != new.issuer)
+        {
+            return Err(Error::input("it needs a secret_file"));
+        }
+        let secret = secret.filter(|it| {
+            secret_fingerprint(it.reveal().as_bytes()) != fingerprint || old.issuer != new.issuer
+        });
+        let compared = attributes(&old).into_iter().zip(attributes(&new));
+        let mut changes: Vec<_> = compared
+            .map(|((name, before), (_, after))| Change::between(name, &before, &after))
+            .filter(|change| !change.old.is_empty() || !change.new.is_empty())
+            .collect();
+        let keys = |text: &str| serde_json::from_str::<serde_json::Value>(text).ok();
+        if keys(&old.keys) != keys(&new.keys) {
+            changes.push(Change::without_values("provider_keys"));
+        }
+        changes.extend(secret.as_ref().map(|_| Change::without_values("secret")));
+        Ok((!changes.is_empty()).then_some(Self {
+            settings: new,
+            secret,
+            changes,
+        }))
+    }
+
+    pub(super) async fn send(&self, client: &Client) -> Result {
+        let secret = self.secret.as_ref().map_or("", Password::reveal);
+        client.save_provider(self.settings.clone(), secret).await?;
+        Ok(())
+    }
+}
+
+/// The settings as the values of their attributes, without the keys.
+fn attributes(settings: &ProviderSettings) -> [(&'static str, Vec<String>); 9] {
+    let one = |text: &str| Vec::from_iter((!text.is_empty()).then(|| text.to_owned()));
+    [
+        ("app_name", one(&settings.label)),
+        ("provider_preset", one(&settings.preset)),
+        ("provider_issuer", one(&settings.issuer)),
+        ("provider_client_id", one(&settings.client_id)),
+        ("provider_scope", settings.scopes.clone()),
+        ("provider_admits", settings.admits.clone()),
+        ("provider_creates", one(&settings.creates.to_string())),
+        ("provider_links_by", one(&settings.links_by)),
+        ("provider_trusted_amr", settings.trusted_amr.clone()),
+    ]
+}
+
+/// Adds the flags of an entry to the attributes of its service account. One that is left out is cleared.
+pub(super) fn set_permissions(
+    entry: &ProviderEntry,
+    schema: &Schema,
+    object: &mut Object,
+) -> Result {
+    for (permission, flag) in [
+        (Permission::LocalLogins, entry.allow_local_logins),
+        (Permission::Guests, entry.allow_guests),
+        (Permission::Names, entry.confirm_names),
+    ] {
+        let row = schema
+            .by_number(permission.attribute())
+            .expect("the attribute is built in");
+        let value = (flag == Some(true)).then(|| "true".to_owned());
+        object.set(row, value.as_slice())?;
+    }
+    Ok(())
+}
+
+/// The settings of an entry as the servers complete them.
+fn settings(entry: &ProviderEntry, stored: &ProviderSettings) -> Result<ProviderSettings> {
+    let text = |value: &Option<String>| value.as_deref().unwrap_or_default().trim().to_owned();
+    let issuer = entry
+        .tenant
+        .as_deref()
+        .map_or_else(|| text(&entry.issuer), Preset::tenant_issuer);
+    let preset = match &entry.preset {
+        Some(name) => Preset::parse(name)
+            .ok_or_else(|| Error::input("preset is google, entra, gitlab, github or oidc"))?,
+        None => match Preset::for_issuer(&issuer) {
+            // The provider's links depend on its stored preset.
+            Some(known) if issuer == stored.issuer => {
+                Preset::parse(&stored.preset).unwrap_or(known)
+            }
+            Some(known) => known,
+            None => Preset::parse(&entry.name).unwrap_or_default(),
+        },
+    };
+    if entry.tenant.is_some() && (preset != Preset::Entra || entry.issuer.is_some()) {
+        return Err(Error::input(
+            "only the preset entra has a tenant, instead of an issuer",
+        ));
+    }
+    let list = |values: &Option<Vec<String>>| values.clone().unwrap_or_default();
+    let domains = list(&entry.domains)
+        .into_iter()
+        .map(|it| preset.domain(&it));
+    let organisations = list(&entry.organisations)
+        .into_iter()
+        .map(|it| preset.organisation(&it));
+    let mut settings = Settings {
+        name: entry.name.to_ascii_lowercase(),
+        label: text(&entry.display_name),
+        preset,
+        issuer,
+        client_id: text(&entry.client_id),
+        scopes: list(&entry.scopes),
+        admits: domains
+            .chain(organisations)
+            .chain(list(&entry.admits))
+            .collect(),
+        creates: entry.create_accounts == Some(true),
+        links_by: text(&entry.link_by),
+        trusted_amr: list(&entry.trusted_amr),
+        keys: text(&entry.keys),
+    };
+    settings.complete();
+    quorid_service::providers::check_settings(&settings)
+        .map_err(|why| Error::input(why.to_string()))?;
+    Ok(quorid_frontend::provider_settings(settings))
+}
+
+impl From<ProviderSettings> for ProviderEntry {
+    fn from(settings: ProviderSettings) -> Self {
+        let text = |value: String| Some(value).filter(|it| !it.is_empty());
+        let list = |values: Vec<String>| Some(values).filter(|it| !it.is_empty());
+        Self {
+            name: settings.name,
+            preset: text(settings.preset),
+            issuer: text(settings.issuer),
+            client_id: text(settings.client_id),
+            display_name: text(settings.label),
+            scopes: list(settings.scopes),
+            admits: list(settings.admits),
+            create_accounts: settings.creates.then_some(true),
+            link_by: text(settings.links_by),
+            trusted_amr: list(settings.trusted_amr),
+            keys: text(settings.keys),
+            ..Self::default()
+        }
+    }
+}

@@ -1,0 +1,202 @@
+//! The parts of a file that concern the whole directory: single sign-on, attributes and settings.
+
+use std::{collections::BTreeSet, slice};
+
+use quorid_api::{AttributeDefinition, ChangeSsoRequest, Client, NewAttribute, SettingChange};
+use quorid_directory::{AttributeNumber, Schema};
+
+use super::{
+    difference::Difference,
+    file::{Document, SsoEntry},
+    plan::Progress,
+};
+use crate::{Change, Error, Result, entry::Values, requirement::Warnings, schema, settings};
+
+/// A change of the whole directory.
+pub(super) struct Step {
+    pub(super) difference: Difference,
+    place: String,
+    request: Request,
+}
+
+enum Request {
+    Sso(ChangeSsoRequest),
+    Attribute(AttributeDefinition),
+    Settings(Vec<SettingChange>),
+}
+
+impl Step {
+    pub(super) async fn execute<P: Progress>(
+        &self,
+        client: &Client,
+        progress: &mut P,
+    ) -> Result<(), P::Error> {
+        let done = match &self.request {
+            Request::Sso(change) => client.change_sso(change.clone()).await.map(drop),
+            Request::Attribute(attribute) => client
+                .add_attribute(NewAttribute {
+                    attribute: attribute.clone(),
+                    request_id: None,
+                })
+                .await
+                .map(drop),
+            Request::Settings(changes) => {
+                let warnings = Warnings::of_settings(client, changes).await;
+                client
+                    .change_settings(changes.clone(), None)
+                    .await
+                    .map(|_| warnings.0.iter().for_each(|warning| progress.warn(warning)))
+            }
+        };
+        done.map_err(|error| Error::from(error).after(&self.place))?;
+        progress.done(&self.difference, None)
+    }
+}
+
+/// Compares single sign-on. Fails if the file needs it, and neither it nor the directory has an issuer.
+pub(super) async fn sso(document: &Document, client: &Client) -> Result<Option<Step>> {
+    let is_needed = document.sso.is_some()
+        || document.app.len() + document.provider.len() + document.receiver.len() > 0;
+    if !is_needed {
+        return Ok(None);
+    }
+    let stored = client.sso().await?;
+    let missing = SsoEntry::default();
+    let (place, entry) = match &document.sso {
+        Some(sso) => (sso.place.as_str(), &sso.value),
+        None => ("the file", &missing),
+    };
+    let issuer = entry
+        .issuer
+        .as_deref()
+        .map_or(stored.issuer.as_str(), |it| it.trim_end_matches('/'));
+    if issuer.is_empty() {
+        let failure = Error::input("single sign-on is not set up").after(place);
+        return Err(
+            failure.hint("issuer = \"https://id.example.org\" under [sso], or quorid sso init")
+        );
+    }
+    if !["", issuer].contains(&stored.issuer.as_str()) {
+        let failure = Error::input(format!(
+            "this cluster has the issuer {}; is the file for another one?",
+            stored.issuer
+        ));
+        return Err(failure
+            .after(place)
+            .hint(format!("quorid sso init {issuer} --replace")));
+    }
+    let change = ChangeSsoRequest {
+        issuer: if stored.issuer.is_empty() { issuer } else { "" }.to_owned(),
+        name: entry.name.clone().filter(|it| it.trim() != stored.name),
+        color: entry
+            .accent
+            .clone()
+            .filter(|it| !it.eq_ignore_ascii_case(&stored.color)),
+        logo: entry.image.clone().filter(|it| *it != stored.logo),
+        ..ChangeSsoRequest::default()
+    };
+    let changed = |name, old: &String, new: &Option<String>| {
+        let old = Vec::from_iter(Some(old.clone()).filter(|old| !old.is_empty()));
+        new.as_ref()
+            .map(|new| Change::between(name, &old, slice::from_ref(new)))
+    };
+    let changes = [
+        changed("name", &stored.name, &change.name),
+        changed("accent", &stored.color, &change.color),
+        change.logo.as_ref().map(|_| Change::without_values("logo")),
+    ];
+    let fields = changes.into_iter().flatten().collect();
+    let difference = Difference::new("single sign-on", "", stored.issuer.is_empty(), fields);
+    Ok(difference.map(|difference| Step {
+        difference,
+        place: place.to_owned(),
+        request: Request::Sso(change),
+    }))
+}
+
+/// Returns the attributes to add, and the schema with them.
+pub(super) fn attributes(document: &Document, stored: &Schema) -> Result<(Vec<Step>, Schema)> {
+    let (mut steps, mut schema) = (Vec::new(), stored.clone());
+    for entry in &document.attribute {
+        let (row, place) = (AttributeDefinition::from(&entry.value), entry.place.clone());
+        let refuse =
+            |why: String| Error::input(format!("{place}: attribute `{}`: {why}", row.name));
+        let definition = schema::definition(row.clone()).map_err(refuse)?;
+        match schema
+            .by_name(&row.name)
+            .ok()
+            .filter(|it| it.number.is_site_attribute())
+        {
+            Some(present) if *present == definition.clone().numbered(present.number) => {}
+            Some(_) => {
+                return Err(refuse(
+                    "it exists with another definition, which cannot be changed".to_owned(),
+                ));
+            }
+            None => {
+                let last = schema
+                    .rows()
+                    .iter()
+                    .map(|it| it.number.0)
+                    .max()
+                    .unwrap_or_default();
+                schema = schema.with(definition.numbered(AttributeNumber(last.max(999) + 1)));
+                let difference =
+                    Difference::new("attribute", &row.name, true, Vec::new()).expect("it is new");
+                steps.push(Step {
+                    difference,
+                    place,
+                    request: Request::Attribute(row),
+                });
+            }
+        }
+    }
+    Ok((steps, schema))
+}
+
+/// The names of the attributes that these steps add.
+pub(super) fn added_attributes(steps: &[Step]) -> BTreeSet<String> {
+    let added = steps
+        .iter()
+        .filter(|it| matches!(it.request, Request::Attribute(_)));
+    added.map(|it| it.difference.name.clone()).collect()
+}
+
+/// Compares the settings. They change in one request.
+pub(super) async fn settings(document: &Document, client: &Client) -> Result<Option<Step>> {
+    if document.settings.is_empty() {
+        return Ok(None);
+    }
+    let (known, mut changes, mut place) = (client.settings().await?, Vec::new(), String::new());
+    let mut shown = Vec::new();
+    for (name, entry) in &document.settings {
+        let text = if let Values::Flag(flag) = entry.value {
+            u8::from(flag).to_string()
+        } else {
+            entry.value.texts().join(",")
+        };
+        let value = settings::parse(name, &text, &known).map_err(|it| it.after(&entry.place))?;
+        if let Ok(setting) = quorid_directory::DirectorySetting::parse(name) {
+            quorid_directory::SettingChange::new(setting, Some(value))
+                .map_err(|why| Error::input(why.to_string()).after(&entry.place))?;
+        }
+        if let Some(setting) = known
+            .iter()
+            .find(|setting| setting.name == *name && setting.value != value)
+        {
+            let [old, new] = [setting.value, value].map(|value| [settings::shown(setting, value)]);
+            shown.push(Change::between(name, &old, &new));
+            changes.push(SettingChange {
+                name: name.clone(),
+                value: Some(value),
+            });
+            place.clone_from(&entry.place);
+        }
+    }
+    let difference = Difference::new("settings", "", false, shown);
+    Ok(difference.map(|difference| Step {
+        difference,
+        place,
+        request: Request::Settings(changes),
+    }))
+}

@@ -1,0 +1,59 @@
+//! Entries of a file of configuration, and their values.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+/// Values by the names of their attributes.
+pub type Attributes = BTreeMap<String, Values>;
+
+/// An entry of a file, with its place.
+#[derive(Debug, Deserialize, Serialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema), schemars(inline))]
+#[serde(transparent)]
+pub struct Entry<T> {
+    /// File, line and name, with which each error about the entry begins.
+    #[serde(skip)]
+    pub place: String,
+    /// What the file says.
+    pub value: T,
+}
+
+impl<T> From<T> for Entry<T> {
+    fn from(value: T) -> Self {
+        Self {
+            place: String::new(),
+            value,
+        }
+    }
+}
+
+/// One value, or a list of them. An empty list removes an attribute.
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(
+    untagged,
+    expecting = "expected a text in quotes, a whole number, true, false, or a list of texts"
+)]
+pub enum Values {
+    /// `true` or `false`.
+    Flag(bool),
+    /// A whole number.
+    Number(u64),
+    /// One text.
+    Text(String),
+    /// Several texts.
+    List(Vec<String>),
+}
+
+impl Values {
+    /// The values as the API takes them.
+    pub fn texts(&self) -> Vec<String> {
+        match self {
+            Self::Flag(flag) => vec![flag.to_string()],
+            Self::Number(number) => vec![number.to_string()],
+            Self::Text(text) => vec![text.clone()],
+            Self::List(texts) => texts.clone(),
+        }
+    }
+}

@@ -1,0 +1,127 @@
+//! The error of a spec or a plan. Each interface maps it to its own.
+
+use quorid_api::{Code, Reason};
+
+/// Result of checking a spec or executing a plan.
+pub type Result<T = (), E = Error> = std::result::Result<T, E>;
+
+/// Reason why a spec is refused, or a plan has stopped.
+#[derive(Clone, Debug, thiserror::Error)]
+#[error("{message}")]
+pub struct Error {
+    /// Class of the error.
+    pub kind: ErrorKind,
+    /// What happened, and to which object.
+    pub message: String,
+    /// Next steps, in terms of the command line. The console leaves them out.
+    pub hints: Vec<String>,
+}
+
+/// Class of an [`Error`].
+#[derive(Clone, Debug)]
+pub enum ErrorKind {
+    /// The requested properties are invalid, or contradict each other.
+    Invalid,
+    /// A file cannot be read or used.
+    Input,
+    /// The spec names an object that does not exist.
+    NotFound(Reason),
+    /// The spec names a provider that does not exist.
+    NoProvider,
+    /// The servers would refuse the change.
+    Refused(Reason),
+    /// A line of an import describes no account or group.
+    InvalidLine,
+    /// A line of an import describes a person and the account is a service, or the reverse.
+    KindDiffers,
+    /// The file of an import ends within a line.
+    Truncated,
+    /// The file of an import cannot be read to its end.
+    Unreadable,
+    /// Another host did not deliver a document.
+    Unreachable,
+    /// Some entries of a file failed, and the others are done.
+    PartlyDone,
+    /// A bug.
+    Fault,
+    /// A request failed.
+    Request(Box<quorid_api::Error>),
+}
+
+impl Error {
+    /// Creates an error without hints.
+    pub fn new(kind: ErrorKind, message: impl Into<String>) -> Self {
+        Self {
+            kind,
+            message: message.into(),
+            hints: Vec::new(),
+        }
+    }
+
+    /// Creates an error of the kind [`Invalid`](ErrorKind::Invalid).
+    pub fn invalid(message: impl Into<String>) -> Self {
+        Self::new(ErrorKind::Invalid, message)
+    }
+
+    /// Creates an error of the kind [`Input`](ErrorKind::Input).
+    pub fn input(message: impl Into<String>) -> Self {
+        Self::new(ErrorKind::Input, message)
+    }
+
+    /// Adds a next step.
+    #[must_use]
+    pub fn hint(mut self, hint: impl Into<String>) -> Self {
+        self.hints.push(hint.into());
+        self
+    }
+
+    pub(crate) fn hints(self, hints: impl IntoIterator<Item = impl Into<String>>) -> Self {
+        hints.into_iter().fold(self, Self::hint)
+    }
+
+    /// Puts the place of the error, or the work that was done before it, in front of the message.
+    #[must_use]
+    pub fn after(mut self, context: &str) -> Self {
+        self.message = format!("{context}: {}", self.message);
+        self
+    }
+
+    /// Whether the error concerns only the object of one request, so that an import can go on.
+    #[must_use]
+    pub fn concerns_one_object(&self) -> bool {
+        match &self.kind {
+            ErrorKind::NotFound(_)
+            | ErrorKind::NoProvider
+            | ErrorKind::Refused(_)
+            | ErrorKind::InvalidLine
+            | ErrorKind::KindDiffers => true,
+            ErrorKind::Request(error) => matches!(
+                &**error,
+                quorid_api::Error::Rejected(rejected) if OF_ONE_OBJECT.contains(&rejected.code)
+            ),
+            ErrorKind::Invalid
+            | ErrorKind::Input
+            | ErrorKind::Truncated
+            | ErrorKind::Unreadable
+            | ErrorKind::Unreachable
+            | ErrorKind::PartlyDone
+            | ErrorKind::Fault => false,
+        }
+    }
+}
+
+const OF_ONE_OBJECT: [Code; 6] = [
+    Code::NotFound,
+    Code::InvalidArgument,
+    Code::AlreadyExists,
+    Code::FailedPrecondition,
+    Code::Aborted,
+    Code::OutOfRange,
+];
+
+impl From<quorid_api::Error> for Error {
+    fn from(error: quorid_api::Error) -> Self {
+        let message = error.to_string();
+        Self::new(ErrorKind::Request(Box::new(error)), message)
+    }
+}

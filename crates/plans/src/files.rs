@@ -1,0 +1,32 @@
+//! Access to the files and documents that a spec names.
+
+use std::{io, path::Path};
+
+use futures_util::future::BoxFuture;
+
+use crate::{Error, Result};
+
+/// The source of what a spec names: the disk and the network for the command line, and the form for the console.
+pub trait Files: Sync {
+    /// Returns the text of a file.
+    fn read(&self, path: &Path) -> io::Result<String>;
+
+    /// Names a file in a message. `what` is its use, such as `the metadata`.
+    fn describe(&self, what: &str, path: &Path) -> String {
+        format!("{what} `{}`", path.display())
+    }
+
+    /// Fetches a document by its URL. Servers never do.
+    fn fetch<'a>(&'a self, _url: &'a str) -> BoxFuture<'a, Result<Vec<u8>>> {
+        Box::pin(async { Err(Error::invalid("only the command line fetches documents")) })
+    }
+}
+
+/// A source without files, for specs that name none.
+pub(crate) struct NoFiles;
+
+impl Files for NoFiles {
+    fn read(&self, _: &Path) -> io::Result<String> {
+        Err(io::ErrorKind::NotFound.into())
+    }
+}

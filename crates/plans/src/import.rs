@@ -1,0 +1,198 @@
+//! Imports accounts and groups.
+//!
+//! A limited number of requests is sent at the same time, and results are reported in the order of the lines. An
+//! existing account that has the values of its line counts as unchanged, so an interrupted import can be repeated.
+
+mod absent_persons;
+pub mod accounts;
+mod difference;
+mod groups;
+pub mod ledger;
+mod memberships;
+mod pace;
+mod references;
+pub mod report;
+mod turns;
+
+use std::{collections::HashSet, pin::pin, sync::Arc};
+
+use futures_util::{Stream, StreamExt as _};
+use quorid_api::Client;
+use quorid_directory::Schema;
+use quorid_formats::{
+    FilePosition,
+    entries::{LdifGroup, LdifRemainder},
+    lines::{ImportReadError, ParsedImportLine},
+};
+
+use self::{
+    accounts::{AccountImporter, LineOutcome},
+    groups::GroupImporter,
+    memberships::Memberships,
+    references::DeferredReferences,
+    report::{Effect, Recorder, Report},
+    turns::Turns,
+};
+use crate::{Error, ErrorKind, Result};
+
+/// Target and options of an import.
+pub struct Import {
+    /// Client of the directory. In a dry run, it only validates changes.
+    pub client: Client,
+    /// Schema of the directory.
+    pub schema: Schema,
+    /// Number of lines that are imported at the same time.
+    pub in_flight: usize,
+    /// Whether existing accounts and groups get the values of their lines.
+    pub update: bool,
+    /// Whether groups that do not exist are created. Otherwise they are left out, with their members.
+    pub creates_groups: bool,
+}
+
+impl Import {
+    /// Imports the accounts of a source, then their references and groups. `others` is the rest of an LDIF source.
+    pub async fn run<R: Report>(
+        &self,
+        lines: impl Stream<Item = Result<ParsedImportLine, ImportReadError>>,
+        others: Option<LdifRemainder>,
+        report: &mut Recorder<R>,
+    ) -> Result<(), R::Error> {
+        let importer = Arc::new(AccountImporter::new(self));
+        let turns = Turns::new();
+        let outcomes = lines
+            .map(|line| process(&turns, Arc::clone(&importer), line))
+            .buffered(self.in_flight);
+        let (deferred, mut memberships) = report_lines(outcomes, &self.schema, report).await?;
+        references::set_all(&importer, &turns, deferred, self.in_flight, report).await?;
+        let mut groups = GroupImporter::new(self);
+        let Some(mut others) = others else {
+            return memberships.import(&groups, report).await;
+        };
+        memberships
+            .add_primary_groups(&self.client, others.primary_groups, &mut others.passed_over)
+            .await?;
+        importer.leave_out_namesakes(&mut others.groups);
+        report.begin_groups();
+        report.pass_over(others.passed_over);
+        groups.remove = others.only.is_some();
+        groups.import(others.groups, report).await?;
+        groups.remove = false;
+        memberships.import(&groups, report).await?;
+        match others.only {
+            Some(only) => absent_persons::delete(&self.client, &only, report).await,
+            None => Ok(()),
+        }
+    }
+
+    /// Imports a source that has only groups.
+    pub async fn run_groups<R: Report>(
+        &self,
+        groups: Vec<LdifGroup>,
+        report: &mut Recorder<R>,
+    ) -> Result<(), R::Error> {
+        GroupImporter::new(self).import(groups, report).await
+    }
+}
+
+/// Reports the results of imported lines in the order of the file. Returns the references and memberships of the lines,
+/// which are set when all accounts exist.
+async fn report_lines<R: Report>(
+    outcomes: impl Stream<Item = (FilePosition, LineOutcome)>,
+    schema: &Schema,
+    report: &mut Recorder<R>,
+) -> Result<(Vec<DeferredReferences>, Memberships), R::Error> {
+    let mut outcomes = pin!(outcomes);
+    let (mut deferred, mut memberships) = (Vec::new(), Memberships::default());
+    let mut waiting_names = HashSet::new();
+    while let Some((position, outcome)) = outcomes.next().await {
+        let (mut object, line, mut references) = match outcome {
+            LineOutcome::Done(object, line, references) => (object, line, references),
+            LineOutcome::Rejected(line) => {
+                memberships.rejected.insert(position.line);
+                report.rejected(position, line)?;
+                continue;
+            }
+            LineOutcome::Stopped(failure) => return Err(failure.into()),
+        };
+        let login_name = object.name.clone();
+        report.accepted(&login_name);
+        for warning in object
+            .warnings
+            .iter()
+            .map(String::as_str)
+            .chain(line.warning())
+        {
+            report.warn(position, &login_name, warning);
+        }
+        for message in line.left_out {
+            report.left_out(position, &login_name, message)?;
+        }
+        memberships.add(position, &login_name, line.groups);
+        // References of an earlier line of the account are set later, and must not replace those of this line.
+        if waiting_names.contains(&login_name) {
+            let mut own = line.attributes;
+            own.retain(|it| difference::is_reference(schema, it) && !references.contains(it));
+            references.extend(own);
+        }
+        // Whether an existing account changes is known only when its references are compared.
+        let mut unreported = None;
+        if references.is_empty() || object.effect == Effect::Created {
+            references.iter().for_each(|it| object.adds(&it.name));
+            report.record(position, object)?;
+        } else {
+            unreported = Some(object);
+        }
+        if !references.is_empty() {
+            waiting_names.insert(login_name.clone());
+            deferred.push(DeferredReferences {
+                position,
+                login_name,
+                references,
+                unreported,
+            });
+        }
+    }
+    Ok((deferred, memberships))
+}
+
+async fn process(
+    turns: &Turns,
+    importer: Arc<AccountImporter>,
+    item: Result<ParsedImportLine, ImportReadError>,
+) -> (FilePosition, LineOutcome) {
+    let line = match item {
+        Ok(line) => line,
+        Err(error) => {
+            let position = FilePosition {
+                line: error.line,
+                bytes: 0,
+            };
+            let kind = if error.is_truncated {
+                ErrorKind::Truncated
+            } else {
+                ErrorKind::Unreadable
+            };
+            let failure = Error::new(kind, error.to_string());
+            return (position, LineOutcome::Stopped(failure));
+        }
+    };
+    let position = FilePosition {
+        line: line.number,
+        bytes: line.bytes,
+    };
+    let line = match line.content {
+        Ok(line) => line,
+        Err(bad) => return (position, LineOutcome::Rejected(bad.into())),
+    };
+    let _turn = turns.get(&line.login_name).lock().await;
+    // Each line of the import file is processed in a task of its own, so that several lines are processed in parallel
+    // on all cores.
+    let task = tokio::spawn(async move { importer.import(line).await });
+    let outcome = task.await.unwrap_or_else(|error| {
+        LineOutcome::Stopped(Error::new(
+            ErrorKind::Fault,
+            format!("a task ended: {error}"),
+        ))
+    });
+    (position, outcome)
+}

@@ -1,0 +1,451 @@
+//! Imports single lines: creates the account of a line, updates it, or finds it unchanged.
+
+use std::{
+    collections::HashSet,
+    sync::atomic::{AtomicBool, Ordering},
+};
+
+use parking_lot::Mutex;
+use quorid_api::{
+    Account, AccountName, Attribute, Client, Error as ApiError, NewAccount, Password, Read, Reason,
+};
+use quorid_directory::{AttributeSyntax, Schema};
+use quorid_formats::{
+    SERVICE,
+    account::{POSIX_NUMBER_NAME, ParsedAccount},
+    entries::{LdifGroup, normal_name},
+};
+use uuid::Uuid;
+
+use super::{
+    Import,
+    difference::{AccountDiff, has_factor, is_as_new, is_missing_reference, is_reference},
+    ledger::content_hash,
+    pace::PasswordRequestLimit,
+    report::{Effect, Imported, Rejection},
+};
+use crate::{Error, ErrorKind, Result};
+
+/// Maximum number of attempts to import a line whose account is changed by other clients at the same time.
+const TRIES: usize = 8;
+
+/// Result of importing one line.
+pub enum LineOutcome {
+    /// The account was imported: the result, the line, and its references that are not set yet.
+    Done(Imported, Box<ParsedAccount>, Vec<Attribute>),
+    /// A line cannot be imported.
+    Rejected(Rejection),
+    /// Importing the line failed in a way that stops the whole import.
+    Stopped(Error),
+}
+
+impl LineOutcome {
+    /// Any failure that concerns more than one line stops the import, because other lines would fail too.
+    fn of_failure(login_name: String, failure: Error) -> Self {
+        Rejection::of_failure(login_name, failure).map_or_else(Self::Stopped, Self::Rejected)
+    }
+}
+
+/// Result of importing a line: its effect, the names of the fields that the line sets, and the account.
+type AccountImportResult = (Effect, Vec<String>, Account);
+
+/// Creates and updates the accounts of an import.
+pub struct AccountImporter {
+    pub(super) client: Client,
+    pub(super) schema: Schema,
+    /// Whether the import changes accounts that exist already.
+    pub(super) update: bool,
+    /// Values of references whose accounts are known to exist.
+    existing: Mutex<HashSet<String>>,
+    /// Login names of lines that were rejected because an account has another spelling of them.
+    namesakes: Mutex<HashSet<String>>,
+    passwords: PasswordRequestLimit,
+    /// Whether the account of the last imported line existed already. Then the next account probably exists too, so it
+    /// is looked up first. This saves the server from hashing a password that is not needed.
+    last_existed: AtomicBool,
+}
+
+impl AccountImporter {
+    /// Creates an importer.
+    #[must_use]
+    pub fn new(import: &Import) -> Self {
+        Self {
+            client: import.client.clone(),
+            schema: import.schema.clone(),
+            update: import.update,
+            existing: Mutex::default(),
+            namesakes: Mutex::default(),
+            passwords: PasswordRequestLimit::up_to(import.in_flight),
+            last_existed: AtomicBool::new(false),
+        }
+    }
+
+    /// Imports the account of one line, without its references to accounts that do not exist yet.
+    pub async fn import(&self, mut line: ParsedAccount) -> LineOutcome {
+        match self.import_account(&mut line).await {
+            Ok((object, references)) => LineOutcome::Done(object, Box::new(line), references),
+            Err(failure) => LineOutcome::of_failure(line.login_name, failure),
+        }
+    }
+
+    /// Like [`import`](Self::import) with `update`, for a line that has an id exactly if its account exists. So a new one
+    /// needs no lookup, and never changes an account that has its name.
+    pub async fn import_known(&self, line: ParsedAccount) -> LineOutcome {
+        if line.id.is_some() {
+            return self.import(line).await;
+        }
+        match self.send_new(&line).await {
+            Ok(account) => {
+                let fields = fields_of_new(&line);
+                let mut object = Imported::new(Effect::Created, account.login_name, fields);
+                object.warnings = account.warnings;
+                LineOutcome::Done(object, Box::new(line), Vec::new())
+            }
+            Err(error) => LineOutcome::of_failure(line.login_name, error.into()),
+        }
+    }
+
+    async fn import_account(&self, line: &mut ParsedAccount) -> Result<(Imported, Vec<Attribute>)> {
+        let content = content_hash((
+            line.new_real_name(),
+            line.assign_posix_number,
+            &line.attributes,
+        ));
+        let mut references = self.take_unknown_references(line).await?;
+        let (effect, fields, account) = if self.update {
+            self.update(line).await?
+        } else {
+            self.create(line).await?
+        };
+        if effect == Effect::Unchanged {
+            // An import that was interrupted has created the account, but not set its references.
+            let missing = line
+                .attributes
+                .iter()
+                .filter(|it| is_missing_reference(&self.schema, &account, it));
+            references.extend(missing.cloned());
+        }
+        let mut object = Imported {
+            real_name: account.real_name,
+            content,
+            warnings: account.warnings,
+            ..Imported::new(effect, account.login_name.clone(), fields)
+        };
+        if effect != Effect::Unchanged {
+            object.attributes = account.attributes;
+            let is_assigned =
+                |it: &Attribute| line.assign_posix_number && it.name == POSIX_NUMBER_NAME;
+            object.attributes.retain(|it| !is_assigned(it));
+            object.attributes.push(Attribute {
+                name: "login_name".to_owned(),
+                values: vec![account.login_name],
+            });
+        }
+        Ok((object, references))
+    }
+
+    /// Removes the attributes from a line that refer to an account which does not exist, and returns them.
+    async fn take_unknown_references(
+        &self,
+        line: &mut ParsedAccount,
+    ) -> Result<Vec<Attribute>, ApiError> {
+        let mut unknown = Vec::new();
+        for attribute in line
+            .attributes
+            .iter()
+            .filter(|it| is_reference(&self.schema, it))
+        {
+            for value in &attribute.values {
+                if !self.exists(value).await? {
+                    unknown.push(attribute.clone());
+                    break;
+                }
+            }
+        }
+        line.attributes.retain(|it| !unknown.contains(it));
+        Ok(unknown)
+    }
+
+    /// Whether there is an account with this login name or id.
+    pub(super) async fn exists(&self, reference: &str) -> Result<bool, ApiError> {
+        let Ok(reference) = AttributeSyntax::Reference
+            .parse(reference)
+            .map(|it| it.to_string())
+        else {
+            return Ok(false);
+        };
+        if self.existing.lock().contains(&reference) {
+            return Ok(true);
+        }
+        let exists = self
+            .account(&AccountName::meant_by(&reference))
+            .await?
+            .is_some_and(|it| it.login_name == reference || it.id == reference);
+        self.existing.lock().extend(exists.then_some(reference));
+        Ok(exists)
+    }
+
+    /// Runs a request for a line, within the limit for passwords if the line has one.
+    async fn paced<T>(&self, line: &ParsedAccount, request: impl Future<Output = T>) -> T {
+        if line.password.is_some() {
+            self.passwords.run(request).await
+        } else {
+            request.await
+        }
+    }
+
+    /// Creates the account of a line, together with its second factors and links.
+    async fn send_new(&self, line: &ParsedAccount) -> Result<Account, ApiError> {
+        let new = new_account(line);
+        match &line.credentials {
+            Some(it) => {
+                self.paced(
+                    line,
+                    self.client.create_with_credentials(new, it.values.clone()),
+                )
+                .await
+            }
+            None => self.paced(line, self.client.create_account(new)).await,
+        }
+    }
+
+    async fn create(&self, line: &ParsedAccount) -> Result<AccountImportResult> {
+        if self.last_existed.load(Ordering::Relaxed) {
+            let name = AccountName::Login(line.login_name.clone());
+            if let Ok(Some(account)) = self.account(&name).await
+                && is_as_new(&self.schema, &account, line)
+            {
+                return Ok((Effect::Unchanged, Vec::new(), account));
+            }
+            self.last_existed.store(false, Ordering::Relaxed);
+        }
+        let rejected = match self.send_new(line).await {
+            Ok(account) => return Ok((Effect::Created, fields_of_new(line), account)),
+            Err(ApiError::Rejected(rejected)) if rejected.reason == Reason::LoginNameTaken => {
+                rejected
+            }
+            Err(error) => return Err(error.into()),
+        };
+        let holder = rejected.metadata.get("account_id");
+        let holder = holder.and_then(|id| Uuid::try_parse(id).ok());
+        let name = holder.map_or_else(
+            || AccountName::Login(line.login_name.clone()),
+            AccountName::Id,
+        );
+        let account = self.account(&name).await?;
+        self.check_spelling(line, account.as_ref())?;
+        if let Some(account) = account.as_ref().filter(|it| self.kind_differs(it, line)) {
+            return Err(other_kind(account));
+        }
+        let Some(account) = account.filter(|it| is_as_new(&self.schema, it, line)) else {
+            return Err(ApiError::from(rejected).into());
+        };
+        self.last_existed.store(true, Ordering::Relaxed);
+        Ok((Effect::Unchanged, Vec::new(), account))
+    }
+
+    /// Updates the account that a line of the import file describes, or creates it. Tries again if another client does
+    /// the same at the same time.
+    async fn update(&self, line: &ParsedAccount) -> Result<AccountImportResult> {
+        let mut tries = 0;
+        loop {
+            tries += 1;
+            let (made, done, fields) = match self.find(line).await? {
+                Some(account) if self.kind_differs(&account, line) => {
+                    return Err(other_kind(&account));
+                }
+                Some(mut account) => {
+                    let difference = AccountDiff::of(&self.schema, &account, line);
+                    let mut fields = difference.fields();
+                    let is_same = fields.is_empty();
+                    // Factors come first, so that a new password never works without them.
+                    if let Some(credentials) = line
+                        .credentials
+                        .as_ref()
+                        .filter(|it| it.replace || !has_factor(&self.schema, &account))
+                    {
+                        fields.push("credentials".to_owned());
+                        if !self.client.is_dry_run() {
+                            account = self
+                                .client
+                                .import_credentials(
+                                    &AccountName::meant_by(&account.id),
+                                    credentials.values.clone(),
+                                )
+                                .await?;
+                        }
+                    }
+                    if is_same {
+                        let effect = if fields.is_empty() {
+                            Effect::Unchanged
+                        } else {
+                            Effect::Updated
+                        };
+                        return Ok((effect, fields, account));
+                    }
+                    let changed = self.client.update_account(difference.change(&account));
+                    (self.paced(line, changed).await, Effect::Updated, fields)
+                }
+                None => {
+                    check_new_account(line)?;
+                    let created = self.send_new(line).await;
+                    (created, Effect::Created, fields_of_new(line))
+                }
+            };
+            match made {
+                Ok(account) => return Ok((done, fields, account)),
+                Err(ApiError::Rejected(rejected))
+                    if tries < TRIES && is_concurrent_change(done, &rejected.reason) => {}
+                Err(error) => return Err(error.into()),
+            }
+        }
+    }
+
+    /// Returns true if the existing account is a person and the import line describes a service account, or the
+    /// reverse. If the line of an update does not state a kind, it fits both.
+    fn kind_differs(&self, account: &Account, line: &ParsedAccount) -> bool {
+        let is_service = account.kind == SERVICE;
+        match line.service {
+            None if self.update => false,
+            Some(_) | None => line.is_new_service() != is_service,
+        }
+    }
+
+    /// Finds the account that a line of the import file describes, by its id or else by its login name.
+    async fn find(&self, line: &ParsedAccount) -> Result<Option<Account>> {
+        if let Some(id) = line.id
+            && let Some(account) = self.account(&AccountName::Id(id)).await?
+        {
+            return Ok(Some(account));
+        }
+        if line.login_name.is_empty() {
+            return Ok(None);
+        }
+        let name = AccountName::Login(line.login_name.clone());
+        let account = self.account(&name).await?;
+        self.check_spelling(line, account.as_ref())?;
+        Ok(account)
+    }
+
+    /// Rejects a line whose login name the account has in another spelling. Where the file comes from, `İnci` and `inci`
+    /// may be two people, and neither must get the address or the groups of the other.
+    fn check_spelling(&self, line: &ParsedAccount, account: Option<&Account>) -> Result {
+        let name = normal_name(&line.login_name);
+        let fold = |name: &str| AttributeSyntax::LoginName.fold(name);
+        let differs = |it: &&Account| it.login_name != name && fold(&it.login_name) == fold(&name);
+        let Some(Account { id, .. }) = account.filter(differs) else {
+            return Ok(());
+        };
+        let why = format!(
+            "login name `{name}` differs from that of account {id} only in `İ` and `i`; spell it like that account, \
+             or choose another one"
+        );
+        self.namesakes.lock().insert(name);
+        Err(Error::new(ErrorKind::Refused(Reason::LoginNameTaken), why))
+    }
+
+    /// Marks the members as unknown whose lines were rejected for their spelling.
+    pub(super) fn leave_out_namesakes(&self, groups: &mut [LdifGroup]) {
+        let namesakes = self.namesakes.lock();
+        for group in groups.iter_mut().filter(|_| !namesakes.is_empty()) {
+            let is_namesake = |name: &mut String| namesakes.contains(&normal_name(name));
+            group
+                .members
+                .extend(group.line.members.extract_if(.., is_namesake));
+        }
+    }
+
+    pub(super) async fn account(&self, name: &AccountName) -> Result<Option<Account>, ApiError> {
+        match self.client.get_account(name, Read::Linearizable).await {
+            Ok(account) => Ok(Some(account)),
+            Err(ApiError::Rejected(rejected)) if rejected.reason == Reason::AccountNotFound => {
+                Ok(None)
+            }
+            Err(error) => Err(error),
+        }
+    }
+}
+
+/// Whether a change was refused because another client has created, changed or deleted the account meanwhile.
+fn is_concurrent_change(done: Effect, reason: &Reason) -> bool {
+    match done {
+        Effect::Created => *reason == Reason::LoginNameTaken,
+        Effect::Updated => [Reason::EtagMismatch, Reason::AccountNotFound].contains(reason),
+        Effect::Unchanged => false,
+    }
+}
+
+/// Fails if a line of the import file lacks the fields that a new account needs. Called when an update finds no account
+/// for the line.
+fn check_new_account(line: &ParsedAccount) -> Result {
+    if line.id.is_none() && line.login_name.is_empty() {
+        let why = "the line has neither an id nor a login_name";
+        return Err(Error::new(ErrorKind::InvalidLine, why));
+    }
+    let why = match (line.id, line.stated_real_name()) {
+        (Some(id), _) if line.login_name.is_empty() => {
+            format!("there is no account {id}, and the line has no login_name to make one")
+        }
+        // Without a name and a password, the line is more likely a change with a mistyped login name.
+        (_, None) if line.password.is_none() && line.password_hash.is_none() => format!(
+            "there is no account with the login name `{}`, and the line has no real_name to make one",
+            line.login_name
+        ),
+        (_, _) => return Ok(()),
+    };
+    Err(Error::new(ErrorKind::Refused(Reason::AccountNotFound), why))
+}
+
+/// Failure for an import line whose login name belongs to an existing account with other values.
+/// Uses the same message as the server.
+pub(super) fn already_exists(account: &Account) -> Error {
+    Error::new(
+        ErrorKind::Refused(Reason::LoginNameTaken),
+        format!(
+            "login name `{}` already belongs to account {}; choose another one",
+            account.login_name, account.id
+        ),
+    )
+}
+
+fn other_kind(account: &Account) -> Error {
+    let Account {
+        login_name,
+        id,
+        kind,
+        ..
+    } = account;
+    Error::new(
+        ErrorKind::KindDiffers,
+        format!(
+            "login name `{login_name}` belongs to account {id} of the kind {kind}, and a kind never changes; \
+             choose another name, or give that kind"
+        ),
+    )
+}
+
+/// Returns the names of all fields that an account gets if this line of the import file creates it.
+fn fields_of_new(line: &ParsedAccount) -> Vec<String> {
+    let attributes = line.attributes.iter().map(|it| it.name.as_str());
+    let number = line.assign_posix_number.then_some(POSIX_NUMBER_NAME);
+    let has_password = line.password.is_some() || line.password_hash.is_some();
+    let names = ["login_name", "real_name"].into_iter().chain(attributes);
+    let names = names
+        .chain(number)
+        .chain(has_password.then_some("password"))
+        .chain(line.credentials.as_ref().map(|_| "credentials"));
+    names.map(str::to_owned).collect()
+}
+
+fn new_account(line: &ParsedAccount) -> NewAccount {
+    NewAccount {
+        login_name: line.login_name.clone(),
+        real_name: line.new_real_name(),
+        service: line.is_new_service(),
+        attributes: line.attributes.clone(),
+        assign_posix_number: line.assign_posix_number,
+        password: line.password.clone().map(Password::from),
+        password_hash: line.password_hash.clone().map(Password::from),
+        request_id: None,
+    }
+}

@@ -1,0 +1,238 @@
+//! Compares accounts with the lines of an import file.
+
+use std::collections::BTreeSet;
+
+use quorid_api::{
+    Account, AccountName, Attribute, AttributeEdit, Password, PasswordChange, UpdateAccount,
+    proto::ReferencedAccount,
+};
+use quorid_directory::{AttributeSyntax, SECOND_FACTORS, Schema};
+use quorid_formats::{
+    SERVICE,
+    account::{POSIX_NUMBER_NAME, ParsedAccount},
+};
+
+/// Changes that give an account the values of its line in an import file.
+#[derive(Debug, Default)]
+pub(super) struct AccountDiff {
+    login_name: Option<String>,
+    real_name: Option<String>,
+    edits: Vec<AttributeEdit>,
+    password: PasswordChange,
+}
+
+impl AccountDiff {
+    /// Compares an account with the line of the import file that updates it. Fields without a value in the line stay as
+    /// they are. So does an existing password, because it cannot be compared and its owner may have chosen it since.
+    /// A person who has chosen a passkey instead gets none. With `replaces_password`, the line sets it.
+    pub(super) fn of(schema: &Schema, account: &Account, line: &ParsedAccount) -> Self {
+        let edits = line.attributes.iter();
+        let edits = edits.filter(|asked| !has(schema, account, asked));
+        let edits = edits.map(|it| AttributeEdit::replace(&it.name, it.values.clone()));
+        let assigns = line.assign_posix_number && !has_posix_number(account);
+        let assigned = assigns.then(|| AttributeEdit::assign(POSIX_NUMBER_NAME));
+        let is_there = |name: &&String| account.attributes.iter().any(|it| it.name == **name);
+        let cleared = line
+            .cleared
+            .iter()
+            .filter(is_there)
+            .map(|it| AttributeEdit::clear(it));
+        let password = match (&line.password, &line.password_hash) {
+            _ if (account.has_password || has_factor(schema, account))
+                && !line.replaces_password =>
+            {
+                PasswordChange::Keep
+            }
+            (Some(password), _) => PasswordChange::Set(Password::from(password.as_str())),
+            (None, Some(hash)) => PasswordChange::SetHash(Password::from(hash.as_str())),
+            (None, None)
+                if account.has_password && line.cleared.iter().any(|it| it == "password") =>
+            {
+                PasswordChange::Remove
+            }
+            (None, None) => PasswordChange::Keep,
+        };
+        Self {
+            login_name: Some(&line.login_name)
+                .filter(|name| !name.is_empty())
+                .filter(|name| !is(AttributeSyntax::LoginName, name, &account.login_name))
+                .cloned(),
+            real_name: line
+                .real_name
+                .clone()
+                .or_else(|| derived_real_name(account, line))
+                .filter(|name| !is_real_name(account, name)),
+            edits: edits.chain(assigned).chain(cleared).collect(),
+            password,
+        }
+    }
+
+    /// Names of the account's fields that the import changes. Empty if the account has all values of its line already.
+    pub(super) fn fields(&self) -> Vec<String> {
+        let named = |name: &str, changes: bool| changes.then(|| name.to_owned());
+        let edited = self.edits.iter().map(|edit| edit.attribute.clone());
+        named("login_name", self.login_name.is_some())
+            .into_iter()
+            .chain(named("real_name", self.real_name.is_some()))
+            .chain(edited)
+            .chain(named("password", self.password != PasswordChange::Keep))
+            .collect()
+    }
+
+    /// Request that changes the account. It fails if the account was changed after it was read.
+    pub(super) fn change(self, account: &Account) -> UpdateAccount {
+        UpdateAccount {
+            etag: Some(account.etag.clone()),
+            login_name: self.login_name,
+            real_name: self.real_name,
+            edits: self.edits,
+            password: self.password,
+            ..UpdateAccount::of(AccountName::Login(account.login_name.clone()))
+        }
+    }
+}
+
+/// Whether an existing account has the real name, the kind and the attributes that the line of the import file would
+/// give to a new account. References, which an import sets last, may be missing.
+pub(super) fn is_as_new(schema: &Schema, account: &Account, line: &ParsedAccount) -> bool {
+    let same_kind = line.is_new_service() == (account.kind == SERVICE);
+    same_kind
+        && is(
+            AttributeSyntax::LoginName,
+            &line.login_name,
+            &account.login_name,
+        )
+        && is_real_name(account, &line.new_real_name())
+        && line.attributes.iter().all(|asked| {
+            has(schema, account, asked) || is_missing_reference(schema, account, asked)
+        })
+        && (!line.assign_posix_number || has_posix_number(account))
+}
+
+pub(super) fn has_factor(schema: &Schema, account: &Account) -> bool {
+    let factors = schema.name(SECOND_FACTORS).name;
+    account.attributes.iter().any(|it| it.name == factors)
+}
+
+pub(super) fn is_reference(schema: &Schema, attribute: &Attribute) -> bool {
+    let row = schema.by_name(&attribute.name);
+    row.is_ok_and(|row| row.syntax == AttributeSyntax::Reference)
+}
+
+/// Whether an attribute of a line is a reference, and the account has no value of it.
+pub(super) fn is_missing_reference(schema: &Schema, account: &Account, asked: &Attribute) -> bool {
+    is_reference(schema, asked) && account.attributes.iter().all(|it| it.name != asked.name)
+}
+
+/// The real name that follows from the line's given and family name, if the account's real name consists of its own.
+fn derived_real_name(account: &Account, line: &ParsedAccount) -> Option<String> {
+    let joined = |attributes: &[&[Attribute]]| {
+        let parts = ["given_name", "family_name"]
+            .into_iter()
+            .filter_map(|name| {
+                let attribute = attributes
+                    .iter()
+                    .copied()
+                    .flatten()
+                    .find(|it| it.name == name)?;
+                attribute.values.first().cloned()
+            });
+        parts.collect::<Vec<_>>().join(" ")
+    };
+    let before = joined(&[&account.attributes]);
+    let is_derived = !before.is_empty() && is_real_name(account, &before);
+    is_derived.then(|| joined(&[&line.attributes, &account.attributes]))
+}
+
+fn has_posix_number(account: &Account) -> bool {
+    let mut attributes = account.attributes.iter();
+    attributes.any(|attribute| attribute.name == POSIX_NUMBER_NAME)
+}
+
+fn is_real_name(account: &Account, name: &str) -> bool {
+    if name.is_empty() {
+        return account.real_name.is_empty();
+    }
+    is(AttributeSyntax::RealName, name, &account.real_name)
+}
+
+/// Whether a text of the import file, in its normal form, equals the stored value of the account.
+fn is(syntax: AttributeSyntax, text: &str, there: &str) -> bool {
+    let value = syntax.parse(text);
+    value.is_ok_and(|value| value.as_text() == Some(there))
+}
+
+pub(super) fn has(schema: &Schema, account: &Account, asked: &Attribute) -> bool {
+    has_values(schema, &account.attributes, &account.referenced, asked)
+}
+
+/// Whether an object has exactly the requested values of an attribute, in any order.
+pub(super) fn has_values(
+    schema: &Schema,
+    there: &[Attribute],
+    referenced: &[ReferencedAccount],
+    asked: &Attribute,
+) -> bool {
+    let Ok(attribute) = schema.by_name(&asked.name) else {
+        return false;
+    };
+    let key = |text: &String| {
+        let value = attribute.syntax.parse(text).ok()?;
+        let mut referenced = referenced.iter();
+        let names_it = |it: &&ReferencedAccount| {
+            it.attribute == asked.name && value.as_text() == Some(&it.login_name)
+        };
+        let value = match referenced.find(names_it) {
+            Some(account) => attribute.syntax.parse(&account.id).ok()?,
+            None => value,
+        };
+        Some(attribute.syntax.folded_key(&value))
+    };
+    let keys = |values: &[String]| values.iter().map(key).collect::<BTreeSet<_>>();
+    let there = there.iter().find(|there| there.name == asked.name);
+    there.is_some_and(|there| keys(&there.values) == keys(&asked.values))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_password_is_replaced_only_where_the_line_says_so() {
+        for (has_password, replaces_password, changes) in [
+            (false, false, true),
+            (true, false, false),
+            (true, true, true),
+        ] {
+            let account = Account {
+                has_password,
+                ..Account::default()
+            };
+            let line = ParsedAccount {
+                password_hash: Some("$6$".to_owned()),
+                replaces_password,
+                ..ParsedAccount::default()
+            };
+            let fields = AccountDiff::of(Schema::builtin(), &account, &line).fields();
+            assert_eq!(fields.contains(&"password".to_owned()), changes);
+        }
+    }
+
+    #[test]
+    fn a_person_with_only_a_passkey_gets_no_password() {
+        let account = Account {
+            has_password: false,
+            attributes: vec![Attribute {
+                name: "second_factors".to_owned(),
+                values: vec!["passkey".to_owned()],
+            }],
+            ..Account::default()
+        };
+        let line = ParsedAccount {
+            password: Some("from the old file".to_owned()),
+            ..ParsedAccount::default()
+        };
+        let fields = AccountDiff::of(Schema::builtin(), &account, &line).fields();
+        assert_eq!(fields, [""; 0]);
+    }
+}

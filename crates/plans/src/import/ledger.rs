@@ -1,0 +1,131 @@
+//! Dry run of an import. The server validates each line of the import file as if no other line
+//! existed. This module records what each line would create, to find conflicts between lines too.
+
+use std::{
+    collections::HashMap,
+    hash::{DefaultHasher, Hash, Hasher as _},
+};
+
+use quorid_api::{Attribute, Reason};
+use quorid_directory::{LOGIN_NAME, Schema, UniqueValueKey};
+use quorid_formats::entries::normal_name;
+
+use super::report::{Effect, GROUP, Imported, Rejection};
+use crate::{Error, ErrorKind, Result};
+
+/// Accounts, groups and unique values that an import would create, recorded during its dry run.
+/// Grows with the import file.
+pub(super) struct Ledger {
+    schema: Schema,
+    /// Whether a second import line for the same account updates it. Otherwise a line with other
+    /// values is rejected.
+    update: bool,
+    /// Accounts and groups that the import would create, by name, each with its line number and a
+    /// hash of the line.
+    created: HashMap<String, (u64, u64)>,
+    /// For each unique attribute value in the import file, the name of the account or group that
+    /// would get it, and the line number.
+    values: HashMap<UniqueValueKey, (String, u64)>,
+}
+
+impl Ledger {
+    pub(super) fn new(schema: Schema, update: bool) -> Self {
+        Self {
+            schema,
+            update,
+            created: HashMap::new(),
+            values: HashMap::new(),
+        }
+    }
+
+    /// Whether a line of the import file would create the account with this login name.
+    pub(super) fn creates(&self, login_name: &str) -> bool {
+        self.created.contains_key(&normal_name(login_name))
+    }
+
+    /// Records the dry-run result of an import line, and corrects the result if an earlier line
+    /// would create the same account or group. Rejects the line if an earlier line would get its
+    /// login name or one of its unique values.
+    pub(super) fn enter(&mut self, line: u64, mut object: Imported) -> Result<Imported, Rejection> {
+        let taken = |reason: Reason, what: String, holder: &str, by: u64| {
+            let kind = if holder.starts_with(GROUP) {
+                "group"
+            } else {
+                "account"
+            };
+            Rejection {
+                login_name: object.name.clone(),
+                error: Error::new(
+                    ErrorKind::Refused(reason),
+                    format!("{what} would belong to the {kind} of line {by}"),
+                ),
+            }
+        };
+        // Group names are case-insensitive, so compare them in lower case.
+        let key_name = if object.name.starts_with(GROUP) {
+            object.name.to_ascii_lowercase()
+        } else {
+            object.name.clone()
+        };
+        let mut effect = object.effect;
+        if effect == Effect::Created {
+            match self.created.get(&key_name) {
+                Some((_, content)) if *content == object.content => {
+                    effect = Effect::Unchanged;
+                }
+                Some(_) if self.update || object.name.starts_with(GROUP) => {
+                    effect = Effect::Updated
+                }
+                Some((by, _)) => {
+                    let what = format!("login name `{}`", object.name);
+                    return Err(taken(Reason::LoginNameTaken, what, &object.name, *by));
+                }
+                None => {}
+            }
+        }
+        let mut keys = Vec::new();
+        for Attribute { name, values } in &object.attributes {
+            let Ok(row) = self.schema.by_name(name) else {
+                continue;
+            };
+            // The server has compared the values that stay, and two accounts may have spellings of one of them.
+            let is_new = row.unique && object.fields.contains(name);
+            let parsed = values.iter().filter(|_| is_new);
+            for value in parsed.filter_map(|value| row.syntax.parse(value).ok()) {
+                let key = UniqueValueKey {
+                    attribute: row.number,
+                    key: row.syntax.folded_key(&value),
+                };
+                if let Some((holder, by)) = self.values.get(&key)
+                    && *holder != key_name
+                {
+                    let reason = match row.number {
+                        LOGIN_NAME => Reason::LoginNameTaken,
+                        _ => Reason::ValueTaken,
+                    };
+                    let what = format!("{} `{value}`", self.schema.name(row.number));
+                    return Err(taken(reason, what, holder, *by));
+                }
+                keys.push(key);
+            }
+        }
+        let holder = |key| (key, (key_name.clone(), line));
+        self.values.extend(keys.into_iter().map(holder));
+        if effect == Effect::Created {
+            let content = (line, object.content);
+            self.created.insert(key_name, content);
+        }
+        object.effect = effect;
+        if effect == Effect::Unchanged {
+            object.fields.clear();
+        }
+        Ok(object)
+    }
+}
+
+/// Hash that identifies repeated lines of an import file.
+pub fn content_hash(content: impl Hash) -> u64 {
+    let mut hasher = DefaultHasher::new();
+    content.hash(&mut hasher);
+    hasher.finish()
+}

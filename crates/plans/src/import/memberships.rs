@@ -1,0 +1,121 @@
+//! Memberships that the accounts of an import name: by the column `groups`, or by the number of their primary group.
+
+use std::{
+    collections::{BTreeMap, HashMap, HashSet},
+    pin::pin,
+};
+
+use futures_util::StreamExt as _;
+use quorid_api::{Client, Read};
+use quorid_formats::{
+    FilePosition,
+    account::{POSIX_NUMBER_NAME, left_out},
+    entries::{IgnoredLdifItemCounts, LdifGroup, PrimaryGroupMembership},
+    groups::ParsedGroup,
+};
+
+use super::{
+    groups::GroupImporter,
+    report::{Recorder, Report},
+};
+use crate::Result;
+
+/// Memberships that are added when all accounts exist.
+#[derive(Default)]
+pub(super) struct Memberships {
+    /// Groups with their new members, by the group's name in lower case.
+    groups: BTreeMap<String, LdifGroup>,
+    /// Numbers of the rejected lines. Their login names may belong to other people.
+    pub(super) rejected: HashSet<u64>,
+}
+
+impl Memberships {
+    pub(super) fn add(&mut self, position: FilePosition, login_name: &str, groups: Vec<String>) {
+        for group_name in groups {
+            let group = self
+                .groups
+                .entry(group_name.to_ascii_lowercase())
+                .or_insert_with(|| LdifGroup {
+                    position,
+                    line: ParsedGroup {
+                        group_name,
+                        ..ParsedGroup::default()
+                    },
+                    members: Vec::new(),
+                });
+            group.line.members.push(login_name.to_owned());
+        }
+    }
+
+    /// Adds memberships of the directory's groups with the given numbers. Counts those whose group is missing.
+    pub(super) async fn add_primary_groups(
+        &mut self,
+        client: &Client,
+        mut memberships: Vec<PrimaryGroupMembership>,
+        passed_over: &mut IgnoredLdifItemCounts,
+    ) -> Result {
+        memberships.retain(|it| !self.rejected.contains(&it.position.line));
+        if memberships.is_empty() {
+            return Ok(());
+        }
+        let mut names = HashMap::new();
+        let mut groups = pin!(client.groups(Read::Linearizable));
+        while let Some(group) = groups.next().await {
+            let group = group?;
+            let numbers = group
+                .attributes
+                .into_iter()
+                .filter(|it| it.name == POSIX_NUMBER_NAME);
+            names.extend(
+                numbers
+                    .flat_map(|it| it.values)
+                    .map(|it| (it, group.group_name.clone())),
+            );
+        }
+        for membership in memberships {
+            match names.get(&membership.number) {
+                Some(name) => self.add(
+                    membership.position,
+                    &membership.login_name,
+                    vec![name.clone()],
+                ),
+                None => passed_over.value("gidnumber of accounts whose group is missing"),
+            }
+        }
+        Ok(())
+    }
+
+    /// Adds the members, and creates the groups that are missing.
+    pub(super) async fn import<R: Report>(
+        self,
+        importer: &GroupImporter<'_>,
+        report: &mut Recorder<R>,
+    ) -> Result<(), R::Error> {
+        let mut groups = Vec::new();
+        for group in self.groups.into_values() {
+            let ParsedGroup {
+                group_name,
+                members,
+                ..
+            } = &group.line;
+            // `staff, sales` may be one group or two, so no such group is created.
+            if group_name.contains(',') && matches!(importer.find(&group.line).await, Ok(None)) {
+                let why =
+                    "there is no such group; separate several by semicolons, or create it first";
+                for login_name in members {
+                    report.left_out(
+                        group.position,
+                        login_name,
+                        left_out("groups", group_name, why),
+                    )?;
+                }
+                continue;
+            }
+            groups.push(group);
+        }
+        if !groups.is_empty() {
+            report.begin_groups();
+        }
+        importer.import(groups, report).await
+    }
+}

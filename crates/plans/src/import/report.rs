@@ -1,0 +1,197 @@
+//! The results of an import, and the interface that shows them.
+
+use std::ops::{Deref, DerefMut};
+
+use quorid_api::Attribute;
+use quorid_formats::{FilePosition, entries::IgnoredLdifItemCounts, lines::InvalidImportLine};
+
+use super::{Import, ledger::Ledger};
+use crate::{Error, ErrorKind, Result};
+
+/// Prefix of group names in reports, which distinguishes them from login names.
+pub const GROUP: &str = "group:";
+
+/// Receives the results of an import, in the order of the lines. An error stops the import.
+pub trait Report {
+    /// Error of the interface.
+    type Error: From<Error>;
+
+    /// An account or a group was imported.
+    fn done(&mut self, position: FilePosition, object: Imported) -> Result<(), Self::Error>;
+
+    /// A line, or a member of a group, was rejected.
+    fn rejected(&mut self, position: FilePosition, line: Rejection) -> Result<(), Self::Error>;
+
+    /// An account was imported without a value.
+    fn left_out(
+        &mut self,
+        position: FilePosition,
+        name: &str,
+        message: String,
+    ) -> Result<(), Self::Error>;
+
+    /// A line was imported as it is, with a remark.
+    fn warn(&mut self, position: FilePosition, name: &str, text: &str);
+
+    /// The further results are those of groups.
+    fn begin_groups(&mut self) {}
+
+    /// The source has entries and values that are not imported.
+    fn pass_over(&mut self, counts: IgnoredLdifItemCounts);
+
+    /// The account of a line exists. Its result may follow later.
+    fn accepted(&mut self, _login_name: &str) {}
+
+    /// A person whom the source does not have was deleted.
+    fn deleted(&mut self, _login_name: &str) -> Result<(), Self::Error> {
+        Ok(())
+    }
+}
+
+/// A report whose results of a dry run are first compared with those of earlier lines.
+pub struct Recorder<R> {
+    report: R,
+    ledger: Option<Ledger>,
+}
+
+impl<R: Report> Recorder<R> {
+    /// Wraps the report of an import.
+    pub fn new(report: R, import: &Import) -> Self {
+        let is_dry_run = import.client.is_dry_run();
+        Self {
+            report,
+            ledger: is_dry_run.then(|| Ledger::new(import.schema.clone(), import.update)),
+        }
+    }
+
+    /// Reports an account or a group. A dry run rejects it if an earlier line would take one of its values.
+    pub fn record(&mut self, position: FilePosition, object: Imported) -> Result<(), R::Error> {
+        let entered = match &mut self.ledger {
+            Some(ledger) => ledger.enter(position.line, object),
+            None => Ok(object),
+        };
+        match entered {
+            Ok(object) => self.report.done(position, object),
+            Err(line) => self.report.rejected(position, line),
+        }
+    }
+
+    /// Whether a dry run would have created the account with this login name.
+    pub(super) fn would_create(&self, login_name: &str) -> bool {
+        let ledger = self.ledger.as_ref();
+        ledger.is_some_and(|ledger| ledger.creates(login_name))
+    }
+
+    /// Returns the report.
+    pub fn into_report(self) -> R {
+        self.report
+    }
+}
+
+impl<R> Deref for Recorder<R> {
+    type Target = R;
+
+    fn deref(&self) -> &R {
+        &self.report
+    }
+}
+
+impl<R> DerefMut for Recorder<R> {
+    fn deref_mut(&mut self) -> &mut R {
+        &mut self.report
+    }
+}
+
+/// An account or a group after its import, or after a dry run as it would be if it were imported.
+#[derive(Debug)]
+pub struct Imported {
+    /// What happens to the account or group.
+    pub effect: Effect,
+    /// Login name of the account, or `group:` and the name of the group.
+    pub name: String,
+    /// Real name of an account.
+    pub real_name: String,
+    /// Number of members that the source names for a group.
+    pub members: usize,
+    /// Names of the fields that the import sets in this account or group.
+    pub fields: Vec<String>,
+    /// Attributes of the imported account or group, except a POSIX number that the server assigns.
+    /// Empty if the import does not change the object.
+    pub attributes: Vec<Attribute>,
+    /// Hash of the import line, by which a dry run recognizes repeated lines.
+    pub content: u64,
+    /// Warnings of the server.
+    pub warnings: Vec<String>,
+}
+
+/// Effect of an import on an account or a group.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Effect {
+    /// It is new.
+    Created,
+    /// It exists, and is changed.
+    Updated,
+    /// It is as the file says.
+    Unchanged,
+}
+
+impl Imported {
+    /// Creates a result with an effect, a name and fields.
+    #[must_use]
+    pub fn new(effect: Effect, name: String, fields: Vec<String>) -> Self {
+        Self {
+            effect,
+            name,
+            real_name: String::new(),
+            members: 0,
+            fields,
+            attributes: Vec::new(),
+            content: 0,
+            warnings: Vec::new(),
+        }
+    }
+
+    /// Adds a field name to the list of fields that the import sets in this account or group.
+    pub fn adds(&mut self, field: &str) {
+        if !self.fields.iter().any(|it| it == field) {
+            self.fields.push(field.to_owned());
+        }
+        if self.effect == Effect::Unchanged {
+            self.effect = Effect::Updated;
+        }
+    }
+}
+
+/// A rejected line, with the reason from the file's parser or from a server.
+#[derive(Debug)]
+pub struct Rejection {
+    /// Login name in the line, as far as it could be read. For a group, `group:` with the group's name.
+    pub login_name: String,
+    /// The reason.
+    pub error: Error,
+}
+
+impl Rejection {
+    /// Rejects a line that describes no account or group.
+    pub fn invalid(login_name: &str, message: impl Into<String>) -> Self {
+        InvalidImportLine::invalid(login_name, message).into()
+    }
+
+    /// Turns the error of a line's request into its rejection. Returns the error if it ends the whole import.
+    pub(super) fn of_failure(login_name: String, error: Error) -> Result<Self> {
+        if error.concerns_one_object() {
+            Ok(Self { login_name, error })
+        } else {
+            Err(error)
+        }
+    }
+}
+
+impl From<InvalidImportLine> for Rejection {
+    fn from(line: InvalidImportLine) -> Self {
+        Self {
+            login_name: line.login_name,
+            error: Error::new(ErrorKind::InvalidLine, line.message),
+        }
+    }
+}

@@ -1,0 +1,26 @@
+//! Keeps the lines of one account in their order.
+
+use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
+
+use quorid_directory::LoginName;
+use tokio::sync::Mutex;
+
+/// Locks by login name, so that lines with the same login name are imported one after the other, in the order of the
+/// file.
+pub(super) struct Turns(Vec<Mutex<()>>);
+
+impl Turns {
+    const STRIPES: usize = 1024;
+
+    pub(super) fn new() -> Self {
+        Self((0..Self::STRIPES).map(|_| Mutex::default()).collect())
+    }
+
+    pub(super) fn get(&self, login_name: &str) -> &Mutex<()> {
+        let normal = LoginName::parse(login_name).map(|it| it.folded());
+        let name = normal.as_ref().map_or(login_name, LoginName::as_str);
+        let hash = BuildHasherDefault::<DefaultHasher>::new().hash_one(name);
+        let stripe = usize::try_from(hash % Self::STRIPES as u64).unwrap_or_default();
+        &self.0[stripe]
+    }
+}

@@ -1,0 +1,62 @@
+//! Names of built-in attributes in a cluster, where custom attributes may have taken the usual ones.
+
+use quorid_api::{Attribute, Client, Error as ApiError, Read};
+use quorid_directory::{AttributeNumber, Schema};
+
+use crate::Result;
+
+/// The usual and the actual name of each built-in attribute for which they differ.
+#[derive(Clone, Debug)]
+pub struct Names(Vec<(&'static str, String)>);
+
+impl Names {
+    /// Reads the schema of the site.
+    pub async fn read(client: &Client, read: Read) -> Result<Self, ApiError> {
+        let rows = client.list_attributes(read).await?.into_iter();
+        let renamed = rows.filter_map(|row| {
+            let usual = &*Schema::builtin()
+                .by_number(AttributeNumber(row.number))?
+                .name;
+            (usual != row.name).then_some((usual, row.name))
+        });
+        Ok(Self(renamed.collect()))
+    }
+
+    /// Name of a built-in attribute in requests and responses.
+    pub fn actual<'a>(&'a self, usual: &'a str) -> &'a str {
+        let found = self.0.iter().find(|(name, _)| *name == usual);
+        found.map_or(usual, |(_, actual)| actual)
+    }
+
+    /// Like [`actual`](Self::actual), by the attribute's number.
+    pub fn of(&self, number: AttributeNumber) -> &str {
+        self.actual(usual_name(number))
+    }
+
+    /// Values of a built-in attribute in a response.
+    pub fn values<'a>(&self, attributes: &'a [Attribute], number: AttributeNumber) -> &'a [String] {
+        values(attributes, self.of(number))
+    }
+
+    /// Gives the built-in attributes of a response their usual names, and drops custom attributes with these names.
+    pub fn normalize(&self, attributes: &mut Vec<Attribute>) {
+        for (usual, actual) in &self.0 {
+            attributes.retain(|it| it.name != *usual);
+            if let Some(attribute) = attributes.iter_mut().find(|it| it.name == *actual) {
+                attribute.name = (*usual).to_owned();
+            }
+        }
+    }
+}
+
+/// The name that a built-in attribute has unless a custom one has taken it.
+pub fn usual_name(number: AttributeNumber) -> &'static str {
+    let row = Schema::builtin().by_number(number);
+    &row.expect("the attribute is built in").name
+}
+
+/// Values of one attribute among those of an account or group.
+pub fn values<'a>(attributes: &'a [Attribute], name: &str) -> &'a [String] {
+    let found = attributes.iter().find(|it| it.name == name);
+    found.map_or(&[], |it| &it.values)
+}

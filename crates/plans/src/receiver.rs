@@ -1,0 +1,130 @@
+//! Adds a receiver of deliveries to an app.
+
+use quorid_api::{
+    AccountName, AttributeEdit, Client, Error as ApiError, NewAccount, Read, Reason, Receiver,
+    UpdateAccount, proto::control_receiver_request::Control,
+};
+use quorid_directory::{AttributeSyntax, SCIM_ADOPTS, SCIM_DELETES, delivery::Protocol};
+use quorid_service::deliveries::{State, check_secret};
+
+use crate::{Error, Result, names::Names};
+
+/// Requested properties of a new receiver.
+#[derive(Debug)]
+pub struct ReceiverSpec {
+    /// Name or id of its app. A webhook gets a service account if there is none.
+    pub app: String,
+    /// How changes are sent.
+    pub protocol: Protocol,
+    /// Base URL of the SCIM server, or URL of the webhook.
+    pub address: String,
+    /// Whether the app's users and groups with equal names are taken over. Only for SCIM.
+    pub adopt: bool,
+    /// Whether what is purged here is deleted there. Only for SCIM.
+    pub delete: bool,
+    /// Whether nothing is sent before an operator resumes it.
+    pub paused: bool,
+}
+
+impl ReceiverSpec {
+    /// Adds the receiver with its token or secret. Nothing is sent before that is set, which is the last step.
+    pub async fn add(&self, secret: &str, client: &Client) -> Result<Receiver> {
+        let protocol = self.protocol;
+        let address = AttributeSyntax::WebAddress.parse(&self.address);
+        let address = address.map_err(|why| Error::invalid(format!("address: {why}")))?;
+        check_secret(protocol, secret).map_err(|why| Error::invalid(why.to_string()))?;
+        if client.sso().await?.issuer.is_empty() {
+            let why = "secrets of receivers are encrypted with the keys of single sign-on, which is not set up";
+            return Err(Error::invalid(why).hint("quorid sso init --help"));
+        }
+        self.prepare_app(client).await?;
+        let app = AccountName::meant_by(&self.app);
+        let names = Names::read(client, Read::Stale).await?;
+        let mut change = UpdateAccount::of(app.clone());
+        change.edits.push(AttributeEdit::replace(
+            names.of(protocol.address()),
+            [address.to_string()],
+        ));
+        if protocol == Protocol::Scim {
+            for (flag, is_set) in [(SCIM_ADOPTS, self.adopt), (SCIM_DELETES, self.delete)] {
+                change.edits.push(if is_set {
+                    AttributeEdit::replace(names.of(flag), ["true".to_owned()])
+                } else {
+                    AttributeEdit::clear(names.of(flag))
+                });
+            }
+        }
+        client.update_account(change).await?;
+        if self.paused {
+            client
+                .control_receiver(&app, protocol.as_str(), Control::Pause(()))
+                .await?;
+        }
+        let secret = Control::Secret(secret.to_owned());
+        Ok(client
+            .control_receiver(&app, protocol.as_str(), secret)
+            .await?)
+    }
+
+    /// Refuses an app that has such a receiver, and creates the missing service account of a webhook.
+    async fn prepare_app(&self, client: &Client) -> Result {
+        let Self { app, protocol, .. } = self;
+        // An earlier run may have ended before it set the secret.
+        let is_complete = |receiver: &Receiver| {
+            receiver.protocol == protocol.as_str() && receiver.state != State::NoSecret.as_str()
+        };
+        match client.receivers(Some(&AccountName::meant_by(app))).await {
+            Ok(receivers) if receivers.iter().any(is_complete) => Err(Error::invalid(format!(
+                "{app} has a {protocol} receiver already"
+            ))
+            .hint(format!("quorid delivery secret {app}"))
+            .hint(format!(
+                "quorid account modify {app} --set {protocol}_address=URL"
+            ))),
+            Ok(_) => Ok(()),
+            // A misspelled app for SCIM would be open to everybody, and so get all persons.
+            Err(ApiError::Rejected(why))
+                if why.reason == Reason::AccountNotFound && *protocol == Protocol::Webhook =>
+            {
+                let service = NewAccount {
+                    login_name: app.clone(),
+                    service: true,
+                    ..NewAccount::default()
+                };
+                client.create_account(service).await?;
+                Ok(())
+            }
+            Err(error) => Err(error.into()),
+        }
+    }
+
+    /// Tests the added receiver if it uses SCIM, and returns what the operator should know.
+    pub async fn warnings(&self, client: &Client) -> Result<Vec<String>> {
+        let mut warnings = Vec::new();
+        if is_exposed(self.address.trim()) {
+            warnings.push(
+                "the address has no TLS, so others on the network can read what is sent".to_owned(),
+            );
+        }
+        let app = AccountName::meant_by(&self.app);
+        if self.protocol == Protocol::Scim
+            && let Err(why) = client.test_receiver(&app, self.protocol.as_str()).await?
+        {
+            warnings.push(format!(
+                "the receiver is added, but a test has failed: {why}"
+            ));
+        }
+        Ok(warnings)
+    }
+}
+
+fn is_exposed(address: &str) -> bool {
+    let is_local = |rest: &str| {
+        ["localhost", "127.", "[::1]"]
+            .iter()
+            .any(|host| rest.starts_with(host))
+    };
+    address
+        .strip_prefix("http://")
+        .is_some_and(|rest| !is_local(rest))
+}

@@ -1,0 +1,380 @@
+//! Finds the persons whom a requirement for logins affects, and words the warnings about them.
+
+use std::{collections::BTreeSet, future::ready};
+
+use futures_util::{StreamExt as _, TryStreamExt as _, stream};
+use quorid_api::{
+    Account, AccountKinds, AccountName, AttributeEdit, Client, Error as ApiError, Group, GroupName,
+    MemberChanges, MemberName, Read, Reason, SettingChange, Token, proto::attribute_edit::Action,
+};
+use quorid_directory::{
+    AttributeSyntax, DirectorySetting, LoginRequirement, OPEN_TO, OPENS_APP, ROLE, SECOND_FACTORS,
+    access::OpenTo,
+};
+use quorid_formats::SERVICE;
+use serde::Serialize;
+
+use crate::{
+    Result,
+    names::{Names, usual_name},
+};
+
+/// Maximum number of login names in one warning.
+const NAMES_IN_WARNING_MAX: usize = 20;
+/// Number of accounts that are requested at the same time.
+const CONCURRENT_READS: usize = 16;
+
+/// Persons for whom a requirement for logins is set.
+#[derive(Clone, Debug)]
+pub enum Scope {
+    /// The members of a group, after the changes of members that the same command makes. The name is `None` for a group
+    /// that the command creates.
+    Group(Option<GroupName>, MemberChanges),
+    /// The persons who may open an app.
+    App(AccountName),
+    /// The persons who have a role.
+    Roles,
+    /// All persons.
+    Everybody,
+}
+
+/// Person whose logins a requirement changes.
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+pub struct AffectedPerson {
+    /// Name of the account.
+    pub login_name: String,
+    /// Whether the person has a second factor.
+    pub has_second_factor: bool,
+}
+
+/// All persons whose logins one requirement changes.
+pub struct Impact {
+    requirement: LoginRequirement,
+    is_of_app: bool,
+    /// The affected persons, in the order of their login names.
+    pub persons: Vec<AffectedPerson>,
+    /// Tokens of these persons. They stay valid, although a password alone may have created them.
+    pub tokens: Vec<Token>,
+}
+
+impl Impact {
+    /// Reads from the directory whom a requirement affects.
+    pub async fn read(
+        client: &Client,
+        requirement: LoginRequirement,
+        scope: &Scope,
+    ) -> Result<Self, ApiError> {
+        let names = &Names::read(client, Read::Linearizable).await?;
+        let persons = match scope {
+            Scope::Group(group, changes) => {
+                let members = members_after(client, group.as_ref(), changes).await?;
+                persons_among(client, names, members).await?
+            }
+            Scope::App(app) => persons_of_app(client, names, app).await?,
+            Scope::Everybody => all_persons(client, names).await?,
+            Scope::Roles => {
+                let has_role = |group: &Group| !names.values(&group.attributes, ROLE).is_empty();
+                persons_among(client, names, groups_where(client, has_role).await?).await?
+            }
+        };
+        let is_of_app = matches!(scope, Scope::App(_));
+        let mut affected = Self::among(persons, requirement, is_of_app);
+        if affected.need_tokens() {
+            let names: BTreeSet<_> = affected.persons.iter().map(|it| &it.login_name).collect();
+            let all = client.tokens(None, Read::Linearizable);
+            let theirs = all.try_filter(|token| ready(names.contains(&token.login_name)));
+            affected.tokens = theirs.try_collect().await?;
+        }
+        Ok(affected)
+    }
+
+    /// Whom a requirement affects among the persons for whom it is set. It reads no tokens.
+    #[must_use]
+    pub fn among(
+        mut persons: Vec<AffectedPerson>,
+        requirement: LoginRequirement,
+        is_of_app: bool,
+    ) -> Self {
+        // An app concerns only logins in a browser, which already ask for a second factor if the person has one.
+        if is_of_app && requirement == LoginRequirement::SecondFactor {
+            persons.retain(|person| !person.has_second_factor);
+        }
+        persons.sort();
+        persons.dedup();
+        Self {
+            requirement,
+            is_of_app,
+            persons,
+            tokens: Vec::new(),
+        }
+    }
+
+    /// Whether LDAP, SCIM and the API refuse the passwords of the affected persons.
+    pub fn need_tokens(&self) -> bool {
+        self.requirement == LoginRequirement::SecondFactor && !self.is_of_app
+    }
+
+    /// One warning for each consequence of the requirement that concerns somebody.
+    pub fn warnings(&self) -> Vec<String> {
+        let all: Vec<_> = self.persons.iter().collect();
+        let without_factor = self.persons.iter().filter(|it| !it.has_second_factor);
+        let without_factor: Vec<_> = without_factor.collect();
+        let (consequence, persons) = match (self.requirement, self.is_of_app) {
+            (LoginRequirement::SecondFactor, false) => (
+                "must add a second factor at the next login in a browser",
+                &without_factor,
+            ),
+            (LoginRequirement::SecondFactor, true) => (
+                "must add a second factor before opening the app",
+                &without_factor,
+            ),
+            (LoginRequirement::FreshLogin, false) => (
+                "must log in again to open an app, unless the last login is fresh",
+                &all,
+            ),
+            (LoginRequirement::FreshLogin, true) => (
+                "must log in again to open the app, unless the last login is fresh",
+                &all,
+            ),
+        };
+        let mut warnings = Vec::from_iter(warning(consequence, persons));
+        if self.need_tokens() {
+            let tokens =
+                "must use a token for LDAP, SCIM and the API, where the password alone is refused";
+            warnings.extend(warning(tokens, &all));
+        }
+        if !self.tokens.is_empty() {
+            warnings.push(format!(
+                "older tokens of these persons stay valid ({}), and a password alone may have created them; \
+                 `quorid token list NAME` shows them, and `quorid token revoke ID` ends one",
+                self.tokens.len()
+            ));
+        }
+        warnings
+    }
+}
+
+/// Words the warning that a consequence applies to these persons. `None` if there are none.
+fn warning(consequence: &str, persons: &[&AffectedPerson]) -> Option<String> {
+    let named = persons.iter().take(NAMES_IN_WARNING_MAX);
+    let names: Vec<_> = named.map(|it| it.login_name.as_str()).collect();
+    let (names, more) = (names.join(", "), persons.len() - names.len());
+    Some(match (persons.len(), more) {
+        (0, _) => return None,
+        (1, _) => format!("1 person {consequence}: {names}"),
+        (count, 0) => format!("{count} persons {consequence}: {names}"),
+        (count, more) => format!(
+            "{count} persons {consequence}: {names} and {more} more; `quorid factor require --dry-run` lists all"
+        ),
+    })
+}
+
+/// Warnings of a general command, such as `quorid group modify`, that sets requirements for logins.
+///
+/// They are prepared before the change, which may lock out the client itself, and printed only after it has succeeded.
+#[derive(Debug, Default)]
+#[must_use]
+pub struct Warnings(pub Vec<String>);
+
+impl Warnings {
+    /// Prepares the warnings for edits of a group or an app. There are none unless an edit sets a requirement.
+    pub async fn of_edits(client: &Client, edits: &[AttributeEdit], scope: Scope) -> Self {
+        let is_true = |text: &String| {
+            let value = AttributeSyntax::Flag.parse(text);
+            value.is_ok_and(|value| value.as_text() == Some("true"))
+        };
+        // Most edits concern no requirement, and need no request for the names.
+        let usual = LoginRequirement::ALL.map(|it| usual_name(it.attribute()));
+        if !edits
+            .iter()
+            .any(|edit| usual.iter().any(|it| edit.attribute.ends_with(it)))
+        {
+            return Self::default();
+        }
+        let names = match Names::read(client, Read::Linearizable).await {
+            Ok(names) => names,
+            Err(error) => return Self(vec![format!("cannot list the affected persons: {error}")]),
+        };
+        let is_set = |requirement: LoginRequirement| {
+            let name = names.of(requirement.attribute());
+            let last = edits.iter().rfind(|edit| edit.attribute == name);
+            last.is_some_and(|edit| {
+                edit.action() != Action::Remove && edit.values.iter().any(is_true)
+            })
+        };
+        Self::read(client, is_set, &scope).await
+    }
+
+    /// Prepares the warnings for changes of the directory's settings. There are none unless a change sets a requirement.
+    pub async fn of_settings(client: &Client, changes: &[SettingChange]) -> Self {
+        let is_set = |setting: DirectorySetting| {
+            let last = changes.iter().rfind(|it| it.name == setting.as_str());
+            last.is_some_and(|change| change.value == Some(1))
+        };
+        let for_everybody = |it: LoginRequirement| it.setting_for_everybody().is_some_and(is_set);
+        let for_roles = |it: LoginRequirement| !for_everybody(it) && is_set(it.setting_for_roles());
+        let mut warnings = Self::read(client, for_everybody, &Scope::Everybody).await;
+        let of_roles = Self::read(client, for_roles, &Scope::Roles).await;
+        warnings.0.extend(of_roles.0);
+        warnings
+    }
+
+    async fn read(
+        client: &Client,
+        is_set: impl Fn(LoginRequirement) -> bool,
+        scope: &Scope,
+    ) -> Self {
+        let mut warnings = Vec::new();
+        for requirement in LoginRequirement::ALL.into_iter().filter(|it| is_set(*it)) {
+            match Impact::read(client, requirement, scope).await {
+                Ok(affected) => warnings.extend(affected.warnings()),
+                // The change reports its own error, such as a missing group, and then no warning is printed.
+                Err(error) => warnings.push(format!("cannot list the affected persons: {error}")),
+            }
+        }
+        if is_set(LoginRequirement::SecondFactor)
+            && client.sso().await.is_ok_and(|sso| sso.issuer.is_empty())
+        {
+            warnings.push(format!("{WITHOUT_SSO}; set it up with `quorid sso init`"));
+        }
+        Self(warnings)
+    }
+}
+
+/// Message for a directory in which requirements for logins cannot be met.
+pub const WITHOUT_SSO: &str =
+    "single sign-on is not set up, so nobody can add a second factor or open an app";
+
+/// Returns the direct members that a group has after a change of its members.
+async fn members_after(
+    client: &Client,
+    group: Option<&GroupName>,
+    changes: &MemberChanges,
+) -> Result<Vec<MemberName>, ApiError> {
+    let mut members = match group {
+        Some(group) => direct_members(client, group.clone()).await?,
+        None => Vec::new(),
+    };
+    for removed in &changes.remove {
+        let removed = match removed {
+            MemberName::Account(name) => {
+                let account = client.get_account(name, Read::Linearizable).await?;
+                MemberName::Account(AccountName::meant_by(&account.id))
+            }
+            MemberName::Group(name) => {
+                let group = client.get_group(name, Read::Linearizable).await?;
+                MemberName::Group(GroupName::meant_by(&group.id))
+            }
+        };
+        members.retain(|member| *member != removed);
+    }
+    members.extend(changes.add.iter().cloned());
+    Ok(members)
+}
+
+/// Returns the direct members of a group, named by their ids.
+async fn direct_members(client: &Client, group: GroupName) -> Result<Vec<MemberName>, ApiError> {
+    let members = client.members(group, Read::Linearizable);
+    let named = members.map_ok(|member| {
+        if member.group_name.is_empty() {
+            MemberName::Account(AccountName::meant_by(&member.id))
+        } else {
+            MemberName::Group(GroupName::meant_by(&member.id))
+        }
+    });
+    named.try_collect().await
+}
+
+/// Returns the groups that meet a condition. Reads all groups, because the API cannot search them.
+async fn groups_where(
+    client: &Client,
+    is_wanted: impl Fn(&Group) -> bool,
+) -> Result<Vec<MemberName>, ApiError> {
+    let groups: Vec<_> = client.groups(Read::Linearizable).try_collect().await?;
+    let wanted = groups.iter().filter(|group| is_wanted(group));
+    let named = wanted.map(|group| MemberName::Group(GroupName::meant_by(&group.id)));
+    Ok(named.collect())
+}
+
+/// Returns the persons who may open an app.
+async fn persons_of_app(
+    client: &Client,
+    names: &Names,
+    app: &AccountName,
+) -> Result<Vec<AffectedPerson>, ApiError> {
+    let app = client.get_account(app, Read::Linearizable).await?;
+    let opens_app = |group: &Group| names.values(&group.attributes, OPENS_APP).contains(&app.id);
+    let groups = groups_where(client, opens_app).await?;
+    match OpenTo::new(&names.values(&app.attributes, OPEN_TO).concat(), groups) {
+        OpenTo::Everybody => all_persons(client, names).await,
+        OpenTo::Groups(groups) => persons_among(client, names, groups).await,
+    }
+}
+
+async fn all_persons(client: &Client, names: &Names) -> Result<Vec<AffectedPerson>, ApiError> {
+    let all = client.accounts_of(AccountKinds::Persons, "", Read::Linearizable);
+    all.map_ok(|it| AffectedPerson::new(it, names))
+        .try_collect()
+        .await
+}
+
+/// Returns the persons among these accounts, and among the members of these groups and of their nested groups.
+async fn persons_among(
+    client: &Client,
+    names: &Names,
+    mut pending: Vec<MemberName>,
+) -> Result<Vec<AffectedPerson>, ApiError> {
+    let (mut seen, mut accounts) = (BTreeSet::new(), Vec::new());
+    while let Some(member) = pending.pop() {
+        if !seen.insert(member.to_string()) {
+            continue;
+        }
+        match member {
+            MemberName::Account(account) => accounts.push(account),
+            MemberName::Group(group) => pending.extend(direct_members(client, group).await?),
+        }
+    }
+    let reads = accounts
+        .iter()
+        .map(|it| client.get_account(it, Read::Session));
+    let mut reads = stream::iter(reads).buffer_unordered(CONCURRENT_READS);
+    let mut persons = Vec::new();
+    while let Some(read) = reads.next().await {
+        match read {
+            Ok(account) if account.kind == SERVICE => {}
+            Ok(account) => persons.push(AffectedPerson::new(account, names)),
+            // The account was deleted after its group was read.
+            Err(ApiError::Rejected(why)) if why.reason == Reason::AccountNotFound => {}
+            Err(error) => return Err(error),
+        }
+    }
+    Ok(persons)
+}
+
+impl AffectedPerson {
+    fn new(account: Account, names: &Names) -> Self {
+        Self {
+            has_second_factor: !names.values(&account.attributes, SECOND_FACTORS).is_empty(),
+            login_name: account.login_name,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_warning_names_twenty_persons_and_counts_the_others() {
+        let person = |number| AffectedPerson {
+            login_name: format!("p{number}"),
+            has_second_factor: false,
+        };
+        let persons: Vec<_> = (1..=23).map(person).collect();
+        let persons: Vec<_> = persons.iter().collect();
+        assert_eq!(warning("must", &[]), None);
+        let text = warning("must", &persons).expect("a warning");
+        assert!(text.starts_with("23 persons must: p1, p2, "), "{text}");
+        assert!(text.contains("p20 and 3 more; "), "{text}");
+    }
+}

@@ -1,0 +1,117 @@
+//! Turns the forms of apps into the plans of the command line, and shows them.
+
+use std::{
+    io,
+    path::{Path, PathBuf},
+};
+
+use quorid_directory::{AttributeEdit, DirectoryObject, EditAction, LOGIN_NAME, Schema};
+use quorid_plans::{
+    Change, Files,
+    app::{
+        attribute::KEYED_ATTRIBUTES,
+        plan::{Mode, Plan},
+        spec::CheckedSpec,
+    },
+};
+
+use crate::{
+    console::visit::Visit,
+    html::{
+        page::{HtmlTable, HtmlTableCell, PageForm, PageSection},
+        problem,
+    },
+};
+
+/// Texts that were pasted into a form, in place of files. The name of each is its position.
+#[derive(Default)]
+pub(super) struct Pasted(Vec<String>);
+
+impl Pasted {
+    /// Adds a text, and returns its name for a spec.
+    pub(super) fn add(&mut self, text: &str) -> PathBuf {
+        self.0.push(text.to_owned());
+        (self.0.len() - 1).to_string().into()
+    }
+}
+
+impl Files for Pasted {
+    fn read(&self, path: &Path) -> io::Result<String> {
+        let position = path.to_str().and_then(|name| name.parse::<usize>().ok());
+        let text = position.and_then(|position| self.0.get(position));
+        text.cloned().ok_or(io::ErrorKind::NotFound.into())
+    }
+
+    fn describe(&self, what: &str, _: &Path) -> String {
+        what.to_owned()
+    }
+}
+
+/// Whether the visitor has asked for the plan of a form only.
+pub(in crate::console) fn is_dry_run(visit: &Visit) -> bool {
+    visit.form.find(PageForm::DRY_RUN).is_some()
+}
+
+/// The values that an edit of a form gives its attribute.
+pub(super) fn texts(edit: &AttributeEdit) -> Vec<String> {
+    if let EditAction::Replace(values) = &edit.action {
+        values.iter().map(ToString::to_string).collect()
+    } else {
+        Vec::new()
+    }
+}
+
+/// Checks the edits of an app's form as `quorid app apply` would.
+///
+/// There is no plan if a spec has no key for any of them. So an app that breaks a newer rule can still be disabled.
+pub(in crate::console) async fn of_edits(
+    visit: &Visit,
+    app: &DirectoryObject,
+    edits: &[AttributeEdit],
+) -> quorid_plans::Result<Option<Plan>> {
+    let attributes = edits
+        .iter()
+        .filter(|edit| edit.attribute != LOGIN_NAME)
+        .filter_map(|edit| {
+            let name = &*Schema::builtin().by_number(edit.attribute)?.name;
+            Some((name, texts(edit)))
+        });
+    let attributes: Vec<_> = attributes.collect();
+    let has_key = attributes
+        .iter()
+        .any(|(name, _)| KEYED_ATTRIBUTES.contains(name));
+    if !has_key && !is_dry_run(visit) {
+        return Ok(None);
+    }
+    let client = visit.client(visit.caller.clone());
+    let spec = CheckedSpec::with_attributes(app.login_name(), attributes);
+    let mut plan = Plan::single(spec, Mode::Replace, &client, &Pasted::default()).await?;
+    if is_dry_run(visit) {
+        plan.validate(&client).await?;
+    }
+    let renamed = edits.iter().find(|edit| edit.attribute == LOGIN_NAME);
+    plan.changes.extend(renamed.map(|edit| Change {
+        name: "login_name".to_owned(),
+        old: vec![app.login_name().to_owned()],
+        new: texts(edit),
+    }));
+    Ok(Some(plan))
+}
+
+/// Creates the section with the changes that a form would make.
+pub(in crate::console) fn section(plan: &Plan) -> PageSection {
+    let rows = plan.changes.iter().map(|change| {
+        vec![
+            HtmlTableCell::text(&change.name),
+            HtmlTableCell::lines(change.old.clone()),
+            HtmlTableCell::lines(change.new.clone()),
+        ]
+    });
+    let table = HtmlTable::new(&["Property", "Old", "New"], "Nothing would change.", rows);
+    PageSection {
+        items: problem::sentences(&plan.warnings),
+        ..PageSection::new("Changes")
+            .lead("Nothing was changed yet.")
+            .table(table)
+    }
+}

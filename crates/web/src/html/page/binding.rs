@@ -1,0 +1,98 @@
+//! Forms whose fields are declared once: each shows a value, and puts into it what the visitor has sent.
+
+use super::{FormInputType, HtmlFormField};
+use crate::html::forms::FormValues;
+
+/// Collects the fields of a form, and reads them if the form was sent.
+pub(crate) struct BoundFields<'a> {
+    sent: Option<&'a FormValues>,
+    pub(crate) fields: Vec<HtmlFormField>,
+}
+
+impl<'a> BoundFields<'a> {
+    /// Without `sent`, all values stay as they are.
+    pub(crate) fn new(sent: Option<&'a FormValues>) -> Self {
+        Self {
+            sent,
+            fields: Vec::new(),
+        }
+    }
+
+    pub(crate) fn text(
+        &mut self,
+        name: &str,
+        label: &str,
+        value: &mut String,
+    ) -> &mut HtmlFormField {
+        if let Some(sent) = self.sent {
+            sent.get(name).trim().clone_into(value);
+        }
+        self.add(HtmlFormField {
+            autocomplete: Some("off"),
+            ..HtmlFormField::new(name, label, value.as_str())
+        })
+    }
+
+    /// Values that are separated by spaces.
+    pub(crate) fn words(
+        &mut self,
+        name: &str,
+        label: &str,
+        values: &mut Vec<String>,
+    ) -> &mut HtmlFormField {
+        let mut text = values.join(" ");
+        let field = self.text(name, label, &mut text);
+        *values = text.split_whitespace().map(str::to_owned).collect();
+        field
+    }
+
+    /// One value on each line.
+    pub(crate) fn lines(
+        &mut self,
+        name: &str,
+        label: &str,
+        values: &mut Vec<String>,
+    ) -> &mut HtmlFormField {
+        let mut text = values.join("\n");
+        let field = self.text(name, label, &mut text);
+        let lines = text.lines().map(str::trim).filter(|line| !line.is_empty());
+        *values = lines.map(str::to_owned).collect();
+        field.input(FormInputType::Lines)
+    }
+
+    pub(crate) fn flag(&mut self, name: &str, label: &str, value: &mut bool) -> &mut HtmlFormField {
+        if let Some(sent) = self.sent {
+            *value = sent.find(name).is_some();
+        }
+        self.add(HtmlFormField::new(name, label, "yes"))
+            .input(FormInputType::Checkbox { is_checked: *value })
+    }
+
+    /// Adds a field that is read elsewhere, such as a secret, which is never shown.
+    pub(crate) fn add(&mut self, field: HtmlFormField) -> &mut HtmlFormField {
+        self.fields.push_mut(field)
+    }
+}
+
+impl HtmlFormField {
+    pub(crate) fn help(&mut self, text: impl Into<String>) -> &mut Self {
+        self.help = Some(text.into());
+        self
+    }
+
+    pub(crate) fn required(&mut self) -> &mut Self {
+        self.is_required = true;
+        self
+    }
+
+    pub(crate) fn input(&mut self, input: FormInputType) -> &mut Self {
+        self.input = input;
+        self
+    }
+
+    /// Begins a group of fields with this one.
+    pub(crate) fn first_of(&mut self, legend: &'static str) -> &mut Self {
+        self.legend = Some(legend);
+        self
+    }
+}
