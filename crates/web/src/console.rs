@@ -44,17 +44,6 @@ mod visit;
 
 use std::{sync::Arc, time::Duration};
 
-use quorid_frontend::http_status;
-use quorid_languages::Language;
-
-use crate::{
-    html::{assets, cookies, forms, page::moving, problem},
-    login::{self, LoginFormOutcome, enrolment, session},
-    url::{CONSOLE, Url},
-};
-
-#[cfg(any(test, feature = "fuzzing"))]
-pub use self::upload::fuzzing;
 use axum::{
     Router,
     body::{Body, to_bytes},
@@ -63,25 +52,32 @@ use axum::{
     routing::{any, get},
 };
 use http::{HeaderMap, HeaderValue, Method, StatusCode, header, request::Parts};
-use quorid_directory::{ObjectSelector, Role};
 use quorid_frontend::{
     envelope::{EnvelopeError, RequestEnvelope},
-    metrics,
+    http_status, metrics,
 };
+use quorid_languages::Language;
 use quorid_net::ports::{Remote, until_taken};
 use quorid_runtime::traces;
 use quorid_service::{Caller, Fault, ServiceError};
 use tonic::Code;
 
+#[cfg(any(test, feature = "fuzzing"))]
+pub use self::upload::fuzzing;
 pub(crate) use self::{importing::Imports, live::LivePages};
-use self::{
-    routes::{ObjectRoute, Route},
-    visit::Visit,
-};
+use self::{routes::Route, visit::Visit};
 use crate::{
     Web,
-    html::{forms::FormValues, page::Page, prefix::ProxyPathPrefix},
-    login::LoginForms,
+    html::{
+        assets, cookies, forms,
+        forms::FormValues,
+        page::{Page, moving},
+        prefix::ProxyPathPrefix,
+        problem,
+    },
+    login,
+    login::{LoginFormOutcome, LoginForms, session},
+    url::{CONSOLE, Path, Url},
 };
 
 /// Maximum size in bytes of a form that a browser sends to the web console. An account with the maximum number of SSH
@@ -129,6 +125,12 @@ enum Reply {
     WithCookies(Box<Self>, Vec<String>),
     /// Redirect to the login page of the web console, which also deletes the session cookie.
     LoggedOut,
+}
+
+impl From<Page> for Reply {
+    fn from(page: Page) -> Self {
+        Self::Page(page)
+    }
 }
 
 impl Reply {
@@ -264,20 +266,20 @@ async fn respond(web: &Arc<Web>, request: Request) -> Response {
     let path = parts.uri.path().strip_prefix(CONSOLE);
     let path = path.unwrap_or_default().trim_matches('/');
     let found = routes::find(parts.method == Method::POST, path);
-    let route = found.map(|(route, _)| route);
-    if route == Some(Route::Style) {
+    let route = found.map(|(route, _)| route.path);
+    if route == Some(Path::Style) {
         return assets::style();
     }
-    if route == Some(Route::Script) {
+    if route == Some(Path::Script) {
         return assets::script(parts.uri.query());
     }
-    if route == Some(Route::Import) && file_forms::has_file(&parts) {
+    if route == Some(Path::Import) && file_forms::has_file(&parts) {
         return importing::upload(web, &parts, body).await;
     }
-    if route == Some(Route::Appearance) && file_forms::has_file(&parts) {
+    if route == Some(Path::Appearance) && file_forms::has_file(&parts) {
         return appearance::change(web, &parts, body).await;
     }
-    if route == Some(Route::AppIcon) && file_forms::has_file(&parts) {
+    if route == Some(Path::SetIcon) && file_forms::has_file(&parts) {
         return apps::icon::change(web, &parts, body).await;
     }
     let form = match form(web, &parts, body).await {
@@ -287,10 +289,10 @@ async fn respond(web: &Arc<Web>, request: Request) -> Response {
     // A login and a password link start a new web console session even if the browser already has a session. So these
     // requests are handled as unauthenticated.
     let query = FormValues::parse(parts.uri.query().unwrap_or_default().as_bytes());
-    let logs_in = route == Some(Route::LogIn)
+    let logs_in = route == Some(Path::ConsoleLogin)
         && (form.is_some() || query.find(login::AGAIN).is_some())
-        || route == Some(Route::PasswordLink)
-        || route == Some(Route::Forgotten) && web.mail.is_some();
+        || route.is_some_and(routes::is_password_link)
+        || route == Some(Path::Forgotten) && web.mail.is_some();
     let ui_locales = web.ui_locales(form.as_ref().unwrap_or(&query));
     let language = web.choose_language(&ui_locales, None, &parts.headers);
     let answered = match authenticate(web, &parts, path, found).await {
@@ -369,32 +371,32 @@ async fn respond_unauthenticated(
     caller: Caller,
     language: Language,
     parts: &Parts,
-    (route, path): (Option<Route>, &str),
+    (route, path): (Option<Path>, &str),
     query: &FormValues,
     form: Option<FormValues>,
 ) -> Result<Reply, ServiceError> {
     match (route, form) {
-        (Some(Route::PasswordLink), form) => {
+        (Some(route), form) if routes::is_password_link(route) => {
             links::follow(web, caller, parts, (path, query), form).await
         }
-        (Some(Route::Forgotten), form) if web.mail.is_some() => Ok(password_reset::answer(
+        (Some(Path::Forgotten), form) if web.mail.is_some() => Ok(password_reset::answer(
             web,
             caller,
             language,
             query,
             form.as_ref(),
         )),
-        (Some(Route::LogIn), Some(form)) => {
+        (Some(Path::ConsoleLogin), Some(form)) => {
             let forms = LoginForms::of_parameters(web, language, &form);
             let outcome = forms.submit(&caller, &parts.headers, &form).await;
             Ok(outcome.console_response(language, form.get("next")))
         }
-        (Some(Route::LogIn), None) => {
+        (Some(Path::ConsoleLogin), None) => {
             let forms = LoginForms::of_parameters(web, language, query);
             Ok(Reply::LoginPage(forms.first_page("")))
         }
         // The apps of a session that has timed out may still be open.
-        (Some(Route::LogOut), Some(_)) => {
+        (Some(Path::ConsoleLogout), Some(_)) => {
             if let Some((cookie, _)) = session::token(&parts.headers)
                 && let Some(session) = web.service.cookie_session(&cookie)?
             {
@@ -424,7 +426,7 @@ async fn respond_authenticated(visit: &Visit, parts: &Parts) -> Response {
             .error(StatusCode::FORBIDDEN, text);
         return response(Reply::Page(page), visit);
     }
-    respond_to(visit, page(visit, &parts.headers).await)
+    respond_to(visit, routes::answer(visit, &parts.headers).await)
 }
 
 /// Converts the outcome of a visitor's request to the response.
@@ -435,118 +437,6 @@ fn respond_to(visit: &Visit, outcome: Result<Reply, ServiceError>) -> Response {
         Ok(answer) => answer,
     };
     response(answered, visit)
-}
-
-/// Executes the form of a web console request, and creates the page or redirect that answers it.
-async fn page(visit: &Visit, headers: &HeaderMap) -> Result<Reply, ServiceError> {
-    let Some((route, name)) = &visit.route else {
-        return Ok(Reply::Page(not_found_page(visit)));
-    };
-    if visit.visitor.must_add_factor && !matches!(route, Route::Factors(_) | Route::LogOut) {
-        return Ok(Reply::To(enrolment::path(CONSOLE)));
-    }
-    if let Some(login) = confirmation::login_first(visit, *route) {
-        return Ok(Reply::To(login));
-    }
-    if visit.path.starts_with("apps/") && !visit.has(Role::Operator) {
-        return Ok(Reply::Page(for_operators_only(Page::new("Apps"))));
-    }
-    let is_group = visit.path.starts_with("groups");
-    let kind = if is_group { "groups" } else { "accounts" };
-    let route = if *route == Route::Home {
-        navigation::home(visit)
-    } else {
-        *route
-    };
-    match route {
-        Route::Home | Route::Overview => overview::page(visit).await.map(Reply::Page),
-        Route::Profile => profile::page(visit).await.map(Reply::Page),
-        Route::EditProfile => profile::form_page(visit, None).await.map(Reply::Page),
-        Route::ChangeProfile => objects::change(visit, &profile::selector(visit)).await,
-        Route::Roles | Route::ChangeRoles | Route::Requirements | Route::ChangeRequirements
-            if !visit.has(Role::Operator) =>
-        {
-            Ok(Reply::Page(for_operators_only(Page::new("Not allowed"))))
-        }
-        Route::Roles => roles::page(visit).await.map(Reply::Page),
-        Route::ChangeRoles => roles::change(visit).await,
-        Route::Requirements => requirements::page(visit).await.map(Reply::Page),
-        Route::ChangeRequirements => requirements::change(visit).await,
-        Route::LogIn => Ok(Reply::To(login::within(visit.query.get("next")).to_owned())),
-        Route::LogOut => own::log_out(visit).await,
-        Route::OwnPassword => own::password_page(visit).map(Reply::Page),
-        Route::ChangeOwnPassword => own::change_password(visit, headers).await,
-        Route::Sessions => own::sessions(visit, headers).await,
-        Route::EndSessions => own::end_sessions(visit).await,
-        Route::Factors(route) => factors::answer(visit, route).await,
-        Route::OwnApps => own_apps::show(visit).await,
-        Route::EndAppAccess => own_apps::end_access(visit).await,
-        Route::AllApps => apps::list(visit).await,
-        Route::AppIcon => apps::icon::show(visit).map(Reply::Page),
-        Route::NewApp(kind) => apps::new::show(visit, kind).await,
-        Route::CreateApp(kind) => apps::new::create(visit, kind).await,
-        Route::Search => lists::search(visit, is_group).await,
-        Route::Selection => lists::selection::act(visit).await,
-        Route::Suggestions => suggestions::list(visit).await,
-        Route::Appearance => appearance::show(visit).map(Reply::Page),
-        Route::Mail => mail::answer(visit).await,
-        Route::New => objects::new(visit, is_group).await,
-        Route::Create => objects::create(visit, is_group).await,
-        Route::Import => importing::route(visit).await,
-        Route::Invitations => invitations::route(visit).await,
-        Route::Deliveries(route) => Box::pin(deliveries::route(visit, route, name)).await,
-        Route::Access => joining::route(visit).await,
-        Route::Providers(route) => Box::pin(providers::route(visit, route, name)).await,
-        Route::OwnLinks => Box::pin(own_links::answer(visit, headers)).await,
-        Route::Deleted => deleted::list(visit).await,
-        Route::Restore => deleted::restore(visit).await,
-        Route::Changes => changes::latest(visit).await,
-        Route::Revert => changes::revert(visit).await,
-        Route::Cluster(page) => members::route(visit, page, name).await,
-        Route::Object(route) => match objects::selector(&format!("{kind}/{name}")) {
-            Some(named) => of_object(visit, &named, route).await,
-            None => Ok(Reply::Page(not_found_page(visit))),
-        },
-        // These routes need no login, and are handled earlier or only for visitors who are not
-        // logged in.
-        Route::Style | Route::Script | Route::Forgotten | Route::PasswordLink => {
-            Ok(Reply::Page(not_found_page(visit)))
-        }
-    }
-}
-
-/// Responds to requests for the pages and forms of one account or group.
-async fn of_object(
-    visit: &Visit,
-    named: &ObjectSelector,
-    route: ObjectRoute,
-) -> Result<Reply, ServiceError> {
-    match route {
-        ObjectRoute::Show => objects::show(visit, named).await,
-        ObjectRoute::Edit => objects::form_page(visit, named, None)
-            .await
-            .map(Reply::Page),
-        ObjectRoute::Password => account::password_page(visit, named).await.map(Reply::Page),
-        ObjectRoute::AskReset => account::reset_page(visit, named).await.map(Reply::Page),
-        ObjectRoute::EndSessions => account::end_sessions(visit, named).await,
-        ObjectRoute::Change => objects::change(visit, named).await,
-        ObjectRoute::ChangeMembers => memberships::change_members(visit, named).await,
-        ObjectRoute::ChangeGroups => memberships::change_groups(visit, named).await,
-        ObjectRoute::SetPassword => objects::set_password(visit, named).await,
-        ObjectRoute::CreatePasswordLink => links::create(visit, named).await,
-        ObjectRoute::Invite => invitations::change(visit, named).await,
-        ObjectRoute::ResetFactors => factor_reset::reset(visit, named).await,
-        ObjectRoute::Unlink => providers::unlink(visit, named).await,
-        ObjectRoute::Tokens => tokens::show(visit, named).await,
-        ObjectRoute::ChangeTokens => tokens::change(visit, named).await,
-        ObjectRoute::Delete => objects::delete(visit, named).await,
-        ObjectRoute::History => changes::history(visit, named).await,
-        ObjectRoute::ChangeClientSecrets => apps::change_secrets(visit, named).await,
-        ObjectRoute::ChangeAppGroups => apps::access::change(visit, named).await,
-        ObjectRoute::AllowRedirectUri => apps::allow_redirect_uri(visit, named).await,
-        ObjectRoute::ChangeGrants => apps::grants::change(visit, named).await,
-        ObjectRoute::PreviewClaims => apps::preview::show(visit, named).await,
-    }
 }
 
 /// Adds the error for visitors who open a page that only operators may use.

@@ -3,24 +3,37 @@
 
 mod activity;
 
-use quorid_directory::{
-    DEPARTMENT, DISABLED, DirectoryObject, MAIL, ObjectKind, ObjectSelector, REAL_NAME, Role,
-    has_second_factor, is_oauth_client, provider::is_provider,
-};
+use super::apps;
+use super::deliveries;
+use super::factor_reset;
+use super::invitations;
+use super::links;
+use super::lists::columns::AccountState;
+use super::memberships;
+use super::new_password;
+use super::objects;
+use super::objects::Subject;
+use super::visit::Visit;
+use crate::html::page::ButtonForm;
+use crate::html::page::Page;
+use crate::html::page::PageForm;
+use crate::html::page::PageSection;
+use crate::url::Url;
+use quorid_directory::DEPARTMENT;
+use quorid_directory::DISABLED;
+use quorid_directory::DirectoryObject;
+use quorid_directory::MAIL;
+use quorid_directory::ObjectKind;
+use quorid_directory::ObjectSelector;
+use quorid_directory::REAL_NAME;
+use quorid_directory::Role;
+use quorid_directory::has_second_factor;
+use quorid_directory::is_oauth_client;
+use quorid_directory::provider::is_provider;
 use quorid_languages::Language;
-use quorid_service::{AllowedObjectActions, Reader, ServiceError};
-
-use super::{
-    apps, deliveries, factor_reset, invitations, links,
-    lists::columns::AccountState,
-    memberships, new_password,
-    objects::{self, Subject},
-    visit::Visit,
-};
-use crate::{
-    html::page::{ButtonForm, Page, PageForm, PageSection},
-    url::{Object, Url},
-};
+use quorid_service::AllowedObjectActions;
+use quorid_service::Reader;
+use quorid_service::ServiceError;
 
 pub(super) use self::activity::end_sessions;
 
@@ -59,9 +72,8 @@ fn with_links(
     account: &DirectoryObject,
     allowed: &AllowedObjectActions,
 ) -> Page {
-    let at = Object::Account(account.id);
     if !allowed.attributes.is_empty() {
-        page = page.button("Edit", Url::Edit(at));
+        page = page.button("Edit", Url::EditAccount(account.id));
     }
     if allowed.password {
         page = page.link("New password", Url::SetPassword(account.id));
@@ -71,7 +83,7 @@ fn with_links(
     }
     if allowed.history {
         page = page
-            .link("History", Url::History(at))
+            .link("History", Url::AccountHistory(account.id))
             .link("Tokens", Url::Tokens(account.id));
     }
     if is_provider(account) && visit.has(Role::Operator) {
@@ -97,7 +109,7 @@ fn switches(
     let button = |name, field, value: &str| ButtonForm {
         name,
         about: String::new(),
-        to: Url::Object(Object::Account(account.id)).into(),
+        to: Url::Account(account.id).into(),
         hidden: vec![
             ("version", account.version.etag()),
             (field, value.to_owned()),

@@ -13,30 +13,56 @@ mod presets;
 pub(super) mod preview;
 mod saml;
 
+use super::Reply;
+use super::confirmation;
+use super::fields;
+use super::fields::WebFormWithErrors;
+use super::objects;
+use super::own_apps::APPS_MAX;
+use super::tokens;
+use super::visit::Visit;
+use crate::html::page::HtmlTable;
+use crate::html::page::HtmlTableCell;
+use crate::html::page::Page;
+use crate::html::page::PageAction;
+use crate::html::page::PageForm;
+use crate::html::page::PageSection;
+use crate::html::page::Tone;
+use crate::url::Url;
 use http::StatusCode;
-use quorid_directory::{
-    API_ADDRESS, API_SCOPE, APP_ADDRESS, APP_NAME, AttributeEdit, AttributeNumber, AttributeValue,
-    CALLS_API, CLIENT_ALIAS, CLIENT_KEY, DirectoryObject, EditAction, ObjectId, ObjectKind,
-    ObjectSelector, PUBLIC_CLIENT, REDIRECT_URI, TokenPurpose, access::OpenTo, is_api, is_app,
-};
-use quorid_oidc::{
-    AUTHORIZE_PATH, INTROSPECT_PATH, JWKS_PATH, LOGOUT_PATH, OPENID_CONFIGURATION_PATH, TOKEN_PATH,
-    USERINFO_PATH,
-};
-use quorid_service::{ChangeRequest, Reader, ServiceError, SsoAppListItem, SsoAvailability};
-
-use super::{
-    Reply, confirmation,
-    fields::{self, WebFormWithErrors},
-    objects,
-    own_apps::APPS_MAX,
-    tokens,
-    visit::Visit,
-};
-use crate::{
-    html::page::{HtmlTable, HtmlTableCell, Page, PageAction, PageForm, PageSection, Tone},
-    url::{Object, Url},
-};
+use quorid_directory::API_ADDRESS;
+use quorid_directory::API_SCOPE;
+use quorid_directory::APP_ADDRESS;
+use quorid_directory::APP_NAME;
+use quorid_directory::AttributeEdit;
+use quorid_directory::AttributeNumber;
+use quorid_directory::AttributeValue;
+use quorid_directory::CALLS_API;
+use quorid_directory::CLIENT_ALIAS;
+use quorid_directory::CLIENT_KEY;
+use quorid_directory::DirectoryObject;
+use quorid_directory::EditAction;
+use quorid_directory::ObjectId;
+use quorid_directory::ObjectKind;
+use quorid_directory::ObjectSelector;
+use quorid_directory::PUBLIC_CLIENT;
+use quorid_directory::REDIRECT_URI;
+use quorid_directory::TokenPurpose;
+use quorid_directory::access::OpenTo;
+use quorid_directory::is_api;
+use quorid_directory::is_app;
+use quorid_oidc::AUTHORIZE_PATH;
+use quorid_oidc::INTROSPECT_PATH;
+use quorid_oidc::JWKS_PATH;
+use quorid_oidc::LOGOUT_PATH;
+use quorid_oidc::OPENID_CONFIGURATION_PATH;
+use quorid_oidc::TOKEN_PATH;
+use quorid_oidc::USERINFO_PATH;
+use quorid_service::ChangeRequest;
+use quorid_service::Reader;
+use quorid_service::ServiceError;
+use quorid_service::SsoAppListItem;
+use quorid_service::SsoAvailability;
 
 /// The part that a service account has in OAuth.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -78,7 +104,7 @@ impl Kind {
 
 /// URL path of the page of an app.
 pub(super) fn path(app: &ObjectId) -> Url<'static> {
-    Url::Object(Object::App(*app))
+    Url::App(*app)
 }
 
 /// Lists all apps, APIs and machines.
@@ -305,7 +331,7 @@ pub(super) async fn page(
     page = page
         .link("Deliveries", Url::Receivers(app.id))
         .link("Service account", account)
-        .link("History", Url::History(Object::of(app.kind, app.id)));
+        .link("History", Url::AccountHistory(app.id));
     let (settings, addresses) = settings(visit, &app, None)?;
     page = page.section(settings);
     page.sections.extend(presets::settings(visit, &app, None)?);
@@ -327,7 +353,7 @@ pub(super) async fn page(
         .section(preview::section(visit, &reading, &app).await?)
         .section(details);
     page.sections.extend(addresses);
-    Ok(page.section(objects::delete_section(Object::App(app.id), &app)))
+    Ok(page.section(objects::delete_section(Url::DeleteApp(app.id), &app)))
 }
 
 /// Creates the page section with the APIs that a machine calls.

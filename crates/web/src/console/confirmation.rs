@@ -1,22 +1,19 @@
 //! Confirmation of changes that outlive a session, so that nobody else can make them at an unattended browser. A visitor
 //! enters their password again. One who has no password logs in again.
 
-use quorid_directory::{ClearTextPassword, LoginName, check_factor_change};
+use super::visit::Visit;
+use crate::html::page::FormInputType;
+use crate::html::page::HtmlFormField;
+use crate::login;
+use crate::url::CONSOLE;
+use crate::url::Path;
+use quorid_directory::ClearTextPassword;
+use quorid_directory::LoginName;
+use quorid_directory::check_factor_change;
 use quorid_runtime::access::AccessDenied;
-use quorid_service::{Caller, LoginCredentials, ServiceError};
-
-use super::{
-    deliveries::DeliveryRoute,
-    members::WebConsoleClusterPage,
-    providers::ProviderRoute,
-    routes::{ObjectRoute, Route},
-    visit::Visit,
-};
-use crate::{
-    html::page::{FormInputType, HtmlFormField},
-    login,
-    url::CONSOLE,
-};
+use quorid_service::Caller;
+use quorid_service::LoginCredentials;
+use quorid_service::ServiceError;
 
 /// Creates the form field for the visitor's own password, if they have one.
 pub(super) fn field(visit: &Visit) -> Option<HtmlFormField> {
@@ -51,21 +48,21 @@ pub(super) fn caller(visit: &Visit) -> Result<Caller, ServiceError> {
     clippy::wildcard_enum_match_arm,
     reason = "few routes need a confirmation"
 )]
-pub(super) fn login_first(visit: &Visit, route: Route) -> Option<String> {
+pub(super) fn login_first(visit: &Visit, route: Path) -> Option<String> {
     let (path, revokes) = (visit.path.as_str(), visit.form.find("revoke").is_some());
     let back = match route {
         _ if visit.has_password() || revokes => return None,
-        Route::OwnPassword
-        | Route::ChangeOwnPassword
-        | Route::NewApp(_)
-        | Route::CreateApp(_)
-        | Route::Providers(ProviderRoute::One)
-        | Route::Cluster(WebConsoleClusterPage::Change(_))
-        | Route::Object(ObjectRoute::ChangeTokens) => path,
-        Route::Providers(ProviderRoute::New) => "providers",
-        Route::Deliveries(DeliveryRoute::New) => "deliveries",
-        Route::Object(ObjectRoute::ChangeClientSecrets)
-        | Route::Deliveries(DeliveryRoute::Secret) => path.rsplit_once('/')?.0,
+        Path::OwnPassword
+        | Path::NewApp
+        | Path::NewApi
+        | Path::NewMachine
+        | Path::Provider
+        | Path::LeadServer
+        | Path::RemoveServer => path,
+        Path::Tokens if visit.is_form() => path,
+        Path::NewProvider => Path::Providers.pattern(),
+        Path::NewReceiver => Path::Deliveries.pattern(),
+        Path::Secrets | Path::ReceiverSecret => path.rsplit_once('/')?.0,
         _ => return None,
     };
     let is_recent = if visit.is_form() {

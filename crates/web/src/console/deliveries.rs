@@ -1,82 +1,53 @@
 //! The pages *Deliveries*, on which operators add receivers, watch them and change them.
 
-mod actions;
+pub(super) mod actions;
 pub(super) mod receipt;
 
-use super::Reply;
-use super::confirmation;
-use super::for_operators_only;
-use super::not_found_page;
-use super::objects;
-use super::visit::Visit;
-use crate::html::page::Badge;
-use crate::html::page::BoundFields;
-use crate::html::page::ButtonForm;
-use crate::html::page::FormInputType;
-use crate::html::page::HtmlFormField;
-use crate::html::page::HtmlTable;
-use crate::html::page::HtmlTableCell;
-use crate::html::page::Page;
-use crate::html::page::PageForm;
-use crate::html::page::PageSection;
-use crate::html::page::SuggestionKind;
-use crate::html::page::Tone;
-use crate::html::problem;
-use crate::url::Url;
-use quorid_directory::ObjectId;
-use quorid_directory::ObjectKind;
-use quorid_directory::ObjectSelector;
-use quorid_directory::Role;
-use quorid_directory::delivery::Protocol;
+use quorid_directory::{ObjectId, ObjectKind, ObjectSelector, delivery::Protocol};
 use quorid_plans::receiver::ReceiverSpec;
-use quorid_service::ServiceError;
-use quorid_service::deliveries::State;
-use quorid_service::deliveries::Status;
+use quorid_service::{
+    ServiceError,
+    deliveries::{State, Status},
+};
+use strum::{Display, EnumString};
 
-/// A page about deliveries, with its form.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum DeliveryRoute {
-    List,
-    New,
-    /// The receivers of one app.
-    App,
-    Secret,
-    /// The dry run.
-    Plan,
+use super::{confirmation, objects, visit::Visit};
+use crate::{
+    html::{
+        forms::ACTION,
+        page::{
+            Badge, BoundFields, ButtonForm, FormInputType, HtmlFormField, HtmlTable, HtmlTableCell,
+            Page, PageForm, PageSection, SuggestionKind, Tone,
+        },
+        problem,
+    },
+    url::Url,
+};
+
+/// The forms on the page of an app's receivers.
+#[derive(Clone, Copy, Display, EnumString)]
+#[strum(serialize_all = "lowercase")]
+enum Action {
+    Approve,
+    Compare,
+    Pause,
+    Remove,
+    Resume,
+    Rewind,
+    Test,
 }
 
-pub(super) async fn route(
-    visit: &Visit,
-    route: DeliveryRoute,
-    app: &str,
-) -> Result<Reply, ServiceError> {
-    if !visit.has(Role::Operator) {
-        return Ok(Reply::Page(for_operators_only(Page::new("Deliveries"))));
-    }
-    let protocol = Protocol::parse(
+/// The protocol that the form or the URL names.
+fn protocol(visit: &Visit) -> Option<Protocol> {
+    Protocol::parse(
         visit
             .form
             .find("protocol")
             .unwrap_or(visit.query.get("protocol")),
-    );
-    match (route, app.parse().ok(), protocol, visit.is_form()) {
-        (DeliveryRoute::List, ..) => list(visit).await.map(Reply::Page),
-        (DeliveryRoute::New, _, Some(protocol), _) => actions::add(visit, protocol).await,
-        (DeliveryRoute::App, Some(app), _, false) => app_page(visit, app).await.map(Reply::Page),
-        (DeliveryRoute::App, Some(app), Some(protocol), true) => {
-            actions::control(visit, app, protocol).await
-        }
-        (DeliveryRoute::Secret, Some(app), Some(protocol), _) => {
-            actions::replace_secret(visit, app, protocol).await
-        }
-        (DeliveryRoute::Plan, Some(app), Some(protocol), _) => {
-            actions::plan(visit, app, protocol).await
-        }
-        _ => Ok(Reply::Page(not_found_page(visit))),
-    }
+    )
 }
 
-async fn list(visit: &Visit) -> Result<Page, ServiceError> {
+pub(super) async fn list(visit: &Visit) -> Result<Page, ServiceError> {
     let receivers = visit
         .service()
         .deliveries()
@@ -197,7 +168,7 @@ fn token_field() -> HtmlFormField {
     }
 }
 
-async fn app_page(visit: &Visit, app: ObjectId) -> Result<Page, ServiceError> {
+pub(super) async fn app_page(visit: &Visit, app: ObjectId) -> Result<Page, ServiceError> {
     let named = ObjectSelector::AccountId(app);
     let receivers = visit
         .service()
@@ -264,7 +235,7 @@ fn with_receiver(page: Page, visit: &Visit, status: &Status) -> Page {
             to: Url::Receivers(app).into(),
             hidden: vec![
                 ("protocol", protocol.to_string()),
-                ("do", "rewind".to_owned()),
+                (ACTION, Action::Rewind.to_string()),
             ],
             fields: vec![HtmlFormField {
                 help: Some(help.to_owned()),
@@ -299,14 +270,14 @@ fn action_table(status: &Status) -> HtmlTable {
         matches!(status.state, State::Paused(_)),
         protocol == Protocol::Scim,
     );
-    let button = |name, action: &str| {
+    let button = |name, action: Action| {
         HtmlTableCell::button(Some(ButtonForm {
             name,
             about: label(protocol).to_owned(),
             to: Url::Receivers(app).into(),
             hidden: vec![
                 ("protocol", protocol.to_string()),
-                ("do", action.to_owned()),
+                (ACTION, action.to_string()),
                 ("number", held.to_string()),
             ],
         }))
@@ -315,27 +286,27 @@ fn action_table(status: &Status) -> HtmlTable {
     let rows = [
         (
             held > 0,
-            button("Approve", "approve"),
+            button("Approve", Action::Approve),
             &*format!("Deactivates {held} accounts at the app. The dry run lists them."),
         ),
         (
             is_paused,
-            button("Resume", "resume"),
+            button("Resume", Action::Resume),
             "Continues where the deliveries have stopped.",
         ),
         (
             !is_paused && (status.failed > 0 || status.state == State::Failing),
-            button("Try again", "resume"),
+            button("Try again", Action::Resume),
             "Does not wait for the next attempts.",
         ),
         (
             !is_paused,
-            button("Pause", "pause"),
+            button("Pause", Action::Pause),
             "Nothing is sent until you resume.",
         ),
         (
             true,
-            button("Test", "test"),
+            button("Test", Action::Test),
             "Sends a request that changes nothing.",
         ),
         (
@@ -345,7 +316,7 @@ fn action_table(status: &Status) -> HtmlTable {
         ),
         (
             is_scim,
-            button("Compare", "compare"),
+            button("Compare", Action::Compare),
             "Reads the app's users and groups now, and repairs the differences.",
         ),
         (
@@ -359,7 +330,7 @@ fn action_table(status: &Status) -> HtmlTable {
         ),
         (
             is_paused,
-            button("Remove", "remove"),
+            button("Remove", Action::Remove),
             "Ends the deliveries. What the app has stays as it is.",
         ),
     ]

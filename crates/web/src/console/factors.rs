@@ -29,7 +29,7 @@ use crate::{
 
 /// Page or form of the web console for the visitor's own second factors.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum SecondFactorRoute {
+pub(super) enum FactorPage {
     Overview,
     AddTotp,
     AddPasskey,
@@ -44,24 +44,18 @@ fn next(visit: &Visit) -> &str {
     next.filter(|it| !it.is_empty()).map_or("", login::within)
 }
 
-pub(super) async fn answer(visit: &Visit, route: SecondFactorRoute) -> Result<Reply, ServiceError> {
+pub(super) async fn answer(visit: &Visit, route: FactorPage) -> Result<Reply, ServiceError> {
     let (service, caller) = (visit.service(), &visit.caller);
-    let changes_factors = !matches!(
-        route,
-        SecondFactorRoute::Overview | SecondFactorRoute::ForgetDevice
-    );
+    let changes_factors = !matches!(route, FactorPage::Overview | FactorPage::ForgetDevice);
     // The form of an enrolment was made while the login was recent enough, and the rules allow time to fill it in.
-    let is_enrolment = matches!(
-        route,
-        SecondFactorRoute::AddTotp | SecondFactorRoute::AddPasskey
-    );
+    let is_enrolment = matches!(route, FactorPage::AddTotp | FactorPage::AddPasskey);
     if changes_factors
         && !(is_enrolment && visit.is_form())
         && !service.factors().may_begin_factor_change(&visit.visitor)
     {
-        let back = if route == SecondFactorRoute::AddTotp {
+        let back = if route == FactorPage::AddTotp {
             with_next(Url::AddTotp, next(visit))
-        } else if route == SecondFactorRoute::AddPasskey {
+        } else if route == FactorPage::AddPasskey {
             with_next(Url::AddPasskey, next(visit))
         } else {
             Url::Factors.done("confirmed")
@@ -70,9 +64,9 @@ pub(super) async fn answer(visit: &Visit, route: SecondFactorRoute) -> Result<Re
     }
     let token = visit.form.get("id").parse::<TokenId>();
     let answered = match (route, token) {
-        (SecondFactorRoute::AddTotp, _) => add_totp(visit).await,
-        (SecondFactorRoute::AddPasskey, _) => add_passkey(visit).await,
-        (SecondFactorRoute::RenewRecoveryCodes, _) => {
+        (FactorPage::AddTotp, _) => add_totp(visit).await,
+        (FactorPage::AddPasskey, _) => add_passkey(visit).await,
+        (FactorPage::RenewRecoveryCodes, _) => {
             let codes = service
                 .factors()
                 .renew_recovery_codes(caller, &visit.visitor)
@@ -81,7 +75,7 @@ pub(super) async fn answer(visit: &Visit, route: SecondFactorRoute) -> Result<Re
                 added_response(visit, &codes, visit.language.text("factors-codes-renewed"))
             })
         }
-        (SecondFactorRoute::Remove, Ok(factor)) => {
+        (FactorPage::Remove, Ok(factor)) => {
             match service.factors().remove_own(caller, factor).await {
                 Ok(()) => Ok(Reply::To(Url::Factors.done("removed"))),
                 Err(ServiceError::Denied(AccessDenied::PasswordNeeded)) => {
@@ -95,11 +89,11 @@ pub(super) async fn answer(visit: &Visit, route: SecondFactorRoute) -> Result<Re
                 Err(error) => return Err(error),
             }
         }
-        (SecondFactorRoute::ForgetDevice, Ok(device)) => {
+        (FactorPage::ForgetDevice, Ok(device)) => {
             service.end_session(caller, device).await?;
             Ok(Reply::To(Url::Factors.done("forgotten")))
         }
-        (SecondFactorRoute::Overview, _) | (_, Err(_)) => Ok(Reply::Page(overview(visit).await?)),
+        (FactorPage::Overview, _) | (_, Err(_)) => Ok(Reply::Page(overview(visit).await?)),
     };
     match answered {
         Ok(response) => Ok(response),

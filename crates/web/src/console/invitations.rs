@@ -2,34 +2,50 @@
 
 mod page;
 
-use std::collections::BTreeMap;
-
+use super::Reply;
+use super::objects;
+use super::visit::Visit;
+use crate::html::forms::ACTION;
+use crate::html::page::FormInputType;
+use crate::html::page::HtmlFormField;
+use crate::html::page::Page;
+use crate::html::page::PageForm;
+use crate::html::page::PageSection;
+use crate::html::problem;
+use crate::url::Url;
 use http::StatusCode;
-use quorid_directory::{
-    AccountInvitation, DirectoryObject, InvitationObstacle, InvitationStage, InvitationState,
-    ObjectId, ObjectKind, ObjectSelector, Role, SearchFilter,
-};
+use quorid_directory::AccountInvitation;
+use quorid_directory::DirectoryObject;
+use quorid_directory::InvitationObstacle;
+use quorid_directory::InvitationStage;
+use quorid_directory::InvitationState;
+use quorid_directory::ObjectId;
+use quorid_directory::ObjectKind;
+use quorid_directory::ObjectSelector;
+use quorid_directory::Role;
+use quorid_directory::SearchFilter;
 use quorid_frontend::links::NO_MAIL_SERVER;
-use quorid_service::{Caller, InvitationQuery, ReadConsistency, Reader, ServiceError};
-
-use super::{Reply, objects, visit::Visit};
-use crate::{
-    html::{
-        page::{FormInputType, HtmlFormField, Page, PageForm, PageSection},
-        problem,
-    },
-    url::Url,
-};
+use quorid_service::Caller;
+use quorid_service::InvitationQuery;
+use quorid_service::ReadConsistency;
+use quorid_service::Reader;
+use quorid_service::ServiceError;
+use std::collections::BTreeMap;
+use strum::Display;
+use strum::EnumString;
 
 /// Name of the box on the page *New account*.
 const FIELD: &str = "invite";
 
 /// A change of the invitations of some accounts.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Display, EnumString)]
+#[strum(serialize_all = "lowercase")]
 pub(super) enum Action {
     /// Invites those who were not sent a mail yet.
+    #[strum(serialize = "everybody")]
     Invite,
     /// Also invites those who were.
+    #[strum(serialize = "again")]
     InviteAgain,
     Cancel,
 }
@@ -136,10 +152,11 @@ pub(super) fn after_import(visit: &Visit, form: PageForm) -> PageSection {
 
 /// Invites one account, or cancels its invitation. The browser returns to the page of the form.
 pub(super) async fn change(visit: &Visit, named: &ObjectSelector) -> Result<Reply, ServiceError> {
-    let action = match visit.form.get("do") {
-        "cancel" => Action::Cancel,
-        _ => Action::InviteAgain,
-    };
+    let action = visit
+        .form
+        .get(ACTION)
+        .parse()
+        .unwrap_or(Action::InviteAgain);
     if let Some(refusal) = refusal(visit, action) {
         return Ok(refusal);
     }
@@ -167,20 +184,21 @@ pub(super) async fn change(visit: &Visit, named: &ObjectSelector) -> Result<Repl
 
 /// Shows the page *Invitations*. The parameter `do` asks about an action on all of them, and the form executes it.
 pub(super) async fn route(visit: &Visit) -> Result<Reply, ServiceError> {
-    let Some(choice) = visit.form.find("do").or(visit.query.find("do")) else {
+    let Some(choice) = visit.form.find(ACTION).or(visit.query.find(ACTION)) else {
         return page::show(visit).await;
     };
     let invitations = visit.service().account_invitations();
     invitations.inviter(&visit.caller).await?;
-    let (action, accounts) = match choice {
-        "everybody" => (Action::Invite, without_login(visit).await?),
-        "again" => (Action::InviteAgain, unanswered(visit).await?),
-        "cancel" => (Action::Cancel, unanswered(visit).await?),
-        _ => return Ok(Reply::To(Url::Invitations.into())),
+    let Ok(action) = choice.parse() else {
+        return Ok(Reply::To(Url::Invitations.into()));
+    };
+    let accounts = match action {
+        Action::Invite => without_login(visit).await?,
+        Action::InviteAgain | Action::Cancel => unanswered(visit).await?,
     };
     let form = PageForm {
         to: Url::Invitations.into(),
-        hidden: vec![("do", choice.to_owned())],
+        hidden: vec![(ACTION, action.to_string())],
         ..PageForm::default()
     };
     confirm(visit, action, &accounts, form).await

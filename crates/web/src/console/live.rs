@@ -22,7 +22,7 @@ use tokio::{
     time::{Instant, sleep},
 };
 
-use super::{Reply, page, plain, response, visit::Visit};
+use super::{Reply, plain, response, routes, visit::Visit};
 use crate::html::problem;
 
 const KIND: &str = "text/event-stream";
@@ -100,7 +100,7 @@ pub(super) fn is_asked(parts: &Parts) -> bool {
 
 /// Responds with the event stream of a live page. For other pages, the response is the page itself.
 pub(super) async fn follow(mut visit: Visit, parts: Parts) -> Response {
-    let page = match page(&visit, &parts.headers).await {
+    let page = match routes::answer(&visit, &parts.headers).await {
         Ok(Reply::Page(page)) if page.is_live => page,
         Ok(answer) => return response(answer, &visit),
         Err(error) => {
@@ -172,7 +172,7 @@ impl LivePageEventStream {
 
     /// Computes the HTML of the page. `None` if the visitor may not see the page any more.
     async fn compute(&mut self) -> Option<String> {
-        let Ok(Reply::Page(page)) = page(&self.visit, &self.headers).await else {
+        let Ok(Reply::Page(page)) = routes::answer(&self.visit, &self.headers).await else {
             return None;
         };
         self.revision = page.revision;

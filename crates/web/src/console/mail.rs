@@ -1,11 +1,11 @@
 //! Web console page on which operators see this server's mail settings, and send a test mail.
 
 use http::StatusCode;
-use quorid_directory::{MAIL, Role};
+use quorid_directory::MAIL;
 use quorid_outbound::mail::{MailSettings, MailTlsMode};
 use quorid_service::ServiceError;
 
-use super::{Reply, fields, for_operators_only, visit::Visit};
+use super::{Reply, fields, visit::Visit};
 use crate::{
     html::page::{HtmlFormField, Page, PageForm, PageSection},
     url::Url,
@@ -26,11 +26,7 @@ tls = \"none\"";
 
 /// Shows the page, after sending the test mail that its form asks for.
 pub(super) async fn answer(visit: &Visit) -> Result<Reply, ServiceError> {
-    let page = Page::new("Mail");
-    if !visit.has(Role::Operator) {
-        return Ok(Reply::Page(for_operators_only(page)));
-    }
-    let page = page.lead("Quorid mails invitations, links for forgotten passwords, and notices about changed credentials.");
+    let page = Page::new("Mail").lead("Quorid mails invitations, links for forgotten passwords, and notices about changed credentials.");
     let Some(settings) = &visit.web.shared.mail else {
         return Ok(Reply::Page(page.section(how_to_set_up(visit))));
     };

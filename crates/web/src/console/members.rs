@@ -4,13 +4,12 @@
 use std::sync::Arc;
 
 use http::StatusCode;
-use quorid_directory::Role;
 use quorid_frontend::servers::view;
 use quorid_net::named_server::check_name;
 use quorid_runtime::seams::BoxFuture;
 use quorid_service::{Caller, ClusterMember, DirectoryService, ObservedCluster, ServiceError};
 
-use super::{Reply, cluster, confirmation, for_operators_only, not_found_page, visit::Visit};
+use super::{Reply, confirmation, not_found_page, visit::Visit};
 use crate::{
     html::{
         page::{FormInputType, HtmlFormField, Page, PageForm, PageSection},
@@ -18,19 +17,6 @@ use crate::{
     },
     url::Url,
 };
-
-/// Web console page about the Raft cluster.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum WebConsoleClusterPage {
-    Overview,
-    Elections,
-    /// Form with which an operator invites a new server.
-    Invite,
-    /// Page with the status of one server.
-    Server,
-    /// Form that asks the operator to confirm a change of a server.
-    Change(WebConsoleClusterAction),
-}
 
 /// Change of a server in the Raft cluster that an operator can make in the web console.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -55,26 +41,8 @@ impl WebConsoleClusterAction {
     }
 }
 
-/// Responds to requests for all web console pages about the cluster. The future is boxed because membership changes
-/// make it large, and requests for other pages would need that memory too.
-pub(super) fn route<'a>(
-    visit: &'a Visit,
-    page: WebConsoleClusterPage,
-    server: &'a str,
-) -> BoxFuture<'a, Result<Reply, ServiceError>> {
-    Box::pin(async move {
-        match page {
-            WebConsoleClusterPage::Overview => cluster::show(visit).await,
-            WebConsoleClusterPage::Elections => Ok(cluster::elections(visit)),
-            WebConsoleClusterPage::Invite => invite(visit),
-            WebConsoleClusterPage::Server => cluster::server(visit, server).await,
-            WebConsoleClusterPage::Change(made) => change(visit, server, made).await,
-        }
-    })
-}
-
 /// Shows the form to confirm a change of a cluster member, or makes the change.
-async fn change(
+pub(super) async fn change(
     visit: &Visit,
     name: &str,
     change: WebConsoleClusterAction,
@@ -149,9 +117,6 @@ fn question(
         }
     };
     let page = Page::new(title).link("Cancel", Url::Server(name));
-    if !visit.has(Role::Operator) {
-        return for_operators_only(page);
-    }
     if !cluster.leads() {
         let text = "Only the leader can change the members of the cluster.";
         let section = PageSection::default().lead(format!("{lead} {text}"));
@@ -182,7 +147,7 @@ fn question(
 
 /// Creates the page that shows the command to invite a new server. The invitation needs the key of the certificate
 /// authority, which no server has, so the web console cannot invite servers itself.
-fn invite(visit: &Visit) -> Result<Reply, ServiceError> {
+pub(super) fn invite(visit: &Visit) -> Result<Reply, ServiceError> {
     let is_form = visit.is_form();
     let text = |name| {
         if is_form {
@@ -204,9 +169,6 @@ fn invite(visit: &Visit) -> Result<Reply, ServiceError> {
         ..HtmlFormField::new("replace", "Replaces the server", lost)
     };
     let page = Page::new("Invite a server").link("All servers", Url::Cluster);
-    if !visit.has(Role::Operator) {
-        return Ok(Reply::Page(for_operators_only(page)));
-    }
     if is_form {
         let cluster = visit.service().cluster().watch().borrow().clone();
         if let Err(bad) = check_name(name) {

@@ -1,25 +1,44 @@
 //! Memberships on the pages of the web console: the groups of an account, and the members of a group.
 
+use super::Reply;
+use super::lists::PAGE;
+use super::lists::scan::by_text;
+use super::objects::page;
+use super::objects::path;
+use super::objects::path_of;
+use super::objects::selector;
+use super::visit::Visit;
+use crate::html::page::ButtonForm;
+use crate::html::page::FormInputType;
+use crate::html::page::HtmlFormField;
+use crate::html::page::HtmlTable;
+use crate::html::page::HtmlTableCell;
+use crate::html::page::PageForm;
+use crate::html::page::PageLink;
+use crate::html::page::PageSection;
+use crate::html::page::SuggestionKind;
+use crate::html::page::UnfinishedSearchNotice;
+use crate::html::page::non_empty;
+use crate::url::Url;
+use crate::url::below_console;
 use http::StatusCode;
-use quorid_directory::{
-    DirectoryObject, GroupMemberEdits, GroupMembership, GroupName, LoginName, ObjectId, ObjectKind,
-    ObjectSelector, REAL_NAME, ROLE, Role, TimedMembers, parse_reason,
-};
-use quorid_service::{AllowedObjectActions, ChangeRequest, Reader, ServiceError};
-
-use super::{
-    Reply,
-    lists::{PAGE, scan::by_text},
-    objects::{page, path, path_of, selector},
-    visit::Visit,
-};
-use crate::{
-    html::page::{
-        ButtonForm, FormInputType, HtmlFormField, HtmlTable, HtmlTableCell, PageForm, PageLink,
-        PageSection, SuggestionKind, UnfinishedSearchNotice, non_empty,
-    },
-    url::{Object, Url, below_console},
-};
+use quorid_directory::DirectoryObject;
+use quorid_directory::GroupMemberEdits;
+use quorid_directory::GroupMembership;
+use quorid_directory::GroupName;
+use quorid_directory::LoginName;
+use quorid_directory::ObjectId;
+use quorid_directory::ObjectKind;
+use quorid_directory::ObjectSelector;
+use quorid_directory::REAL_NAME;
+use quorid_directory::ROLE;
+use quorid_directory::Role;
+use quorid_directory::TimedMembers;
+use quorid_directory::parse_reason;
+use quorid_service::AllowedObjectActions;
+use quorid_service::ChangeRequest;
+use quorid_service::Reader;
+use quorid_service::ServiceError;
 
 /// Maximum number of groups that the page of their member lists.
 const GROUPS_MAX: usize = 100;
@@ -40,7 +59,7 @@ pub(super) fn groups(
     reading: &Reader,
     object: &DirectoryObject,
 ) -> Result<PageSection, ServiceError> {
-    let to = Url::GroupsOf(Object::of(object.kind, object.id)).to_string();
+    let to = Url::GroupsOf(object.id).to_string();
     let manages = object.kind.is_account() && visit.has(Role::UserManager);
     let mut roles: Vec<_> = object
         .values(ROLE)

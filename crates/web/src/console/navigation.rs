@@ -1,16 +1,13 @@
 //! The navigation of the console: the pages of the visitor's roles, and below them the visitor's own.
 
+use super::visit::Visit;
+use crate::html::icons::Icon;
+use crate::html::page::NavigationGroup;
+use crate::html::page::PageLink;
+use crate::url::CONSOLE;
+use crate::url::Url;
 use quorid_directory::Role;
 use quorid_languages::Language;
-
-use super::{routes::Route, visit::Visit};
-use crate::{
-    html::{
-        icons::Icon,
-        page::{NavigationGroup, PageLink},
-    },
-    url::{CONSOLE, Url},
-};
 
 pub(super) fn groups(visit: &Visit) -> Vec<NavigationGroup> {
     if visit.visitor.must_add_factor {
@@ -89,14 +86,21 @@ pub(super) fn groups(visit: &Visit) -> Vec<NavigationGroup> {
         .collect()
 }
 
-/// Returns the page on which the visitor lands after a login: the overview, the apps, or else *My account*.
-pub(super) fn home(visit: &Visit) -> Route {
+/// The page on which a visitor lands after a login.
+#[derive(PartialEq, Eq)]
+pub(super) enum Home {
+    Overview,
+    Apps,
+    Profile,
+}
+
+pub(super) fn home(visit: &Visit) -> Home {
     if visit.has(Role::HelpDesk) {
-        Route::Overview
+        Home::Overview
     } else if visit.has_apps() {
-        Route::OwnApps
+        Home::Apps
     } else {
-        Route::Profile
+        Home::Profile
     }
 }
 
@@ -104,8 +108,8 @@ pub(super) fn home(visit: &Visit) -> Route {
 fn entry(visit: &Visit) -> String {
     let (first, rest) = visit.path.split_once('/').unwrap_or((&visit.path, ""));
     let url = match first {
-        "" if home(visit) == Route::OwnApps => Url::OwnApps,
-        "" if home(visit) == Route::Overview => Url::Console,
+        "" if home(visit) == Home::Apps => Url::OwnApps,
+        "" if home(visit) == Home::Overview => Url::Console,
         "" | "password" | "factors" | "sessions" | "access" | "links" => Url::Profile,
         "new-provider" => Url::Providers,
         "apps" if !rest.is_empty() => Url::AllApps,

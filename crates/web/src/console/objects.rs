@@ -1,29 +1,46 @@
 //! Web console page of a group, and the forms to create, change and delete accounts and groups.
 
+use super::Reply;
+use super::account;
+use super::apps;
+use super::fields;
+use super::fields::FormFieldErrors;
+use super::fields::WebFormWithErrors;
+use super::invitations;
+use super::memberships;
+use super::new_password;
+use super::profile;
+use super::visit::Visit;
+use crate::html::page::FormInputType;
+use crate::html::page::HtmlFormField;
+use crate::html::page::Page;
+use crate::html::page::PageForm;
+use crate::html::page::PageSection;
+use crate::html::page::SuggestionKind;
+use crate::html::page::day;
+use crate::html::problem;
+use crate::url::Url;
 use http::StatusCode;
-use quorid_directory::{
-    DISABLED, DirectoryObject, GROUP_NAME, LOGIN_NAME, ObjectId, ObjectKind, ObjectSelector,
-    PROVIDER_LINK, Rejection, Revision, Role, SECOND_FACTORS,
-};
+use quorid_directory::DISABLED;
+use quorid_directory::DirectoryObject;
+use quorid_directory::GROUP_NAME;
+use quorid_directory::LOGIN_NAME;
+use quorid_directory::ObjectId;
+use quorid_directory::ObjectKind;
+use quorid_directory::ObjectSelector;
+use quorid_directory::PROVIDER_LINK;
+use quorid_directory::Rejection;
+use quorid_directory::Revision;
+use quorid_directory::Role;
+use quorid_directory::SECOND_FACTORS;
 use quorid_languages::Language;
-use quorid_service::{
-    AllowedObjectActions, ChangeRequest, CreateRequest, DeleteRequest, PasswordChange, Reader,
-    ServiceError,
-};
-
-use super::{
-    Reply, account, apps,
-    fields::{self, FormFieldErrors, WebFormWithErrors},
-    invitations, memberships, new_password, profile,
-    visit::Visit,
-};
-use crate::{
-    html::{
-        page::{FormInputType, HtmlFormField, Page, PageForm, PageSection, SuggestionKind, day},
-        problem,
-    },
-    url::{Object, Url},
-};
+use quorid_service::AllowedObjectActions;
+use quorid_service::ChangeRequest;
+use quorid_service::CreateRequest;
+use quorid_service::DeleteRequest;
+use quorid_service::PasswordChange;
+use quorid_service::Reader;
+use quorid_service::ServiceError;
 
 /// The account or group that a page is about, as the visitor sees it.
 pub(super) struct Subject {
@@ -51,7 +68,10 @@ impl Subject {
 
 /// URL path of the web console page for an account or group.
 pub(super) fn path(kind: ObjectKind, id: ObjectId) -> Url<'static> {
-    Url::Object(Object::of(kind, id))
+    match kind {
+        ObjectKind::Person | ObjectKind::Service => Url::Account(id),
+        ObjectKind::Group => Url::Group(id),
+    }
 }
 
 pub(super) fn path_of(named: &ObjectSelector) -> Url<'static> {
@@ -141,13 +161,12 @@ async fn group_page(visit: &Visit, subject: &Subject) -> Result<Page, ServiceErr
         object: group,
         allowed,
     } = subject;
-    let at = Object::Group(group.id);
     let mut page = Page::new(group.name());
     if !allowed.attributes.is_empty() {
-        page = page.button("Edit", Url::Edit(at));
+        page = page.button("Edit", Url::EditGroup(group.id));
     }
     if allowed.history {
-        page = page.link("History", Url::History(at));
+        page = page.link("History", Url::GroupHistory(group.id));
     }
     page.sections = memberships::members(visit, reading, group, allowed).await?;
     Ok(page
@@ -189,16 +208,21 @@ pub(super) async fn form_page(
         ..PageForm::default()
     }));
     if allowed.delete {
-        page = page.section(delete_section(Object::of(object.kind, object.id), &object));
+        let to = if object.kind == ObjectKind::Group {
+            Url::DeleteGroup(object.id)
+        } else {
+            Url::DeleteAccount(object.id)
+        };
+        page = page.section(delete_section(to, &object));
     }
     Ok(page)
 }
 
-/// Creates the "Delete" section for the page of an account or group. `at` names that page.
-pub(super) fn delete_section(at: Object, object: &DirectoryObject) -> PageSection {
+/// Creates the "Delete" section for the page of an account or group.
+pub(super) fn delete_section(to: Url<'_>, object: &DirectoryObject) -> PageSection {
     let lead = "For a while, you can restore it on the page Deleted.";
     PageSection::new("Delete").lead(lead).form(PageForm {
-        to: Url::Delete(at).into(),
+        to: to.into(),
         hidden: vec![("version", object.version.etag())],
         submit: "Delete",
         is_danger: true,

@@ -1,20 +1,24 @@
 //! *My account*: what the directory has about the visitor, and the form for the part that everybody may change. Both are
 //! translated.
 
-use quorid_directory::{LOCALE, ObjectSelector, SchemaAttribute, WriteAccess, provider::has_link};
+use super::fields;
+use super::fields::WebFormWithErrors;
+use super::objects::Subject;
+use super::own;
+use super::visit::Visit;
+use crate::html::page::FormInputType;
+use crate::html::page::HtmlFormField;
+use crate::html::page::Page;
+use crate::html::page::PageForm;
+use crate::html::page::PageSection;
+use crate::url::Url;
+use quorid_directory::LOCALE;
+use quorid_directory::ObjectSelector;
+use quorid_directory::SchemaAttribute;
+use quorid_directory::WriteAccess;
+use quorid_directory::provider::has_link;
 use quorid_languages::Language;
 use quorid_service::ServiceError;
-
-use super::{
-    fields::{self, WebFormWithErrors},
-    objects::Subject,
-    own,
-    visit::Visit,
-};
-use crate::{
-    html::page::{FormInputType, HtmlFormField, Page, PageForm, PageSection},
-    url::{Object, Url},
-};
 
 /// The built-in attributes that the page shows, each with the message of its label.
 const LABELS: [(&str, &str); 21] = [
@@ -92,7 +96,7 @@ pub(super) async fn page(visit: &Visit) -> Result<Page, ServiceError> {
         .link(language.text("profile-sessions"), Url::Sessions)
         .link(
             language.text("profile-history"),
-            Url::History(Object::Account(object.id)),
+            Url::AccountHistory(object.id),
         )
         .link(language.text("profile-tokens"), Url::Tokens(object.id));
     if has_link(&visit.visitor.account) || !visit.service().providers().offers()?.is_empty() {

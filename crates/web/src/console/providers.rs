@@ -3,49 +3,38 @@
 mod form;
 
 use http::StatusCode;
-use quorid_directory::{ObjectKind, ObjectSelector, Role};
+use quorid_directory::{ObjectKind, ObjectSelector};
 use quorid_service::{
     DeleteRequest, ReadConsistency, SecondFactorError, ServiceError,
-    providers::{Error, Preset, Settings, State, Status, why_not_fetched},
+    providers::{Error, Preset, State, Status, why_not_fetched},
 };
+use strum::{Display, EnumString};
 
-use super::{
-    Reply, confirmation, for_operators_only, not_found_page,
-    objects::{self, Subject},
-    visit::Visit,
-};
+use self::form::Draft;
+use super::{Reply, confirmation, not_found_page, objects, objects::Subject, visit::Visit};
 use crate::{
     html::{
+        forms::ACTION,
         page::{
             Badge, ButtonForm, HtmlTable, HtmlTableCell, Page, PageForm, PageLink, PageSection,
             Tone,
         },
         problem,
     },
-    url::{Object, Url},
+    url::Url,
 };
 
-/// A page about providers, with its forms.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum ProviderRoute {
-    List,
-    New,
-    One,
+/// The forms on the page of a provider.
+#[derive(Clone, Copy, PartialEq, Eq, Display, EnumString)]
+#[strum(serialize_all = "lowercase")]
+enum Action {
+    Save,
+    Test,
+    Remove,
 }
 
-pub(super) async fn route(
-    visit: &Visit,
-    route: ProviderRoute,
-    name: &str,
-) -> Result<Reply, ServiceError> {
-    if !visit.has(Role::Operator) {
-        return Ok(Reply::Page(for_operators_only(Page::new("Providers"))));
-    }
-    let answer = match route {
-        ProviderRoute::List => list(visit).await.map(Reply::Page),
-        ProviderRoute::New => new(visit).await,
-        ProviderRoute::One => one(visit, name).await,
-    };
+/// Shows an error of a provider as a page.
+pub(super) fn or_refusal(answer: Result<Reply, Error>) -> Result<Reply, ServiceError> {
     match answer {
         Ok(reply) => Ok(reply),
         Err(Error::Failed(SecondFactorError::Failed(error))) => Err(error),
@@ -69,7 +58,7 @@ fn refuse(page: Page, error: &Error) -> Reply {
     )
 }
 
-async fn list(visit: &Visit) -> Result<Page, Error> {
+pub(super) async fn list(visit: &Visit) -> Result<Reply, Error> {
     let providers = visit
         .service()
         .providers()
@@ -106,7 +95,8 @@ async fn list(visit: &Visit) -> Result<Page, Error> {
         .section(PageSection {
             choices: choices.into(),
             ..PageSection::new("Add a provider")
-        }))
+        })
+        .into())
 }
 
 fn badge(state: &State) -> Badge {
@@ -130,7 +120,7 @@ fn links(status: &Status) -> String {
     )
 }
 
-async fn new(visit: &Visit) -> Result<Reply, Error> {
+pub(super) async fn new(visit: &Visit) -> Result<Reply, Error> {
     let providers = visit.service().providers();
     let Some(preset) = Preset::parse(
         visit
@@ -140,11 +130,9 @@ async fn new(visit: &Visit) -> Result<Reply, Error> {
     ) else {
         return Ok(Reply::To(Url::Providers.into()));
     };
-    let settings = if visit.is_form() {
-        form::read(visit, preset, visit.form.get("name"))
-    } else {
-        form::defaults(preset)
-    };
+    let mut draft = Draft::new(preset);
+    let form = draft.form(visit, visit.is_form());
+    let settings = &draft.settings;
     let name = if settings.name.is_empty() {
         "NAME"
     } else {
@@ -159,12 +147,7 @@ async fn new(visit: &Visit) -> Result<Reply, Error> {
     let page = Page::new(format!("New provider: {}", form::title(preset)))
         .link("Cancel", Url::Providers)
         .section(first)
-        .section(PageSection::new("Settings").form(form::of(
-            visit,
-            &settings,
-            &form::permissions(visit),
-            true,
-        )));
+        .section(PageSection::new("Settings").form(form));
     if !visit.is_form() {
         return Ok(Reply::Page(page));
     }
@@ -179,27 +162,25 @@ async fn new(visit: &Visit) -> Result<Reply, Error> {
             "A provider has this name already. Choose another one.",
         )));
     }
-    Ok(save(visit, settings)
+    Ok(save(visit, draft)
         .await
         .unwrap_or_else(|error| refuse(page, &error)))
 }
 
-async fn save(visit: &Visit, settings: Settings) -> Result<Reply, Error> {
-    let (caller, secret) = (
-        confirmation::caller(visit)?,
-        visit.form.get("secret").trim(),
-    );
+async fn save(visit: &Visit, draft: Draft) -> Result<Reply, Error> {
+    let caller = confirmation::caller(visit)?;
+    let secret = visit.form.get("secret").trim();
     let saved = visit
         .service()
         .providers()
-        .save(&caller, settings, Some(&form::permissions(visit)), secret)
+        .save(&caller, draft.settings, Some(&draft.permissions), secret)
         .await?;
     Ok(Reply::To(
         Url::Provider(&saved.value.settings.name).done("saved"),
     ))
 }
 
-async fn one(visit: &Visit, name: &str) -> Result<Reply, Error> {
+pub(super) async fn one(visit: &Visit, name: &str) -> Result<Reply, Error> {
     let (service, caller) = (visit.service(), &visit.caller);
     let Some(status) = service
         .providers()
@@ -210,18 +191,21 @@ async fn one(visit: &Visit, name: &str) -> Result<Reply, Error> {
     else {
         return Ok(Reply::Page(not_found_page(visit)));
     };
-    let mut shown = status.settings.clone();
-    let done = match visit.form.get("do") {
-        "save" => {
-            shown = form::read(visit, shown.preset, name);
-            save(visit, shown.clone()).await
-        }
-        "test" => service
+    let action = visit.form.get(ACTION).parse();
+    let mut draft = Draft::of(&status);
+    let page = page(
+        visit,
+        &status,
+        draft.form(visit, action == Ok(Action::Save)),
+    );
+    let done = match action {
+        Ok(Action::Save) => save(visit, draft).await,
+        Ok(Action::Test) => service
             .providers()
             .test(caller, name)
             .await
             .map(|()| Reply::To(Url::Provider(name).done("tested"))),
-        "remove" => {
+        Ok(Action::Remove) => {
             let target = ObjectSelector::AccountId(status.id);
             service
                 .delete(
@@ -236,16 +220,14 @@ async fn one(visit: &Visit, name: &str) -> Result<Reply, Error> {
                 .await?;
             Ok(Reply::To(Url::Providers.done("removed")))
         }
-        _ => Ok(Reply::Page(page(visit, &status, &shown))),
+        Err(_) => return Ok(Reply::Page(page)),
     };
-    Ok(done.unwrap_or_else(|error| refuse(page(visit, &status, &shown), &error)))
+    Ok(done.unwrap_or_else(|error| refuse(page, &error)))
 }
 
-/// Creates the page of a provider. Its form has `shown`, which are the entered settings after an error.
-fn page(visit: &Visit, status: &Status, shown: &Settings) -> Page {
-    let (name, action) = (&status.settings.name, |action: &str| {
-        vec![("do", action.to_owned())]
-    });
+fn page(visit: &Visit, status: &Status, form: PageForm) -> Page {
+    let name = &status.settings.name;
+    let action = |action: Action| vec![(ACTION, action.to_string())];
     let to = Url::Provider(name).to_string();
     let mut facts =
         PageSection::default().fact("State", problem::sentence(status.state.explanation()));
@@ -256,12 +238,7 @@ fn page(visit: &Visit, status: &Status, shown: &Settings) -> Page {
     }
     let removal = PageSection::new("Remove")
         .lead("People without another way to log in are then locked out, and its workloads get no tokens. Sessions go on.")
-        .form(PageForm { to: to.clone(), hidden: action("remove"), submit: "Remove the provider", is_danger: true, ..PageForm::default() });
-    let permissions = if visit.form.get("do") == "save" {
-        form::permissions(visit)
-    } else {
-        status.permissions.clone()
-    };
+        .form(PageForm { to: to.clone(), hidden: action(Action::Remove), submit: "Remove the provider", is_danger: true, ..PageForm::default() });
     let is_fetched = why_not_fetched(status.settings.preset, &status.settings.keys).is_none();
     let mut page = Page::new(name)
         .with_success(match visit.query.get("done") {
@@ -270,16 +247,16 @@ fn page(visit: &Visit, status: &Status, shown: &Settings) -> Page {
             "tested" => "This server has read the provider's endpoints and keys. Only a login tests the client secret.",
             _ => "",
         })
-        .link("Service account", Url::Object(Object::Account(status.id)))
+        .link("Service account", Url::Account(status.id))
         .section(facts)
-        .section(PageSection::new("Settings").form(form::of(visit, shown, &permissions, false)))
+        .section(PageSection::new("Settings").form(form))
         .section(removal);
     page.badges.push(badge(&status.state));
     page.buttons.push(ButtonForm {
         name: "Test",
         about: String::new(),
         to,
-        hidden: action("test"),
+        hidden: action(Action::Test),
     });
     page
 }

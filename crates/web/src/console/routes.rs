@@ -1,401 +1,195 @@
-//! URL paths of the web console, and the page or form for each path.
+//! The routes of the web console: who may use each path, and the page or form that answers it.
 
-use quorid_frontend::route_table::{HttpHandlersByMethod, HttpRouteTable};
+use http::HeaderMap;
+use quorid_directory::{ObjectId, ObjectSelector, Role};
+use quorid_frontend::route_table::HttpRouteTable;
+use quorid_runtime::seams::BoxFuture;
+use quorid_service::ServiceError;
 
 use super::{
-    apps::Kind,
-    deliveries::DeliveryRoute,
-    factors::SecondFactorRoute,
-    members::{WebConsoleClusterAction, WebConsoleClusterPage},
-    providers::ProviderRoute,
+    Reply, account, appearance,
+    apps::{self, Kind},
+    changes, cluster, confirmation, deleted, deliveries, factor_reset,
+    factors::{self, FactorPage},
+    for_operators_only, importing, invitations, joining, links, lists, mail,
+    members::{self, WebConsoleClusterAction},
+    memberships,
+    navigation::{self, Home},
+    not_found_page, objects, overview, own, own_apps, own_links, profile, providers, requirements,
+    roles, suggestions, tokens,
+    visit::Visit,
+};
+use crate::{
+    html::page::Page,
+    login::{self, enrolment},
+    url::{CONSOLE, Path},
 };
 
-/// Page or form that answers requests to a URL path of the web console.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Route {
-    Style,
-    Script,
-    LogIn,
-    LogOut,
-    /// Form with which a visitor who forgot the password requests a link by mail.
-    Forgotten,
-    /// Form for a new password, which a password link opens.
-    PasswordLink,
-    /// Start page, which is one of the next two or the visitor's apps.
-    Home,
-    Overview,
-    Profile,
-    EditProfile,
-    ChangeProfile,
-    Roles,
-    ChangeRoles,
-    Requirements,
-    ChangeRequirements,
-    OwnPassword,
-    ChangeOwnPassword,
-    Sessions,
-    EndSessions,
-    Factors(SecondFactorRoute),
-    /// Apps that the visitor may open, and those that have access to the visitor's data.
-    OwnApps,
-    EndAppAccess,
-    AllApps,
-    AppIcon,
-    NewApp(Kind),
-    CreateApp(Kind),
-    Search,
-    /// Action on the accounts that are selected in a list.
-    Selection,
-    /// Names that begin with a text, for the script's suggestions.
-    Suggestions,
-    Appearance,
-    Mail,
-    New,
-    Create,
-    Import,
-    /// Invitations of accounts by mail.
-    Invitations,
-    Deliveries(DeliveryRoute),
-    /// Groups that the visitor may join for a while.
-    Access,
-    Providers(ProviderRoute),
-    /// The links of the visitor to providers.
-    OwnLinks,
-    Deleted,
-    Restore,
-    Changes,
-    Revert,
-    Cluster(WebConsoleClusterPage),
-    /// Page or form of the account or group that the URL path names.
-    Object(ObjectRoute),
+/// One method of one path.
+#[derive(Clone, Copy)]
+pub(super) struct Route {
+    pub(super) path: Path,
+    visitors: Visitors,
+    answer: fn(Asked<'_>) -> BoxFuture<'_, Result<Reply, ServiceError>>,
 }
 
-/// Pages and forms that the web console has for one account or group.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum ObjectRoute {
-    Show,
-    Edit,
-    Change,
-    /// Page with the forms for a password link and for a new password.
-    Password,
-    /// Question before the second factors are reset.
-    AskReset,
-    EndSessions,
-    ChangeMembers,
-    /// Adds an account to a group, or removes it from one.
-    ChangeGroups,
-    SetPassword,
-    CreatePasswordLink,
-    /// Invites an account by mail, or cancels its invitation.
-    Invite,
-    ResetFactors,
-    /// Removes a link to a provider.
-    Unlink,
-    Tokens,
-    ChangeTokens,
-    Delete,
-    History,
-    ChangeClientSecrets,
-    ChangeAppGroups,
-    AllowRedirectUri,
-    /// Changes the groups that grant a scope or a role.
-    ChangeGrants,
-    PreviewClaims,
+/// The visitors who get to a route. The service then decides what each of them may see and change.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Visitors {
+    /// Also those who must first add a second factor.
+    All,
+    Admitted,
+    Operators,
 }
 
-/// Routes of the web console. Browsers read pages by `GET`, and send forms by `POST`.
-pub(super) const ROUTES: HttpRouteTable<Route> = HttpRouteTable(&[
-    ("", &[("GET", Route::Home)]),
-    (
-        "account",
-        &[("GET", Route::Profile), ("POST", Route::ChangeProfile)],
-    ),
-    ("account/edit", &[("GET", Route::EditProfile)]),
-    (
-        "roles",
-        &[("GET", Route::Roles), ("POST", Route::ChangeRoles)],
-    ),
-    (
-        "rules",
-        &[
-            ("GET", Route::Requirements),
-            ("POST", Route::ChangeRequirements),
-        ],
-    ),
-    ("style.css", &[("GET", Route::Style)]),
-    ("script.js", &[("GET", Route::Script)]),
-    ("login", &[("GET", Route::LogIn), ("POST", Route::LogIn)]),
-    ("logout", &[("POST", Route::LogOut)]),
-    (
-        "forgotten",
-        &[("GET", Route::Forgotten), ("POST", Route::Forgotten)],
-    ),
-    ("new-password", PASSWORD_LINK),
-    ("new-password/{code}", PASSWORD_LINK),
-    ("welcome", PASSWORD_LINK),
-    ("welcome/{code}", PASSWORD_LINK),
-    (
-        "password",
-        &[
-            ("GET", Route::OwnPassword),
-            ("POST", Route::ChangeOwnPassword),
-        ],
-    ),
-    (
-        "sessions",
-        &[("GET", Route::Sessions), ("POST", Route::EndSessions)],
-    ),
-    (
-        "apps",
-        &[("GET", Route::OwnApps), ("POST", Route::EndAppAccess)],
-    ),
-    (
-        "factors",
-        &[("GET", Route::Factors(SecondFactorRoute::Overview))],
-    ),
-    ("factors/totp", &[("GET", ADD_TOTP), ("POST", ADD_TOTP)]),
-    (
-        "factors/passkey",
-        &[("GET", ADD_PASSKEY), ("POST", ADD_PASSKEY)],
-    ),
-    (
-        "factors/remove",
-        &[("POST", Route::Factors(SecondFactorRoute::Remove))],
-    ),
-    (
-        "factors/recovery-codes",
-        &[(
-            "POST",
-            Route::Factors(SecondFactorRoute::RenewRecoveryCodes),
-        )],
-    ),
-    (
-        "factors/forget-device",
-        &[("POST", Route::Factors(SecondFactorRoute::ForgetDevice))],
-    ),
-    ("apps/all", &[("GET", Route::AllApps)]),
-    (
-        "apps/new",
-        &[
-            ("GET", Route::NewApp(Kind::App)),
-            ("POST", Route::CreateApp(Kind::App)),
-        ],
-    ),
-    (
-        "apps/new-api",
-        &[
-            ("GET", Route::NewApp(Kind::Api)),
-            ("POST", Route::CreateApp(Kind::Api)),
-        ],
-    ),
-    (
-        "apps/new-machine",
-        &[
-            ("GET", Route::NewApp(Kind::Machine)),
-            ("POST", Route::CreateApp(Kind::Machine)),
-        ],
-    ),
-    ("apps/{id}", OBJECT),
-    (
-        "apps/{id}/secrets",
-        &[("POST", Route::Object(ObjectRoute::ChangeClientSecrets))],
-    ),
-    (
-        "apps/{id}/groups",
-        &[("POST", Route::Object(ObjectRoute::ChangeAppGroups))],
-    ),
-    (
-        "apps/{id}/redirect-uris",
-        &[("POST", Route::Object(ObjectRoute::AllowRedirectUri))],
-    ),
-    (
-        "apps/{id}/grants",
-        &[("POST", Route::Object(ObjectRoute::ChangeGrants))],
-    ),
-    (
-        "apps/{id}/preview",
-        &[("POST", Route::Object(ObjectRoute::PreviewClaims))],
-    ),
-    (
-        "apps/{id}/icon",
-        &[("GET", Route::AppIcon), ("POST", Route::AppIcon)],
-    ),
-    ("apps/{id}/delete", DELETE),
-    ("accounts", &[("GET", Route::Search)]),
-    ("accounts/new", NEW),
-    ("accounts/selection", &[("POST", Route::Selection)]),
-    (
-        "accounts/{id}/groups",
-        &[("POST", Route::Object(ObjectRoute::ChangeGroups))],
-    ),
-    ("accounts/{id}", OBJECT),
-    (
-        "accounts/{id}/password",
-        &[
-            ("GET", Route::Object(ObjectRoute::Password)),
-            ("POST", Route::Object(ObjectRoute::SetPassword)),
-        ],
-    ),
-    (
-        "accounts/{id}/password-link",
-        &[("POST", Route::Object(ObjectRoute::CreatePasswordLink))],
-    ),
-    (
-        "accounts/{id}/tokens",
-        &[
-            ("GET", Route::Object(ObjectRoute::Tokens)),
-            ("POST", Route::Object(ObjectRoute::ChangeTokens)),
-        ],
-    ),
-    (
-        "accounts/{id}/factors",
-        &[
-            ("GET", Route::Object(ObjectRoute::AskReset)),
-            ("POST", Route::Object(ObjectRoute::ResetFactors)),
-        ],
-    ),
-    (
-        "accounts/{id}/invitation",
-        &[("POST", Route::Object(ObjectRoute::Invite))],
-    ),
-    (
-        "accounts/{id}/links",
-        &[("POST", Route::Object(ObjectRoute::Unlink))],
-    ),
-    ("accounts/{id}/delete", DELETE),
-    ("accounts/{id}/history", HISTORY),
-    ("accounts/{id}/edit", EDIT),
-    (
-        "accounts/{id}/sessions",
-        &[("POST", Route::Object(ObjectRoute::EndSessions))],
-    ),
-    ("groups", &[("GET", Route::Search)]),
-    ("groups/new", NEW),
-    ("groups/{id}", OBJECT),
-    (
-        "groups/{id}/members",
-        &[("POST", Route::Object(ObjectRoute::ChangeMembers))],
-    ),
-    ("groups/{id}/delete", DELETE),
-    ("groups/{id}/history", HISTORY),
-    ("groups/{id}/edit", EDIT),
-    ("import", &[("GET", Route::Import), ("POST", Route::Import)]),
-    (
-        "invitations",
-        &[("GET", Route::Invitations), ("POST", Route::Invitations)],
-    ),
-    (
-        "deliveries",
-        &[("GET", Route::Deliveries(DeliveryRoute::List))],
-    ),
-    (
-        "deliveries/new",
-        &[("GET", NEW_RECEIVER), ("POST", NEW_RECEIVER)],
-    ),
-    (
-        "deliveries/{id}",
-        &[("GET", RECEIVERS), ("POST", RECEIVERS)],
-    ),
-    (
-        "deliveries/{id}/secret",
-        &[("GET", RECEIVER_SECRET), ("POST", RECEIVER_SECRET)],
-    ),
-    (
-        "deliveries/{id}/plan",
-        &[("GET", Route::Deliveries(DeliveryRoute::Plan))],
-    ),
-    ("access", &[("GET", Route::Access), ("POST", Route::Access)]),
-    (
-        "providers",
-        &[("GET", Route::Providers(ProviderRoute::List))],
-    ),
-    ("providers/{name}", &[("GET", PROVIDER), ("POST", PROVIDER)]),
-    (
-        "new-provider",
-        &[("GET", NEW_PROVIDER), ("POST", NEW_PROVIDER)],
-    ),
-    (
-        "links",
-        &[("GET", Route::OwnLinks), ("POST", Route::OwnLinks)],
-    ),
-    ("suggestions", &[("GET", Route::Suggestions)]),
-    (
-        "appearance",
-        &[("GET", Route::Appearance), ("POST", Route::Appearance)],
-    ),
-    ("mail", &[("GET", Route::Mail), ("POST", Route::Mail)]),
-    ("deleted", &[("GET", Route::Deleted)]),
-    ("restore", &[("POST", Route::Restore)]),
-    ("changes", &[("GET", Route::Changes)]),
-    ("revert", &[("POST", Route::Revert)]),
-    (
-        "cluster",
-        &[("GET", Route::Cluster(WebConsoleClusterPage::Overview))],
-    ),
-    (
-        "elections",
-        &[("GET", Route::Cluster(WebConsoleClusterPage::Elections))],
-    ),
-    (
-        "invite",
-        &[
-            ("GET", Route::Cluster(WebConsoleClusterPage::Invite)),
-            ("POST", Route::Cluster(WebConsoleClusterPage::Invite)),
-        ],
-    ),
-    (
-        "servers/{name}",
-        &[("GET", Route::Cluster(WebConsoleClusterPage::Server))],
-    ),
-    (
-        "servers/{name}/lead",
-        &[
-            (
-                "GET",
-                Route::Cluster(WebConsoleClusterPage::Change(WebConsoleClusterAction::Lead)),
-            ),
-            (
-                "POST",
-                Route::Cluster(WebConsoleClusterPage::Change(WebConsoleClusterAction::Lead)),
-            ),
-        ],
-    ),
-    (
-        "servers/{name}/remove",
-        &[
-            (
-                "GET",
-                Route::Cluster(WebConsoleClusterPage::Change(
-                    WebConsoleClusterAction::Remove,
-                )),
-            ),
-            (
-                "POST",
-                Route::Cluster(WebConsoleClusterPage::Change(
-                    WebConsoleClusterAction::Remove,
-                )),
-            ),
-        ],
-    ),
-]);
+struct Asked<'a> {
+    visit: &'a Visit,
+    headers: &'a HeaderMap,
+    /// The step of the path in place of `{name}`.
+    name: &'a str,
+    /// The object in place of `{id}`, or else the visitor's account.
+    id: ObjectId,
+    named: &'a ObjectSelector,
+}
 
-const PASSWORD_LINK: HttpHandlersByMethod<Route> =
-    &[("GET", Route::PasswordLink), ("POST", Route::PasswordLink)];
-const NEW: HttpHandlersByMethod<Route> = &[("GET", Route::New), ("POST", Route::Create)];
-const OBJECT: HttpHandlersByMethod<Route> = &[
-    ("GET", Route::Object(ObjectRoute::Show)),
-    ("POST", Route::Object(ObjectRoute::Change)),
-];
-const NEW_RECEIVER: Route = Route::Deliveries(DeliveryRoute::New);
-const RECEIVERS: Route = Route::Deliveries(DeliveryRoute::App);
-const RECEIVER_SECRET: Route = Route::Deliveries(DeliveryRoute::Secret);
-const PROVIDER: Route = Route::Providers(ProviderRoute::One);
-const NEW_PROVIDER: Route = Route::Providers(ProviderRoute::New);
-const ADD_TOTP: Route = Route::Factors(SecondFactorRoute::AddTotp);
-const ADD_PASSKEY: Route = Route::Factors(SecondFactorRoute::AddPasskey);
-const DELETE: HttpHandlersByMethod<Route> = &[("POST", Route::Object(ObjectRoute::Delete))];
-const EDIT: HttpHandlersByMethod<Route> = &[("GET", Route::Object(ObjectRoute::Edit))];
-const HISTORY: HttpHandlersByMethod<Route> = &[("GET", Route::Object(ObjectRoute::History))];
+/// Declares `ROUTES`. Its first line names the fields of [`Asked`], which each answer may use.
+macro_rules! routes {
+    (
+        $asked:pat =>
+        $($path:ident for $visitors:ident { $($($method:ident)|+: $answer:expr),+ $(,)? })*
+    ) => {
+        /// Browsers read pages by `GET`, and send forms by `POST`.
+        #[allow(unused_variables, clippy::useless_conversion, reason = "the answers differ")]
+        pub(super) const ROUTES: HttpRouteTable<Route> = HttpRouteTable(&[$(
+            (Path::$path.pattern(), &[$($(
+                (stringify!($method), Route {
+                    path: Path::$path,
+                    visitors: Visitors::$visitors,
+                    answer: |$asked| Box::pin(async move { Ok(Reply::from($answer)) }),
+                }),
+            )+)+]),
+        )*]);
+    };
+}
+
+// A path with a fixed step stands before one that has `{id}` there.
+routes! {
+    Asked { visit, headers, name, id, named } =>
+
+    // `respond` answers these before it asks for a session.
+    Style for Admitted { GET: not_found_page(visit) }
+    Script for Admitted { GET: not_found_page(visit) }
+    Forgotten for Admitted { GET | POST: not_found_page(visit) }
+    NewPassword for Admitted { GET | POST: not_found_page(visit) }
+    NewPasswordWith for Admitted { GET | POST: not_found_page(visit) }
+    Welcome for Admitted { GET | POST: not_found_page(visit) }
+    WelcomeWith for Admitted { GET | POST: not_found_page(visit) }
+
+    Console for Admitted { GET: home(visit).await? }
+    ConsoleLogin for Admitted { GET | POST: Reply::To(login::within(visit.query.get("next")).to_owned()) }
+    ConsoleLogout for All { POST: own::log_out(visit).await? }
+    Profile for Admitted { GET: profile::page(visit).await?, POST: objects::change(visit, named).await? }
+    EditProfile for Admitted { GET: profile::form_page(visit, None).await? }
+    OwnPassword for Admitted { GET: own::password_page(visit)?, POST: own::change_password(visit, headers).await? }
+    Sessions for Admitted { GET: own::sessions(visit, headers).await?, POST: own::end_sessions(visit).await? }
+    OwnApps for Admitted { GET: own_apps::show(visit).await?, POST: own_apps::end_access(visit).await? }
+    OwnLinks for Admitted { GET | POST: own_links::answer(visit, headers).await? }
+    Access for Admitted { GET | POST: joining::route(visit).await? }
+
+    Factors for All { GET: factors::answer(visit, FactorPage::Overview).await? }
+    AddTotp for All { GET | POST: factors::answer(visit, FactorPage::AddTotp).await? }
+    AddPasskey for All { GET | POST: factors::answer(visit, FactorPage::AddPasskey).await? }
+    RemoveFactor for All { POST: factors::answer(visit, FactorPage::Remove).await? }
+    RecoveryCodes for All { POST: factors::answer(visit, FactorPage::RenewRecoveryCodes).await? }
+    ForgetDevice for All { POST: factors::answer(visit, FactorPage::ForgetDevice).await? }
+
+    Accounts for Admitted { GET: lists::search(visit, false).await? }
+    NewAccount for Admitted { GET: objects::new(visit, false).await?, POST: objects::create(visit, false).await? }
+    Selection for Admitted { POST: lists::selection::act(visit).await? }
+    Account for Admitted { GET: objects::show(visit, named).await?, POST: objects::change(visit, named).await? }
+    EditAccount for Admitted { GET: objects::form_page(visit, named, None).await? }
+    AccountHistory for Admitted { GET: changes::history(visit, named).await? }
+    DeleteAccount for Admitted { POST: objects::delete(visit, named).await? }
+    GroupsOf for Admitted { POST: memberships::change_groups(visit, named).await? }
+    SetPassword for Admitted {
+        GET: account::password_page(visit, named).await?,
+        POST: objects::set_password(visit, named).await?,
+    }
+    PasswordLink for Admitted { POST: links::create(visit, named).await? }
+    Tokens for Admitted { GET: tokens::show(visit, named).await?, POST: tokens::change(visit, named).await? }
+    ResetFactors for Admitted {
+        GET: account::reset_page(visit, named).await?,
+        POST: factor_reset::reset(visit, named).await?,
+    }
+    SessionsOf for Admitted { POST: account::end_sessions(visit, named).await? }
+    Invitation for Admitted { POST: invitations::change(visit, named).await? }
+    LinksOf for Admitted { POST: providers::unlink(visit, named).await? }
+
+    Groups for Admitted { GET: lists::search(visit, true).await? }
+    NewGroup for Admitted { GET: objects::new(visit, true).await?, POST: objects::create(visit, true).await? }
+    Group for Admitted { GET: objects::show(visit, named).await?, POST: objects::change(visit, named).await? }
+    EditGroup for Admitted { GET: objects::form_page(visit, named, None).await? }
+    GroupHistory for Admitted { GET: changes::history(visit, named).await? }
+    DeleteGroup for Admitted { POST: objects::delete(visit, named).await? }
+    Members for Admitted { POST: memberships::change_members(visit, named).await? }
+
+    Suggestions for Admitted { GET: suggestions::list(visit).await? }
+    Import for Admitted { GET | POST: importing::route(visit).await? }
+    Invitations for Admitted { GET | POST: invitations::route(visit).await? }
+    Deleted for Admitted { GET: deleted::list(visit).await? }
+    Restore for Admitted { POST: deleted::restore(visit).await? }
+    Changes for Admitted { GET: changes::latest(visit).await? }
+    Revert for Admitted { POST: changes::revert(visit).await? }
+
+    AllApps for Operators { GET: apps::list(visit).await? }
+    NewApp for Operators { GET: apps::new::show(visit, Kind::App).await?, POST: apps::new::create(visit, Kind::App).await? }
+    NewApi for Operators { GET: apps::new::show(visit, Kind::Api).await?, POST: apps::new::create(visit, Kind::Api).await? }
+    NewMachine for Operators {
+        GET: apps::new::show(visit, Kind::Machine).await?,
+        POST: apps::new::create(visit, Kind::Machine).await?,
+    }
+    App for Operators { GET: objects::show(visit, named).await?, POST: objects::change(visit, named).await? }
+    Secrets for Operators { POST: apps::change_secrets(visit, named).await? }
+    AppGroups for Operators { POST: apps::access::change(visit, named).await? }
+    RedirectUris for Operators { POST: apps::allow_redirect_uri(visit, named).await? }
+    Grants for Operators { POST: apps::grants::change(visit, named).await? }
+    Preview for Operators { POST: apps::preview::show(visit, named).await? }
+    SetIcon for Operators { GET | POST: apps::icon::show(visit)? }
+    DeleteApp for Operators { POST: objects::delete(visit, named).await? }
+
+    Deliveries for Operators { GET: deliveries::list(visit).await? }
+    NewReceiver for Operators { GET | POST: deliveries::actions::add(visit).await? }
+    Receivers for Operators {
+        GET: deliveries::app_page(visit, id).await?,
+        POST: deliveries::actions::control(visit, id).await?,
+    }
+    ReceiverSecret for Operators { GET | POST: deliveries::actions::replace_secret(visit, id).await? }
+    ReceiverPlan for Operators { GET: deliveries::actions::plan(visit, id).await? }
+
+    Providers for Operators { GET: providers::or_refusal(providers::list(visit).await)? }
+    NewProvider for Operators { GET | POST: providers::or_refusal(providers::new(visit).await)? }
+    Provider for Operators { GET | POST: providers::or_refusal(providers::one(visit, name).await)? }
+
+    Roles for Operators { GET: roles::page(visit).await?, POST: roles::change(visit).await? }
+    Requirements for Operators { GET: requirements::page(visit).await?, POST: requirements::change(visit).await? }
+    Appearance for Operators { GET | POST: appearance::show(visit)? }
+    Mail for Operators { GET | POST: mail::answer(visit).await? }
+
+    Cluster for Admitted { GET: cluster::show(visit).await? }
+    Elections for Admitted { GET: cluster::elections(visit) }
+    Server for Admitted { GET: cluster::server(visit, name).await? }
+    Invite for Operators { GET | POST: members::invite(visit)? }
+    LeadServer for Operators { GET | POST: members::change(visit, name, WebConsoleClusterAction::Lead).await? }
+    RemoveServer for Operators { GET | POST: members::change(visit, name, WebConsoleClusterAction::Remove).await? }
+}
+
+async fn home(visit: &Visit) -> Result<Reply, ServiceError> {
+    match navigation::home(visit) {
+        Home::Overview => overview::page(visit).await.map(Reply::Page),
+        Home::Apps => own_apps::show(visit).await,
+        Home::Profile => profile::page(visit).await.map(Reply::Page),
+    }
+}
 
 /// Finds the route of a URL path, given without `/console/`. Also returns the id, name or code that
 /// the path contains.
@@ -403,6 +197,49 @@ pub(super) fn find(is_form: bool, path: &str) -> Option<(Route, &str)> {
     let method = if is_form { "POST" } else { "GET" };
     let steps: Vec<_> = path.split('/').collect();
     ROUTES.find(method, &steps).ok()
+}
+
+/// Whether a path is that of a link for a new password.
+pub(super) fn is_password_link(path: Path) -> bool {
+    matches!(
+        path,
+        Path::NewPassword | Path::NewPasswordWith | Path::Welcome | Path::WelcomeWith
+    )
+}
+
+/// Executes the form of a request, and creates the page or redirect that answers it.
+pub(super) async fn answer(visit: &Visit, headers: &HeaderMap) -> Result<Reply, ServiceError> {
+    let Some((route, name)) = &visit.route else {
+        return Ok(not_found_page(visit).into());
+    };
+    if visit.visitor.must_add_factor && route.visitors != Visitors::All {
+        return Ok(Reply::To(enrolment::path(CONSOLE)));
+    }
+    if let Some(login) = confirmation::login_first(visit, route.path) {
+        return Ok(Reply::To(login));
+    }
+    if route.visitors == Visitors::Operators && !visit.has(Role::Operator) {
+        return Ok(for_operators_only(Page::new("Not allowed")).into());
+    }
+    let pattern = route.path.pattern();
+    let id = match name.parse() {
+        _ if !pattern.contains("{id}") => visit.visitor.account.id,
+        Ok(id) => id,
+        Err(_) => return Ok(not_found_page(visit).into()),
+    };
+    let named = if pattern.starts_with(Path::Group.pattern()) {
+        ObjectSelector::GroupId(id)
+    } else {
+        ObjectSelector::AccountId(id)
+    };
+    (route.answer)(Asked {
+        visit,
+        headers,
+        name,
+        id,
+        named: &named,
+    })
+    .await
 }
 
 #[cfg(test)]
@@ -422,8 +259,8 @@ mod tests {
             ("accounts/welcome", false),
             ("", false),
         ] {
-            let route = find(false, path).map(|(route, _)| route);
-            assert_eq!(route == Some(Route::PasswordLink), expected, "{path}");
+            let is_link = find(false, path).is_some_and(|(route, _)| is_password_link(route.path));
+            assert_eq!(is_link, expected, "{path}");
         }
     }
 }

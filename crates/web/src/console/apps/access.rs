@@ -1,21 +1,41 @@
 //! The sections of an app's page that state who gets in, and by which flows.
 
+use super::Kind;
+use super::change_group;
+use super::page;
+use super::path;
+use super::reference;
+use crate::console::Reply;
+use crate::console::memberships::find_group;
+use crate::console::objects;
+use crate::console::visit::Visit;
+use crate::html::page::ButtonForm;
+use crate::html::page::HtmlFormField;
+use crate::html::page::HtmlTable;
+use crate::html::page::HtmlTableCell;
+use crate::html::page::PageForm;
+use crate::html::page::PageSection;
+use crate::url::Url;
 use http::StatusCode;
-use quorid_directory::{
-    AttributeEdit, AttributeValue, DirectoryObject, EditAction, FeatureLevel, OPEN_TO, OPENS_APP,
-    ObjectId, ObjectKind, ObjectSelector,
-    access::{EVERYBODY, GROUPS, OpenTo},
-    client::{self, Flow},
-    is_app,
-};
-use quorid_service::{ChangeRequest, Reader, ServiceError};
-
-use super::{Kind, change_group, page, path, reference};
-use crate::{
-    console::{Reply, memberships::find_group, objects, visit::Visit},
-    html::page::{ButtonForm, HtmlFormField, HtmlTable, HtmlTableCell, PageForm, PageSection},
-    url::{Object, Url},
-};
+use quorid_directory::AttributeEdit;
+use quorid_directory::AttributeValue;
+use quorid_directory::DirectoryObject;
+use quorid_directory::EditAction;
+use quorid_directory::FeatureLevel;
+use quorid_directory::OPEN_TO;
+use quorid_directory::OPENS_APP;
+use quorid_directory::ObjectId;
+use quorid_directory::ObjectKind;
+use quorid_directory::ObjectSelector;
+use quorid_directory::access::EVERYBODY;
+use quorid_directory::access::GROUPS;
+use quorid_directory::access::OpenTo;
+use quorid_directory::client;
+use quorid_directory::client::Flow;
+use quorid_directory::is_app;
+use quorid_service::ChangeRequest;
+use quorid_service::Reader;
+use quorid_service::ServiceError;
 
 pub(super) fn flows(app: &DirectoryObject) -> PageSection {
     let kinds: Vec<_> = client::kinds(app).collect();
@@ -43,7 +63,7 @@ pub(super) async fn groups(
     reading: &Reader,
     app: &DirectoryObject,
 ) -> Result<Vec<PageSection>, ServiceError> {
-    let to = Url::GroupsOf(Object::App(app.id)).to_string();
+    let to = Url::AppGroups(app.id).to_string();
     let open_to = reading.open_to(app).await?;
     let stays_closed = reading.level()? >= FeatureLevel::STATED_ACCESS;
     let is_app = Kind::all_of(app).contains(&Kind::App);

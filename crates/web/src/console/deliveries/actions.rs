@@ -1,25 +1,40 @@
 //! The forms of the pages *Deliveries*. Those that decide where data goes need the operator's confirmation.
 
+use super::Action;
+use super::app_page;
+use super::new_page;
+use super::of;
+use super::protocol;
+use super::token_field;
+use crate::console::Reply;
+use crate::console::confirmation;
+use crate::console::not_found_page;
+use crate::console::visit::Visit;
+use crate::html::forms::ACTION;
+use crate::html::page::HtmlTable;
+use crate::html::page::HtmlTableCell;
+use crate::html::page::Page;
+use crate::html::page::PageForm;
+use crate::html::page::PageLink;
+use crate::html::page::PageSection;
+use crate::html::problem;
+use crate::url::Url;
 use http::StatusCode;
-use quorid_directory::{
-    AttributeEdit, EditAction, LoginName, ObjectId, ObjectSelector, Revision,
-    delivery::{Control, Protocol},
-};
-use quorid_service::{
-    ChangeRequest, Fault, ServiceError,
-    deliveries::{Error, check_secret, webhook_secret},
-};
+use quorid_directory::AttributeEdit;
+use quorid_directory::EditAction;
+use quorid_directory::LoginName;
+use quorid_directory::ObjectId;
+use quorid_directory::ObjectSelector;
+use quorid_directory::Revision;
+use quorid_directory::delivery::Control;
+use quorid_directory::delivery::Protocol;
+use quorid_service::ChangeRequest;
+use quorid_service::Fault;
+use quorid_service::ServiceError;
+use quorid_service::deliveries::Error;
+use quorid_service::deliveries::check_secret;
+use quorid_service::deliveries::webhook_secret;
 use zeroize::Zeroizing;
-
-use super::{app_page, new_page, of, token_field};
-use crate::{
-    console::{Reply, confirmation, visit::Visit},
-    html::{
-        page::{HtmlTable, HtmlTableCell, Page, PageForm, PageLink, PageSection},
-        problem,
-    },
-    url::Url,
-};
 
 fn refuse(page: Page, error: &Error) -> Reply {
     Reply::Page(match error {
@@ -29,7 +44,10 @@ fn refuse(page: Page, error: &Error) -> Reply {
 }
 
 /// Shows the form for a new receiver, or adds the receiver.
-pub(super) async fn add(visit: &Visit, protocol: Protocol) -> Result<Reply, ServiceError> {
+pub(in crate::console) async fn add(visit: &Visit) -> Result<Reply, ServiceError> {
+    let Some(protocol) = protocol(visit) else {
+        return Ok(not_found_page(visit).into());
+    };
     let (spec, page) = new_page(visit, protocol);
     if !visit.is_form() {
         return Ok(Reply::Page(page));
@@ -84,11 +102,13 @@ fn secret_page(app: ObjectId, secret: &str) -> Page {
         .section(PageSection::default().lead(lead).setting("Secret", secret))
 }
 
-pub(super) async fn replace_secret(
+pub(in crate::console) async fn replace_secret(
     visit: &Visit,
     app: ObjectId,
-    protocol: Protocol,
 ) -> Result<Reply, ServiceError> {
+    let Some(protocol) = protocol(visit) else {
+        return Ok(not_found_page(visit).into());
+    };
     let form = PageForm {
         to: Url::ReceiverSecret(app).into(),
         hidden: vec![("protocol", protocol.to_string())],
@@ -122,11 +142,13 @@ pub(super) async fn replace_secret(
     Ok(replace.await.unwrap_or_else(|error| refuse(page, &error)))
 }
 
-pub(super) async fn control(
+pub(in crate::console) async fn control(
     visit: &Visit,
     app: ObjectId,
-    protocol: Protocol,
 ) -> Result<Reply, ServiceError> {
+    let Some(protocol) = protocol(visit) else {
+        return Ok(not_found_page(visit).into());
+    };
     match try_control(visit, &ObjectSelector::AccountId(app), protocol).await {
         Ok(done) => Ok(Reply::To(Url::Receivers(app).done(done))),
         Err(error) => Ok(refuse(app_page(visit, app).await?, &error)),
@@ -148,19 +170,19 @@ async fn try_control(
             .parse()
             .map_err(|_| Error::Invalid("the revision is no number".to_owned()))
     };
-    let control = match visit.form.get("do") {
-        "pause" => Control::Pause,
-        "resume" => Control::Resume,
-        "compare" => Control::Compare,
-        "approve" => Control::Approve(number()?),
-        "rewind" => Control::Rewind(Revision(number()?)),
-        "test" => {
+    let control = match visit.form.get(ACTION).parse() {
+        Ok(Action::Pause) => Control::Pause,
+        Ok(Action::Resume) => Control::Resume,
+        Ok(Action::Compare) => Control::Compare,
+        Ok(Action::Approve) => Control::Approve(number()?),
+        Ok(Action::Rewind) => Control::Rewind(Revision(number()?)),
+        Ok(Action::Test) => {
             let sent = visit.web.test_receiver(caller, app, protocol).await?;
             return sent
                 .map(|()| "tested")
                 .map_err(|why| Error::Invalid(format!("the test has failed: {why}")));
         }
-        "remove" => {
+        Ok(Action::Remove) => {
             let edit = AttributeEdit {
                 attribute: protocol.address(),
                 action: EditAction::Clear,
@@ -170,7 +192,7 @@ async fn try_control(
                 .await?;
             return Ok("saved");
         }
-        _ => return Ok(""),
+        Err(_) => return Ok(""),
     };
     service
         .deliveries()
@@ -179,11 +201,10 @@ async fn try_control(
         .map(|_| "saved")
 }
 
-pub(super) async fn plan(
-    visit: &Visit,
-    app: ObjectId,
-    protocol: Protocol,
-) -> Result<Reply, ServiceError> {
+pub(in crate::console) async fn plan(visit: &Visit, app: ObjectId) -> Result<Reply, ServiceError> {
+    let Some(protocol) = protocol(visit) else {
+        return Ok(not_found_page(visit).into());
+    };
     let page = Page::new("Dry run")
         .lead("What the receiver would get next. Nothing was sent.")
         .link("Back", Url::Receivers(app));

@@ -1,20 +1,32 @@
 //! The page *Invitations*: progress, and who has not answered.
 
+use super::Action;
+use super::Tally;
+use super::no_mail_text;
+use crate::console::Reply;
+use crate::console::objects::path;
+use crate::console::visit::Visit;
+use crate::html::forms::ACTION;
+use crate::html::page::ButtonForm;
+use crate::html::page::HtmlTable;
+use crate::html::page::HtmlTableCell;
+use crate::html::page::Page;
+use crate::html::page::PageForm;
+use crate::html::page::PageLink;
+use crate::html::page::PageSection;
+use crate::html::page::Tone;
+use crate::url::Url;
 use http::StatusCode;
-use quorid_directory::{InvitationObstacle, InvitationStage, ObjectId, ObjectKind};
-use quorid_service::{
-    InvitationCounts, InvitationList, InvitationQuery, ReadConsistency, ServiceError,
-    ShownInvitation,
-};
-
-use super::{Action, Tally, no_mail_text};
-use crate::{
-    console::{Reply, objects::path, visit::Visit},
-    html::page::{
-        ButtonForm, HtmlTable, HtmlTableCell, Page, PageForm, PageLink, PageSection, Tone,
-    },
-    url::Url,
-};
+use quorid_directory::InvitationObstacle;
+use quorid_directory::InvitationStage;
+use quorid_directory::ObjectId;
+use quorid_directory::ObjectKind;
+use quorid_service::InvitationCounts;
+use quorid_service::InvitationList;
+use quorid_service::InvitationQuery;
+use quorid_service::ReadConsistency;
+use quorid_service::ServiceError;
+use quorid_service::ShownInvitation;
 
 /// Number of invitations on a page. Each has two forms, and perhaps an error of the mail server.
 const ROWS: usize = 25;
@@ -67,15 +79,15 @@ async fn deferral(visit: &Visit) -> Result<Option<String>, ServiceError> {
 /// Adds the links to the pages that confirm an action on all invitations.
 fn with_actions(mut page: Page, visit: &Visit, counts: InvitationCounts) -> Page {
     let (mails, ended) = (visit.web.mail.is_some(), counts.sent + counts.failed);
-    let to = |choice: &str| url(None, &[format!("do={choice}")]);
+    let to = |action: Action| url(None, &[format!("{ACTION}={action}")]);
     if mails {
-        page = page.button("Invite everybody who cannot log in yet", to("everybody"));
+        page = page.button("Invite everybody who cannot log in yet", to(Action::Invite));
     }
     if mails && ended > 0 {
-        page = page.link("Send all again", to("again"));
+        page = page.link("Send all again", to(Action::InviteAgain));
     }
     if ended + counts.waiting + counts.deferred > 0 {
-        page = page.link("Cancel all", to("cancel"));
+        page = page.link("Cancel all", to(Action::Cancel));
     }
     page
 }
@@ -128,12 +140,12 @@ fn row(
     let expires = shown.expires().filter(|_| !shown.is_expired);
     details.extend(expires.map(|it| format!("valid until {}", visit.time(it))));
     details.extend(Some(shown.reason()).filter(|it| !it.is_empty()));
-    let button = |name, choice: &str| ButtonForm {
+    let button = |name, action: Action| ButtonForm {
         name,
         about: shown.login_name.clone(),
         to: Url::Invitation(id).into(),
         hidden: vec![
-            ("do", choice.to_owned()),
+            (ACTION, action.to_string()),
             ("state", listed.map_or("", |it| it.as_str()).to_owned()),
         ],
     };
@@ -143,8 +155,8 @@ fn row(
         HtmlTableCell::text(&shown.invitation.address),
         HtmlTableCell::badge(tone.badge(shown.state_name())),
         HtmlTableCell::lines(details),
-        HtmlTableCell::button(may_repeat.then(|| button("Send again", "again"))),
-        HtmlTableCell::button(Some(button("Cancel", "cancel"))),
+        HtmlTableCell::button(may_repeat.then(|| button("Send again", Action::InviteAgain))),
+        HtmlTableCell::button(Some(button("Cancel", Action::Cancel))),
     ]
 }
 

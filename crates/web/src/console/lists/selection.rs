@@ -1,74 +1,89 @@
 //! Actions on several accounts of a list: invite, disable, enable, add to a group, delete, export.
 
-use futures_util::{StreamExt as _, stream};
+use super::PAGE;
+use super::query::ListQuery;
+use super::scan;
+use crate::console::Reply;
+use crate::console::fields;
+use crate::console::invitations;
+use crate::console::memberships::find_group;
+use crate::console::visit::Visit;
+use crate::html::forms::ACTION;
+use crate::html::forms::FormValues;
+use crate::html::page::FormInputType;
+use crate::html::page::HtmlFormField;
+use crate::html::page::HtmlTable;
+use crate::html::page::HtmlTableCell;
+use crate::html::page::Page;
+use crate::html::page::PageForm;
+use crate::html::page::PageSection;
+use crate::html::page::SuggestionKind;
+use crate::html::problem;
+use crate::url::Url;
+use futures_util::StreamExt as _;
+use futures_util::stream;
 use http::StatusCode;
-use quorid_directory::{
-    AttributeEdit, AttributeValue, DISABLED, DirectoryObject, EditAction, GroupMemberEdits,
-    ObjectKind, ObjectSelector, Role,
-};
-use quorid_formats::{KIND, SERVICE, attributes, with_text_mark};
-use quorid_service::{ChangeRequest, DeleteRequest, Reader, ServiceError};
+use quorid_directory::AttributeEdit;
+use quorid_directory::AttributeValue;
+use quorid_directory::DISABLED;
+use quorid_directory::DirectoryObject;
+use quorid_directory::EditAction;
+use quorid_directory::GroupMemberEdits;
+use quorid_directory::ObjectKind;
+use quorid_directory::ObjectSelector;
+use quorid_directory::Role;
+use quorid_formats::KIND;
+use quorid_formats::SERVICE;
+use quorid_formats::attributes;
+use quorid_formats::with_text_mark;
+use quorid_service::ChangeRequest;
+use quorid_service::DeleteRequest;
+use quorid_service::Reader;
+use quorid_service::ServiceError;
+use strum::EnumIter;
+use strum::EnumString;
+use strum::IntoEnumIterator as _;
+use strum::IntoStaticStr;
 use tokio::time::Instant;
-
-use super::{PAGE, query::ListQuery, scan};
-use crate::{
-    console::{Reply, fields, invitations, memberships::find_group, visit::Visit},
-    html::{
-        forms::FormValues,
-        page::{
-            FormInputType, HtmlFormField, HtmlTable, HtmlTableCell, Page, PageForm, PageSection,
-            SuggestionKind,
-        },
-        problem,
-    },
-    url::Url,
-};
 
 /// Maximum number of accounts in a selection. Their ids fit into one form.
 const ACCOUNTS_MAX: usize = 1_000;
 /// Number of accounts that are changed concurrently.
 const IN_FLIGHT: usize = 16;
 
-/// Value of the action *Send invitation*, which has no limit on the number of accounts.
-const INVITE: &str = "invite";
-
 /// An action on the selected accounts.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, EnumIter, EnumString, IntoStaticStr)]
+#[strum(serialize_all = "lowercase")]
 enum SelectionAction {
     Export,
+    #[strum(serialize = "add")]
     AddToGroup,
     Disable,
     Enable,
     Delete,
+    /// Has no limit on the number of accounts.
+    Invite,
 }
 
 impl SelectionAction {
-    const ALL: [Self; 5] = [
-        Self::Export,
-        Self::AddToGroup,
-        Self::Disable,
-        Self::Enable,
-        Self::Delete,
-    ];
-
-    /// The value in the form, the label, and the word for the result.
-    fn words(self) -> (&'static str, &'static str, &'static str) {
+    /// The label, and the word for the result.
+    fn words(self) -> (&'static str, &'static str) {
         match self {
-            Self::Export => ("export", "Export as CSV", "exported"),
-            Self::AddToGroup => ("add", "Add to a group", "added to the group"),
-            Self::Disable => ("disable", "Disable", "disabled"),
-            Self::Enable => ("enable", "Enable", "enabled"),
-            Self::Delete => ("delete", "Delete", "deleted"),
+            Self::Export => ("Export as CSV", "exported"),
+            Self::AddToGroup => ("Add to a group", "added to the group"),
+            Self::Disable => ("Disable", "disabled"),
+            Self::Enable => ("Enable", "enabled"),
+            Self::Delete => ("Delete", "deleted"),
+            Self::Invite => ("Send invitation", "invited"),
         }
     }
 }
 
 /// Creates the form below a list. The boxes in the list's rows belong to it.
 pub(super) fn form(visit: &Visit, query: &ListQuery) -> PageForm {
-    let actions = SelectionAction::ALL
-        .map(SelectionAction::words)
-        .map(|(value, label, _)| (value, label));
-    let invite = visit.web.mail.as_ref().map(|_| (INVITE, "Send invitation"));
+    let actions = SelectionAction::iter()
+        .filter(|action| *action != SelectionAction::Invite || visit.web.mail.is_some())
+        .map(|action| (action.into(), action.words().0));
     PageForm {
         id: Some("selection"),
         to: Url::Selection.into(),
@@ -82,8 +97,8 @@ pub(super) fn form(visit: &Visit, query: &ListQuery) -> PageForm {
                 ..HtmlFormField::new("scope", "Apply to", "")
             },
             HtmlFormField {
-                input: FormInputType::choice(actions.into_iter().chain(invite)),
-                ..HtmlFormField::new("do", "Action", "")
+                input: FormInputType::choice(actions),
+                ..HtmlFormField::new(ACTION, "Action", "")
             },
             HtmlFormField {
                 suggestions: Some(SuggestionKind::Groups),
@@ -112,14 +127,10 @@ pub(in crate::console) async fn act(visit: &Visit) -> Result<Reply, ServiceError
             "only user managers can do this",
         );
     }
-    if form.get("do") == INVITE {
-        return invite(visit, &query).await;
-    }
-    let Some(action) = SelectionAction::ALL
-        .into_iter()
-        .find(|it| it.words().0 == form.get("do"))
-    else {
-        return refuse(page, StatusCode::UNPROCESSABLE_ENTITY, "choose an action");
+    let action = match form.get(ACTION).parse() {
+        Ok(SelectionAction::Invite) => return invite(visit, &query).await,
+        Ok(action) => action,
+        Err(_) => return refuse(page, StatusCode::UNPROCESSABLE_ENTITY, "choose an action"),
     };
     let (reading, is_all) = (visit.reading().await?, form.get("scope") == "all");
     let accounts = if is_all {
@@ -188,7 +199,7 @@ async fn invite(visit: &Visit, query: &ListQuery) -> Result<Reply, ServiceError>
         None => Vec::new(),
     };
     drop(reading);
-    let hidden = ["list", "do", "scope"].map(|name| (name, visit.form.get(name).to_owned()));
+    let hidden = ["list", ACTION, "scope"].map(|name| (name, visit.form.get(name).to_owned()));
     let form = PageForm {
         to: Url::Selection.into(),
         hidden: hidden.into(),
@@ -234,7 +245,7 @@ fn confirmation(
     action: SelectionAction,
     accounts: &[DirectoryObject],
 ) -> PageSection {
-    let (value, label, done) = action.words();
+    let (label, done) = action.words();
     let names: Vec<_> = accounts
         .iter()
         .take(PAGE)
@@ -256,7 +267,7 @@ fn confirmation(
         to: Url::Selection.into(),
         hidden: vec![
             ("list", form.get("list").to_owned()),
-            ("do", value.to_owned()),
+            (ACTION, form.get(ACTION).to_owned()),
             ("to-group", form.get("to-group").to_owned()),
             ("id", ids.join(" ")),
             ("confirmed", "yes".to_owned()),
@@ -339,7 +350,7 @@ async fn change(
 }
 
 fn outcome(page: Page, action: SelectionAction, selected: usize, failures: &[[String; 2]]) -> Page {
-    let text = format!("{} {}.", count(selected - failures.len()), action.words().2);
+    let text = format!("{} {}.", count(selected - failures.len()), action.words().1);
     if failures.is_empty() {
         return page.with_success(&text);
     }

@@ -1,13 +1,18 @@
 //! The form with the settings of a provider.
 
+use super::Action;
+use crate::console::confirmation;
+use crate::console::visit::Visit;
+use crate::html::forms::ACTION;
+use crate::html::page::BoundFields;
+use crate::html::page::FormInputType;
+use crate::html::page::HtmlFormField;
+use crate::html::page::PageForm;
+use crate::url::Url;
 use quorid_directory::provider::Permission;
-use quorid_service::providers::{Preset, Settings};
-
-use crate::{
-    console::{confirmation, visit::Visit},
-    html::page::{FormInputType, HtmlFormField, PageForm},
-    url::Url,
-};
+use quorid_service::providers::Preset;
+use quorid_service::providers::Settings;
+use quorid_service::providers::Status;
 
 pub(super) fn title(preset: Preset) -> &'static str {
     match preset {
@@ -17,184 +22,156 @@ pub(super) fn title(preset: Preset) -> &'static str {
     }
 }
 
-/// The values of a new provider's form.
-pub(super) fn defaults(preset: Preset) -> Settings {
-    let name = if preset == Preset::Oidc {
-        ""
-    } else {
-        preset.as_str()
-    };
-    let mut settings = Settings {
-        name: name.to_owned(),
-        preset,
-        ..Settings::default()
-    };
-    settings.complete();
-    settings
-}
-
-pub(super) fn read(visit: &Visit, preset: Preset, name: &str) -> Settings {
-    let form = &visit.form;
-    let text = |field| form.get(field).trim().to_owned();
-    let words = |field| {
-        form.get(field)
-            .split_whitespace()
-            .map(str::to_owned)
-            .collect()
-    };
-    let issuer = match text("issuer") {
-        tenant if preset == Preset::Entra && !tenant.contains("://") => {
-            Preset::tenant_issuer(&tenant)
-        }
-        issuer => issuer,
-    };
-    Settings {
-        name: name.trim().to_owned(),
-        label: text("label"),
-        preset,
-        issuer,
-        client_id: text("client_id"),
-        scopes: words("scopes"),
-        admits: form
-            .get("admits")
-            .lines()
-            .map(str::trim)
-            .filter(|it| !it.is_empty())
-            .map(str::to_owned)
-            .collect(),
-        creates: form.find("creates").is_some(),
-        links_by: text("links_by"),
-        trusted_amr: words("trusted_amr"),
-        keys: text("keys"),
-    }
-}
-
-/// The permissions that are ticked in the sent form.
-pub(super) fn permissions(visit: &Visit) -> Vec<Permission> {
-    Permission::ALL
-        .into_iter()
-        .filter(|permission| visit.form.find(field_name(*permission)).is_some())
-        .collect()
-}
-
-fn field_name(permission: Permission) -> &'static str {
-    match permission {
-        Permission::LocalLogins => "allows_local_logins",
-        Permission::Guests => "allows_guests",
-        Permission::Names => "confirms_names",
-    }
-}
-
-pub(super) fn of(
-    visit: &Visit,
-    settings: &Settings,
-    permissions: &[Permission],
+/// A provider as its form has it.
+pub(super) struct Draft {
+    pub(super) settings: Settings,
+    pub(super) permissions: Vec<Permission>,
     is_new: bool,
-) -> PageForm {
-    let preset = settings.preset;
-    let field = |name, label, value: &str, help: &str| HtmlFormField {
-        help: Some(help.to_owned()),
-        autocomplete: Some("off"),
-        ..HtmlFormField::new(name, label, value)
-    };
-    let required = |field| HtmlFormField {
-        is_required: true,
-        ..field
-    };
-    let first_of = |legend, field| HtmlFormField {
-        legend: Some(legend),
-        ..field
-    };
-    let with_input = |input, field| HtmlFormField { input, ..field };
-    let checkbox = |permission, label, help| {
-        let is_checked = permissions.contains(&permission);
-        with_input(
-            FormInputType::Checkbox { is_checked },
-            field(field_name(permission), label, "yes", help),
-        )
-    };
-    let (issuer, issuer_help) = match preset {
-        _ if !is_new => (
-            "Issuer",
-            "After a change, the present links no longer work.",
-        ),
-        Preset::Entra => ("Tenant", "The directory (tenant) ID, or the whole issuer."),
-        Preset::Oidc => (
-            "Issuer",
-            "The address before /.well-known/openid-configuration.",
-        ),
-        Preset::Google | Preset::Gitlab | Preset::Github => {
-            ("Issuer", "Change this only for a server of your own.")
+}
+
+impl Draft {
+    pub(super) fn new(preset: Preset) -> Self {
+        let mut settings = Settings {
+            preset,
+            ..Settings::default()
+        };
+        if preset != Preset::Oidc {
+            preset.as_str().clone_into(&mut settings.name);
         }
-    };
-    let admitted = match preset {
-        Preset::Google => "hd=example.org for a Google Workspace",
-        Preset::Entra => "roles=staff for a role of the application",
-        Preset::Github => "organisation=acme, in small letters",
-        Preset::Gitlab => "groups=acme",
-        Preset::Oidc => "email_domain=example.org",
-    };
-    let secret_help = if is_new {
-        "It is stored encrypted, and never shown again."
-    } else {
-        "Leave this empty to keep the present one."
-    };
-    let name = required(field(
-        "name",
-        "Name",
-        &settings.name,
-        "For commands and addresses, such as google.",
-    ));
-    let mut fields = Vec::from_iter(is_new.then_some(name));
-    fields.extend([
-        field("label", "Name on the login page", &settings.label, "The button says “Continue with” and this name."),
-        required(field("issuer", issuer, &settings.issuer, issuer_help)),
-        field("client_id", "Client ID", &settings.client_id, "Without one, only workloads use the provider."),
-        with_input(FormInputType::Password, field("secret", "Client secret", "", secret_help)),
-        first_of("Accounts", with_input(FormInputType::Lines, field(
-            "admits",
-            "Needed claims",
-            &settings.admits.join("\n"),
-            &format!("One on each line, such as {admitted}. Every login needs one of the values of each claim."),
-        ))),
-        with_input(FormInputType::Checkbox { is_checked: settings.creates }, field(
-            "creates",
-            "Create an account at the first login",
-            "yes",
-            "This needs a restriction above. Otherwise people link their accounts themselves. An equal mail address never links them.",
-        )),
-        checkbox(Permission::LocalLogins, "Allow local logins", "Its accounts may add a password or a passkey, and then get in after the provider has removed them."),
-        checkbox(Permission::Names, "Confirm the names of new accounts", "Only if people cannot choose their names there. A confirmed name gets SSH keys."),
-        checkbox(Permission::Guests, "Allow guests", "For Entra ID: also admit the people whom the tenant has invited."),
-        field("links_by", "Link by external ID", &settings.links_by, "A claim and the SCIM client that has created the accounts, such as oid=entra-scim."),
-        first_of("Advanced", field("scopes", "Further scopes", &settings.scopes.join(" "), "Separated by spaces, such as groups.")),
-        field(
+        settings.complete();
+        Self {
+            settings,
+            permissions: Vec::new(),
+            is_new: true,
+        }
+    }
+
+    pub(super) fn of(status: &Status) -> Self {
+        Self {
+            settings: status.settings.clone(),
+            permissions: status.permissions.clone(),
+            is_new: false,
+        }
+    }
+
+    /// Creates the form. If it was sent, the draft takes its values.
+    pub(super) fn form(&mut self, visit: &Visit, is_sent: bool) -> PageForm {
+        let Self {
+            settings,
+            permissions,
+            is_new,
+        } = self;
+        let preset = settings.preset;
+        let (issuer, issuer_help) = match preset {
+            _ if !*is_new => (
+                "Issuer",
+                "After a change, the present links no longer work.",
+            ),
+            Preset::Entra => ("Tenant", "The directory (tenant) ID, or the whole issuer."),
+            Preset::Oidc => (
+                "Issuer",
+                "The address before /.well-known/openid-configuration.",
+            ),
+            Preset::Google | Preset::Gitlab | Preset::Github => {
+                ("Issuer", "Change this only for a server of your own.")
+            }
+        };
+        let admitted = match preset {
+            Preset::Google => "hd=example.org for a Google Workspace",
+            Preset::Entra => "roles=staff for a role of the application",
+            Preset::Github => "organisation=acme, in small letters",
+            Preset::Gitlab => "groups=acme",
+            Preset::Oidc => "email_domain=example.org",
+        };
+        let secret_help = if *is_new {
+            "It is stored encrypted, and never shown again."
+        } else {
+            "Leave this empty to keep the present one."
+        };
+
+        let mut form = BoundFields::new(is_sent.then_some(&visit.form));
+        if *is_new {
+            form.text("name", "Name", &mut settings.name)
+                .help("For commands and addresses, such as google.")
+                .required();
+        }
+        form.text("label", "Name on the login page", &mut settings.label)
+            .help("The button says “Continue with” and this name.");
+        form.text("issuer", issuer, &mut settings.issuer)
+            .help(issuer_help)
+            .required();
+        form.text("client_id", "Client ID", &mut settings.client_id)
+            .help("Without one, only workloads use the provider.");
+        form.add(HtmlFormField::new("secret", "Client secret", ""))
+            .help(secret_help)
+            .input(FormInputType::Password)
+            .autocomplete = Some("off");
+        form.lines("admits", "Needed claims", &mut settings.admits).first_of("Accounts")
+            .help(format!("One on each line, such as {admitted}. Every login needs one of the values of each claim."));
+        form.flag("creates", "Create an account at the first login", &mut settings.creates)
+            .help("This needs a restriction above. Otherwise people link their accounts themselves. An equal mail address never links them.");
+        for (permission, name, label, help) in PERMISSIONS {
+            let mut is_given = permissions.contains(&permission);
+            form.flag(name, label, &mut is_given).help(help);
+            permissions.retain(|other| *other != permission);
+            permissions.extend(is_given.then_some(permission));
+        }
+        form.text("links_by", "Link by external ID", &mut settings.links_by)
+            .help("A claim and the SCIM client that has created the accounts, such as oid=entra-scim.");
+        form.words("scopes", "Further scopes", &mut settings.scopes)
+            .first_of("Advanced")
+            .help("Separated by spaces, such as groups.");
+        form.words(
             "trusted_amr",
             "Trusted second factors",
-            &settings.trusted_amr.join(" "),
-            "Values of the claim amr that replace the second factor here, such as mfa.",
-        ),
-        with_input(FormInputType::Lines, field(
-            "keys",
-            "Public keys",
-            &settings.keys,
-            "For workloads whose issuer the servers cannot reach: its JSON Web Key Set.",
-        )),
-    ]);
-    fields.extend(confirmation::field(visit).map(|it| first_of("Confirmation", it)));
-    PageForm {
-        to: if is_new {
-            Url::NewProvider
-        } else {
-            Url::Provider(&settings.name)
+            &mut settings.trusted_amr,
+        )
+        .help("Values of the claim amr that replace the second factor here, such as mfa.");
+        form.text("keys", "Public keys", &mut settings.keys)
+            .input(FormInputType::Lines)
+            .help("For workloads whose issuer the servers cannot reach: its JSON Web Key Set.");
+        if let Some(field) = confirmation::field(visit) {
+            form.add(field).first_of("Confirmation");
         }
-        .into(),
-        hidden: vec![
-            ("do", "save".to_owned()),
-            ("preset", preset.as_str().to_owned()),
-        ],
-        fields,
-        submit: if is_new { "Add the provider" } else { "Save" },
-        ..PageForm::default()
+        if is_sent && preset == Preset::Entra && !settings.issuer.contains("://") {
+            settings.issuer = Preset::tenant_issuer(&settings.issuer);
+        }
+        let (to, submit) = if *is_new {
+            (Url::NewProvider, "Add the provider")
+        } else {
+            (Url::Provider(&settings.name), "Save")
+        };
+        PageForm {
+            to: to.into(),
+            hidden: vec![
+                (ACTION, Action::Save.to_string()),
+                ("preset", preset.as_str().to_owned()),
+            ],
+            fields: form.fields,
+            submit,
+            ..PageForm::default()
+        }
     }
 }
+
+/// The box of each permission: its name, label and help.
+const PERMISSIONS: [(Permission, &str, &str, &str); Permission::ALL.len()] = [
+    (
+        Permission::LocalLogins,
+        "allows_local_logins",
+        "Allow local logins",
+        "Its accounts may add a password or a passkey, and then get in after the provider has removed them.",
+    ),
+    (
+        Permission::Names,
+        "confirms_names",
+        "Confirm the names of new accounts",
+        "Only if people cannot choose their names there. A confirmed name gets SSH keys.",
+    ),
+    (
+        Permission::Guests,
+        "allows_guests",
+        "Allow guests",
+        "For Entra ID: also admit the people whom the tenant has invited.",
+    ),
+];
