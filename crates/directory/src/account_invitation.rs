@@ -8,13 +8,16 @@ mod rules;
 
 use std::fmt;
 
-use crate::command::ObjectSelector;
-use crate::id::ObjectId;
-use crate::model::{ChangeMetadata, Revision, Time};
-use crate::token::{TokenId, TokenSecretDigest};
-
 pub(crate) use rules::follow_account;
 pub use rules::{cancellation_obstacle, invitation_obstacle};
+use strum::IntoStaticStr;
+
+use crate::{
+    command::ObjectSelector,
+    id::ObjectId,
+    model::{ChangeMetadata, Revision, Time},
+    token::{TokenId, TokenSecretDigest},
+};
 
 /// The invitation of an account. An account has at most one, which is removed with it.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -91,8 +94,9 @@ impl InvitationState {
 }
 
 /// An [`InvitationState`] without its details. Invitations are counted and listed by it.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, IntoStaticStr)]
 #[allow(missing_docs, reason = "the states have the same names")]
+#[strum(serialize_all = "snake_case")]
 pub enum InvitationStage {
     Waiting,
     Deferred,
@@ -108,14 +112,8 @@ impl InvitationStage {
     pub const UNANSWERED: [Self; 4] = [Self::Waiting, Self::Deferred, Self::Sent, Self::Failed];
 
     /// Name of the stage in the API and in metrics.
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Waiting => "waiting",
-            Self::Deferred => "deferred",
-            Self::Sent => "sent",
-            Self::Failed => "failed",
-            Self::Answered => "answered",
-        }
+    pub fn as_str(self) -> &'static str {
+        self.into()
     }
 
     /// Finds a stage without an answer by its name.
@@ -152,7 +150,8 @@ impl fmt::Display for InvitationFailure {
 }
 
 /// Reason why a request leaves out an account.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, IntoStaticStr)]
+#[strum(serialize_all = "snake_case")]
 pub enum InvitationObstacle {
     /// There is no such account.
     NotFound,
@@ -186,17 +185,8 @@ impl InvitationObstacle {
     ];
 
     /// Name of the obstacle in the API.
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::NotFound => "not_found",
-            Self::NotPerson => "not_person",
-            Self::CanLogIn => "can_log_in",
-            Self::Inactive => "inactive",
-            Self::NoAddress => "no_address",
-            Self::NotPermitted => "not_permitted",
-            Self::AlreadyInvited => "already_invited",
-            Self::NotInvited => "not_invited",
-        }
+    pub fn as_str(self) -> &'static str {
+        self.into()
     }
 }
 

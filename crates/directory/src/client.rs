@@ -4,19 +4,23 @@ mod rules;
 
 use std::fmt;
 
-use crate::api::{is_api, is_oauth_client};
-use crate::object::DirectoryObject;
-use crate::provider::is_provider;
-use crate::schema::{
-    ALLOWS_REGISTRATION, CALLS_API, CLIENT_ALIAS, CLIENT_FLOW, NEEDS_PKCE, PUBLIC_CLIENT,
-    SAML_ENTITY,
-};
-use crate::sso::is_app;
-
 pub(crate) use rules::{check_change, check_removed_flows};
+use strum::IntoStaticStr;
+
+use crate::{
+    api::{is_api, is_oauth_client},
+    object::DirectoryObject,
+    provider::is_provider,
+    schema::{
+        ALLOWS_REGISTRATION, CALLS_API, CLIENT_ALIAS, CLIENT_FLOW, NEEDS_PKCE, PUBLIC_CLIENT,
+        SAML_ENTITY,
+    },
+    sso::is_app,
+};
 
 /// A way in which a client gets tokens.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, IntoStaticStr)]
+#[strum(serialize_all = "snake_case")]
 pub enum Flow {
     /// A person logs in with a browser.
     AuthorizationCode,
@@ -58,14 +62,8 @@ impl Flow {
     ];
 
     /// Name of the flow in `client_flow`.
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::AuthorizationCode => "authorization_code",
-            Self::RefreshToken => "refresh_token",
-            Self::DeviceCode => "device_code",
-            Self::ClientCredentials => "client_credentials",
-            Self::TokenExchange => "token_exchange",
-        }
+    pub fn as_str(self) -> &'static str {
+        self.into()
     }
 
     /// Checks that a client may use this flow. One without `client_flow` has all for which it is equipped, but an agent

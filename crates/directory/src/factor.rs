@@ -10,21 +10,25 @@ mod import;
 mod login;
 mod requirements;
 
-use crate::edit::AttributeEdit;
-use crate::id::ObjectId;
-use crate::model::Time;
-use crate::provider::Link;
-use crate::token::{NewTokenSpec, TokenId, TokenLabel, TokenSecretDigest};
-
 pub use enrolment::{check_factor_change, has_confirmed_factor};
 pub(crate) use enrolment::{check_own_change, end_other_logins};
 pub use first_passkey::{has_credential, is_newcomer};
 pub(crate) use first_passkey::{has_passkey, replaces_password};
 pub use import::{Import, ImportedAccount, ImportedCredentials};
 pub use requirements::{LoginRequirement, has_second_factor};
+use strum::IntoStaticStr;
+
+use crate::{
+    edit::AttributeEdit,
+    id::ObjectId,
+    model::Time,
+    provider::Link,
+    token::{NewTokenSpec, TokenId, TokenLabel, TokenSecretDigest},
+};
 
 /// Kind of a second factor.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, IntoStaticStr)]
+#[strum(serialize_all = "snake_case")]
 pub enum SecondFactorKind {
     /// A passkey or a security key (WebAuthn).
     Passkey,
@@ -36,12 +40,8 @@ pub enum SecondFactorKind {
 
 impl SecondFactorKind {
     /// Name of the kind of second factor in the API and in output.
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Passkey => "passkey",
-            Self::Totp => "totp",
-            Self::RecoveryCode => "recovery_code",
-        }
+    pub fn as_str(self) -> &'static str {
+        self.into()
     }
 }
 

@@ -46,36 +46,38 @@ mod by_token;
 mod joining;
 mod vouching;
 
-use std::collections::BTreeSet;
-use std::convert::Infallible;
-use std::fmt;
-
-use crate::api::is_api;
-use crate::command::{HashChange, Principal};
-use crate::delivery::Protocol;
-use crate::edit::AttributeEdit;
-use crate::execute::{ExecutionError, reject};
-use crate::factor::{has_credential, has_second_factor};
-use crate::id::ObjectId;
-use crate::members::{DirectoryLimit, all_groups_of};
-use crate::model::Time;
-use crate::object::{DirectoryObject, ObjectKind, SchemaViolation, SearchKey};
-use crate::privacy::VisibleAttributes;
-use crate::provider::{check_new_credential, is_provider};
-use crate::rejection::Rejection;
-use crate::schema::{AttributeLabel, CLIENT_ALIAS, LOGIN_NAME, MAIL, ROLE, Schema, WriteAccess};
-use crate::settings::DirectorySetting;
-use crate::sso::is_app;
-use crate::token::TokenPurpose;
-use crate::value::AttributeValue;
-use crate::view::ObjectView;
+use std::{collections::BTreeSet, convert::Infallible, fmt};
 
 use by_token::check_token;
+use strum::IntoStaticStr;
 pub use vouching::is_held_by_stranger;
 pub(crate) use vouching::vouched_after;
 
+use crate::{
+    api::is_api,
+    command::{HashChange, Principal},
+    delivery::Protocol,
+    edit::AttributeEdit,
+    execute::{ExecutionError, reject},
+    factor::{has_credential, has_second_factor},
+    id::ObjectId,
+    members::{DirectoryLimit, all_groups_of},
+    model::Time,
+    object::{DirectoryObject, ObjectKind, SchemaViolation, SearchKey},
+    privacy::VisibleAttributes,
+    provider::{check_new_credential, is_provider},
+    rejection::Rejection,
+    schema::{AttributeLabel, CLIENT_ALIAS, LOGIN_NAME, MAIL, ROLE, Schema, WriteAccess},
+    settings::DirectorySetting,
+    sso::is_app,
+    token::TokenPurpose,
+    value::AttributeValue,
+    view::ObjectView,
+};
+
 /// A role that a group grants to its members, including members of nested groups.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, IntoStaticStr)]
+#[strum(serialize_all = "snake_case")]
 pub enum Role {
     /// The role whose members can read attributes with the `read_by` value `staff`.
     Reader,
@@ -97,13 +99,8 @@ impl Role {
     ];
 
     /// Name of the role, as the attribute `role` contains it.
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Reader => "reader",
-            Self::HelpDesk => "help_desk",
-            Self::UserManager => "user_manager",
-            Self::Operator => "operator",
-        }
+    pub fn as_str(self) -> &'static str {
+        self.into()
     }
 
     /// The role with this name, as the attribute `role` contains it; `None` if no role has the name.

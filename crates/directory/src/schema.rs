@@ -2,15 +2,16 @@
 
 mod builtin;
 
-use std::borrow::Cow;
-use std::fmt;
-use std::sync::{Arc, LazyLock};
-
-use crate::level::FeatureLevel;
-use crate::object::ObjectKind;
-use crate::syntax::AttributeSyntax;
+use std::{
+    borrow::Cow,
+    fmt,
+    sync::{Arc, LazyLock},
+};
 
 pub use builtin::*;
+use strum::IntoStaticStr;
+
+use crate::{level::FeatureLevel, object::ObjectKind, syntax::AttributeSyntax};
 
 /// Number by which stored data and the log identify an attribute. A number is never reused for another attribute.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -258,7 +259,8 @@ impl SchemaAttribute {
 }
 
 /// The clients that can change an attribute.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, IntoStaticStr)]
+#[strum(serialize_all = "snake_case")]
 pub enum WriteAccess {
     /// The account itself, user managers and operators can change the attribute.
     Owner,
@@ -275,13 +277,8 @@ impl WriteAccess {
     pub const ALL: [Self; 3] = [Self::Owner, Self::Manager, Self::Operator];
 
     /// Name of the `changed_by` value in the API, in files and on the command line.
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Owner => "owner",
-            Self::Manager => "manager",
-            Self::Operator => "operator",
-            Self::Server => "server",
-        }
+    pub fn as_str(self) -> &'static str {
+        self.into()
     }
 
     /// Parses a `changed_by` value from the name that [`as_str`](Self::as_str) returns.

@@ -168,7 +168,7 @@ impl AttributeSyntax {
     }
 
     /// Name of the syntax, such as `line`. It does not include the maximum length.
-    pub const fn name(self) -> &'static str {
+    pub fn name(self) -> &'static str {
         match self {
             Self::LoginName => "login_name",
             Self::RealName => "real_name",

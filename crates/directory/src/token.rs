@@ -121,7 +121,7 @@ impl TokenPurpose {
     }
 
     /// Name of the token purpose in stored data and in output.
-    pub const fn as_str(self) -> &'static str {
+    pub fn as_str(self) -> &'static str {
         match self {
             Self::Program => "program",
             Self::Session => "session",

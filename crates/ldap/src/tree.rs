@@ -7,6 +7,7 @@ use quorid_directory::{GroupName, LoginName, ObjectKind, ObjectSelector};
 use quorid_formats::ldap::dn::{
     Dn, EscapedDnValue, InvalidDistinguishedName, RelativeDistinguishedName, eq_normalized,
 };
+use strum::IntoStaticStr;
 
 use super::results::LdapError;
 
@@ -22,7 +23,8 @@ pub struct LdapTreeLayout {
 }
 
 /// Organizational unit of the LDAP tree that holds all objects of one kind.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, IntoStaticStr)]
+#[strum(serialize_all = "snake_case")]
 pub(super) enum OrgUnit {
     People,
     Services,
@@ -48,11 +50,7 @@ impl OrgUnit {
     pub(super) const ALL: [Self; 3] = [Self::People, Self::Services, Self::Groups];
 
     pub(super) fn name(self) -> &'static str {
-        match self {
-            Self::People => "people",
-            Self::Services => "services",
-            Self::Groups => "groups",
-        }
+        self.into()
     }
 
     pub(super) fn of(kind: ObjectKind) -> Self {

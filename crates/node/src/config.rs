@@ -6,8 +6,9 @@ use quorid_directory::FeatureLevel;
 use quorid_net::named_server::NamedServer;
 use quorid_storage::{LogOptions, StateStoreOptions};
 use serde::Deserialize;
+use strum::IntoStaticStr;
 
-use super::wire::{self, proto};
+use super::{wire, wire::proto};
 
 /// Intervals and time-outs of heartbeats and elections, in ms.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -35,8 +36,11 @@ impl Timing {
 }
 
 /// Preset for the Raft heartbeat interval and election time-outs.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize, clap::ValueEnum)]
+#[derive(
+    Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize, clap::ValueEnum, IntoStaticStr,
+)]
 #[serde(rename_all = "lowercase")]
+#[strum(serialize_all = "snake_case")]
 pub enum RaftTimingPreset {
     /// Raft timing for round trips of up to 30 ms between the servers.
     #[default]
@@ -51,11 +55,7 @@ impl RaftTimingPreset {
     /// Returns the value of the setting `timing` for this preset.
     #[must_use]
     pub fn name(self) -> &'static str {
-        match self {
-            Self::Lan => "lan",
-            Self::Wan => "wan",
-            Self::Busy => "busy",
-        }
+        self.into()
     }
 
     /// Returns the Raft heartbeat interval and election time-outs of this preset.

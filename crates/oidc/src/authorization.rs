@@ -3,6 +3,7 @@
 use std::borrow::Cow;
 
 use serde::{Deserialize, Serialize};
+use strum::IntoStaticStr;
 
 use crate::{
     ApiRequest, ChosenApi, ClusterSecret, InvalidOauthCodeReason, OauthError, OauthErrorCode,
@@ -43,8 +44,9 @@ const PARAMETERS: &[ParameterSpec] = &[
 
 /// Value of the OpenID Connect parameter `prompt`, with which an app requires or forbids user
 /// interaction during a login.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, IntoStaticStr)]
 #[serde(rename_all = "snake_case")]
+#[strum(serialize_all = "snake_case")]
 pub enum OidcPromptParameter {
     /// The user must not be shown a login or consent page. If one is needed, the app gets an error.
     None,
@@ -61,13 +63,8 @@ impl OidcPromptParameter {
     pub const ALL: [Self; 4] = [Self::None, Self::Login, Self::Consent, Self::SelectAccount];
 
     /// Name of the prompt in requests.
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::None => "none",
-            Self::Login => "login",
-            Self::Consent => "consent",
-            Self::SelectAccount => "select_account",
-        }
+    pub fn as_str(self) -> &'static str {
+        self.into()
     }
 }
 

@@ -2,6 +2,7 @@
 
 use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
 use serde::{Deserialize, Serialize};
+use strum::IntoStaticStr;
 
 use crate::{OauthError, OidcIssuerUrl};
 
@@ -10,8 +11,9 @@ use crate::{OauthError, OidcIssuerUrl};
 const UNSAFE_IN_HEADER: &AsciiSet = &CONTROLS.add(b' ');
 
 /// OAuth response mode: how the browser delivers the authorization response to the app.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, IntoStaticStr)]
 #[serde(rename_all = "snake_case")]
+#[strum(serialize_all = "snake_case")]
 pub enum OauthResponseMode {
     /// The authorization response is in the query string of a redirect.
     Query,
@@ -26,12 +28,8 @@ impl OauthResponseMode {
     pub const ALL: [Self; 3] = [Self::Query, Self::Fragment, Self::FormPost];
 
     /// Name of the response mode in requests.
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Query => "query",
-            Self::Fragment => "fragment",
-            Self::FormPost => "form_post",
-        }
+    pub fn as_str(self) -> &'static str {
+        self.into()
     }
 
     /// Finds a response mode by its name.

@@ -1,7 +1,9 @@
 use serde::{Deserialize, Serialize};
+use strum::IntoStaticStr;
 
 /// OAuth scope: user data or a permission that an app requests.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, IntoStaticStr)]
+#[strum(serialize_all = "snake_case")]
 pub enum OauthScope {
     /// The app receives an ID token with the account's id.
     Openid,
@@ -29,15 +31,8 @@ impl OauthScope {
     ];
 
     /// Name of the scope in requests.
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Openid => "openid",
-            Self::Profile => "profile",
-            Self::Email => "email",
-            Self::Phone => "phone",
-            Self::Groups => "groups",
-            Self::OfflineAccess => "offline_access",
-        }
+    pub fn as_str(self) -> &'static str {
+        self.into()
     }
 }
 

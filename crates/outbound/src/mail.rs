@@ -24,12 +24,13 @@ use lettre::{
         extension::ClientId,
     },
 };
-use quorid_api::pem::{self, PemError};
+use quorid_api::{pem, pem::PemError};
 use quorid_directory::Time;
 use quorid_languages::Language;
 use quorid_runtime::seams::{Clock, RandomByteSource};
 use quorid_service::{DirectoryService, SsoAvailability};
 use serde::Deserialize;
+use strum::IntoStaticStr;
 use tokio::{
     sync::{Semaphore, SemaphorePermit},
     time::timeout,
@@ -52,8 +53,11 @@ pub const PAUSES: [Duration; 3] = [
 const PLACES: usize = 16;
 
 /// Start of TLS on a connection to the mail server: from the beginning, by the command STARTTLS, or never.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize, clap::ValueEnum)]
+#[derive(
+    Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize, clap::ValueEnum, IntoStaticStr,
+)]
 #[serde(rename_all = "lowercase")]
+#[strum(serialize_all = "snake_case")]
 pub enum MailTlsMode {
     /// TLS begins after the command STARTTLS on an unencrypted connection to the mail server, as on
     /// port 587.
@@ -69,11 +73,7 @@ impl MailTlsMode {
     /// Returns the value that the configuration file has for this TLS mode.
     #[must_use]
     pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Starttls => "starttls",
-            Self::Implicit => "implicit",
-            Self::None => "none",
-        }
+        self.into()
     }
 }
 

@@ -1,12 +1,15 @@
 //! Syntaxes for APIs, their scopes, and the claims and credentials of OAuth clients.
 
 use base64::{Engine as _, prelude::BASE64_STANDARD};
+use strum::IntoStaticStr;
 
 use super::{ValueError, all, provider, shape, uri, within};
-use crate::access::{EVERYBODY, GROUPS};
-use crate::claim::Subject;
-use crate::client::Flow;
-use crate::name::LoginName;
+use crate::{
+    access::{EVERYBODY, GROUPS},
+    claim::Subject,
+    client::Flow,
+    name::LoginName,
+};
 
 const API_ADDRESS: &str = "an address such as https://billing.example.org, without `#` and `*`";
 const SCOPE: &str = "a name such as billing:read, without spaces, `=`, `\"` and `\\`";
@@ -49,7 +52,8 @@ const P256_PREFIX: &[u8] =
 const RSA_ALGORITHM: &[u8] = b"\x30\x0d\x06\x09\x2a\x86\x48\x86\xf7\x0d\x01\x01\x01\x05\x00";
 
 /// Syntax of an attribute for OAuth.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, IntoStaticStr)]
+#[strum(serialize_all = "snake_case")]
 pub enum OauthSyntax {
     /// The audience of an API: an absolute URI without a fragment (RFC 8707, section 2).
     ApiAddress,
@@ -78,6 +82,7 @@ pub enum OauthSyntax {
     /// The login name of a provider, a colon, and a subject. Its case matters.
     Workload,
     /// A [`Link`](crate::provider::Link).
+    #[strum(serialize = "provider_link")]
     Link,
     /// The name of a [`Flow`].
     Flow,
@@ -105,25 +110,8 @@ impl OauthSyntax {
         Self::OpenTo,
     ];
 
-    pub(super) const fn name(self) -> &'static str {
-        match self {
-            Self::ApiAddress => "api_address",
-            Self::Scope => "scope",
-            Self::Grant => "grant",
-            Self::Claim => "claim",
-            Self::Subject => "subject",
-            Self::ClientId => "client_id",
-            Self::PublicKey => "public_key",
-            Self::SamlAttribute => "saml_attribute",
-            Self::ProviderPreset => "provider_preset",
-            Self::ClaimValue => "claim_value",
-            Self::LinkingClaim => "linking_claim",
-            Self::ProviderClaim => "provider_claim",
-            Self::Workload => "workload",
-            Self::Link => "provider_link",
-            Self::Flow => "flow",
-            Self::OpenTo => "open_to",
-        }
+    pub(super) fn name(self) -> &'static str {
+        self.into()
     }
 
     pub(super) const fn bytes_max(self) -> usize {

@@ -4,7 +4,8 @@
 //! `deploy/README.md` specifies such programs.
 
 use std::{
-    fs::{self, OpenOptions},
+    fs,
+    fs::OpenOptions,
     path::{Path, PathBuf},
     process::Stdio,
     time::Duration,
@@ -12,6 +13,7 @@ use std::{
 
 use quorid_net::{certs::CertPaths, named_server::NamedServer};
 use serde::Deserialize;
+use strum::IntoStaticStr;
 use tempfile::TempDir;
 use tokio::{
     process::{Child, Command},
@@ -52,7 +54,8 @@ struct RemoteTestbedServerConfig {
 
 /// Ways to cut a server off from the network. Packets are dropped without an error, as with an
 /// unplugged cable.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, IntoStaticStr)]
+#[strum(serialize_all = "snake_case")]
 pub enum PartitionKind {
     /// Drop all traffic of the server, to and from servers and clients.
     All,
@@ -68,12 +71,7 @@ impl PartitionKind {
     /// Name of this kind of network cut for the driver program, which controls the hosts or
     /// containers of the servers.
     pub fn as_str(self) -> &'static str {
-        match self {
-            Self::All => "all",
-            Self::Peers => "peers",
-            Self::In => "in",
-            Self::Out => "out",
-        }
+        self.into()
     }
 }
 

@@ -2,15 +2,17 @@
 
 use std::path::Path;
 
-use quorid_api::pem::{self, PemError};
+use quorid_api::{pem, pem::PemError};
 use sha2::{Digest as _, Sha256};
+use strum::IntoStaticStr;
 use x509_parser::{certificate::X509Certificate, extensions::GeneralName, prelude::FromDer as _};
 
 use super::CertError;
 use crate::tls::{OPERATOR_UNIT, SERVER_UNIT, name_of, unit_of};
 
 /// Purpose of a certificate, by its organisational unit.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, IntoStaticStr)]
+#[strum(serialize_all = "snake_case")]
 pub enum CertificatePurpose {
     /// Certificate of a cluster's certificate authority.
     Authority,
@@ -25,12 +27,7 @@ pub enum CertificatePurpose {
 impl CertificatePurpose {
     /// Returns the purpose of the certificate as one word, for output.
     pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Authority => "authority",
-            Self::Server => "server",
-            Self::Operator => "operator",
-            Self::Other => "other",
-        }
+        self.into()
     }
 }
 

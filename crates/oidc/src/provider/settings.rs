@@ -2,6 +2,8 @@
 
 use core::net::IpAddr;
 
+use strum::IntoStaticStr;
+
 use super::{Error, KeySet, invalid};
 
 /// Tenant of all personal Microsoft accounts.
@@ -16,7 +18,8 @@ const ENTRA_HOSTS: [&str; 4] = [
 ];
 
 /// The differences of a provider from plain OpenID Connect.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, IntoStaticStr)]
+#[strum(serialize_all = "snake_case")]
 pub enum Preset {
     /// Any provider of OpenID Connect.
     #[default]
@@ -42,14 +45,8 @@ impl Preset {
     ];
 
     /// Name on the command line and in the API.
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Oidc => "oidc",
-            Self::Google => "google",
-            Self::Entra => "entra",
-            Self::Gitlab => "gitlab",
-            Self::Github => "github",
-        }
+    pub fn as_str(self) -> &'static str {
+        self.into()
     }
 
     /// The preset with this name.

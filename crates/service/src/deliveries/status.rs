@@ -5,6 +5,7 @@ use quorid_directory::{
     delivery::{Pause, Progress, ReceiverId},
 };
 use quorid_storage::Fault;
+use strum::IntoStaticStr;
 
 use super::{Deliveries, ReceiverView};
 use crate::{AtRevision, Caller, ServiceError};
@@ -46,7 +47,8 @@ pub struct Status {
 }
 
 /// Summary of a receiver's state.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, IntoStaticStr)]
+#[strum(serialize_all = "snake_case")]
 pub enum State {
     /// It gets nothing until an operator resumes it.
     Paused(Pause),
@@ -85,16 +87,7 @@ impl State {
     /// Name in the API.
     #[must_use]
     pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Paused(_) => "paused",
-            Self::Disabled => "disabled",
-            Self::NoSecret => "no_secret",
-            Self::Failing => "failing",
-            Self::Held => "held",
-            Self::Comparing => "comparing",
-            Self::Behind => "behind",
-            Self::Current => "current",
-        }
+        self.into()
     }
 
     /// Whether nothing is sent until an operator acts.

@@ -7,6 +7,7 @@ use quorid_directory::{
     PROVIDER_SCOPE, PROVIDER_TRUSTED_AMR, Schema,
     provider::{Link, Permission, Step},
 };
+use strum::IntoStaticStr;
 
 use super::{Error, Preset, Provider, Providers, SECRET, Settings, invalid};
 use crate::{AtRevision, Caller, ChangeRequest, CreateRequest};
@@ -15,7 +16,8 @@ const MANAGING: &str = "managing providers";
 const SECRET_BYTES_MAX: usize = 2_048;
 
 /// Whether a provider is in use.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, IntoStaticStr)]
+#[strum(serialize_all = "snake_case")]
 pub enum State {
     /// The login page offers it, and its workloads get tokens.
     Active,
@@ -32,14 +34,8 @@ pub enum State {
 impl State {
     /// Name in the API and on the command line.
     #[must_use]
-    pub const fn as_str(&self) -> &'static str {
-        match self {
-            Self::Active => "active",
-            Self::WorkloadsOnly => "workloads_only",
-            Self::NoSecret => "no_secret",
-            Self::Disabled => "disabled",
-            Self::Invalid(_) => "invalid",
-        }
+    pub fn as_str(&self) -> &'static str {
+        self.into()
     }
 
     /// Text for operators.

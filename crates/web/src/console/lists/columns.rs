@@ -5,6 +5,7 @@ use quorid_directory::{
     ObjectKind, REAL_NAME, ROLE, Role, has_credential,
 };
 use quorid_service::{Reader, ServiceError};
+use strum::IntoStaticStr;
 use unicode_normalization::{UnicodeNormalization as _, char::is_combining_mark};
 
 use crate::{
@@ -152,12 +153,15 @@ impl ListColumn {
 }
 
 /// Whether an account can log in, and if not, why.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, IntoStaticStr)]
+#[strum(serialize_all = "snake_case")]
 pub(in crate::console) enum AccountState {
     Active,
     Disabled,
+    #[strum(serialize = "expired")]
     OutsideValidity,
     Locked,
+    #[strum(serialize = "no-password")]
     WithoutPassword,
 }
 
@@ -205,13 +209,7 @@ impl AccountState {
 
     /// Value of the parameter `state`.
     pub(super) fn as_str(self) -> &'static str {
-        match self {
-            Self::Active => "active",
-            Self::Disabled => "disabled",
-            Self::OutsideValidity => "expired",
-            Self::Locked => "locked",
-            Self::WithoutPassword => "no-password",
-        }
+        self.into()
     }
 
     pub(in crate::console) fn label(self) -> &'static str {

@@ -1,6 +1,7 @@
 //! Forms on a page, and their fields.
 
 use quorid_service::PasskeyPrompt;
+use strum::IntoStaticStr;
 
 /// HTML form that consists only of a button.
 #[derive(Debug)]
@@ -41,7 +42,8 @@ pub(crate) struct PageForm {
 }
 
 /// Use that a form makes of a passkey.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone, Copy, IntoStaticStr)]
+#[strum(serialize_all = "kebab-case")]
 pub(crate) enum PasskeyFormAction {
     /// The browser creates a passkey.
     Register,
@@ -56,12 +58,7 @@ pub(crate) enum PasskeyFormAction {
 impl PasskeyFormAction {
     /// Value of the form's attribute `data-passkey`, which `script.js` reads.
     pub(super) fn as_str(self) -> &'static str {
-        match self {
-            Self::Register => "register",
-            Self::Welcome => "welcome",
-            Self::LogIn => "log-in",
-            Self::Confirm => "confirm",
-        }
+        self.into()
     }
 }
 
@@ -90,7 +87,8 @@ pub(crate) struct HtmlFormField {
 }
 
 /// The values that a form field takes.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, IntoStaticStr)]
+#[strum(serialize_all = "kebab-case")]
 pub(crate) enum SuggestionKind {
     Accounts,
     Groups,
@@ -104,13 +102,7 @@ pub(crate) enum SuggestionKind {
 impl SuggestionKind {
     /// Value of the field's attribute `data-suggest`, and of the parameter `kind`.
     pub(crate) fn as_str(self) -> &'static str {
-        match self {
-            Self::Accounts => "accounts",
-            Self::Groups => "groups",
-            Self::Members => "members",
-            Self::Departments => "departments",
-            Self::TimeZones => "time-zones",
-        }
+        self.into()
     }
 }
 

@@ -1,5 +1,7 @@
 //! Parts of a page that show a state at a glance: badges, figures and checklists.
 
+use strum::IntoStaticStr;
+
 use super::PageLink;
 
 /// Short state of something, such as `disabled`, on a coloured ground.
@@ -10,7 +12,8 @@ pub(crate) struct Badge {
 }
 
 /// Colour of a badge. The text says the same, for people who cannot tell colours apart.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, IntoStaticStr)]
+#[strum(serialize_all = "snake_case")]
 pub(crate) enum Tone {
     Plain,
     Good,
@@ -28,12 +31,7 @@ impl Tone {
 
     /// Class in the style sheet.
     pub(super) fn as_str(self) -> &'static str {
-        match self {
-            Self::Plain => "plain",
-            Self::Good => "good",
-            Self::Warning => "warning",
-            Self::Bad => "bad",
-        }
+        self.into()
     }
 }
 
