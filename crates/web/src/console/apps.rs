@@ -6,6 +6,7 @@
 pub(super) mod access;
 mod details;
 pub(super) mod grants;
+mod group_picker;
 pub(super) mod icon;
 pub(super) mod new;
 pub(super) mod plan;
@@ -13,6 +14,7 @@ mod presets;
 pub(super) mod preview;
 mod saml;
 
+use self::group_picker::GroupPicker;
 use super::Reply;
 use super::confirmation;
 use super::fields;
@@ -28,6 +30,7 @@ use crate::html::page::PageAction;
 use crate::html::page::PageForm;
 use crate::html::page::PageSection;
 use crate::html::page::Tone;
+use crate::url::Path;
 use crate::url::Url;
 use http::StatusCode;
 use quorid_directory::API_ADDRESS;
@@ -63,6 +66,10 @@ use quorid_service::Reader;
 use quorid_service::ServiceError;
 use quorid_service::SsoAppListItem;
 use quorid_service::SsoAvailability;
+
+/// Keywords of successes after which a folded section stays open.
+pub(super) const GRANTED: &str = "granted";
+pub(super) const SECRET_REVOKED: &str = "secret-revoked";
 
 /// The part that a service account has in OAuth.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -332,28 +339,52 @@ pub(super) async fn page(
         .link("Deliveries", Url::Receivers(app.id))
         .link("Service account", account)
         .link("History", Url::AccountHistory(app.id));
-    let (settings, addresses) = settings(visit, &app, None)?;
-    page = page.section(settings);
-    page.sections.extend(presets::settings(visit, &app, None)?);
-    if app.text(PUBLIC_CLIENT) != "true" && !saml::is_used_by(&app) {
-        page = page.section(secrets(visit, named, &app).await?);
-    }
-    if !saml::is_used_by(&app) {
-        page = page.section(access::flows(&app));
-    }
-    if Kind::all_of(&app) == [Kind::Machine] {
+
+    let picker = GroupPicker::read(&reading).await?;
+    let kinds = Kind::all_of(&app);
+    let mut rest = Vec::new();
+    if kinds == [Kind::Machine] {
         page = page.section(apis(&reading, &app)?);
     } else {
-        page.sections.extend(access::groups(&reading, &app).await?);
-        let grants = grants::sections(visit, &reading, &app).await?;
-        page.sections.extend(grants);
+        let (groups, opening) = access::groups(&reading, &app, &picker).await?;
+        let (scopes, roles) = grants::sections(visit, &reading, &app, &picker).await?;
+        page = page.section(groups);
+        page.sections.extend(scopes);
+        rest.extend(roles.map(|roles| roles.folded_unless(was_used(visit, Path::Grants, GRANTED))));
+        rest.extend(opening.map(PageSection::folded));
+    }
+    let (settings, addresses) = settings(visit, &app, None)?;
+    let presets = presets::settings(visit, &app, None)?;
+    let settings = if presets.is_empty() {
+        settings
+    } else {
+        settings.folded()
+    };
+    page.sections.extend(presets);
+    page = page.section(settings);
+    page.sections.extend(addresses.map(PageSection::folded));
+    if app.text(PUBLIC_CLIENT) != "true" && !saml::is_used_by(&app) {
+        let secrets = secrets(visit, named, &app).await?;
+        page = page.section(secrets.folded_unless(was_used(visit, Path::Secrets, SECRET_REVOKED)));
+    }
+    page.sections.extend(rest);
+    if !saml::is_used_by(&app) {
+        page = page.section(access::flows(&app).folded());
     }
     let details = details::section(visit, &reading, &app, &allowed.attributes, given.as_ref())?;
-    page = page
-        .section(preview::section(visit, &reading, &app).await?)
-        .section(details);
-    page.sections.extend(addresses);
-    Ok(page.section(objects::delete_section(Url::DeleteApp(app.id), &app)))
+    Ok(page
+        .section(preview::section(visit, &reading, &app).await?.folded())
+        .section(details.folded_unless(given.is_some()))
+        .section(objects::delete_section(Url::DeleteApp(app.id), &app).folded()))
+}
+
+/// Whether the visitor comes from the form at `path`: with its refusal, or with `done` after its success.
+fn was_used(visit: &Visit, path: Path, done: &str) -> bool {
+    visit.query.get("done") == done
+        || visit
+            .route
+            .as_ref()
+            .is_some_and(|(route, _)| route.path == path)
 }
 
 /// Creates the page section with the APIs that a machine calls.
@@ -404,7 +435,9 @@ pub(super) async fn change_secrets(
     named: &ObjectSelector,
 ) -> Result<Reply, ServiceError> {
     if tokens::revoke(visit).await? {
-        Ok(Reply::To(objects::path_here(visit, named).done("saved")))
+        Ok(Reply::To(
+            objects::path_here(visit, named).done(SECRET_REVOKED),
+        ))
     } else {
         with_secret(visit, named).await
     }

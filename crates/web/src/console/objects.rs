@@ -116,7 +116,7 @@ pub(super) async fn show(visit: &Visit, named: &ObjectSelector) -> Result<Reply,
 /// the page show other text.
 fn success_message(what: &str) -> &'static str {
     match what {
-        "saved" => "Saved.",
+        "saved" | apps::GRANTED | apps::SECRET_REVOKED => "Saved.",
         "created" => "Created.",
         "password" => "The password was changed. Sessions that began with the old one have ended.",
         "sessions" => {

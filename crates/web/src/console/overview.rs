@@ -22,8 +22,10 @@ pub(super) async fn page(visit: &Visit) -> Result<Page, ServiceError> {
         to: url.into(),
         badge: None,
     };
+    let apps = visit.reading().await?.clients(APPS_MAX).await?.len();
+    let accounts = status.accounts.saturating_sub(apps as u64);
     page.figures = vec![
-        figure("Accounts", &status.accounts, Url::Accounts),
+        figure("Accounts", &accounts, Url::Accounts),
         figure("Groups", &status.groups, Url::Groups),
     ];
     if visit.has(Role::UserManager) {
@@ -37,7 +39,6 @@ pub(super) async fn page(visit: &Visit) -> Result<Page, ServiceError> {
     if visit.has(Role::Operator) {
         let all = servers?;
         let reading = visit.reading().await?;
-        let apps = reading.clients(APPS_MAX).await?.len();
         let answering = all.members.iter().filter(|it| it.status_report.is_ok());
         let servers = format!("{} of {}", answering.count(), all.members.len());
         page.figures

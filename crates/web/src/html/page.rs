@@ -79,6 +79,8 @@ pub(crate) struct PageSection {
     /// Class of the element, for the style sheet and the script.
     pub(crate) class: Option<&'static str>,
     pub(crate) title: Option<String>,
+    /// `Some` if a click on the title shows and hides the rest: whether it is shown at first.
+    pub(crate) is_unfolded: Option<bool>,
     pub(crate) lead: Option<String>,
     /// Short texts that the page section shows as a list.
     pub(crate) items: Vec<String>,
@@ -189,6 +191,16 @@ impl PageSection {
 
     pub(crate) fn lead(mut self, lead: impl Into<String>) -> Self {
         self.lead = non_empty(lead);
+        self
+    }
+
+    /// Hides all but the title until the visitor asks for it.
+    pub(crate) fn folded(self) -> Self {
+        self.folded_unless(false)
+    }
+
+    pub(crate) fn folded_unless(mut self, is_needed: bool) -> Self {
+        self.is_unfolded = Some(is_needed);
         self
     }
 

@@ -1,41 +1,22 @@
 //! The sections of an app's page that state who gets in, and by which flows.
 
-use super::Kind;
-use super::change_group;
-use super::page;
-use super::path;
-use super::reference;
-use crate::console::Reply;
-use crate::console::memberships::find_group;
-use crate::console::objects;
-use crate::console::visit::Visit;
-use crate::html::page::ButtonForm;
-use crate::html::page::HtmlFormField;
-use crate::html::page::HtmlTable;
-use crate::html::page::HtmlTableCell;
-use crate::html::page::PageForm;
-use crate::html::page::PageSection;
-use crate::url::Url;
 use http::StatusCode;
-use quorid_directory::AttributeEdit;
-use quorid_directory::AttributeValue;
-use quorid_directory::DirectoryObject;
-use quorid_directory::EditAction;
-use quorid_directory::FeatureLevel;
-use quorid_directory::OPEN_TO;
-use quorid_directory::OPENS_APP;
-use quorid_directory::ObjectId;
-use quorid_directory::ObjectKind;
-use quorid_directory::ObjectSelector;
-use quorid_directory::access::EVERYBODY;
-use quorid_directory::access::GROUPS;
-use quorid_directory::access::OpenTo;
-use quorid_directory::client;
-use quorid_directory::client::Flow;
-use quorid_directory::is_app;
-use quorid_service::ChangeRequest;
-use quorid_service::Reader;
-use quorid_service::ServiceError;
+use quorid_directory::{
+    AttributeEdit, AttributeValue, DirectoryObject, EditAction, FeatureLevel, OPEN_TO, OPENS_APP,
+    ObjectId, ObjectKind, ObjectSelector,
+    access::{EVERYBODY, GROUPS, OpenTo},
+    client,
+    client::Flow,
+    is_app,
+};
+use quorid_service::{ChangeRequest, Reader, ServiceError};
+
+use super::{GroupPicker, Kind, change_group, page, path, reference};
+use crate::{
+    console::{Reply, memberships::find_group, objects, visit::Visit},
+    html::page::{ButtonForm, HtmlTable, HtmlTableCell, PageForm, PageSection},
+    url::Url,
+};
 
 pub(super) fn flows(app: &DirectoryObject) -> PageSection {
     let kinds: Vec<_> = client::kinds(app).collect();
@@ -59,10 +40,12 @@ pub(super) fn flows(app: &DirectoryObject) -> PageSection {
     )
 }
 
+/// Creates the section with the groups that open an app, and that which opens it to everybody.
 pub(super) async fn groups(
     reading: &Reader,
     app: &DirectoryObject,
-) -> Result<Vec<PageSection>, ServiceError> {
+    picker: &GroupPicker,
+) -> Result<(PageSection, Option<PageSection>), ServiceError> {
     let to = Url::AppGroups(app.id).to_string();
     let open_to = reading.open_to(app).await?;
     let stays_closed = reading.level()? >= FeatureLevel::STATED_ACCESS;
@@ -102,20 +85,15 @@ pub(super) async fn groups(
     let table = HtmlTable::new(&["Group", "Action"], "", rows);
     let add = PageForm {
         to: to.clone(),
-        fields: vec![HtmlFormField {
-            is_required: true,
-            ..HtmlFormField::new("add", "Add a group", "")
-        }],
+        fields: vec![picker.field("add", "Add a group", "")],
         submit: "Add",
         ..PageForm::default()
     };
-    let mut sections = vec![
-        PageSection::new("Who may open it")
-            .lead(lead)
-            .table(table)
-            .form(add),
-    ];
-    if stays_closed && open_to != OpenTo::Everybody {
+    let groups = PageSection::new("Who may open it")
+        .lead(lead)
+        .table(table)
+        .form(add);
+    let opening = (stays_closed && open_to != OpenTo::Everybody).then(|| {
         let open = PageForm {
             to,
             hidden: vec![("open", EVERYBODY.to_owned())],
@@ -123,13 +101,11 @@ pub(super) async fn groups(
             is_quiet: true,
             ..PageForm::default()
         };
-        sections.push(
-            PageSection::new("Without groups")
-                .lead("This removes its groups, and lets every account in.")
-                .form(open),
-        );
-    }
-    Ok(sections)
+        PageSection::new("Without groups")
+            .lead("This removes its groups, and lets every account in.")
+            .form(open)
+    });
+    Ok((groups, opening))
 }
 
 /// Adds a group whose members may open the app, removes one, or opens the app to everybody.

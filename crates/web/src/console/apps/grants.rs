@@ -6,12 +6,11 @@ use quorid_directory::{
 };
 use quorid_service::{Reader, ServiceError};
 
-use super::{Kind, change_group, find, page, path};
+use super::{GRANTED, GroupPicker, Kind, change_group, find, page, path};
 use crate::{
     console::{Reply, fields, memberships, objects, visit::Visit},
     html::page::{
         ButtonForm, FormInputType, HtmlFormField, HtmlTable, HtmlTableCell, PageForm, PageSection,
-        SuggestionKind,
     },
     url::Url,
 };
@@ -27,7 +26,8 @@ pub(super) async fn sections(
     visit: &Visit,
     reading: &Reader,
     app: &DirectoryObject,
-) -> Result<Vec<PageSection>, ServiceError> {
+    picker: &GroupPicker,
+) -> Result<(Option<PageSection>, Option<PageSection>), ServiceError> {
     let groups = reading.groups_that_grant(app.login_name()).await?;
     let prefix = format!("{}:", app.login_name());
     let mut grants = Vec::new();
@@ -54,19 +54,21 @@ pub(super) async fn sections(
     }
     let others = grants.iter().filter(|it| !values.contains(&it.value));
 
-    let (kinds, mut sections) = (Kind::all_of(app), Vec::new());
+    let kinds = Kind::all_of(app);
+    let mut roles = None;
     if kinds.contains(&Kind::App) {
         let rows = others.map(|grant| row(app, &grant.value[prefix.len()..], grant));
-        sections.push(roles(visit, app, rows));
+        roles = Some(self::roles(visit, app, picker, rows));
     } else {
         // These would become effective if the API got a scope of their name.
         let name = |grant: &Grant<'_>| format!("{} (no scope of this API)", grant.value);
         scope_rows.extend(others.map(|grant| row(app, &name(grant), grant)));
     }
-    if kinds.contains(&Kind::Api) {
-        sections.push(self::scopes(visit, app, &scopes, scope_rows));
-    }
-    Ok(sections)
+    let is_api = kinds.contains(&Kind::Api);
+    Ok((
+        is_api.then(|| self::scopes(visit, app, picker, &scopes, scope_rows)),
+        roles,
+    ))
 }
 
 fn row(app: &DirectoryObject, name: &str, grant: &Grant<'_>) -> Vec<HtmlTableCell> {
@@ -87,6 +89,7 @@ fn row(app: &DirectoryObject, name: &str, grant: &Grant<'_>) -> Vec<HtmlTableCel
 fn scopes(
     visit: &Visit,
     api: &DirectoryObject,
+    picker: &GroupPicker,
     scopes: &[String],
     rows: Vec<Vec<HtmlTableCell>>,
 ) -> PageSection {
@@ -103,12 +106,13 @@ fn scopes(
     };
     section
         .lead("People and machines get the scopes that their groups grant. Without any, they get no token.")
-        .form(form(visit, api, scope, "Grant scope"))
+        .form(form(visit, api, picker, scope, "Grant scope"))
 }
 
 fn roles(
     visit: &Visit,
     app: &DirectoryObject,
+    picker: &GroupPicker,
     rows: impl Iterator<Item = Vec<HtmlTableCell>>,
 ) -> PageSection {
     let role = HtmlFormField {
@@ -119,22 +123,19 @@ fn roles(
     PageSection::new("Roles")
         .lead("The claim roles tells the app which roles a person's groups grant.")
         .table(HtmlTable::new(&["Role", "Group", "Action"], "", rows))
-        .form(form(visit, app, role, "Grant role"))
+        .form(form(visit, app, picker, role, "Grant role"))
 }
 
 fn form(
     visit: &Visit,
     app: &DirectoryObject,
+    picker: &GroupPicker,
     granted: HtmlFormField,
     submit: &'static str,
 ) -> PageForm {
     // The names differ, because they are also ids and one page can have both forms.
     let name = format!("{}-group", granted.name);
-    let group = HtmlFormField {
-        is_required: true,
-        suggestions: Some(SuggestionKind::Groups),
-        ..HtmlFormField::new(&name, "For the group", visit.form.get(&name))
-    };
+    let group = picker.field(&name, "For the group", visit.form.get(&name));
     PageForm {
         to: Url::Grants(app.id).into(),
         fields: vec![granted, group],
@@ -155,7 +156,7 @@ pub(in crate::console) async fn change(
     match requested {
         Ok((group, action)) => {
             change_group(visit, group, GRANTS, action).await?;
-            Ok(Reply::To(path(&app.id).done("saved")))
+            Ok(Reply::To(path(&app.id).done(GRANTED)))
         }
         Err((status, why)) => {
             let page = page(visit, named, None).await?;
