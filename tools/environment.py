@@ -34,8 +34,8 @@ def enter(venv, requirements, python_min, install_only=False):
     python = _prepare(venv, requirements)
     if install_only:
         sys.exit(0)
-    # From here on with what was installed, and nothing else.
-    command = [python, "-I", "-B", Path(sys.argv[0]).resolve(), *sys.argv[1:]]
+    # From here on with what was installed, the script's own folder, and nothing else.
+    command = [python, "-E", "-s", "-B", Path(sys.argv[0]).resolve(), *sys.argv[1:]]
     sys.exit(subprocess.run(command, check=False).returncode)
 
 

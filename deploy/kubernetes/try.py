@@ -42,9 +42,7 @@ while [ $# -gt 0 ]; do
 done
 """
 
-sys.path[:0] = [str(TOP / "tools"), str(TOP / "deploy")]
-import environment  # noqa: E402
-import machine  # noqa: E402
+from testkit import environment, machine  # noqa: E402
 
 
 def objects():

@@ -22,8 +22,7 @@ sys.dont_write_bytecode = True
 TOP = Path(__file__).resolve().parents[2]
 PAGE = TOP / "docs/operations/packages.md"
 
-sys.path.insert(0, str(TOP / "deploy"))
-import machine  # noqa: E402
+from testkit import machine  # noqa: E402
 
 # Time limit in seconds for an election or a restart.
 PATIENCE_S = 30

@@ -30,14 +30,11 @@ from pathlib import Path
 from statistics import median
 from urllib.parse import urlencode
 
-sys.dont_write_bytecode = True
-sys.path.append(str(Path(__file__).resolve().parents[1] / "integrations/sso"))
-from accounts import account, to_csv  # noqa: E402
-from authenticator_app import AuthenticatorApp  # noqa: E402
-from cluster import Cluster  # noqa: E402
-from oidc_client import FORM, PASSWORD, Fields, LoginClient, LoginError, Provider, found  # noqa: E402
-from processes import Processes  # noqa: E402
-from sso import HASH, set_up  # noqa: E402
+from accounts import account, to_csv
+from sso import HASH
+
+from testkit import AuthenticatorApp, Cluster, Processes
+from testkit.oidc_client import FORM, PASSWORD, Fields, LoginClient, LoginError, Provider, found, set_up
 
 # Default of the setting `lockout_failures`.
 LOCKOUT_FAILURES = 10

@@ -26,11 +26,9 @@ import urllib.request
 from collections.abc import Iterator
 from pathlib import Path
 
-sys.dont_write_bytecode = True
-sys.path.append(str(Path(__file__).resolve().parents[1] / "integrations/sso"))
-from accounts import account, to_csv  # noqa: E402
-from cluster import Cluster  # noqa: E402
-from processes import Processes  # noqa: E402
+from accounts import account, to_csv
+
+from testkit import Cluster, Processes
 
 SAMPLES = 300
 

@@ -16,12 +16,8 @@ import sys
 import tempfile
 from pathlib import Path
 
-sys.dont_write_bytecode = True
-sys.path.append(str(Path(__file__).resolve().parents[1] / "integrations/sso"))
-from cluster import Cluster  # noqa: E402
-from oidc_client import PASSWORD, REDIRECT_URI, LoginClient, Provider, Response  # noqa: E402
-from processes import Processes  # noqa: E402
-from sso import set_up  # noqa: E402
+from testkit import Cluster, Processes
+from testkit.oidc_client import PASSWORD, REDIRECT_URI, LoginClient, Provider, Response, set_up
 
 
 def main() -> None:

@@ -47,14 +47,12 @@ from statistics import median
 from types import TracebackType
 from typing import Any
 
-sys.dont_write_bytecode = True
-sys.path.append(str(Path(__file__).resolve().parents[1] / "integrations/sso"))
-from accounts import account, to_csv  # noqa: E402
-from cluster import Cluster  # noqa: E402
-from delay_line import Network, address  # noqa: E402
-from oidc_client import STEPS, LoginClient, LoginError  # noqa: E402
-from processes import Process, Processes, wait_for  # noqa: E402
-from sso import HASH, leader_term, set_up  # noqa: E402
+from accounts import account, to_csv
+from delay_line import Network, address
+from sso import HASH, leader_term
+
+from testkit import Cluster, Process, Processes, wait_for
+from testkit.oidc_client import STEPS, LoginClient, LoginError, set_up
 
 SERVERS = ["s1", "s2", "s3"]
 PAIRS = [(0, 1), (0, 2), (1, 2)]
@@ -170,7 +168,7 @@ def try_scenario(arguments: argparse.Namespace, parent: Path, scenario: Scenario
     return measured
 
 
-class FarCluster(Cluster):  # type: ignore[misc]  # mypy does not follow the import from another folder.
+class FarCluster(Cluster):
     """A server on each host. Commands go to the server of the host on which they run."""
 
     def __init__(self, program: Path, processes: Processes, network: Network, scenario: Scenario) -> None:

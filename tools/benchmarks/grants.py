@@ -21,15 +21,13 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from statistics import median
 
-sys.dont_write_bytecode = True
-sys.path.append(str(Path(__file__).resolve().parents[1] / "integrations/sso"))
-from accounts import login_name  # noqa: E402
-from cluster import Cluster  # noqa: E402
-from large_group import fill  # noqa: E402
-from oidc_client import REDIRECT_URI, LoginClient, Provider  # noqa: E402
-from processes import Processes  # noqa: E402
-from sso import HASH, set_up  # noqa: E402
-from tokens import processor_s  # noqa: E402
+from accounts import login_name
+from large_group import fill
+from sso import HASH
+from tokens import processor_s
+
+from testkit import Cluster, Processes
+from testkit.oidc_client import REDIRECT_URI, LoginClient, Provider, set_up
 
 APPS = 10
 GRANTS = 64

@@ -16,11 +16,9 @@ import tempfile
 import time
 from pathlib import Path
 
-sys.dont_write_bytecode = True
-sys.path.append(str(Path(__file__).resolve().parents[1] / "integrations/sso"))
-from cluster import Cluster  # noqa: E402
-from console import Console, fill  # noqa: E402
-from processes import Processes  # noqa: E402
+from console import Console, fill
+
+from testkit import Cluster, Processes
 
 
 def main() -> None:

@@ -21,11 +21,9 @@ import sys
 import tempfile
 from pathlib import Path
 
-sys.dont_write_bytecode = True
-sys.path.append(str(Path(__file__).resolve().parents[1] / "integrations/sso"))
-from accounts import account  # noqa: E402
-from cluster import Cluster  # noqa: E402
-from processes import Processes, free_port  # noqa: E402
+from accounts import account
+
+from testkit import Cluster, Processes, free_port
 
 SLAPD_CONF = """\
 include /etc/ldap/schema/core.schema

@@ -20,12 +20,10 @@ import time
 import uuid
 from pathlib import Path
 
-sys.dont_write_bytecode = True
-sys.path.append(str(Path(__file__).resolve().parents[1] / "integrations/sso"))
-from accounts import account  # noqa: E402
-from cluster import Cluster  # noqa: E402
-from import_memory import peak_memory_mib  # noqa: E402
-from processes import Processes  # noqa: E402
+from accounts import account
+from import_memory import peak_memory_mib
+
+from testkit import Cluster, Processes
 
 GROUPS = 100
 

@@ -21,10 +21,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from statistics import median
 
-sys.dont_write_bytecode = True
-sys.path.append(str(Path(__file__).resolve().parents[1] / "integrations/sso"))
-from cluster import Cluster  # noqa: E402
-from processes import Processes, wait_for  # noqa: E402
+from testkit import Cluster, Processes, wait_for
 
 BEFORE_KILL_S = 1.5
 LOAD = ["bench", "create", "--clients", "64", "--connections", "4", "--seconds", "4", "--output", "json"]

@@ -25,11 +25,9 @@ from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-sys.dont_write_bytecode = True
-sys.path.append(str(Path(__file__).resolve().parents[1] / "integrations/sso"))
-from accounts import account, login_name, to_csv  # noqa: E402
-from cluster import Cluster  # noqa: E402
-from processes import Processes  # noqa: E402
+from accounts import account, login_name, to_csv
+
+from testkit import Cluster, Processes
 
 # The largest page that SCIM returns.
 PAGE = 200

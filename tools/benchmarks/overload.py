@@ -27,13 +27,10 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from statistics import median
 
-sys.dont_write_bytecode = True
-sys.path.append(str(Path(__file__).resolve().parents[1] / "integrations/sso"))
-from cluster import Cluster  # noqa: E402
-from oidc_client import PASSWORD, LoginClient  # noqa: E402
-from processes import Processes  # noqa: E402
-from request_profile import print_profile, record_command  # noqa: E402
-from sso import set_up  # noqa: E402
+from request_profile import print_profile, record_command
+
+from testkit import Cluster, Processes
+from testkit.oidc_client import PASSWORD, LoginClient, set_up
 
 PEAK_CLIENTS = 192
 METHODS = {"lookup": "GetAccount", "create": "CreateAccount"}

@@ -23,10 +23,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from statistics import median
 
-sys.dont_write_bytecode = True
-sys.path.append(str(Path(__file__).resolve().parents[1] / "integrations/sso"))
-from cluster import Cluster  # noqa: E402
-from processes import Processes  # noqa: E402
+from testkit import Cluster, Processes
 
 PASSWORD = b"a password of the benchmark"
 CLIENTS = 4

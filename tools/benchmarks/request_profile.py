@@ -19,10 +19,7 @@ import tempfile
 from collections import Counter
 from pathlib import Path
 
-sys.dont_write_bytecode = True
-sys.path.append(str(Path(__file__).resolve().parents[1] / "integrations/sso"))
-from cluster import Cluster  # noqa: E402
-from processes import Processes  # noqa: E402
+from testkit import Cluster, Processes
 
 SAMPLE_MICROSECONDS = 500
 SECONDS = 10

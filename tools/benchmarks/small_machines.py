@@ -19,11 +19,9 @@ from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-sys.dont_write_bytecode = True
-sys.path.append(str(Path(__file__).resolve().parents[1] / "integrations/sso"))
-from cluster import Cluster  # noqa: E402
-from large_group import ScimClient, empty_group_by_scim, fill  # noqa: E402
-from processes import Process, Processes  # noqa: E402
+from large_group import ScimClient, empty_group_by_scim, fill
+
+from testkit import Cluster, Process, Processes
 
 PASSWORD = "violet-ladder-orbit-17"
 LOGINS = 20
@@ -82,7 +80,7 @@ def steps(cluster: Cluster, folder: Path) -> list[tuple[str, Callable[[], object
     ]
 
 
-class LimitedCluster(Cluster):  # type: ignore[misc]  # The type checker does not look into other folders.
+class LimitedCluster(Cluster):
     """A cluster that starts each server in the next of some control groups when it restarts."""
 
     def __init__(self, program: Path, processes: Processes, groups: list[Path]) -> None:

@@ -26,21 +26,10 @@ from pathlib import Path
 from statistics import median
 from typing import Any
 
-sys.dont_write_bytecode = True
-sys.path.append(str(Path(__file__).resolve().parents[1] / "integrations/sso"))
-import glewlwyd  # noqa: E402
-from accounts import account, to_csv  # noqa: E402
-from cluster import Cluster  # noqa: E402
-from oidc_client import (  # noqa: E402
-    REDIRECT_URI,
-    STEPS,
-    ClientResult,
-    LoginClient,
-    Provider,
-    log_people_in,
-    open_apps,
-)
-from processes import Processes, wait_for  # noqa: E402
+from accounts import account, to_csv
+
+from testkit import Cluster, Processes, glewlwyd, wait_for
+from testkit.oidc_client import STEPS, ClientResult, LoginClient, Provider, log_people_in, open_apps, set_up
 
 # Argon2id hash of `oidc_client.PASSWORD`, as costly as those that Quorid makes.
 HASH = "$argon2id$v=19$m=19456,t=2,p=1$bG9naW5zdG90aGVhcHBzIQ$G1xmW419uogpgwDz0fEOwyHXbX3bbHwRBojz0JqIea0"
@@ -141,24 +130,6 @@ def measure(
     }
 
 
-def set_up(cluster: Cluster, app_name: str = "bench") -> Provider:
-    """Sets up single sign-on, and registers an app."""
-    cluster.run("sso", "init", cluster.issuer)
-    app = cluster.run_json("app", "add", app_name, "--redirect-uri", REDIRECT_URI)
-    return Provider(
-        name="Quorid",
-        ports=tuple(cluster.ports.values()),
-        authority=str(cluster.authority),
-        host=cluster.issuer.removeprefix("https://"),
-        authorization_path="/oauth2/authorize?",
-        token_path="/oauth2/token",
-        userinfo_path="/oauth2/userinfo",
-        client_id=app["client_id"],
-        client_secret=app["client_secret"],
-        scopes="openid profile email",
-    )
-
-
 def begin_logins(
     pool: ProcessPoolExecutor, provider: Provider, people: list[str], seconds: float
 ) -> list[Future[ClientResult]]:
@@ -184,12 +155,16 @@ def kill_leaders(cluster: Cluster, seconds: float) -> int:
     """Kills leaders, and starts each again when the next one leads. Returns how many were killed."""
     ends, kills = time.monotonic() + seconds, 0
     while time.monotonic() < ends:
-        before = leader_term(cluster)
-        with cluster.killed_leader():
-            wait_for(lambda before=before: leader_term(cluster) > before, "the next leader")
+        replace_leader(cluster)
         kills += 1
         time.sleep(BETWEEN_KILLS_S)
     return kills
+
+
+def replace_leader(cluster: Cluster) -> None:
+    before = leader_term(cluster)
+    with cluster.killed_leader():
+        wait_for(lambda: leader_term(cluster) > before, "the next leader")
 
 
 def leader_term(cluster: Cluster) -> int:

@@ -21,12 +21,12 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
 os.environ.setdefault("QUORID", str(ROOT / "target/release/quorid"))
-sys.path.insert(0, str(ROOT / "tools/integrations"))
 
 from accounts import account, login_name, to_ldif  # noqa: E402
-from trial import page, stage  # noqa: E402
-from trial.checks import said, until  # noqa: E402
-from trial.cluster import HOME, PASSWORD, Cluster, quorid  # noqa: E402
+from testkit.ldap import page, stage  # noqa: E402
+from testkit import wait_for  # noqa: E402
+from testkit.ldap.stage import said  # noqa: E402
+from testkit.ldap.cluster import HOME, PASSWORD, LdapCluster, quorid  # noqa: E402
 
 BASE = "dc=example,dc=org"
 OPENLDAP = "ldap://127.0.0.1:3389"
@@ -52,7 +52,7 @@ def main():
     if why := stage.objection():
         sys.exit(f"error: {why}")
     stage.enter()
-    with stage.Files(), Cluster() as cluster:
+    with stage.Files(), LdapCluster() as cluster:
         shutil.copy(HOME / "certs/ca.crt", "/etc/ssl/quorid-ca.crt")
         entries = HOME / "entries.ldif"
         entries.write_text("\n".join(people(options.accounts)) + "\n" + "\n".join(groups(options)) + "\n")
@@ -149,10 +149,10 @@ def compare(systems, options):
             print(f"{system}: {seen} groups of ana in {seconds[system, 'id'][-1]:.2f} s", flush=True)
             with sssd(systems[system] + LISTED):
                 began = time.monotonic()
-                until("all accounts in sssd", lambda: HAS_READ in LOG.read_text(errors="replace"), patience_s=600)
+                wait_for(lambda: HAS_READ in LOG.read_text(errors="replace"), "all accounts in sssd", patience_s=600)
                 seconds[system, "read"].append(time.monotonic() - began)
                 print(f"{system}: all accounts read after {seconds[system, 'read'][-1]:.1f} s", flush=True)
-                until("all accounts", lambda: listed() >= options.accounts, patience_s=600)
+                wait_for(lambda: listed() >= options.accounts, "all accounts", patience_s=600)
                 seconds[system, "all"].append(time.monotonic() - began)
             print(f"{system}: all accounts listed after {seconds[system, 'all'][-1]:.1f} s", flush=True)
     columns = f"`id` of somebody in {seen} groups", "until sssd has read all accounts", "until `getent passwd` lists them"
@@ -179,7 +179,7 @@ class sssd:
         with LOG.open("w") as log:
             self.process = subprocess.Popen(["sssd", "--interactive", "--logger=stderr"], stdout=log, stderr=log)
         # Asks the server for one account.
-        until("sssd knows an account", lambda: said("getent", "passwd", login_name(1)))
+        wait_for(lambda: said("getent", "passwd", login_name(1)), "sssd knows an account", patience_s=30)
 
     def __exit__(self, *_):
         self.process.terminate()

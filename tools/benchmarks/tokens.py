@@ -36,13 +36,10 @@ from statistics import median
 from typing import Any
 from urllib.parse import urlencode, urlsplit
 
-sys.dont_write_bytecode = True
-HERE = Path(__file__).resolve().parent
-sys.path.append(str(HERE.parent / "integrations/sso"))
-from cluster import Cluster  # noqa: E402
-from oidc_client import FORM, PASSWORD, REDIRECT_URI, Fields, LoginClient, Provider  # noqa: E402
-from processes import Processes  # noqa: E402
+from testkit import Cluster, Processes
+from testkit.oidc_client import FORM, PASSWORD, REDIRECT_URI, Fields, LoginClient, Provider
 
+HERE = Path(__file__).resolve().parent
 KINDS = ["healthz", "client-credentials", "refresh", "introspection", "first-introspection", "forward-auth"]
 CONNECTIONS = 32
 GROUPS = ["staff", "engineers", "accounting", "berlin", "on-call"]

@@ -23,13 +23,9 @@ from pathlib import Path
 from statistics import median
 from typing import Any
 
-sys.dont_write_bytecode = True
+from testkit import TOP, environment
 
 HERE = Path(__file__).resolve().parent
-TOP = HERE.parents[1]
-sys.path.append(str(TOP / "tools"))
-import environment  # noqa: E402
-
 # The result of a benchmark, as it writes it.
 Result = dict[str, Any]
 # A row of the table: `value`, and where it has them `worst` and `others`, the values and ratios of other programs.

@@ -13,6 +13,7 @@ import os
 import ssl
 import subprocess
 import sys
+import tempfile
 import time
 import uuid
 from datetime import datetime, timezone
@@ -20,10 +21,8 @@ from pathlib import Path
 
 sys.dont_write_bytecode = True
 HERE = Path(__file__).resolve().parent
-sys.path.insert(0, str(HERE.parent))
-import environment  # noqa: E402
+from testkit import Cluster, Processes, environment, find_program  # noqa: E402
 
-QUORID = Path(os.environ.get("QUORID", environment.target() / "debug/quorid")).resolve()
 NAME, PASSWORD = "tester", "correct horse battery"
 # For so long schemathesis makes up requests.
 MADE_UP_S = 40
@@ -64,15 +63,14 @@ SAMPLES = {
 def main():
     work = environment.target() / "scim"
     environment.enter(work / "venv", HERE / "requirements.txt", (3, 11), "--can" in sys.argv[1:])
-    if not QUORID.exists():
-        environment.fail(f"there is no {QUORID}", "make build")
-    demo = subprocess.Popen([QUORID, "demo", "--timing", "busy", "--output", "json"], stdout=subprocess.PIPE)
-    try:
-        cluster = json.loads(demo.stdout.readline())
+    with (
+        tempfile.TemporaryDirectory() as folder,
+        Processes(Path(folder)) as processes,
+        Cluster(find_program(), processes, "--timing", "busy") as cluster,
+    ):
         make_tester(cluster)
         # Any of them answers; this one does not lead.
-        server = next(it for it in cluster["servers"] if it["name"] != cluster["leader"])
-        url, ca = f"https://{server['client_address']}/scim/v2", cluster["environment"]["QUORID_CA"]
+        url, ca = f"{cluster.followers[0]}/scim/v2", str(cluster.authority)
         objections = {}
         for program in (tester, sanity, schemathesis):
             began = time.monotonic()
@@ -80,21 +78,14 @@ def main():
             name = program.__doc__
             print(f"{name}: {len(found)} objections, {time.monotonic() - began:.0f} s", flush=True)
             objections |= {f"{name}: {check}": why for check, why in found.items()}
-    finally:
-        demo.terminate()
-        demo.wait()
     judge(objections)
 
 
 def make_tester(cluster):
     """An account that may do everything."""
-    def quorid(*words, text=None):
-        env = {**os.environ, **cluster["environment"]}
-        subprocess.run([QUORID, *words], env=env, input=text, text=True, check=True, stdout=subprocess.DEVNULL)
-
-    quorid("create", NAME, "--service", "--password-stdin", text=PASSWORD)
-    quorid("group", "create", "Testers", "--set", "role=operator")
-    quorid("group", "add", "Testers", NAME)
+    cluster.run("create", NAME, "--service", "--password-stdin", typed=PASSWORD)
+    cluster.run("group", "create", "Testers", "--set", "role=operator")
+    cluster.run("group", "add", "Testers", NAME)
 
 
 def tester(url, ca, _work):

@@ -13,8 +13,8 @@ they are. Comments in the pages, invisible to readers, say what happens to the n
     <!-- try sssd: run -->                              run as commands
     <!-- try filters: filter -->                        searched for: it must find exactly the people who may log in
 
-The first run downloads Gitea and Vault from conda-forge by micromamba (programs.txt). Programs that are not installed
-are listed and skipped. The exit code is 1 if one fails, and 77 if none can be tested.
+The first run downloads Gitea and Vault from conda-forge by micromamba (testkit/programs.txt). Programs that are not
+installed are listed and skipped. The exit code is 1 if one fails, and 77 if none can be tested.
 """
 
 import importlib
@@ -23,12 +23,11 @@ import shutil
 import subprocess
 import sys
 import time
-from pathlib import Path
 
-sys.path.append(str(Path(__file__).resolve().parents[1]))
-import programs
-from trial import stage
-from trial.cluster import HOME, QUORID, WITH_LDAP3, Cluster
+from testkit import programs
+from testkit.ldap import stage
+from testkit.ldap.cluster import HOME, WITH_LDAP3, LdapCluster
+from testkit.paths import QUORID
 
 PACKAGES = "/usr/lib/python3/dist-packages"
 # Program: the module of `trial` with its test, a function of the same name, and what has to be installed.
@@ -115,7 +114,7 @@ def main():
     if not QUORID.exists():
         sys.exit(f"error: there is no {QUORID}; try: make build")
     stage.enter()
-    with Cluster() as cluster:
+    with LdapCluster() as cluster:
         cluster.fill()
         errors = {name: attempt(name, cluster) for name in there}
     print()

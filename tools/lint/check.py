@@ -4,7 +4,7 @@
     check.py shell     with shellcheck
     check.py python    with ruff, and with mypy unless they are tests
 
-Ruff and mypy come from the virtual environment of clients/python, and ruff uses the settings there. The exit code is 77
+Ruff and mypy come from the virtual environment of clients/python, and use tools/pyproject.toml. The exit code is 77
 if the checks cannot run here, because a program or a package index is missing.
 """
 
@@ -19,13 +19,11 @@ from pathlib import Path
 
 sys.dont_write_bytecode = True
 
+from testkit import TOP, environment  # noqa: E402
+
 HERE = Path(__file__).resolve().parent
-TOP = HERE.parent.parent
 CLIENT = Path("clients/python")
-
-sys.path.insert(0, str(TOP / "tools"))
-import environment  # noqa: E402
-
+SETTINGS = Path("tools/pyproject.toml")
 EXTENSIONS = {".py": "python", ".pyi": "python", ".sh": "shell", ".bash": "shell"}
 SHEBANG = re.compile(rb"#! */.*\b(?:(python)[0-9.]*|(?:ba|da|k)?sh)\b")
 
@@ -47,7 +45,7 @@ def main() -> None:
 
 
 def newer_files(language: str) -> list[Path]:
-    """Tracked files in this language that are not listed in older-files.txt."""
+    """Tracked files in this language that are neither links nor listed in older-files.txt."""
     if not Path(".git").exists() or not shutil.which("git"):
         environment.fail("git cannot list the files to lint", "git, and a clone of the repository", code=77)
     listed = subprocess.run(["git", "ls-files", "-z"], check=False, stdout=subprocess.PIPE, text=True)
@@ -55,7 +53,7 @@ def newer_files(language: str) -> list[Path]:
         environment.fail("git could not list the files to lint (see above)")
     older = set((HERE / "older-files.txt").read_text().splitlines())
     tracked = [Path(name) for name in listed.stdout.split("\0") if name and name not in older]
-    return [path for path in tracked if path.is_file() and language_of(path) == language]
+    return [path for path in tracked if path.is_file() and not path.is_symlink() and language_of(path) == language]
 
 
 def language_of(path: Path) -> str | None:
@@ -78,14 +76,13 @@ def lint_shell(files: list[Path]) -> bool:
 def lint_python(files: list[Path]) -> bool:
     venv = Path(os.path.relpath(sys.prefix))
     ruff, mypy = venv / "bin/ruff", venv / "bin/mypy"
-    ruff_config = CLIENT / "pyproject.toml"
     passed = [
-        run(ruff, "check", "--no-cache", "--config", ruff_config, "--", *files),
-        run(ruff, "format", "--check", "--no-cache", "--config", ruff_config, "--", *files),
+        run(ruff, "check", "--no-cache", "--config", SETTINGS, "--", *files),
+        run(ruff, "format", "--check", "--no-cache", "--config", SETTINGS, "--", *files),
     ]
     # `make python-test` checks the types of the client, for which it installs what the client imports.
     typed = [path for path in files if not is_test(path) and not path.is_relative_to(CLIENT)]
-    mypy_options = ["--config-file", "tools/lint/mypy.ini", "--cache-dir", str(venv.parent / "lint")]
+    mypy_options = ["--config-file", str(SETTINGS), "--cache-dir", str(venv.parent / "lint")]
     # Scripts in different folders may have the same name, which mypy rejects in one run.
     for folder in sorted({path.parent for path in typed}):
         scripts = [path for path in typed if path.parent == folder]

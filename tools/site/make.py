@@ -15,8 +15,7 @@ from pathlib import Path
 sys.dont_write_bytecode = True
 
 HERE = Path(__file__).resolve().parent
-sys.path.insert(0, str(HERE.parent))
-import environment  # noqa: E402
+from testkit import environment  # noqa: E402
 
 
 def main():
@@ -25,7 +24,6 @@ def main():
     target = environment.target()
     environment.enter(target / "site-venv", HERE / "requirements.txt", (3, 10), install_only="--install" in sys.argv)
 
-    sys.path.insert(0, str(HERE))
     import site_files  # noqa: PLC0415 (needs what was installed)
 
     count = site_files.make(target / "site")

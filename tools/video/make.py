@@ -24,9 +24,7 @@ sys.dont_write_bytecode = True
 
 HERE = Path(__file__).resolve().parent
 PUBLISHED = HERE.parents[1] / "docs/video"
-sys.path.insert(0, str(HERE.parent))
-sys.path.insert(1, str(HERE))
-import environment  # noqa: E402
+from testkit import environment  # noqa: E402
 
 COMMANDS = {"ffmpeg": "ffmpeg", "ffprobe": "ffmpeg", "fc-match": "fontconfig"}
 FONTS = {"JetBrains Mono": "fonts-jetbrains-mono", "Inter": "fonts-inter"}

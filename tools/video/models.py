@@ -3,7 +3,7 @@
 import os
 from dataclasses import dataclass
 
-import environment
+from testkit import environment
 
 
 @dataclass(frozen=True)

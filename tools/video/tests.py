@@ -10,7 +10,6 @@ from pathlib import Path
 sys.dont_write_bytecode = True
 
 HERE = Path(__file__).resolve().parent
-sys.path.insert(0, str(HERE))
 import check  # noqa: E402
 import pace  # noqa: E402
 import recording  # noqa: E402

@@ -21,8 +21,7 @@ sys.dont_write_bytecode = True
 HERE = Path(__file__).resolve().parent
 TOP = HERE.parent.parent
 
-sys.path.insert(0, str(HERE.parent))
-import environment  # noqa: E402
+from testkit import environment  # noqa: E402
 
 
 def main():
@@ -30,7 +29,6 @@ def main():
     work = arguments.out.parent / "whitepaper"
     environment.enter(work / "venv", HERE / "requirements.txt", (3, 10), arguments.install)
 
-    sys.path.insert(0, str(HERE))
     import paper  # noqa: PLC0415 (needs what was installed)
 
     try:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import html
 import re
-import time
 from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any
@@ -14,10 +13,11 @@ import jwt
 import requests
 from authlib.integrations.requests_client import OAuth2Session, OAuthError
 from authlib.oauth2.rfc7523 import PrivateKeyJWT
-from browser import Browser, Page
-from cluster import Cluster
 from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import ec, rsa
+
+from testkit import Browser, Cluster
+from testkit.browser import Page
 
 PASSWORD = "four words of a person"
 # Browsers stop before they open it.
@@ -26,7 +26,6 @@ BILLING = "https://billing.example.org"
 EXCHANGE = "urn:ietf:params:oauth:grant-type:token-exchange"
 ACCESS_TOKEN = "urn:ietf:params:oauth:token-type:access_token"
 TIMEOUT_S = 30
-BEGAN = time.monotonic()
 
 
 @dataclass(frozen=True)
@@ -137,13 +136,3 @@ def refusal(ask: Callable[[], object]) -> str | None:
     except OAuthError as error:
         return str(error.error)
     return None
-
-
-def expect(what: str, found: object, expected: object) -> None:
-    if found != expected:
-        raise AssertionError(f"{what}: expected {expected!r}, but got {found!r}")
-    report(what)
-
-
-def report(text: str) -> None:
-    print(f"ok, {time.monotonic() - BEGAN:3.0f} s: {text}", flush=True)

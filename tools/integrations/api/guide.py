@@ -18,8 +18,7 @@ import sys
 import textwrap
 from pathlib import Path
 
-from cluster import Cluster
-from processes import Process, free_port
+from testkit import Cluster, Process, free_port
 
 PAGE = Path(__file__).resolve().parents[3] / "docs/operations/protect-api.md"
 BLOCK = re.compile(

@@ -23,10 +23,10 @@ from dataclasses import dataclass, field
 from urllib.parse import urlencode, urlsplit
 
 import jwt
-from cluster import Cluster
-from processes import wait_for
 
-from clients import ACCESS_TOKEN, EXCHANGE, TIMEOUT_S, Client, Key, expect, report, revoke_secret
+from clients import ACCESS_TOKEN, EXCHANGE, TIMEOUT_S, Client, Key, revoke_secret
+from testkit import Cluster, wait_for
+from testkit.checks import expect, report
 
 Form = dict[str, str]
 GRANTED = "granted"

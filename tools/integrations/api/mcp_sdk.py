@@ -12,12 +12,13 @@ from http.server import BaseHTTPRequestHandler, HTTPServer
 from typing import Any
 
 import mcp
-from browser import Browser
 from guide import Guide
 from mcp.client.auth.extensions.client_credentials import SignedJWTParameters
 from mcp.client.oauth import BrowserAuth, ClientCredentialsAuth, OAuthError
 
-from clients import PASSWORD, Client, Key, account_id, add_person, call, expect, refusal_link
+from clients import PASSWORD, Client, Key, account_id, add_person, call, refusal_link
+from testkit import Browser
+from testkit.checks import expect
 
 
 def test(guide: Guide) -> None:

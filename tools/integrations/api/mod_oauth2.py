@@ -6,9 +6,10 @@ import shutil
 from pathlib import Path
 
 from guide import Guide
-from processes import free_port
 
-from clients import REDIRECT_URI, Client, add_person, call, expect, revoke_secret
+from clients import REDIRECT_URI, Client, add_person, call, revoke_secret
+from testkit import free_port
+from testkit.checks import expect
 
 MODULE = Path("/usr/lib/apache2/modules/mod_oauth2.so")
 CONFIG = """\

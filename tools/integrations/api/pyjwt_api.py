@@ -8,7 +8,8 @@ from dataclasses import replace
 import jwt
 from guide import Guide
 
-from clients import BILLING, REDIRECT_URI, Client, Key, account_id, add_person, call, claims, expect, refusal
+from clients import BILLING, REDIRECT_URI, Client, Key, account_id, add_person, call, claims, refusal
+from testkit.checks import expect
 
 
 def test(guide: Guide) -> None:

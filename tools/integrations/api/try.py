@@ -20,11 +20,10 @@ import sys
 import tempfile
 from pathlib import Path
 
-sys.dont_write_bytecode = True
+from testkit import Cluster, Processes, environment, find_program
+from testkit.checks import expect
 
 HERE = Path(__file__).resolve().parent
-sys.path[:0] = [str(HERE), str(HERE.parent / "sso"), str(HERE.parents[1])]
-import environment  # noqa: E402
 
 # The other modules need its libraries.
 environment.enter(environment.target() / "api/venv", HERE / "requirements.txt", (3, 11))
@@ -33,11 +32,9 @@ import kills  # noqa: E402
 import mcp_sdk  # noqa: E402
 import mod_oauth2  # noqa: E402
 import pyjwt_api  # noqa: E402
-from cluster import Cluster  # noqa: E402
 from guide import Guide  # noqa: E402
-from processes import Processes  # noqa: E402
 
-from clients import BILLING, add_person, expect  # noqa: E402
+from clients import BILLING, add_person  # noqa: E402
 
 # Trials that follow the page.
 PROGRAMS = {"pyjwt": pyjwt_api.test, "mcp": mcp_sdk.test, "apache": mod_oauth2.test}
@@ -61,9 +58,7 @@ def main() -> None:
     if "apache" in trials and not mod_oauth2.is_installed():
         print("Skipped: apache (apache2 or libapache2-mod-oauth2 is not installed)")
         trials.remove("apache")
-    program = Path(os.environ.get("QUORID", environment.target() / "debug/quorid")).resolve()
-    if not program.exists():
-        environment.fail(f"there is no {program}", "make build")
+    program = find_program()
     # End the processes also if this one is asked to end.
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
     with (

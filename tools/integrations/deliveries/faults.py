@@ -5,9 +5,11 @@ from __future__ import annotations
 import threading
 import time
 
-from processes import wait_for
 from receivers import Fault, Hook, Proxy, Request
-from sender import Sender, expect, expect_in
+from sender import Sender, expect_in
+
+from testkit import wait_for
+from testkit.checks import expect
 
 GIGABYTE = 1 << 30
 RETRY_AFTER_S = 3600

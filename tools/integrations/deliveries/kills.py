@@ -8,10 +8,12 @@ import random
 import threading
 from concurrent.futures import ThreadPoolExecutor
 
-from processes import wait_for
 from receivers import Hook
 from scim_client import Json, RefusedError, Scim
-from sender import Sender, expect
+from sender import Sender
+
+from testkit import wait_for
+from testkit.checks import expect
 
 PEOPLE_MAX = 100
 CLIENTS = 4

@@ -5,9 +5,11 @@ from __future__ import annotations
 import sys
 from pathlib import Path
 
-from processes import free_port, wait_for
 from scim_client import Scim
-from sender import Sender, expect, expect_in
+from sender import Sender, expect_in
+
+from testkit import free_port, wait_for
+from testkit.checks import expect
 
 DOCS = Path(__file__).resolve().parents[3] / "docs"
 PAGE, WEBHOOKS = DOCS / "operations/deliveries.md", DOCS / "reference/webhooks.md"

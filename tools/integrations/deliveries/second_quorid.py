@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
-from cluster import Cluster
-from sender import Sender, expect, expect_in, provisioned
+from sender import Sender, expect_in, provisioned
+
+from testkit import Cluster
+from testkit.checks import expect
 
 
 def test(sender: Sender, second: Cluster) -> None:

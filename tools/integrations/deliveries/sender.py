@@ -6,15 +6,13 @@ import json
 import secrets
 import subprocess
 import sys
-import time
 from collections.abc import Callable
 from pathlib import Path
 
-from cluster import Cluster
-from processes import free_port, wait_for
 from scim_client import Json, Scim
 
-BEGAN = time.monotonic()
+from testkit import Cluster, free_port, wait_for
+from testkit.checks import expect
 
 
 class Sender:
@@ -86,12 +84,6 @@ def provisioned(cluster: Cluster) -> Scim:
     cluster.run("group", "add", "provisioners", "provisioner")
     token = cluster.run("token", "create", "provisioner", "--scope", "write").strip()
     return Scim(f"{cluster.issuer}/scim/v2", token, cluster.authority)
-
-
-def expect(what: str, found: object, expected: object) -> None:
-    if found != expected:
-        raise AssertionError(f"{what}: expected {expected!r}, but got {found!r}")
-    print(f"ok, {time.monotonic() - BEGAN:3.0f} s: {what}", flush=True)
 
 
 def expect_in(what: str, text: str, *parts: str) -> None:

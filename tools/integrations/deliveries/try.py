@@ -19,11 +19,9 @@ import sys
 import tempfile
 from pathlib import Path
 
-sys.dont_write_bytecode = True
+from testkit import Cluster, Processes, environment, find_program
 
 HERE = Path(__file__).resolve().parent
-sys.path[:0] = [str(HERE), str(HERE.parent / "sso"), str(HERE.parents[1])]
-import environment  # noqa: E402
 
 # The other modules need its libraries.
 environment.enter(environment.target() / "deliveries/venv", HERE / "requirements.txt", (3, 11))
@@ -32,8 +30,6 @@ import faults  # noqa: E402
 import kills  # noqa: E402
 import page  # noqa: E402
 import second_quorid  # noqa: E402
-from cluster import Cluster  # noqa: E402
-from processes import Processes  # noqa: E402
 from sender import Sender  # noqa: E402
 
 TRIALS = ["page", "quorid", "faults", "kills"]
@@ -51,9 +47,7 @@ def main() -> None:
         parser.error(f"unknown trial: {unknown[0]}")
     if arguments.can:
         return
-    program = Path(os.environ.get("QUORID", environment.target() / "debug/quorid")).resolve()
-    if not program.exists():
-        environment.fail(f"there is no {program}", "make build")
+    program = find_program()
     # End the processes also if this one is asked to end.
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
     with tempfile.TemporaryDirectory() as folder, Processes(Path(folder)) as processes:

@@ -8,9 +8,10 @@ import re
 from pathlib import Path
 from urllib.parse import parse_qs, urlencode, urlsplit
 
-from browser import Browser, Navigation
-from cluster import Cluster
 from upstreams import Upstream
+
+from testkit import Browser, Cluster
+from testkit.browser import Navigation
 
 PAGE = Path(__file__).resolve().parents[3] / "docs/operations/providers.md"
 # The browser never gets this far.

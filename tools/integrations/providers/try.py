@@ -15,27 +15,17 @@ import sys
 import tempfile
 from pathlib import Path
 
-sys.dont_write_bytecode = True
+import people
+import workloads
+from upstreams import Glewlwyd, Quorid, Vault
 
-HERE = Path(__file__).resolve().parent
-sys.path[:0] = [str(HERE), str(HERE.parent / "sso"), str(HERE.parent), str(HERE.parents[1])]
-sys.path.append(str(HERE.parents[1] / "benchmarks"))
-import environment  # noqa: E402
-import glewlwyd  # noqa: E402
-import people  # noqa: E402
-import programs  # noqa: E402
-import workloads  # noqa: E402
-from cluster import Cluster  # noqa: E402
-from processes import Processes  # noqa: E402
-from upstreams import Glewlwyd, Quorid, Vault  # noqa: E402
+from testkit import Cluster, Processes, find_program, glewlwyd, programs
 
 
 def main() -> None:
     if sys.argv[1:]:
         sys.exit(__doc__)
-    program = Path(os.environ.get("QUORID", environment.target() / "debug/quorid")).resolve()
-    if not program.exists():
-        environment.fail(f"there is no {program}", "make build")
+    program = find_program()
     programs.install()
     # End the processes also if this one is asked to end.
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))

@@ -8,10 +8,8 @@ from typing import Any
 from urllib.parse import parse_qs, urlencode, urlsplit
 from urllib.request import Request, urlopen
 
-import glewlwyd
-from browser import Browser, Navigation
-from cluster import Cluster
-from processes import free_port
+from testkit import Browser, Cluster, free_port, glewlwyd
+from testkit.browser import Navigation
 
 PASSWORD = "four words for a test"
 REAL_NAME = 'Ana <b>&amp; "Lima" Ærø'

@@ -10,9 +10,8 @@ from pathlib import Path
 from typing import Any
 from urllib.request import Request
 
-from cluster import Cluster
-from kubernetes import prepare_server, send
-from processes import free_port
+from testkit import Cluster, free_port
+from testkit.apps.kubernetes import prepare_server, send
 
 PAGE = Path(__file__).resolve().parents[3] / "docs/reference/apis.md"
 

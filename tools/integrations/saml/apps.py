@@ -5,27 +5,25 @@ from __future__ import annotations
 import html
 import json
 import subprocess
-import time
 from abc import ABC, abstractmethod
 from pathlib import Path
 from typing import Any
 from urllib.parse import urlsplit
 
-from browser import Browser
-from cluster import Cluster
 from onelogin.saml2.auth import OneLogin_Saml2_Auth
 from onelogin.saml2.idp_metadata_parser import OneLogin_Saml2_IdPMetadataParser
 from onelogin.saml2.settings import OneLogin_Saml2_Settings
-from processes import free_port
 from saml2 import BINDING_HTTP_POST
 from saml2.client import Saml2Client
 from saml2.config import SPConfig
 from saml2.metadata import entity_descriptor
 
+from testkit import Browser, Cluster, free_port
+from testkit.checks import expect
+
 PAGE = Path(__file__).resolve().parents[3] / "docs/operations/saml.md"
 PASSWORD = "four words for a test"
 NAME = 'Ana <b>&amp; "Lima" ]]> Ærø'
-BEGAN = time.monotonic()
 # The NameID and the attributes that an app has accepted.
 Identity = dict[str, list[str]]
 
@@ -188,7 +186,7 @@ MellonLockFile {folder}/lock
         (folder / "person").write_text("\n".join(f'<!--#echo encoding="none" var="MELLON_{it}" -->' for it in names))
         modules = "\n".join(f"LoadModule {it}_module modules/mod_{it}.so" for it in self.MODULES)
         (folder / "apache.conf").write_text(self.CONFIG.format(port=port, folder=folder, modules=modules))
-        apache = ["apache2", "-D", "FOREGROUND", "-f", folder / "apache.conf"]
+        apache = ["apache2", "-D", "FOREGROUND", "-f", f"{folder}/apache.conf"]
         site.cluster.processes.start(name, apache).wait_for_port(port)
         self.register(site.read(f"{self.url}/mellon/metadata"))
 
@@ -232,7 +230,7 @@ echo json_encode(['NameID' => [$login->getAuthData('saml:sp:NameID')->getValue()
         (folder / "quorid.xml").write_text(site.read(f"{issuer}/saml/metadata"))
         for file, text in [("config", self.CONFIG), ("authsources", self.SOURCES), ("router", self.ROUTER)]:
             (folder / f"{file}.php").write_text(text.format(url=self.url, folder=folder, issuer=issuer, home=self.HOME))
-        php = ["env", f"SIMPLESAMLPHP_CONFIG_DIR={folder}", "php", "-S", f"127.0.0.1:{port}", folder / "router.php"]
+        php = ["env", f"SIMPLESAMLPHP_CONFIG_DIR={folder}", "php", "-S", f"127.0.0.1:{port}", f"{folder}/router.php"]
         site.cluster.processes.start(name, php).wait_for_port(port)
         self.register(site.read(f"{self.url}/module.php/saml/sp/metadata.php/quorid"))
 
@@ -244,12 +242,6 @@ echo json_encode(['NameID' => [$login->getAuthData('saml:sp:NameID')->getValue()
         browser.show(self.url, browser.page.text)
         identity: Identity = json.loads(browser.submit("SAMLResponse").text)
         return identity
-
-
-def expect(what: str, found: object, expected: object) -> None:
-    if found != expected:
-        raise AssertionError(f"{what}: expected {json.dumps(expected, default=str)}, but got {found!r}")
-    print(f"ok, {time.monotonic() - BEGAN:3.0f} s: {what}", flush=True)
 
 
 def expect_page(what: str, browser: Browser, status: int, text: str) -> None:

@@ -10,8 +10,10 @@ import subprocess
 import time
 from collections.abc import Callable
 
-from apps import NAME, PASSWORD, App, PythonSaml, Site, expect, expect_page
-from authenticator_app import AuthenticatorApp
+from apps import NAME, PASSWORD, App, PythonSaml, Site, expect_page
+
+from testkit import AuthenticatorApp
+from testkit.checks import expect
 
 
 def test(site: Site, apps: list[App]) -> None:

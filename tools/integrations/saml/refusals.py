@@ -7,8 +7,10 @@ import subprocess
 import zlib
 from urllib.parse import urlencode
 
-from apps import PASSWORD, PythonSaml, Site, expect, expect_page
-from browser import Browser
+from apps import PASSWORD, PythonSaml, Site, expect_page
+
+from testkit import Browser
+from testkit.checks import expect
 
 REQUEST = (
     '<p:AuthnRequest xmlns:p="urn:oasis:names:tc:SAML:2.0:protocol" xmlns="urn:oasis:names:tc:SAML:2.0:assertion" '
@@ -51,7 +53,7 @@ def test(site: Site, crm: PythonSaml) -> None:
     site.run("app", "remove", "wiki")
 
     for options in (["--saml-attribute", "m={mail}"], ["--public"], ["--preset", "grafana", "--url", crm.url]):
-        command = [site.cluster.program, "app", "add", "crm", *options]
+        command = [str(site.cluster.program), "app", "add", "crm", *options]
         done = subprocess.run(command, env=site.cluster.environment, capture_output=True, check=False)
         expect(f"a SAML app refuses {options[0]}", done.returncode, 2)
 

@@ -17,11 +17,9 @@ import sys
 import tempfile
 from pathlib import Path
 
-sys.dont_write_bytecode = True
+from testkit import Cluster, Processes, environment, find_program
 
 HERE = Path(__file__).resolve().parent
-sys.path[:0] = [str(HERE), str(HERE.parent / "sso"), str(HERE.parents[1])]
-import environment  # noqa: E402
 
 # The other modules need its libraries.
 environment.enter(environment.target() / "saml/venv", HERE / "requirements.txt", (3, 11))
@@ -29,8 +27,6 @@ environment.enter(environment.target() / "saml/venv", HERE / "requirements.txt",
 import logins  # noqa: E402
 import refusals  # noqa: E402
 from apps import Mellon, Pysaml2, PythonSaml, SimpleSamlPhp, Site  # noqa: E402
-from cluster import Cluster  # noqa: E402
-from processes import Processes  # noqa: E402
 
 
 def main() -> None:
@@ -40,9 +36,7 @@ def main() -> None:
         environment.fail("xmlsec1 is not installed", "the packages in .ci/packages", code=77)
     if sys.argv[1:]:
         return
-    program = Path(os.environ.get("QUORID", environment.target() / "debug/quorid")).resolve()
-    if not program.exists():
-        environment.fail(f"there is no {program}", "make build")
+    program = find_program()
     os.environ["PATH"] += ":/usr/sbin"
     # End the processes also if this one is asked to end.
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))

@@ -14,13 +14,13 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 
-from app import PASSWORD, App, read_json
-from browser import Browser, BrowserError, Cookie
-from cluster import Cluster
-from forward_auth import Caddy, DebianCaddy, ForwardAuth, Guard, Nginx, Traefik
 from oauth2_proxy import Oauth2Proxy
-from processes import Processes, free_port
-from site_stub import Site
+
+from testkit import Browser, Cluster, Processes, free_port
+from testkit.apps.app import PASSWORD, App, read_json
+from testkit.apps.forward_auth import Caddy, DebianCaddy, ForwardAuth, Guard, Nginx, Traefik
+from testkit.apps.site_stub import Site
+from testkit.browser import BrowserError, Cookie
 
 GUARDS: list[type[Guard]] = [Oauth2Proxy, Nginx, DebianCaddy, Caddy, Traefik]
 MANY = [f"department-finance-project-{number:04}-reviewer" for number in range(300)]

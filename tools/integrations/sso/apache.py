@@ -6,7 +6,7 @@ import shutil
 from typing import Any
 from urllib.parse import quote, urlencode
 
-from app import App, read_json
+from testkit.apps.app import App, read_json
 
 CONFIG = """\
 ServerRoot /usr/lib/apache2

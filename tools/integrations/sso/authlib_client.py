@@ -6,7 +6,7 @@ import sys
 from pathlib import Path
 from typing import Any
 
-from app import App, read_json
+from testkit.apps.app import App, read_json
 
 
 class Authlib(App):

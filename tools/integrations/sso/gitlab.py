@@ -7,7 +7,7 @@ import subprocess
 from pathlib import Path
 from typing import Any
 
-from app import App, read_json
+from testkit.apps.app import App, read_json
 
 
 class Gitlab(App):

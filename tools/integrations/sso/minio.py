@@ -7,9 +7,9 @@ import secrets
 from typing import Any
 from urllib.parse import parse_qs, urlsplit
 
-from app import ANA, App, read_json
-from browser import Browser, Page
-from processes import free_port
+from testkit import Browser, free_port
+from testkit.apps.app import ANA, App, read_json
+from testkit.browser import Page
 
 # MinIO gives people the policies that are named like their groups.
 POLICY = {

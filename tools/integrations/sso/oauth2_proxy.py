@@ -5,8 +5,8 @@ from __future__ import annotations
 from typing import ClassVar
 from urllib.parse import quote
 
-from forward_auth import Guard
-from site_stub import Site
+from testkit.apps.forward_auth import Guard
+from testkit.apps.site_stub import Site
 
 
 class Oauth2Proxy(Guard):

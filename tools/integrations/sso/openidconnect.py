@@ -6,8 +6,8 @@ import subprocess
 from pathlib import Path
 from typing import Any
 
-import environment
-from app import App, read_json
+from testkit import environment
+from testkit.apps.app import App, read_json
 
 MANIFEST = Path(__file__).with_name("rust") / "Cargo.toml"
 TARGET = environment.target() / "with-openidconnect"

@@ -10,8 +10,8 @@ For proxies, it first tests the table of who gets in (admission.py).
     try.py --can            only installs what can be installed; exit code 77 if no program can be tested here
 
 Quorid is the program $QUORID, or target/debug/quorid. The first run downloads programs from conda-forge by micromamba
-(../programs.txt, 360 MB), and libraries from PyPI (requirements.txt), to target/. Apache, nginx, an older Caddy and
-GitLab's library are Debian packages. What is not installed is listed and skipped.
+(testkit/programs.txt, 360 MB), and libraries from PyPI (requirements.txt), to target/. Apache, nginx, an older Caddy
+and GitLab's library are Debian packages. What is not installed is listed and skipped.
 """
 
 from __future__ import annotations
@@ -26,31 +26,26 @@ from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-sys.dont_write_bytecode = True
+import admission
+from apache import Apache
+from authlib_client import Authlib
+from gitlab import Gitlab
+from minio import Minio
+from openidconnect import Openidconnect
+from vault import Vault
 
-HERE = Path(__file__).resolve().parent
-sys.path[:0] = [str(HERE), str(HERE.parent), str(HERE.parents[1])]
-import admission  # noqa: E402
-import environment  # noqa: E402
-import programs  # noqa: E402
-from apache import Apache  # noqa: E402
-from app import ANA, PASSWORD, App  # noqa: E402
-from authlib_client import Authlib  # noqa: E402
-from browser import Browser, Navigation  # noqa: E402
-from cluster import Cluster  # noqa: E402
-from gitea import Gitea  # noqa: E402
-from gitlab import Gitlab  # noqa: E402
-from kubernetes import Kubernetes  # noqa: E402
-from minio import Minio  # noqa: E402
-from openidconnect import Openidconnect  # noqa: E402
-from processes import Processes, wait_for  # noqa: E402
-from vault import Vault  # noqa: E402
+from testkit import Browser, Cluster, Processes, environment, find_program, programs, wait_for
+from testkit.apps.app import ANA, PASSWORD, App
+from testkit.apps.gitea import Gitea
+from testkit.apps.kubernetes import Kubernetes
+from testkit.browser import Navigation
+from testkit.checks import BEGAN, report
 
 APPS: list[type[App]] = [Gitea, Vault, Minio, Apache, Authlib, Gitlab, Kubernetes, *admission.GUARDS]
 # Programs that take long to build, and so are tested only if they are named.
 ON_REQUEST: list[type[App]] = [Openidconnect]
+HERE = Path(__file__).resolve().parent
 WORK = environment.target() / "sso"
-BEGAN = time.monotonic()
 
 
 def main() -> None:
@@ -72,9 +67,7 @@ def main() -> None:
         environment.fail("none of the programs is installed", "micromamba, or the packages in .ci/packages", code=77)
     if "--can" in arguments or "--list" in arguments:
         return
-    program = Path(os.environ.get("QUORID", environment.target() / "debug/quorid")).resolve()
-    if not program.exists():
-        environment.fail(f"there is no {program}", "make build")
+    program = find_program()
     for app in apps:
         app.build()
     # End the processes also if this one is asked to end.
@@ -214,10 +207,6 @@ def asks_for_login(app: App) -> bool:
     """Whether the app leads to the login page of Quorid. It does not while its own session lasts."""
     app.begin()
     return app.browser.page.has_form("name", "password")
-
-
-def report(text: str) -> None:
-    print(f"ok, {time.monotonic() - BEGAN:3.0f} s: {text}", flush=True)
 
 
 if __name__ == "__main__":

@@ -7,8 +7,8 @@ import re
 from pathlib import Path
 from typing import Any
 
-from app import App
-from processes import free_port
+from testkit import free_port
+from testkit.apps.app import App
 
 ROOT_TOKEN = "root"
 LOGIN_URL = re.compile(r"^\s*(https://\S+/oauth2/authorize\S+)", re.MULTILINE)

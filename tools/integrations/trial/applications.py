@@ -10,9 +10,11 @@ import urllib.request
 from typing import Any
 from unittest import mock
 
-from trial import page
-from trial.checks import check, listens, logins, until
-from trial.cluster import HOME, PASSWORD, quorid
+from trial.checks import check, listens, logins
+
+from testkit import wait_for
+from testkit.ldap import page
+from testkit.ldap.cluster import HOME, PASSWORD, quorid
 
 GITEA_PORT = 3000
 GITEA_CONFIG = f"""\
@@ -47,7 +49,7 @@ def gitea(_cluster: Any, ended: Any) -> None:
         page.run(f"gitea admin user create --admin {administrator}")
         page.follow("gitea")
         ended.later(["gitea", "web"])
-    until("Gitea answers", lambda: listens(GITEA_PORT), 90)
+    wait_for(lambda: listens(GITEA_PORT), "Gitea answers", patience_s=90)
 
     def api(path: str, name: str, secret: str = PASSWORD, body: object = None) -> Any:
         login = base64.b64encode(f"{name}:{secret}".encode()).decode()
@@ -81,7 +83,7 @@ def vault(cluster: Any, ended: Any) -> None:
         ended.later(
             ["vault", "server", "-dev", "-dev-no-store-token", "-dev-root-token-id=root"], stdout=log, stderr=log
         )
-    until("Vault is ready", lambda: "Development mode should NOT" in (HOME / "vault.log").read_text(), 90)
+    wait_for(lambda: "Development mode should NOT" in (HOME / "vault.log").read_text(), "Vault is ready", patience_s=90)
     with mock.patch.dict(os.environ, {"VAULT_ADDR": url, "VAULT_TOKEN": "root"}):
         page.follow("vault")
 
@@ -96,7 +98,7 @@ def vault(cluster: Any, ended: Any) -> None:
         check("ana logs in without the first server", policies("ana", PASSWORD), ["default", "engineers"])
     finally:
         cluster.start("s1")
-        until("the first server is back", lambda: listens(636, "10.0.0.1"))
+        wait_for(lambda: listens(636, "10.0.0.1"), "the first server is back", patience_s=30)
 
 
 def ask(url: str, body: object, headers: dict[str, str]) -> Any:

@@ -1,11 +1,8 @@
 """What is expected of every program."""
 
-import os
 import socket
-import subprocess
-import time
 
-from trial.cluster import PASSWORD
+from testkit.ldap.cluster import PASSWORD
 
 
 def logins(logs_in, group_only=True):
@@ -15,12 +12,6 @@ def logins(logs_in, group_only=True):
     check("a wrong password is refused", logs_in("ana", "wrong horse battery"), False)
     check("eve, who is disabled, is refused", logs_in("eve", PASSWORD), False)
     check("cleo, who is in no group", logs_in("cleo", PASSWORD), not group_only)
-
-
-def said(*command, **environment):
-    """What a command printed."""
-    ended = subprocess.run(command, capture_output=True, text=True, env={**os.environ, "LC_ALL": "C", **environment})
-    return ended.stdout.strip()
 
 
 def check(what, seen, expected):
@@ -36,13 +27,3 @@ def listens(port, address="127.0.0.1"):
     except OSError:
         return False
     return True
-
-
-def until(what, holds, patience_s=30):
-    """Waits until something holds, and returns it."""
-    end = time.monotonic() + patience_s
-    while time.monotonic() < end:
-        if found := holds():
-            return found
-        time.sleep(0.05)
-    raise AssertionError(f"not seen within {patience_s} s: {what}")

@@ -10,9 +10,10 @@ import ldap
 import ldif
 from ldap.dn import dn2str, str2dn
 
-from trial import page
-from trial.checks import check, until
-from trial.cluster import HOME, PASSWORD, quorid
+from testkit.ldap import page
+from testkit import wait_for
+from trial.checks import check
+from testkit.ldap.cluster import HOME, PASSWORD, quorid
 
 REFERENCE = page.PAGES.parent / "reference/ldap.md"
 BASE = "dc=example,dc=org"
@@ -135,4 +136,4 @@ def openldap(ours, ended):
         except ldap.SERVER_DOWN:
             return None
 
-    return until("OpenLDAP answers", connected)
+    return wait_for(connected, "OpenLDAP answers", patience_s=30)

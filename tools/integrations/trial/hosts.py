@@ -5,9 +5,11 @@ import shutil
 import subprocess
 import time
 
-from trial import page
-from trial.checks import check, logins, said, until
-from trial.cluster import KEY, PASSWORD, quorid
+from testkit.ldap import page
+from testkit import wait_for
+from testkit.ldap.stage import said
+from trial.checks import check, logins
+from testkit.ldap.cluster import KEY, PASSWORD, quorid
 
 
 def sssd(cluster, ended):
@@ -15,7 +17,7 @@ def sssd(cluster, ended):
     page.follow("sssd")
     cluster.lead("s1")
     ended.later(["sssd", "--interactive", "--logger=stderr"])
-    until("sssd knows ana", lambda: said("getent", "passwd", "ana"))
+    wait_for(lambda: said("getent", "passwd", "ana"), "sssd knows ana", patience_s=30)
     knows_accounts(own_groups=True)
     lets_in()
     check("keys", said("sss_ssh_authorizedkeys", "ana"), KEY)
@@ -34,7 +36,7 @@ def nslcd(cluster, ended):
     shutil.chown("/run/nslcd", "nslcd", "nslcd")
     cluster.lead("s1")
     ended.later(["nslcd", "--nofork"])
-    until("nslcd knows ana", lambda: said("getent", "passwd", "ana"))
+    wait_for(lambda: said("getent", "passwd", "ana"), "nslcd knows ana", patience_s=30)
     knows_accounts(own_groups=False)
     lets_in()
     changes_passwords()
@@ -46,7 +48,7 @@ def asks_another_server(cluster):
     """The leader is killed, which was asked so far. Nobody has asked for dora yet."""
     cluster.kill("s1")
     began = time.monotonic()
-    until("id of dora", lambda: "developers" in said("id", "dora"))
+    wait_for(lambda: "developers" in said("id", "dora"), "id of dora", patience_s=30)
     print(f"ok: the leader was killed, and another server says who dora is, after {time.monotonic() - began:.1f} s")
     cluster.start("s1")
 
@@ -60,7 +62,7 @@ def comes_back(cluster):
         cluster.start(name)
     began = time.monotonic()
     quorid("create", "finn", "Finn Dale", "--posix")
-    until("id of finn", lambda: said("id", "finn"))
+    wait_for(lambda: said("id", "finn"), "id of finn", patience_s=30)
     print(f"ok: all servers were away, and finn is known {time.monotonic() - began:.1f} s after they are back")
 
 

@@ -1,22 +1,20 @@
 """The example programs, in Python, Java and Rust."""
 
-import importlib
+import runpy
 import subprocess
-import sys
 
-from trial import page
+from testkit.ldap import page
 from trial.checks import check, logins
-from trial.cluster import HOME, PASSWORD, WITH_LDAP3
+from testkit.ldap.cluster import HOME, PASSWORD, WITH_LDAP3
 
 EXAMPLES = page.PAGES / "examples"
 JAVA_TRUST = ["-Djavax.net.ssl.trustStore=/etc/ssl/quorid.p12", "-Djavax.net.ssl.trustStorePassword=changeit"]
 
 
 def python(cluster, ended):
-    sys.path.append(str(EXAMPLES))
     for name in ("with_python_ldap", "with_ldap3"):
         print(f"{name}:")
-        log_in = importlib.import_module(name).log_in
+        log_in = runpy.run_path(str(EXAMPLES / f"{name}.py"))["log_in"]
         check("groups", log_in("ben", PASSWORD), ["developers", "engineers"])
         logins(lambda *login: log_in(*login) is not None, group_only=False)
         check("an empty password is refused", log_in("ana", ""), None)

@@ -14,10 +14,11 @@ from typing import Any
 
 import ldap
 import ldap3
-from trial import page
-from trial.cluster import PASSWORD, quorid
 from trial.filters import BASE, OPENLDAP, REFERENCE, as_operator, openldap
 from trial.libraries import JAVA_TRUST, output
+
+from testkit.ldap import page
+from testkit.ldap.cluster import PASSWORD, quorid
 
 HERE = Path(__file__).parent
 AUTHORITY = "/etc/ssl/quorid-ca.crt"

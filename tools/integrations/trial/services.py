@@ -5,9 +5,11 @@ import json
 import subprocess
 from pathlib import Path
 
-from trial import page
-from trial.checks import check, listens, logins, said, until
-from trial.cluster import HOME, PASSWORD, quorid
+from testkit.ldap import page
+from testkit import wait_for
+from testkit.ldap.stage import said
+from trial.checks import check, listens, logins
+from testkit.ldap.cluster import HOME, PASSWORD, quorid
 
 
 def apache(cluster, ended):
@@ -19,7 +21,7 @@ def apache(cluster, ended):
         command = ["curl", "--silent", "--output", "/dev/null", "--write-out", "%{http_code}", *login]
         return said(*command, "http://127.0.0.1/private/")
 
-    until("Apache answers", lambda: status(None, None) == "401")
+    wait_for(lambda: status(None, None) == "401", "Apache answers", patience_s=30)
     # There is no such page, as only those learn who are let in.
     logins(lambda name, password: status(name, password) == "404")
 
@@ -37,7 +39,7 @@ def dovecot(cluster, ended):
             check("the mailbox is there", mailbox.select()[0], "OK")
             return True
 
-    until("Dovecot answers", lambda: listens(143) and said("doveadm", "user", "ana"))
+    wait_for(lambda: listens(143) and said("doveadm", "user", "ana"), "Dovecot answers", patience_s=30)
     logins(logs_in, group_only=False)
     check("a mail address is good too", logs_in("ana@example.org", PASSWORD), True)
 
@@ -63,7 +65,7 @@ def freeradius(cluster, ended):
     def answer(name, password):
         return said("radtest", name, password, "127.0.0.1", "0", "testing123")
 
-    until("FreeRADIUS answers", lambda: "Access-Reject" in answer("nobody", "wrong"))
+    wait_for(lambda: "Access-Reject" in answer("nobody", "wrong"), "FreeRADIUS answers", patience_s=30)
     logins(lambda name, password: "Access-Accept" in answer(name, password))
 
 
@@ -74,7 +76,7 @@ def nginx(cluster, ended):
     site.unlink(missing_ok=True)
     site.write_text("server { listen 127.0.0.1:8080; include snippets/quorid.conf; }\n")
     ended.later(["nginx", "-g", "daemon off;"])
-    until("nginx answers", lambda: listens(8080))
+    wait_for(lambda: listens(8080), "nginx answers", patience_s=30)
     token = (HOME / "provisioning.token").read_text().strip()
 
     def ask(method, path, body, *login):

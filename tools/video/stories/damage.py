@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """A disk that gives back other bytes, and an old copy that takes a server's place: damage.py FILE
 
-The servers run on a machine of their own (tools/integrations/trial): nothing else is changed, and all of it ends with this
+The servers run on a machine of their own (tools/testkit/ldap): nothing else is changed, and all of it ends with this
 program. Figures go to the file, JSON. Needs root; `damage.py --can` says whether it can run here: exit code 77 if not.
 """
 
@@ -12,8 +12,7 @@ from pathlib import Path
 sys.dont_write_bytecode = True
 
 TOP = Path(__file__).resolve().parents[3]
-sys.path.insert(0, str(TOP / "tools/integrations"))
-from trial import stage  # noqa: E402
+from testkit.ldap import stage  # noqa: E402
 
 if why := stage.objection():
     print(f"error: {why}", file=sys.stderr)
@@ -23,14 +22,14 @@ if "--can" in sys.argv:
 stage.enter()
 
 import show  # noqa: E402 (where the servers are is known only here)
-from trial.cluster import HOME, Cluster, quorid  # noqa: E402
+from testkit.ldap.cluster import HOME, LdapCluster, quorid  # noqa: E402
 
 # What the log has to say of it.
 WANTED = "ERROR|opened"
 
 
 def main():
-    with Cluster() as cluster:
+    with LdapCluster() as cluster:
         accounts = (TOP / "samples/accounts.csv").read_text(encoding="utf-8").splitlines()
         quorid("import", "-", input="\n".join(accounts[:200]))
         cluster.lead("s1")

@@ -18,19 +18,11 @@ import tempfile
 from collections.abc import Callable
 from pathlib import Path
 
-sys.dont_write_bytecode = True
+import show
 
-TOP = Path(__file__).resolve().parents[3]
-sys.path += [str(TOP / "tools" / folder) for folder in ["", "benchmarks", "integrations/sso", "integrations"]]
-import environment  # noqa: E402
-import programs  # noqa: E402
-import show  # noqa: E402
-from cluster import Cluster  # noqa: E402
-from forward_auth import Caddy  # noqa: E402
-from oidc_client import PASSWORD, LoginClient, Response  # noqa: E402
-from processes import Processes  # noqa: E402
-from sso import set_up  # noqa: E402
-from trial.cluster import QUORID  # noqa: E402
+from testkit import Cluster, Processes, environment, find_program, programs
+from testkit.apps.forward_auth import Caddy
+from testkit.oidc_client import PASSWORD, LoginClient, Response, set_up
 
 # Uses a credential at the server with this index. Returns whether it is accepted.
 Attempt = Callable[[int], bool]
@@ -48,7 +40,7 @@ def main() -> None:
     with (
         tempfile.TemporaryDirectory() as folder,
         Processes(Path(folder)) as processes,
-        Cluster(QUORID, processes) as cluster,
+        Cluster(find_program(), processes) as cluster,
     ):
         attempts = log_in(cluster)
         caddy = Caddy(cluster, Path(folder))

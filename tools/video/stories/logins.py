@@ -1,23 +1,19 @@
 #!/usr/bin/env python3
 """People log in on a Linux machine by sssd, while the leader is killed: logins.py FILE
 
-The servers and sssd run on a machine of their own (tools/integrations/trial): nothing else is changed, and all of it ends
+The servers and sssd run on a machine of their own (tools/testkit/ldap): nothing else is changed, and all of it ends
 with this program. Figures go to the file, JSON. Needs root and sssd; `logins.py --can` says whether it can run here: exit
 code 77 if not.
 """
 
-import importlib
 import json
 import shutil
-import subprocess
 import sys
 from pathlib import Path
 
 sys.dont_write_bytecode = True
 
-TOP = Path(__file__).resolve().parents[3]
-sys.path.insert(0, str(TOP / "tools/integrations"))
-from trial import stage  # noqa: E402
+from testkit.ldap import stage  # noqa: E402
 
 why = stage.objection() if shutil.which("sssd") else "sssd is not installed; try: apt-get install sssd-ldap libnss-sss libpam-sss"
 if why:
@@ -28,9 +24,10 @@ if "--can" in sys.argv:
 stage.enter()
 
 import show  # noqa: E402 (where the servers are is known only here)
-from trial import page  # noqa: E402
-from trial.checks import said, until  # noqa: E402
-from trial.cluster import HOME, Cluster  # noqa: E402
+from testkit.ldap import page  # noqa: E402
+from testkit import Processes, wait_for  # noqa: E402
+from testkit.ldap.stage import said  # noqa: E402
+from testkit.ldap.cluster import HOME, LdapCluster  # noqa: E402
 
 LOGINS, BEFORE = 12, 4
 # Who asks for a login: nobody, whom no machine trusts.
@@ -38,7 +35,7 @@ NOBODY = 65534
 
 
 def main():
-    with Cluster() as cluster, stage.Files(), importlib.import_module("try").Ended() as ended:
+    with LdapCluster() as cluster, stage.Files(), Processes(HOME) as processes:
         shutil.copy(HOME / "certs/ca.crt", "/etc/ssl/quorid-ca.crt")
         show.title("People, groups, and a Linux machine")
         show.run('quorid create ana "Ana Lima" --posix --password')
@@ -48,8 +45,8 @@ def main():
         with show.nothing():
             page.follow("sssd")
         cluster.lead("s1")
-        ended.later(["sssd", "--interactive", "--logger=stderr"], stderr=subprocess.DEVNULL)
-        until("sssd knows ana", lambda: said("getent", "passwd", "ana"))
+        processes.start("sssd", ["sssd", "--interactive", "--logger=stderr"])
+        wait_for(lambda: said("getent", "passwd", "ana"), "sssd knows ana", patience_s=30)
         show.run("id ana")
         show.run("su ana -c id", uid=NOBODY)
         figures = log_in_again_and_again(cluster)

@@ -17,20 +17,12 @@ import time
 from pathlib import Path
 from typing import Any
 
-sys.dont_write_bytecode = True
+from screen import Screen, open_screen, prepare
 
-HERE = Path(__file__).resolve().parent
-TOP = HERE.parents[2]
-FOLDERS = ["tools", "tools/integrations", "tools/integrations/sso", "crates/web/tests/browser"]
-sys.path[:0] = [str(HERE), *(str(TOP / folder) for folder in FOLDERS)]
-import environment  # noqa: E402
-import programs  # noqa: E402
-from app import ANA, PASSWORD  # noqa: E402
-from cluster import Cluster  # noqa: E402
-from factors import LAPTOP, VirtualAuthenticator, without_suggestions  # noqa: E402
-from gitea import Gitea  # noqa: E402
-from processes import Processes  # noqa: E402
-from screen import Screen, open_screen, prepare  # noqa: E402
+from testkit import Cluster, Processes, environment, programs
+from testkit.apps.app import ANA, PASSWORD
+from testkit.apps.gitea import Gitea
+from testkit.chromium import LAPTOP, VirtualAuthenticator, without_suggestions
 
 
 def main() -> None:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import contextlib
 import json
-import os
 import shutil
 import sys
 import time
@@ -12,9 +11,10 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-import environment
+from testkit import TOP, environment, find_program
+from testkit.chromium import launch_chromium
 
-CONSOLE_TESTS = Path(__file__).resolve().parents[3] / "crates/web/tests/browser"
+CONSOLE_TESTS = TOP / "crates/web/tests/browser"
 # Size of the page in the film, in pixels.
 PICTURE = (1264, 572)
 # Height of the window's parts that are not the page.
@@ -29,23 +29,18 @@ def prepare() -> Path:
         environment.fail("chromium is not installed", "apt-get install chromium", code=77)
     requirements = CONSOLE_TESTS / "requirements.txt"
     environment.enter(environment.target() / "console-venv", requirements, (3, 11), "--can" in sys.argv)
-    return Path(os.environ.get("QUORID", environment.target() / "debug/quorid")).resolve()
+    return find_program()
 
 
 @contextlib.contextmanager
 def open_screen(scale: float) -> Iterator[Screen]:
     """Starts Chromium with a page that fills the film's picture. `scale` is its zoom factor."""
-    from playwright.sync_api import sync_playwright
-
     width, height = (round(size / scale) for size in PICTURE)
     options = [f"--force-device-scale-factor={scale}", f"--window-size={width},{height + WINDOW_FRAME}"]
-    options += ["--no-sandbox"] if os.geteuid() == 0 else []
-    with sync_playwright() as playwright:
-        chromium = playwright.chromium.launch(executable_path=shutil.which("chromium"), args=options)
+    with launch_chromium(*options) as chromium:
         context = chromium.new_context(ignore_https_errors=True, no_viewport=True, color_scheme="dark", locale="en-US")
         context.set_default_timeout(TIMEOUT_MS)
         yield Screen(context.new_page(), scale)
-        chromium.close()
 
 
 class Screen:

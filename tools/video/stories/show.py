@@ -9,7 +9,8 @@ import textwrap
 import time
 from contextlib import contextmanager
 
-from trial.cluster import HOME, PASSWORD, QUORID
+from testkit.ldap.cluster import HOME, PASSWORD
+from testkit.paths import QUORID
 
 # Lines of the recorded terminal have 104 columns; the demonstration's begin in the same one.
 INDENT, WIDTH = "   ", 100

@@ -17,15 +17,10 @@ import sys
 import tempfile
 from pathlib import Path
 
-sys.dont_write_bytecode = True
+from screen import Screen, open_screen, prepare
 
-HERE = Path(__file__).resolve().parent
-TOP = HERE.parents[2]
-sys.path[:0] = [str(HERE), *(str(TOP / folder) for folder in ["tools", "tools/figures", "tools/integrations/sso"])]
-from cluster import Cluster  # noqa: E402
-from console import people  # noqa: E402
-from processes import Processes  # noqa: E402
-from screen import Screen, open_screen, prepare  # noqa: E402
+from testkit import Cluster, Processes
+from testkit.samples import people
 
 PASSWORD = "four words of her own"
 DEPARTMENTS = ["Finance", "Library", "Research", "Sales"]

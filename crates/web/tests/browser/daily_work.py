@@ -14,13 +14,8 @@ import importlib
 import io
 import json
 import re
-import sys
 import time
 from dataclasses import dataclass
-from pathlib import Path
-
-sys.dont_write_bytecode = True
-sys.path.insert(0, str(Path(__file__).resolve().parent))
 
 # `try` is a keyword, so an import statement cannot name try.py.
 console = importlib.import_module("try")

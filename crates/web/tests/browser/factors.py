@@ -11,35 +11,23 @@ The tests run $QUORID, or target/debug/quorid. They need what try.py needs, and 
 import contextlib
 import importlib
 import itertools
-import os
 import re
-import shutil
 import signal
 import subprocess
-import sys
 import tempfile
 import time
 import urllib.parse
 from pathlib import Path
 
-sys.dont_write_bytecode = True
+from relying_party import RelyingParty
 
-HERE = Path(__file__).resolve().parent
-TOP = HERE.parents[3]
-
-sys.path[:0] = [str(HERE), str(TOP / "tools"), str(TOP / "tools/integrations/sso")]
-from authenticator_app import AuthenticatorApp  # noqa: E402
-from cluster import Cluster  # noqa: E402
-from processes import Processes  # noqa: E402
-from relying_party import RelyingParty  # noqa: E402
+from testkit import AuthenticatorApp, Cluster, Processes
+from testkit.chromium import LAPTOP, SECURITY_KEY, VirtualAuthenticator, launch_chromium, without_suggestions
 
 # `try` is a keyword, so an import statement cannot name try.py.
 console = importlib.import_module("try")
 PASSWORD, expect, report = console.PASSWORD, console.expect, console.report
 
-# Authenticators of Chromium's DevTools protocol: a laptop with a fingerprint reader, and a USB key without a PIN.
-LAPTOP = {"transport": "internal", "hasResidentKey": True, "hasUserVerification": True, "isUserVerified": True}
-SECURITY_KEY = {"transport": "usb", "hasResidentKey": False, "hasUserVerification": False}
 SECOND_STEP = "Confirm that it is you"
 NEEDS_SCRIPTS = "Passkeys need JavaScript"
 TIMEOUT_MS = 60_000
@@ -47,12 +35,7 @@ TIMEOUT_MS = 60_000
 
 def main():
     program, pictures = console.prepare(__doc__, {"zbarimg": "zbar-tools"})
-
-    from playwright.sync_api import sync_playwright
-
-    with tempfile.TemporaryDirectory() as folder, Processes(Path(folder)) as processes, sync_playwright() as playwright:
-        options = ["--no-sandbox"] if os.geteuid() == 0 else []
-        chromium = playwright.chromium.launch(executable_path=shutil.which("chromium"), args=options)
+    with tempfile.TemporaryDirectory() as folder, Processes(Path(folder)) as processes, launch_chromium() as chromium:
         with Cluster(program, processes, "--timing", "busy") as cluster:
             site = Site(chromium, cluster, pictures)
             for check in CHECKS:
@@ -60,7 +43,6 @@ def main():
                 for context in chromium.contexts:
                     context.close()
         check_demo(chromium, program)
-        chromium.close()
     print(f"second factors work, {time.monotonic() - console.BEGAN:.0f} s")
 
 
@@ -148,38 +130,6 @@ class FactorBrowser(console.Browser):
         app = AuthenticatorApp(self.page.locator("[data-copy='Key']").inner_text())
         self.enter_code(app.next_code(), "Add the app")
         return app, self.recovery_codes()
-
-
-class VirtualAuthenticator:
-    """Authenticator that Chromium simulates for one page. It confirms each request at once, unless told otherwise."""
-
-    def __init__(self, page, kind):
-        self.devtools = page.context.new_cdp_session(page)
-        self.devtools.send("WebAuthn.enable")
-        added = self.devtools.send("WebAuthn.addVirtualAuthenticator", {"options": {"protocol": "ctap2", **kind}})
-        self.id = added["authenticatorId"]
-
-    def send(self, command, **parameters):
-        return self.devtools.send(f"WebAuthn.{command}", {"authenticatorId": self.id, **parameters})
-
-    def uses(self):
-        """Returns the signature counter of the only passkey."""
-        (credential,) = self.send("getCredentials")["credentials"]
-        return credential["signCount"]
-
-    @contextlib.contextmanager
-    def untouched(self, browser):
-        """Leaves requests unanswered. The block must load a login page, whose name field makes a request."""
-        self.send("setAutomaticPresenceSimulation", enabled=False)
-        yield
-        browser.has_title("Log in")
-        self.send("setAutomaticPresenceSimulation", enabled=True)
-
-
-def without_suggestions(page):
-    """Simulates a browser whose name field offers no passkeys. A virtual authenticator accepts such an offer at once,
-    so a test could not reach the rest of the login page."""
-    page.add_init_script("if (window.PublicKeyCredential) PublicKeyCredential.isConditionalMediationAvailable = null")
 
 
 def check_passkey(site):

@@ -15,22 +15,16 @@ import email.policy
 import importlib
 import os
 import re
-import shutil
 import subprocess
 import sys
 import tempfile
 import time
 from pathlib import Path
 
-sys.dont_write_bytecode = True
+from pages import run
 
-HERE = Path(__file__).resolve().parent
-TOP = HERE.parents[3]
-
-sys.path[:0] = [str(HERE), str(TOP / "tools/pages"), str(TOP / "tools/integrations/sso")]
-import run  # noqa: E402
-from factors import LAPTOP, VirtualAuthenticator, without_suggestions  # noqa: E402
-from processes import wait_for  # noqa: E402
+from testkit import TOP, wait_for
+from testkit.chromium import LAPTOP, VirtualAuthenticator, launch_chromium, without_suggestions
 
 # `try` is a keyword, so an import statement cannot name try.py.
 console = importlib.import_module("try")
@@ -83,22 +77,18 @@ def main():
         sys.exit(code)
     program, pictures = console.prepare(__doc__, PACKAGES)
     if "LAB_INVENTORY" not in os.environ:
-        command = [run.LAB, "--hosts", "4", "--", sys.executable, "-I", __file__, *sys.argv[1:]]
+        command = [run.LAB, "--hosts", "4", "--", sys.executable, "-E", "-s", "-B", __file__, *sys.argv[1:]]
         sys.exit(subprocess.run(command, env=dict(os.environ, QUORID=str(program)), check=False).returncode)
 
-    from playwright.sync_api import sync_playwright
-
-    with tempfile.TemporaryDirectory() as home, sync_playwright() as playwright:
+    with tempfile.TemporaryDirectory() as home:
         reader = Reader(run.Lab(os.environ["LAB_INVENTORY"], home), pictures)
         names = f"MAP {NAME} {FLOATING}, MAP {WIKI} {reader.lab.addresses[WIKI_HOST]}"
-        options = ["--no-sandbox", "--no-proxy-server", f"--host-resolver-rules={names}"]
-        chromium = playwright.chromium.launch(executable_path=shutil.which("chromium"), args=options)
-        installed = set_up(reader, chromium)
-        ana = accept_invitation(reader, chromium)
-        counted = reader.summary()
-        reader.follow("Make backups")
-        grow(reader, installed, ana)
-        chromium.close()
+        with launch_chromium("--no-proxy-server", f"--host-resolver-rules={names}") as chromium:
+            installed = set_up(reader, chromium)
+            ana = accept_invitation(reader, chromium)
+            counted = reader.summary()
+            reader.follow("Make backups")
+            grow(reader, installed, ana)
     print(f"the first day works, {time.monotonic() - console.BEGAN:.0f} s\n{counted}")
 
 

@@ -13,27 +13,17 @@ The tests run $QUORID, or target/debug/quorid. They need what try.py needs.
 
 import html.parser
 import importlib
-import os
 import re
-import shutil
 import socket
-import sys
 import tempfile
 import time
 import urllib.parse
 from pathlib import Path
 
-sys.dont_write_bytecode = True
+from relying_party import RelyingParty
 
-HERE = Path(__file__).resolve().parent
-TOP = HERE.parents[3]
-
-sys.path[:0] = [str(HERE), str(TOP / "tools"), str(TOP / "tools/integrations/sso")]
-from authenticator_app import AuthenticatorApp  # noqa: E402
-from cluster import Cluster  # noqa: E402
-from factors import LAPTOP, VirtualAuthenticator, without_suggestions  # noqa: E402
-from processes import Processes  # noqa: E402
-from relying_party import RelyingParty  # noqa: E402
+from testkit import AuthenticatorApp, Cluster, Processes
+from testkit.chromium import LAPTOP, VirtualAuthenticator, launch_chromium, without_suggestions
 
 # `try` is a keyword, so an import statement cannot name try.py.
 console = importlib.import_module("try")
@@ -52,27 +42,21 @@ SPOKEN = {"alt", "aria-label", "data-name", "placeholder", "title"}
 
 def main():
     program, pictures = console.prepare(__doc__)
-
-    from playwright.sync_api import sync_playwright
-
     with (
         tempfile.TemporaryDirectory() as folder,
         Processes(Path(folder)) as processes,
-        sync_playwright() as playwright,
+        launch_chromium() as chromium,
         Cluster(program, processes, "--servers", "1") as cluster,
         # The page for forgotten passwords needs a mail server in the settings. This one accepts no connection.
         socket.socket() as mail,
     ):
         mail.bind(("127.0.0.1", 0))
         wiki = set_up(cluster, mail.getsockname()[1])
-        options = ["--no-sandbox"] if os.geteuid() == 0 else []
-        chromium = playwright.chromium.launch(executable_path=shutil.which("chromium"), args=options)
         for number, (language, scripts) in enumerate([(PSEUDO, False), (PSEUDO, True), ("de", True)]):
             walk = Walk(chromium, cluster, wiki, language, scripts, pictures)
             walk.run(f"person{number}")
             expect(not walk.faults, "\n".join(walk.faults))
             report(f"{walk.pages} pages in {language}, {'with' if scripts else 'without'} scripts")
-        chromium.close()
     print(f"the pages are translated, {time.monotonic() - console.BEGAN:.0f} s")
 
 

@@ -15,7 +15,6 @@ import json
 import os
 import shutil
 import signal
-import subprocess
 import sys
 import tempfile
 import time
@@ -25,15 +24,12 @@ from pathlib import Path
 sys.dont_write_bytecode = True
 
 HERE = Path(__file__).resolve().parent
-TOP = HERE.parents[3]
 
-sys.path.insert(0, str(TOP / "tools"))
-import environment  # noqa: E402
-
-sys.path.insert(0, str(HERE))
 from relying_party import RelyingParty  # noqa: E402
+from testkit import Cluster, Processes, environment  # noqa: E402
+from testkit.checks import BEGAN, report  # noqa: E402
+from testkit.chromium import launch_chromium  # noqa: E402
 
-BEGAN = time.monotonic()
 PASSWORD = "four words of ana"
 # A name with HTML, which must be escaped, and a right-to-left name, which must not change the direction of its line.
 HOSTILE = "<img src=x onerror=alert(1)>"
@@ -79,62 +75,30 @@ def prepare(description, packages=None):
 
 @contextlib.contextmanager
 def chromium_and_cluster(program):
-    """Starts Chromium, and three servers with the accounts and groups of `Cluster.fill`."""
-    from playwright.sync_api import sync_playwright  # noqa: PLC0415 (installed by environment.enter)
-
-    demo = subprocess.Popen([program, "demo", "--timing", "busy", "--output", "json"], stdout=subprocess.PIPE)
-    try:
-        cluster = Cluster(program, json.loads(demo.stdout.readline()))
-        cluster.fill()
-        with sync_playwright() as playwright:
-            options = ["--no-sandbox"] if os.geteuid() == 0 else []
-            options.append(f"--host-resolver-rules=MAP {ISSUER_HOST} 127.0.0.1")
-            chromium = playwright.chromium.launch(executable_path=shutil.which("chromium"), args=options)
-            yield chromium, cluster
-            chromium.close()
-    finally:
-        demo.send_signal(signal.SIGINT)
-        demo.wait()
+    """Starts Chromium, and three servers with the accounts and groups of `fill`."""
+    with tempfile.TemporaryDirectory() as folder, Processes(Path(folder)) as processes:
+        with Cluster(program, processes, "--timing", "busy") as cluster:
+            fill(cluster)
+            with launch_chromium(f"--host-resolver-rules=MAP {ISSUER_HOST} 127.0.0.1") as chromium:
+                yield chromium, cluster
 
 
-class Cluster:
-    """Cluster of three servers, with accounts and groups for the tests."""
-
-    def __init__(self, program, started):
-        self.program = program
-        self.environment = {**os.environ, **started["environment"]}
-        leader = started["leader"]
-        servers = sorted(started["servers"], key=lambda it: it["name"] == leader)
-        self.leader = servers[-1]["process"]
-        self.names = [it["name"] for it in servers]
-        self.followers = [f"https://{it['client_address']}" for it in servers[:-1]]
-
-    def run(self, *arguments, typed=""):
-        command = [self.program, *arguments]
-        done = subprocess.run(command, env=self.environment, input=typed, text=True, capture_output=True)
-        if done.returncode:
-            sys.exit(f"error: quorid {' '.join(arguments)}: {done.stderr}")
-        return done.stdout.strip()
-
-    def fill(self):
-        for name, real_name in [("ana", "Ana Lima"), ("ben", HOSTILE), ("ruth", BACKWARDS), ("helper", "Helper \U0001f527")]:
-            self.run("create", name, real_name, "--password-stdin", typed=PASSWORD)
-        for group, role, member in [("admins", "operator", "ana"), ("desk", "help_desk", "helper")]:
-            self.run("group", "create", group, "--set", f"role={role}")
-            self.run("group", "add", group, member)
-        self.run("group", "create", "writers")
-
-    def set_up_sso(self, folder):
-        """Sets up single sign-on at the first follower. Returns the issuer."""
-        issuer = f"https://{ISSUER_HOST}:{self.followers[0].rpartition(':')[2]}"
-        logo = Path(folder) / "logo.svg"
-        logo.write_text(LOGO)
-        self.run("sso", "init", issuer, "--name", "Lumen Health", "--accent", "#0b7a5c", "--logo", logo)
-        return issuer
+def fill(cluster):
+    for name, real_name in [("ana", "Ana Lima"), ("ben", HOSTILE), ("ruth", BACKWARDS), ("helper", "Helper \U0001f527")]:
+        cluster.run("create", name, real_name, "--password-stdin", typed=PASSWORD)
+    for group, role, member in [("admins", "operator", "ana"), ("desk", "help_desk", "helper")]:
+        cluster.run("group", "create", group, "--set", f"role={role}")
+        cluster.run("group", "add", group, member)
+    cluster.run("group", "create", "writers")
 
 
-def report(text):
-    print(f"ok, {time.monotonic() - BEGAN:3.0f} s: {text}", flush=True)
+def set_up_sso(cluster):
+    """Sets up single sign-on at the first follower. Returns the issuer."""
+    issuer = f"https://{ISSUER_HOST}:{cluster.followers[0].rpartition(':')[2]}"
+    logo = cluster.processes.folder / "logo.svg"
+    logo.write_text(LOGO)
+    cluster.run("sso", "init", issuer, "--name", "Lumen Health", "--accent", "#0b7a5c", "--logo", str(logo))
+    return issuer
 
 
 def expect(holds, what):
@@ -210,8 +174,7 @@ def run_tests(chromium, cluster, pictures):
         check_imports(chromium, cluster, scripts)
         check_operators(chromium, cluster, scripts)
     check_layout(chromium, cluster, pictures)
-    with tempfile.TemporaryDirectory() as folder:
-        issuer = cluster.set_up_sso(folder)
+    issuer = set_up_sso(cluster)
     for scripts in [False, True]:
         check_apps(chromium, cluster, issuer, scripts)
     check_app_layout(chromium, cluster, issuer, pictures)
@@ -342,7 +305,7 @@ def check_password_links(chromium, cluster, scripts, pictures):
 
     name = f"olga-{scripts}".lower()
     olga = Browser(chromium, here, java_script_enabled=scripts)
-    olga.page.goto(cluster.run("password-link", "--new-operator"))
+    olga.page.goto(cluster.run("password-link", "--new-operator").strip())
     if scripts:
         check_page(olga, Axe(), "welcome", pictures)
     for label, text in [("Login name", name), ("Real name", "Olga"), ("New password", new), ("The same password again", new)]:
@@ -825,7 +788,7 @@ def check_failover(chromium, cluster):
     watching.shows(f"{lost} leads")
     ana.open("/account/edit")
     ana.page.get_by_label("Phone").fill("115")
-    os.kill(cluster.leader, signal.SIGKILL)
+    os.kill(cluster.pids[lost], signal.SIGKILL)
     ana.press("Save")
     ana.shows("Saved.")
     for server in [here, there]:

@@ -6,7 +6,7 @@ import base64
 import hmac
 import time
 
-from processes import wait_for
+from testkit.processes import wait_for
 
 STEP_S = 30
 
@@ -15,7 +15,7 @@ class AuthenticatorApp:
     """App with one key. `key` is in base32, and may contain spaces."""
 
     def __init__(self, key: str) -> None:
-        self._key = base64.b32decode(key.replace(" ", ""), casefold=True)
+        self._key = key
         self._last_step = 0
 
     def next_code(self) -> str:
@@ -38,10 +38,17 @@ class AuthenticatorApp:
         return next(code for number in range(len(near) + 1) if (code := f"{number:06}") not in near)
 
     def _code(self, step: int) -> str:
-        digest = hmac.digest(self._key, step.to_bytes(8, "big"), "sha1")
-        offset = digest[-1] & 0x0F
-        number = int.from_bytes(digest[offset : offset + 4], "big") & 0x7FFF_FFFF
-        return f"{number % 1_000_000:06}"
+        return totp(self._key, step * STEP_S)
+
+
+def totp(key: str, now: float) -> str:
+    """Returns the code at a Unix time. `key` is in base32, with or without padding, and may contain spaces."""
+    key = key.replace(" ", "")
+    secret = base64.b32decode(key + "=" * (-len(key) % 8), casefold=True)
+    digest = hmac.digest(secret, (int(now) // STEP_S).to_bytes(8, "big"), "sha1")
+    offset = digest[-1] & 0x0F
+    number = int.from_bytes(digest[offset : offset + 4], "big") & 0x7FFF_FFFF
+    return f"{number % 1_000_000:06}"
 
 
 def _present_step() -> int:

@@ -1,4 +1,6 @@
-"""Does what the pages say: writes the files that they show and runs their commands, unchanged."""
+"""Follows the pages of docs/integrations: writes the files that they show and runs their commands, unchanged."""
+
+from __future__ import annotations
 
 import os
 import re
@@ -6,9 +8,10 @@ import shutil
 import subprocess
 from pathlib import Path
 
-from trial.cluster import HOME, QUORID, ROOT
+from testkit.ldap.cluster import HOME
+from testkit.paths import QUORID, TOP
 
-PAGES = ROOT / "docs/integrations"
+PAGES = TOP / "docs/integrations"
 # Placeholder in the pages for the token that a program binds with.
 TOKEN = "TOKEN"
 BLOCK = re.compile(
@@ -20,7 +23,7 @@ BLOCK = re.compile(
 )
 
 
-def blocks(program):
+def blocks(program: str) -> list[tuple[re.Match[str], str]]:
     """The code blocks for a program, as pairs of their comment's fields and their text."""
     found = []
     for page in sorted(PAGES.glob("*.md")):
@@ -33,7 +36,7 @@ def blocks(program):
     return found
 
 
-def follow(program):
+def follow(program: str) -> None:
     """Writes all files and runs all commands for a program."""
     for block, code in blocks(program):
         if TOKEN in code:
@@ -45,16 +48,17 @@ def follow(program):
         written.write_text(code)
         written.chmod(int(block["mode"] or "644", 8))
         if block["owner"]:
-            shutil.chown(written, *block["owner"].split(":"))
+            user, _, group = block["owner"].partition(":")
+            shutil.chown(written, user, group or None)
 
 
-def new_token(program):
+def new_token(program: str) -> str:
     """Creates the program's account as the pages do for Gitea, and returns its token."""
     [(_, code)] = blocks("account")
     return run(code.replace("gitea", program)).split()[-1]
 
 
-def run(code):
+def run(code: str) -> str:
     print("$ " + code.strip().replace("\n", "\n$ "), flush=True)
     env = {**os.environ, "HOME": str(HOME), "PATH": f"{QUORID.parent}:{os.environ['PATH']}"}
     return subprocess.run(["sh", "-ec", code], check=True, stdout=subprocess.PIPE, text=True, env=env, cwd=HOME).stdout

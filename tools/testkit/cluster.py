@@ -17,10 +17,11 @@ from pathlib import Path
 from types import TracebackType
 from typing import Any
 
-from processes import Process, Processes, is_open, wait_for
+from testkit.paths import TOP
+from testkit.processes import Process, Processes, is_open, wait_for
 
 # How to set up single sign-on.
-PAGE = Path(__file__).resolve().parents[3] / "docs/operations/sso.md"
+PAGE = TOP / "docs/operations/sso.md"
 
 
 class Cluster:
@@ -45,6 +46,10 @@ class Cluster:
         self.ports: dict[str, int] = {
             it["name"]: int(it["client_address"].rsplit(":", 1)[1]) for it in started["servers"]
         }
+        # The first leader is the last one. Neither list follows later elections.
+        servers = sorted(started["servers"], key=lambda server: server["name"] == started["leader"])
+        self.names: list[str] = [server["name"] for server in servers]
+        self.followers = [f"https://{server['client_address']}" for server in servers[:-1]]
         # Benchmarks also run the released version, whose demo has no LDAP.
         self.ldap_addresses: list[str] = [it["ldap_address"] for it in started["servers"] if "ldap_address" in it]
         self.balancer = Balancer(list(self.ports.values()))

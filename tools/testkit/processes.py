@@ -1,4 +1,4 @@
-"""Processes of the test, which all end with it, and waiting for them."""
+"""Background processes that end with the trial, free ports for them, and waiting for conditions."""
 
 from __future__ import annotations
 
@@ -7,10 +7,14 @@ import random
 import socket
 import subprocess
 import time
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from types import TracebackType
+from typing import TypeVar
 
+T = TypeVar("T")
+
+# Longer than an election, a start or a snapshot takes on a busy machine.
 PATIENCE_S = 120
 # Ports that were handed out. Their programs may not listen yet.
 _TAKEN: set[int] = set()
@@ -36,7 +40,7 @@ class Processes:
                 process.kill()
                 process.wait()
 
-    def start(self, name: str, command: list[str | Path], environment: Mapping[str, str] = os.environ) -> Process:
+    def start(self, name: str, command: Sequence[str | Path], environment: Mapping[str, str] = os.environ) -> Process:
         """Starts a program. Its output goes to the file `name`.log."""
         log = self.folder / f"{name}.log"
         with log.open("a") as output:
@@ -69,12 +73,14 @@ class Process:
         return "\n".join(self.log.read_text(errors="replace").splitlines()[-30:])
 
 
-def wait_for(condition: Callable[[], bool], what: str) -> None:
-    ends = time.monotonic() + PATIENCE_S
-    while not condition():
+def wait_for(condition: Callable[[], T | None], what: str, patience_s: float = PATIENCE_S) -> T:
+    """Returns the first true result of `condition`. Raises `TimeoutError` if there is none within `patience_s`."""
+    ends = time.monotonic() + patience_s
+    while not (result := condition()):
         if time.monotonic() > ends:
-            raise TimeoutError(f"{PATIENCE_S} s were not enough for: {what}")
+            raise TimeoutError(f"{patience_s} s were not enough for: {what}")
         time.sleep(0.02)
+    return result
 
 
 def is_open(port: int) -> bool:

@@ -1,12 +1,23 @@
-"""Runs a separate test machine, for example to install packages. It is made of namespaces, with its own systemd. It sees the
-files of this machine through an overlay, which stores all changes. When the program ends, the machine and its changes are gone."""
+"""A test machine with its own systemd, for example to install packages.
+
+It is made of namespaces. It sees the files of this machine through an overlay, which stores all changes. When the
+program ends, the machine and its changes are gone.
+"""
+
+from __future__ import annotations
 
 import os
 import shutil
 import signal
 import subprocess
 import time
+from collections.abc import Callable
 from pathlib import Path
+from typing import TypeVar
+
+from testkit.processes import wait_for
+
+T = TypeVar("T")
 
 # Linux capabilities that the machine lacks, so that it cannot change modules, clock or settings of the kernel.
 BOUNDS = "-sys_module,-sys_time,-sys_rawio,-sys_boot,-syslog"
@@ -58,7 +69,7 @@ UNSHARE = [
 ]
 
 
-def objection():
+def objection() -> str | None:
     """Returns why a test machine is not possible here, or None if it is."""
     if os.geteuid() != 0:
         return "it needs root, for namespaces"
@@ -77,7 +88,7 @@ def objection():
     return None
 
 
-def groups():
+def groups() -> Path | None:
     """Returns the directory at which cgroup2 is mounted, or None."""
     mounts = (line.split() for line in Path("/proc/mounts").read_text().splitlines())
     return next((Path(words[1]) for words in mounts if words[2] == "cgroup2"), None)
@@ -86,40 +97,43 @@ def groups():
 class Machine:
     """A test machine, which runs during a `with` block."""
 
-    def __enter__(self):
+    def __enter__(self) -> Machine:
         # Start in a new cgroup, because systemd manages the one in which it starts.
-        self.group = groups() / f"quorid-trial-{os.getpid()}"
+        hierarchy = groups()
+        assert hierarchy, "`objection` checks this"
+        self.group = hierarchy / f"quorid-trial-{os.getpid()}"
         self.group.mkdir()
         env = os.environ | {"BOUNDS": BOUNDS, "PATH": "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"}
-        command = ["sh", "-c", 'echo $$ >"$0/cgroup.procs" && exec "$@"', self.group, *UNSHARE]
+        command: list[str | Path] = ["sh", "-c", 'echo $$ >"$0/cgroup.procs" && exec "$@"', self.group, *UNSHARE]
         self.process = subprocess.Popen(command, env=env, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True)
         try:
-            self.first = self.until("begin", self.find_first)
-            self.until("start", lambda: self.ends_well("systemctl --quiet is-active basic.target"))
+            self.first = self._wait_for(self._find_first, "the first process of the test machine")
+            self._wait_for(lambda: self.ends_well("systemctl --quiet is-active basic.target"), "the start of systemd")
         except BaseException:
             self.__exit__()
             raise
         return self
 
-    def find_first(self):
-        """Returns the process id of the machine's systemd, as seen from this machine, or None if it has not started yet."""
+    def _find_first(self) -> str | None:
+        """Returns the process id of the machine's systemd, as seen from outside, or None before its start."""
         try:
             children = Path(f"/proc/{self.process.pid}/task/{self.process.pid}/children").read_text().split()
-            return next((it for it in children if Path(f"/proc/{it}/comm").read_text() == "systemd\n"), None)
+            return next((child for child in children if Path(f"/proc/{child}/comm").read_text() == "systemd\n"), None)
         except OSError:
             return None
 
-    def until(self, what, found):
-        end = time.monotonic() + PATIENCE_S
-        while not (it := found()):
-            if self.process.poll() is not None:
-                raise RuntimeError(f"cannot start a test machine: {self.process.stderr.read().strip()}")
-            if time.monotonic() > end:
-                raise RuntimeError(f"the test machine's systemd did not {what} within {PATIENCE_S} s")
-            time.sleep(0.05)
-        return it
+    def _wait_for(self, condition: Callable[[], T | None], what: str) -> T:
+        """Like `wait_for`, but fails at once if the machine ends."""
 
-    def command(self, script):
+        def result() -> T | None:
+            found = condition()
+            if not found and self.process.poll() is not None:
+                raise RuntimeError(f"cannot start a test machine: {self.process.communicate()[1].strip()}")
+            return found
+
+        return wait_for(result, what, PATIENCE_S)
+
+    def command(self, script: str) -> list[str]:
         inside = ["nsenter", "--target", self.first, "--all", "--wdns=/root", "--"]
         return [
             *inside,
@@ -134,34 +148,33 @@ class Machine:
             script,
         ]
 
-    def ends_well(self, script):
+    def ends_well(self, script: str) -> bool:
         return subprocess.run(self.command(script), capture_output=True, check=False).returncode == 0
 
-    def run(self, script):
+    def run(self, script: str) -> str:
         """Runs a shell script on the machine, and returns its output. Raises an error if the script fails."""
         ended = subprocess.run(self.command(script), capture_output=True, text=True, check=False)
         if ended.returncode:
             raise RuntimeError(f"{script}: exit code {ended.returncode}\n{ended.stdout}{ended.stderr}")
         return ended.stdout + ended.stderr
 
-    def begin(self, script):
+    def begin(self, script: str) -> subprocess.Popen[str]:
         """Starts a shell script on the machine, without waiting for its end."""
-        pipes = {"stdout": subprocess.PIPE, "stderr": subprocess.STDOUT}
-        return subprocess.Popen(self.command(script), text=True, **pipes)
+        return subprocess.Popen(self.command(script), text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
 
-    def put(self, file, path):
+    def put(self, file: str | Path, path: str) -> None:
         """Copies a file of this machine to the test machine."""
         with open(file, "rb") as content:
             subprocess.run(self.command(f"cat >{path}"), stdin=content, check=True)
 
-    def __exit__(self, *_):
+    def __exit__(self, *_: object) -> None:
         if self.process.poll() is None:
             self.process.send_signal(signal.SIGKILL)
         self.process.wait()
-        # Remove the cgroups. The kernel allows that only after all their processes are gone, so retry for a moment.
+        # Remove the cgroups. The kernel allows that only after all their processes are gone.
         end = time.monotonic() + PATIENCE_S
         while self.group.exists() and time.monotonic() < end:
-            for directory, _, _ in os.walk(self.group, topdown=False):
+            for directory, _folders, _files in os.walk(self.group, topdown=False):
                 try:
                     os.rmdir(directory)
                 except OSError:

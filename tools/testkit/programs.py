@@ -8,7 +8,7 @@ import subprocess
 import sys
 from pathlib import Path
 
-import environment
+from testkit import environment
 
 LIST = Path(__file__).resolve().parent / "programs.txt"
 FOLDER: Path = environment.target() / "programs"

@@ -16,6 +16,8 @@ from dataclasses import dataclass, field
 from typing import Any
 from urllib.parse import parse_qs, urlencode, urlsplit
 
+from testkit.cluster import Cluster
+
 PASSWORD = "four words of ana"
 REDIRECT_URI = "http://localhost/callback"
 Fields = dict[str, str]
@@ -90,6 +92,24 @@ class Response:
         """Returns the session cookie."""
         cookie: str = self.headers["Set-Cookie"] or ""
         return cookie.split(";")[0]
+
+
+def set_up(cluster: Cluster, app_name: str = "bench") -> Provider:
+    """Sets up single sign-on, and registers an app."""
+    cluster.run("sso", "init", cluster.issuer)
+    app = cluster.run_json("app", "add", app_name, "--redirect-uri", REDIRECT_URI)
+    return Provider(
+        name="Quorid",
+        ports=tuple(cluster.ports.values()),
+        authority=str(cluster.authority),
+        host=cluster.issuer.removeprefix("https://"),
+        authorization_path="/oauth2/authorize?",
+        token_path="/oauth2/token",
+        userinfo_path="/oauth2/userinfo",
+        client_id=app["client_id"],
+        client_secret=app["client_secret"],
+        scopes="openid profile email",
+    )
 
 
 class LoginClient:

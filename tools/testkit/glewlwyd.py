@@ -13,8 +13,8 @@ import subprocess
 from pathlib import Path
 from typing import Any
 
-from oidc_client import PASSWORD, REDIRECT_URI, Provider
-from processes import Process, Processes, free_port, wait_for
+from testkit.oidc_client import PASSWORD, REDIRECT_URI, Provider
+from testkit.processes import Process, Processes, free_port, wait_for
 
 # Files of the Debian package.
 DATABASE = Path("/usr/share/doc/glewlwyd/database/init.sqlite3.sql.gz")

@@ -13,12 +13,13 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any, ClassVar
 
-from app import App, read_json
-from browser import Browser, BrowserError
-from site_stub import Site
+from testkit.apps.app import App, read_json
+from testkit.apps.site_stub import Site
+from testkit.browser import Browser, BrowserError
+from testkit.paths import TOP
 
 HERE = Path(__file__).resolve().parent
-PAGE = HERE.parents[2] / "docs/operations/console.md"
+PAGE = TOP / "docs/operations/console.md"
 
 
 class Guard(App):

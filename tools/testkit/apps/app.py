@@ -10,9 +10,9 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any, ClassVar
 
-from browser import Browser, Page
-from cluster import Cluster
-from processes import Process, free_port
+from testkit.browser import Browser, Page
+from testkit.cluster import Cluster
+from testkit.processes import Process, free_port
 
 # The person who logs in, as the programs should know her. A program knows some of this.
 PASSWORD = "four words of ana"

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from app import ANA, App
+from testkit.apps.app import ANA, App
 
 CONFIG = """\
 APP_NAME = Gitea

@@ -1,26 +1,29 @@
-"""Three servers with LDAP, and what is in their directory."""
+"""Three servers with LDAP, and the accounts and groups for the trials."""
+
+from __future__ import annotations
 
 import os
 import subprocess
 from pathlib import Path
 
-from trial.stage import ADDRESSES, MEMORY
+from testkit.ldap.stage import ADDRESSES, MEMORY
+from testkit.paths import QUORID, TOP
 
-ROOT = Path(__file__).resolve().parents[3]
-QUORID = Path(os.environ.get("QUORID", ROOT / "target/debug/quorid")).resolve()
-# What `make ldap-test` builds of rust/, where it can.
-WITH_LDAP3 = ROOT / "target/debug/with-ldap3"
+# Built by `make ldap-test`, from tools/integrations/trial/rust.
+WITH_LDAP3 = TOP / "target/debug/with-ldap3"
 HOME = MEMORY / "home"
 # The password of every account but those that the pages name.
 PASSWORD = "correct horse battery"
 KEY = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIBmfVkfhWcKcSlTT3RiCEPlHfcTTFaqGSGw1rNHUhAXX"
 
 
-class Cluster:
-    def __init__(self):
-        self.servers = {}
+class LdapCluster:
+    """Three servers at the fixed addresses and ports that the pages name. They start only after `stage.enter`."""
 
-    def __enter__(self):
+    def __init__(self) -> None:
+        self.servers: dict[str, subprocess.Popen[bytes]] = {}
+
+    def __enter__(self) -> LdapCluster:
         certs = HOME / "certs"
         client = HOME / ".config/quorid"
         client.mkdir(parents=True)
@@ -36,13 +39,13 @@ class Cluster:
             self.start(name)
         return self
 
-    def __exit__(self, *_):
+    def __exit__(self, *_: object) -> None:
         for server in self.servers.values():
             server.kill()
             server.wait()
 
-    def start(self, name, join=False):
-        """Starts a server, also one that was killed; with `join`, one without data that waits to be taken in."""
+    def start(self, name: str, join: bool = False) -> None:
+        """Starts a server, also one that was killed; with `join`, an empty one that waits to be added."""
         address = ADDRESSES[name]
         peers = ", ".join(f'"{peer}={at}:7401,{at}:7400"' for peer, at in ADDRESSES.items())
         members = f"initial_servers = [{peers}]"
@@ -69,17 +72,17 @@ base = "dc=example,dc=org"
         with open(HOME / f"{name}.log", "a") as log:
             self.servers[name] = subprocess.Popen([QUORID, "serve", "--config", config], stderr=log, stdout=log)
 
-    def kill(self, name):
+    def kill(self, name: str) -> None:
         self.servers[name].kill()
         self.servers[name].wait()
 
-    def lead(self, name):
-        """Has this server lead."""
+    def lead(self, name: str) -> None:
+        """Makes this server the leader."""
         if f'"{name}"' not in quorid("cluster", "leader", "--output", "json"):
             quorid("cluster", "transfer", name)
 
-    def fill(self):
-        """Who is there: ana, ben and dora of the engineers, cleo of nothing, and eve, who is disabled."""
+    def fill(self) -> None:
+        """Creates the engineers ana, ben and dora, cleo, who is in no group, and eve, who is disabled."""
         person = ["--posix", "--password-stdin"]
         key = ["--set", f"ssh_public_key={KEY}"]
         quorid("create", "ana", "Ana Lima", *person, "--set", "mail=ana@example.org", *key, input=PASSWORD)
@@ -94,8 +97,8 @@ base = "dc=example,dc=org"
         quorid("group", "add", "engineers", "ana", "eve", "--group", "developers")
 
 
-def quorid(*arguments, input=None):
-    """Runs a command as an operator."""
+def quorid(*arguments: str | Path, input: str | None = None) -> str:
+    """Runs a command as an operator, and returns its output."""
     env = {**os.environ, "HOME": str(HOME)}
     ended = subprocess.run([QUORID, *arguments], input=input, capture_output=True, text=True, env=env)
     if ended.returncode != 0:

@@ -15,8 +15,8 @@ from typing import Any
 from urllib.parse import parse_qs, urlencode, urlsplit
 from urllib.request import Request, urlopen
 
-from app import App
-from processes import Processes, free_port
+from testkit.apps.app import App
+from testkit.processes import Processes, free_port
 
 
 class Kubernetes(App):
