@@ -1,8 +1,6 @@
 """Second factors in software: passkeys, and the codes of an authenticator app."""
 
-import base64
 import hashlib
-import hmac
 import json
 import struct
 import subprocess
@@ -67,12 +65,6 @@ class Passkey:
     def response(self, **parts: bytes) -> str:
         texts = {name: encoded(it) for name, it in parts.items()}
         return json.dumps({"id": encoded(self.id), "type": "public-key", "response": texts})
-
-
-def totp(seed: str, now: float) -> str:
-    key = base64.b32decode(seed.upper() + "=" * (-len(seed) % 8))
-    mac = hmac.digest(key, struct.pack(">Q", int(now) // 30), "sha1")
-    return f"{(struct.unpack_from('>I', mac, mac[-1] & 15)[0] & 0x7FFFFFFF) % 1_000_000:06}"
 
 
 def cbor(value: int | str | bytes | dict[Json, Json]) -> bytes:

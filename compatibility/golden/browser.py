@@ -11,9 +11,11 @@ from typing import Self
 from urllib.parse import parse_qsl, urlencode, urlsplit
 
 from answers import Json
-from authenticators import HOST, ISSUER, Passkey, totp
+from authenticators import HOST, ISSUER, Passkey
 from cluster import TIMEOUT_S, Cluster, Failed
 from jose import decoded, encoded, is_signed
+
+from testkit import totp
 
 PASSWORD = "quiet harbour 41"
 REDIRECTS = {

@@ -80,7 +80,7 @@ def answers_of(program: Path, names: list[str], work: Path) -> dict[str, Json]:
             cluster.set_clock(clock, made + AGE_S)
             try:
                 part(cluster)
-            except (Failed, subprocess.TimeoutExpired) as error:
+            except (Failed, TimeoutError, subprocess.TimeoutExpired) as error:
                 raise Failed(f"{copy.name}: {error}") from error
         return name, cluster.items
 

@@ -16,6 +16,8 @@ from pathlib import Path
 
 from answers import CREATED, EVERY_KEY, NO_KEY, Json, parsed, without_run_values
 
+from testkit import wait_for
+
 # Longer than an election, a start or a snapshot takes on a busy machine.
 TIMEOUT_S = 120
 # An address at which the data was made.
@@ -137,7 +139,7 @@ class Cluster:
                 process.terminate()
                 return process.poll() is not None
 
-            wait_for(f"the end of quorid {command[0]}", has_ended)
+            wait_for(has_ended, f"the end of quorid {command[0]}")
 
     @contextlib.contextmanager
     def invitation(self, name: str, *command: str) -> Iterator[str]:
@@ -248,16 +250,7 @@ class Cluster:
                     raise Failed("\n".join([f"{name} ended:", *log[-3:]]))
             return condition()
 
-        wait_for(what, holds)
-
-
-def wait_for(what: str, condition: Callable[[], bool]) -> None:
-    """Returns once the condition holds."""
-    end = time.monotonic() + TIMEOUT_S
-    while not condition():
-        if time.monotonic() > end:
-            raise Failed(f"waited {TIMEOUT_S} s for {what}")
-        time.sleep(0.1)
+        wait_for(holds, what)
 
 
 def configured_address(config: Path, key: str) -> tuple[str, int]:

@@ -13,13 +13,15 @@ from functools import partial
 from pathlib import Path
 
 from answers import Json, compare, digest
-from authenticators import Passkey, totp
+from authenticators import Passkey
 from browser import Browser, Fields
 from client import AGENT, Client
-from cluster import Cluster, Failed, wait_for
+from cluster import Cluster
 from jose import encoded
 from logins import DAY_S, verify
 from peers import Peers
+
+from testkit import totp, wait_for
 
 RECORDED = Path(__file__).resolve().parents[1] / "data/integrations-0.3.0.json"
 CROWD = 2_000
@@ -87,9 +89,9 @@ def later(cluster: Cluster) -> None:
     with Peers(cluster) as peers:
         cluster.move()
         cluster.start(*cluster.names)
-        wait_for("the end of two memberships", lambda: len(members(cluster, "admins")) < 2)
+        wait_for(lambda: len(members(cluster, "admins")) < 2, "the end of two memberships")
         cluster.note(f"{at}members of admins", members, cluster, "admins")
-        wait_for("the end of an account", lambda: len(cluster.json("history", "guest")) > 1)
+        wait_for(lambda: len(cluster.json("history", "guest")) > 1, "the end of an account")
         cluster.note(f"{at}changes of guest", lambda: len(cluster.json("history", "guest")))
         cluster.note(f"{at}link of ida", lambda: Client(cluster).request(cluster.kept["link of ida"]).status)
         deliveries(cluster, peers, at)
@@ -216,7 +218,7 @@ def deliveries(cluster: Cluster, peers: Peers, at: str) -> None:
 
     cluster.json("delivery", "approve", "hr", str(HELD))
     cluster.json("delivery", "resume", "idle")
-    wait_for("the approved removals", lambda: len(peers.at_app("hr")["inactive"]) == HELD)
+    wait_for(lambda: len(peers.at_app("hr")["inactive"]) == HELD, "the approved removals")
     note(f"{at}receivers at the end", lambda: wait_for_receivers(cluster, hr="current", idle="current"))
     note(f"{at}at hr", peers.at_app, "hr")
     note(f"{at}at idle", peers.at_app, "idle")
@@ -231,7 +233,7 @@ def deliveries(cluster: Cluster, peers: Peers, at: str) -> None:
 
 def invitations(cluster: Cluster, peers: Peers, at: str) -> None:
     cluster.note(f"{at}link of ida", lambda: Client(cluster).set_password(cluster.kept["link of ida"]).who())
-    wait_for("the deferred mail", lambda: "late" in peers.links)
+    wait_for(lambda: "late" in peers.links, "the deferred mail")
     cluster.note(f"{at}deferred mail", lambda: Client(cluster).set_password(peers.links["late"]).who())
     cluster.items[f"{at}mails"] = sorted(peers.links)
     rows = cluster.json("invitation", "list")
@@ -356,8 +358,8 @@ def note_settled(cluster: Cluster, name: str, read: Callable[..., Json], *argume
         cluster.note(name, read, *arguments)
         return name not in recorded or not any(compare(recorded[name], cluster.items[name], name))
 
-    with suppress(Failed):
-        wait_for(name, is_recorded)
+    with suppress(TimeoutError):
+        wait_for(is_recorded, name)
 
 
 def settled(what: str, read: Callable[[], Json], is_final: Callable[[Json], bool]) -> Json:
@@ -369,5 +371,5 @@ def settled(what: str, read: Callable[[], Json], is_final: Callable[[Json], bool
         value = read()
         return is_final(value)
 
-    wait_for(what, holds)
+    wait_for(holds, what)
     return value

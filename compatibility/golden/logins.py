@@ -9,9 +9,11 @@ import socket
 from functools import partial
 
 from answers import READ, Json, digest
-from authenticators import Passkey, totp
+from authenticators import Passkey
 from browser import PASSWORD, REDIRECTS, Browser
 from cluster import TIMEOUT_S, Cluster
+
+from testkit import totp
 
 DAY_S = 86_400
 HASHED = "Initial pw ü1"

@@ -19,8 +19,10 @@ from urllib.parse import urlsplit
 from authenticators import ALGORITHMS, ISSUER, Passkey
 from browser import PASSWORD, REDIRECTS, SCOPES, Browser
 from check import DATA
-from cluster import Cluster, wait_for
+from cluster import Cluster
 from logins import HASHED, HASHES
+
+from testkit import wait_for
 
 SERVERS = ("s1", "s2", "s3", "s4")
 FOREVER = "36500"
@@ -65,7 +67,7 @@ def make(cluster: Cluster) -> None:
     cluster.serve("s2", "--log-keep-entries", "20", "--snapshot-after-entries", "20")
     cluster.serve("s3")
     cluster.wait_ready()
-    wait_for("s1 to lead", lambda: cluster.run("cluster", "transfer", "s1").returncode == 0)
+    wait_for(lambda: cluster.run("cluster", "transfer", "s1").returncode == 0, "s1 to lead")
     settings = [f"{name}={FOREVER}d" for name in ("history", "tombstones", "reserved_names")]
     settings += ["visible_attributes=mail,title", "session_idle=2h", "session_lifetime=3d", "remembered_devices=45d"]
     settings += ["fresh_login=7m", "lockout=1d", "lockout_failures=3", "confirmations=1"]
@@ -99,7 +101,7 @@ def make(cluster: Cluster) -> None:
     recipient = re.findall(r"age1\w+", (cluster.directory / "backup-key.txt").read_text())[0]
     q("backup", "encrypted.backup", "--recipient", recipient)
     q("backup", "plain.backup")
-    wait_for("equal servers", lambda: cluster.run("cluster", "verify").returncode == 0)
+    wait_for(lambda: cluster.run("cluster", "verify").returncode == 0, "equal servers")
     cluster.stop("s3", signal.SIGKILL)
     q("modify", "bob", "--set", "title=Not on s3")
     for name in ("s4", "s2", "s1"):
