@@ -322,16 +322,6 @@ impl ReadView {
         all_groups_of(member, |id| self.groups_of(id))
     }
 
-    /// The names of all groups of which the object is a member, in the same order as
-    /// [`all_groups_of`](Self::all_groups_of).
-    pub fn all_group_names_of(&self, member: &ObjectId) -> Result<Vec<String>, Fault> {
-        let mut names = Vec::new();
-        for group in self.all_groups_of(member)? {
-            names.extend(self.text_of(&group, GROUP_NAME)?);
-        }
-        Ok(names)
-    }
-
     /// The text of a required attribute of an object; `None` if there is no such object.
     pub fn text_of(
         &self,
