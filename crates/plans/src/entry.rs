@@ -7,7 +7,11 @@ use serde::{Deserialize, Serialize};
 /// Values by the names of their attributes.
 pub type Attributes = BTreeMap<String, Values>;
 
-/// An entry of a file, with its place.
+// An entry of a file, with its place.
+#[allow(
+    missing_docs,
+    reason = "doc comments would become part of the JSON Schema"
+)]
 #[derive(Debug, Deserialize, Serialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema), schemars(inline))]
 #[serde(transparent)]
@@ -15,7 +19,6 @@ pub struct Entry<T> {
     /// File, line and name, with which each error about the entry begins.
     #[serde(skip)]
     pub place: String,
-    /// What the file says.
     pub value: T,
 }
 
@@ -35,14 +38,14 @@ impl<T> From<T> for Entry<T> {
     untagged,
     expecting = "expected a text in quotes, a whole number, true, false, or a list of texts"
 )]
+#[allow(
+    missing_docs,
+    reason = "doc comments would become part of the JSON Schema"
+)]
 pub enum Values {
-    /// `true` or `false`.
     Flag(bool),
-    /// A whole number.
     Number(u64),
-    /// One text.
     Text(String),
-    /// Several texts.
     List(Vec<String>),
 }
 

@@ -35,7 +35,7 @@ pub const OPENS_APP: &str = "opens_app";
 pub const GRANTS: &str = "grants";
 
 /// Attributes of which each makes a service account usable: as an app, an API or a machine.
-pub(crate) const ENABLING: [&str; 3] = [REDIRECT_URI, API_ADDRESS, CALLS_API];
+pub const ENABLING: [&str; 3] = [REDIRECT_URI, API_ADDRESS, CALLS_API];
 
 /// The attributes for which a spec has keys of its own.
 pub const KEYED_ATTRIBUTES: [&str; 24] = [

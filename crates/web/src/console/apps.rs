@@ -340,7 +340,7 @@ pub(super) async fn page(
         .link("Service account", account)
         .link("History", Url::AccountHistory(app.id));
 
-    let picker = GroupPicker::read(&reading).await?;
+    let picker = GroupPicker::read(visit, &reading).await?;
     let kinds = Kind::all_of(&app);
     let mut rest = Vec::new();
     if kinds == [Kind::Machine] {
@@ -364,8 +364,7 @@ pub(super) async fn page(
     page = page.section(settings);
     page.sections.extend(addresses.map(PageSection::folded));
     if app.text(PUBLIC_CLIENT) != "true" && !saml::is_used_by(&app) {
-        let secrets = secrets(visit, named, &app).await?;
-        page = page.section(secrets.folded_unless(was_used(visit, Path::Secrets, SECRET_REVOKED)));
+        page = page.section(secrets(visit, named, &app).await?);
     }
     page.sections.extend(rest);
     if !saml::is_used_by(&app) {
@@ -414,9 +413,11 @@ async fn secrets(
     let lead = "To replace a client secret without an interruption: create another one, put it into the program, and \
                 revoke the old one.";
     let mut table = tokens::table(visit, named, TokenPurpose::ClientSecret, &to).await?;
-    if !is_app(app) || !app.values(CLIENT_KEY).is_empty() {
+    let needs_one = is_app(app) && app.values(CLIENT_KEY).is_empty();
+    if !needs_one {
         table.empty = "There is none.";
     }
+    let is_missing = needs_one && table.rows.is_empty();
     let form = PageForm {
         to,
         fields: confirmation::field(visit).into_iter().collect(),
@@ -426,7 +427,8 @@ async fn secrets(
     Ok(PageSection::new("Client secrets")
         .lead(lead)
         .table(table)
-        .form(form))
+        .form(form)
+        .folded_unless(is_missing || was_used(visit, Path::Secrets, SECRET_REVOKED)))
 }
 
 /// Creates or revokes a client secret.

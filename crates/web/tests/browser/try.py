@@ -136,6 +136,9 @@ class Browser:
         with self.page.expect_navigation():
             self.page.get_by_role("link", name=name, exact=True).click()
 
+    def unfold(self, title):
+        self.page.locator("summary", has=self.page.get_by_role("heading", name=title, exact=True)).click()
+
     def tab_to(self, target):
         """Presses Tab or Shift+Tab until an element has the focus."""
         target.wait_for()
@@ -360,7 +363,7 @@ def check_imports(chromium, cluster, scripts):
     ana.shows("Nothing was changed yet")
     for text in ["Would be created30", "Would be rejected3"]:
         expect(fact.filter(has_text=text).count() == 1, f"{text}: {fact.all_inner_texts()}")
-    for why in [f"{new[0]} is also in line 2", "32", "already belongs to"]:
+    for why in [f"“{new[0]}” would belong to the account of line 2", "32", "already belongs to"]:
         ana.shows(why)
     found = ana.context.new_page()
     found.goto(f"{ana.server}/console/accounts?q={new[0]}")
@@ -496,10 +499,14 @@ def check_apps(chromium, cluster, issuer, scripts):
     # The client secret is replaced while the app is in use.
     old = app.client_secret
     ana.page.goto(issuer + path)
+    height = ana.page.evaluate("document.documentElement.scrollHeight")
+    expect(height < 1600, f"the page of an app is {height} px long")
+    ana.unfold("Client secrets")
     ana.page.get_by_label("Your own password").fill(PASSWORD)
     ana.press("Create client secret")
     app.client_secret = ana.page.locator("[data-copy='Client secret']").inner_text()
     ana.page.get_by_role("link", name="I have copied it").click()
+    ana.unfold("Client secrets")
     ana.press(f"Revoke client secret {old.split('_')[1]}")
     open_app(ben, app, "Hello ben")
     app.client_secret, new = old, app.client_secret
@@ -507,11 +514,12 @@ def check_apps(chromium, cluster, issuer, scripts):
     app.client_secret = new
 
     # Only members of a group may open the app, and each person is asked.
-    ana.page.get_by_label("Add a group").fill("writers")
+    ana.page.get_by_label("Add a group").select_option("writers")
     ana.press("Add")
     open_app(ben, app, "has no access to")
     cluster.run("group", "add", "writers", "ben")
     open_app(ben, app, "Hello ben")
+    ana.unfold("Details")
     ana.page.get_by_label("Before the app gets data").select_option("each person is asked")
     ana.press("Save")
     ana.shows("Saved.")
@@ -535,9 +543,11 @@ def check_apps(chromium, cluster, issuer, scripts):
     ben.shows("You are logged out")
     ben.open()
     ben.shows("Log in")
+    ana.unfold("Details")
     ana.page.get_by_label("State").select_option("disabled: no logins and no tokens")
     ana.press("Save")
     open_app(ben, app, "no app has the client id")
+    ana.unfold("Delete")
     ana.press("Delete")
     ana.shows("You can restore it")
     cluster.run("group", "remove", "writers", "ben")
@@ -567,6 +577,7 @@ def check_app_layout(chromium, cluster, issuer, pictures):
             path = register_app(ana, "Gitea", app)
             check(ana, "app-settings")
             ana.page.goto(issuer + path)
+            ana.unfold("Details")
             ana.page.get_by_label("Before the app gets data").select_option("each person is asked")
             ana.press("Save")
         open_app(ana, app, "Allow Gitea?", prompt="consent")
@@ -629,8 +640,9 @@ def check_apis(chromium, cluster, issuer, pictures):
         ana.follow("All apps")
     ana.follow("billing")
     ana.page.get_by_label("Scope", exact=True).select_option("write")
-    ana.page.get_by_label("For the group").fill("writers")
+    ana.page.get_by_label("For the group").select_option("writers")
     ana.press("Grant scope")
+    ana.unfold("Preview")
     ana.press("Preview")
     ana.shows('"read write"')
 
@@ -725,6 +737,8 @@ def check_page(browser, axe, name, pictures):
     if pictures:
         pictures.mkdir(parents=True, exist_ok=True)
         browser.page.screenshot(path=pictures / f"{name}.png", full_page=True)
+    # axe skips what is folded.
+    browser.page.evaluate("document.querySelectorAll('details').forEach(part => part.open = true)")
     wide = browser.page.evaluate("document.documentElement.scrollWidth - innerWidth")
     expect(wide <= 0, f"{name} is {wide} px too wide")
     found = axe.run(browser.page)

@@ -153,7 +153,7 @@ async fn an_app_with_a_mistake_is_not_created() {
         (
             &format!("{GITEA}&groups=writers%0Areaders"),
             "404",
-            "no group &#34;readers&#34;",
+            "No group “readers”",
         ),
         (
             &GITEA.replace("sesame", "wrong"),
@@ -291,9 +291,13 @@ async fn every_preset_makes_an_app_and_shows_its_lines() {
 async fn a_preset_takes_no_name_or_address_that_a_shell_would_interpret() {
     let (server, cookie, seal) = start().await;
     for (name, address, expected) in [
-        ("git", "https://git.example.org/$(id)", "Give only a host"),
-        ("git", "", "Give only a host"),
-        ("g$t", "https://git.example.org", "Use only the letters"),
+        ("git", "https://git.example.org/$(id)", "more than a host"),
+        ("git", "", "needs the address"),
+        (
+            "g$t",
+            "https://git.example.org",
+            "cannot be the name of an app",
+        ),
     ] {
         let form = format!(
             "seal={seal}&password=sesame&preset=gitea&a-login_name={name}&a-app_address={address}"
@@ -484,11 +488,11 @@ async fn the_console_gives_no_app_the_client_id_of_another() {
         )
         .await
     };
-    assert_eq!(status(&alias("wiki").await), "409");
+    assert_eq!(status(&alias("wiki").await), "422");
     assert_eq!(status(&alias("shop").await), "303");
     let refused = create("shop").await;
     assert!(
-        status(&refused) == "409" && !refused.contains("not finished"),
+        status(&refused) == "422" && refused.contains("is a client id of the app “notes”"),
         "{refused}"
     );
 }

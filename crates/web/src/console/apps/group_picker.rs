@@ -1,10 +1,10 @@
 //! The field in which an operator picks a group.
 
-use quorid_directory::ObjectKind;
+use quorid_directory::{ObjectKind, SearchFilter};
 use quorid_service::{Reader, ServiceError};
 
 use crate::{
-    console::lists::scan::by_text,
+    console::visit::Visit,
     html::page::{FormInputType, HtmlFormField, SuggestionKind},
 };
 
@@ -15,11 +15,16 @@ const LISTED_MAX: usize = 50;
 pub(super) struct GroupPicker(Option<Vec<String>>);
 
 impl GroupPicker {
-    pub(super) async fn read(reading: &Reader) -> Result<Self, ServiceError> {
-        let found = by_text(reading, ObjectKind::GROUPS, "", LISTED_MAX + 1).await?;
-        let is_whole = !found.is_unfinished && found.objects.len() <= LISTED_MAX;
-        let names = found.objects.iter().map(|group| group.name().to_owned());
-        Ok(Self(is_whole.then(|| names.collect())))
+    pub(super) async fn read(visit: &Visit, reading: &Reader) -> Result<Self, ServiceError> {
+        if visit.service().cluster().status()?.groups > LISTED_MAX as u64 {
+            return Ok(Self(None));
+        }
+        let groups = reading
+            .all(SearchFilter::Kinds(ObjectKind::GROUPS), LISTED_MAX)
+            .await?;
+        let mut names: Vec<_> = groups.iter().map(|group| group.name().to_owned()).collect();
+        names.sort_by_cached_key(|name| name.to_lowercase());
+        Ok(Self(Some(names)))
     }
 
     pub(super) fn field(&self, name: &str, label: &str, value: &str) -> HtmlFormField {

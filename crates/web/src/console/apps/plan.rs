@@ -5,11 +5,13 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use quorid_directory::{AttributeEdit, DirectoryObject, EditAction, LOGIN_NAME, Schema};
+use quorid_directory::{
+    AttributeEdit, CALLS_API, DirectoryObject, EditAction, LOGIN_NAME, Schema, is_api, is_app,
+};
 use quorid_plans::{
     Change, Files,
     app::{
-        attribute::KEYED_ATTRIBUTES,
+        attribute::{ENABLING, KEYED_ATTRIBUTES},
         plan::{Mode, Plan},
         spec::CheckedSpec,
     },
@@ -64,6 +66,7 @@ pub(super) fn texts(edit: &AttributeEdit) -> Vec<String> {
 /// Checks the edits of an app's form as `quorid app apply` would.
 ///
 /// There is no plan if a spec has no key for any of them. So an app that breaks a newer rule can still be disabled.
+/// Nor is there one for an app that stays unfinished.
 pub(in crate::console) async fn of_edits(
     visit: &Visit,
     app: &DirectoryObject,
@@ -77,10 +80,13 @@ pub(in crate::console) async fn of_edits(
             Some((name, texts(edit)))
         });
     let attributes: Vec<_> = attributes.collect();
-    let has_key = attributes
-        .iter()
-        .any(|(name, _)| KEYED_ATTRIBUTES.contains(name));
-    if !has_key && !is_dry_run(visit) {
+    let changes_any = |names: &[&str]| attributes.iter().any(|(name, _)| names.contains(name));
+    let is_checked = if is_app(app) || is_api(app) || !app.values(CALLS_API).is_empty() {
+        changes_any(&KEYED_ATTRIBUTES)
+    } else {
+        changes_any(&ENABLING)
+    };
+    if !is_checked && !is_dry_run(visit) {
         return Ok(None);
     }
     let client = visit.client(visit.caller.clone());
