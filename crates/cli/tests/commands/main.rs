@@ -26,6 +26,7 @@ mod full_disks;
 mod groups;
 mod guessing;
 mod import;
+mod interfaces;
 mod invitations;
 mod keycloak;
 mod late_attributes;

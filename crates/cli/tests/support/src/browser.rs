@@ -43,6 +43,29 @@ impl Browser {
             .await
     }
 
+    /// Sends a file with the form at `url`, and returns the page at that address afterwards.
+    pub async fn upload(
+        &mut self,
+        at: Server<'_>,
+        url: &str,
+        name: &str,
+        content: &str,
+    ) -> Response {
+        let page = self.open(at, url).await;
+        let seal = between(page.body(), "name=\"seal\" value=\"", "\"");
+        let part = "--x\r\nContent-Disposition: form-data; name=";
+        let body = format!(
+            "{part}\"seal\"\r\n\r\n{seal}\r\n{part}\"file\"; filename=\"{name}\"\r\n\r\n{content}\r\n--x--\r\n"
+        );
+        let headers = [
+            ("cookie", &*self.cookies.header()),
+            ("sec-fetch-site", "same-origin"),
+            ("content-type", "multipart/form-data; boundary=x"),
+        ];
+        let response = at.send_body(url, &headers, body).await;
+        self.open(at, &destination(&response)).await
+    }
+
     /// Fills in a login page.
     pub async fn give_password(
         &mut self,

@@ -29,15 +29,19 @@ pub struct Server<'a>(pub &'a Testbed, pub usize);
 impl Server<'_> {
     /// Sends a request on a new connection: `POST` with a form, `GET` without. `url` may lack the issuer.
     pub async fn send(self, url: &str, headers: Fields<'_>, form: Fields<'_>) -> Response {
+        self.send_body(url, headers, encode(form)).await
+    }
+
+    pub(crate) async fn send_body(self, url: &str, headers: Fields<'_>, body: String) -> Response {
         let Self(cluster, server) = self;
         let mut request = Request::builder()
-            .method(if form.is_empty() { "GET" } else { "POST" })
+            .method(if body.is_empty() { "GET" } else { "POST" })
             .uri(url.trim_start_matches(ISSUER))
             .header(header::HOST, ISSUER.trim_start_matches("https://"));
         for (name, value) in headers {
             request = request.header(*name, *value);
         }
-        let request = request.body(encode(form)).expect("a valid request");
+        let request = request.body(body).expect("a valid request");
         let stream = TokioIo::new(connect(cluster, cluster.client_address(server)).await);
         let handshake = hyper::client::conn::http1::handshake(stream);
         let (mut sender, connection) = handshake.await.expect("HTTP");

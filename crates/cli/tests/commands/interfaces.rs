@@ -1,0 +1,413 @@
+//! One table of cases runs through options, a file and the web console, each with a directory of its own. All must say
+//! the same, and leave the same.
+
+use std::{process::Output, time::Duration};
+
+use quorid_test_support::{
+    browser::{Browser, PASSWORD, between},
+    http::{Fields, Response, Server},
+};
+use serde_json::Value;
+use tokio::time::{sleep, timeout};
+
+use crate::directory::CliTestCluster;
+
+enum Expected {
+    Valid,
+    Warning(&'static str),
+    Refusal(&'static str),
+}
+
+struct Case {
+    options: &'static str,
+    file: &'static str,
+    /// The path below `/console/`, and the button.
+    form: [&'static str; 2],
+    fields: Fields<'static>,
+    expected: Expected,
+}
+
+const APP: [&str; 2] = ["apps/new", "Create app"];
+const API: [&str; 2] = ["apps/new-api", "Create API"];
+const PROVIDER: [&str; 2] = ["new-provider?preset=oidc", "Add the provider"];
+const CALLBACK: (&str, &str) = ("a-redirect_uri", "https://app.example/back");
+
+/// The console ticks the usual flows, so the options and the files name them.
+const CASES: [Case; 13] = [
+    Case {
+        options: "app create wiki --redirect-uri https://app.example/back --group staff --flow authorization_code --flow refresh_token",
+        file: "app = [{ name = 'wiki', redirect_uris = ['https://app.example/back'], groups = ['staff'], flows = ['authorization_code', 'refresh_token'] }]",
+        form: APP,
+        fields: &[("a-login_name", "wiki"), CALLBACK, ("groups", "staff")],
+        expected: Expected::Valid,
+    },
+    Case {
+        options: "app create Board --redirect-uri https://app.example/back --public --flow authorization_code --flow refresh_token",
+        file: "app = [{ name = 'Board', redirect_uris = ['https://app.example/back'], public = true, flows = ['authorization_code', 'refresh_token'] }]",
+        form: APP,
+        fields: &[
+            ("a-login_name", "Board"),
+            CALLBACK,
+            ("a-public_client", "true"),
+        ],
+        expected: Expected::Valid,
+    },
+    Case {
+        options: "app create old --redirect-uri https://app.example/back --flow authorization_code --flow refresh_token",
+        file: "app = [{ name = 'old', redirect_uris = ['https://app.example/back'], flows = ['authorization_code', 'refresh_token'] }]",
+        form: APP,
+        fields: &[("a-login_name", "old"), CALLBACK],
+        expected: Expected::Warning(
+            "the group staff has grants=old:admin already, which now holds for old",
+        ),
+    },
+    Case {
+        options: "app create shop --redirect-uri https://app.example/back",
+        file: "app = [{ name = 'shop', redirect_uris = ['https://app.example/back'] }]",
+        form: APP,
+        fields: &[("a-login_name", "shop"), CALLBACK],
+        expected: Expected::Refusal("shop is a client id of the app notes"),
+    },
+    Case {
+        options: "app create bücher --redirect-uri https://app.example/back",
+        file: "app = [{ name = 'bücher', redirect_uris = ['https://app.example/back'] }]",
+        form: APP,
+        fields: &[("a-login_name", "bücher"), CALLBACK],
+        expected: Expected::Refusal("bücher cannot be the name of an app"),
+    },
+    Case {
+        options: "app create crm --redirect-uri https://app.example/back --group sales",
+        file: "app = [{ name = 'crm', redirect_uris = ['https://app.example/back'], groups = ['sales'] }]",
+        form: APP,
+        fields: &[("a-login_name", "crm"), CALLBACK, ("groups", "sales")],
+        expected: Expected::Refusal("no group sales"),
+    },
+    Case {
+        options: "app create billing --api https://billing.example --scope billing:read=staff --flow token_exchange",
+        file: "app = [{ name = 'billing', api = 'https://billing.example', scopes = { 'billing:read' = ['staff'] }, flows = ['token_exchange'] }]",
+        form: API,
+        fields: &[
+            ("a-login_name", "billing"),
+            ("a-api_address", "https://billing.example"),
+            ("scopes", "billing:read=staff"),
+        ],
+        expected: Expected::Valid,
+    },
+    Case {
+        options: "app create stock --api https://stock.example --scope stock:read=staff --flow token_exchange",
+        file: "app = [{ name = 'stock', api = 'https://stock.example', scopes = { 'stock:read' = ['staff'] }, flows = ['token_exchange'] }]",
+        form: API,
+        fields: &[
+            ("a-login_name", "stock"),
+            ("a-api_address", "https://stock.example"),
+            ("scopes", "stock:read=staff"),
+        ],
+        expected: Expected::Warning(
+            "the group staff has grants=stock:admin already, which now holds for stock",
+        ),
+    },
+    Case {
+        options: "app create copy --api https://billing.example",
+        file: "app = [{ name = 'copy', api = 'https://billing.example' }]",
+        form: API,
+        fields: &[
+            ("a-login_name", "copy"),
+            ("a-api_address", "https://billing.example"),
+        ],
+        expected: Expected::Refusal(
+            "api address https://billing.example already belongs to service account",
+        ),
+    },
+    Case {
+        options: "app create orders --api https://orders.example --scope openid=staff",
+        file: "app = [{ name = 'orders', api = 'https://orders.example', scopes = { openid = ['staff'] } }]",
+        form: API,
+        fields: &[
+            ("a-login_name", "orders"),
+            ("a-api_address", "https://orders.example"),
+            ("scopes", "openid=staff"),
+        ],
+        expected: Expected::Refusal("scope openid: the value is not valid"),
+    },
+    Case {
+        options: "provider create forge --preset github --client-id id --secret-file SECRET --admit organisation=acme --create-accounts",
+        file: "provider = [{ name = 'forge', preset = 'github', client_id = 'id', secret_file = 'secret', admits = ['organisation=acme'], create_accounts = true }]",
+        form: ["new-provider?preset=github", "Add the provider"],
+        fields: &[
+            ("name", "forge"),
+            ("client_id", "id"),
+            ("secret", "s3cret"),
+            ("admits", "organisation=acme"),
+            ("creates", "yes"),
+        ],
+        expected: Expected::Valid,
+    },
+    Case {
+        options: "provider create open --issuer https://idp.example --client-id id --secret-file SECRET --create-accounts",
+        file: "provider = [{ name = 'open', issuer = 'https://idp.example', client_id = 'id', secret_file = 'secret', create_accounts = true }]",
+        form: PROVIDER,
+        fields: &[
+            ("name", "open"),
+            ("issuer", "https://idp.example"),
+            ("client_id", "id"),
+            ("secret", "s3cret"),
+            ("creates", "yes"),
+        ],
+        expected: Expected::Refusal("a provider that creates accounts needs a restriction"),
+    },
+    Case {
+        options: "provider create plain --issuer http://idp.example --client-id id --secret-file SECRET",
+        file: "provider = [{ name = 'plain', issuer = 'http://idp.example', client_id = 'id', secret_file = 'secret' }]",
+        form: PROVIDER,
+        fields: &[
+            ("name", "plain"),
+            ("issuer", "http://idp.example"),
+            ("client_id", "id"),
+            ("secret", "s3cret"),
+        ],
+        expected: Expected::Refusal("the issuer must begin with https://"),
+    },
+];
+
+fn words(line: &str) -> Vec<&str> {
+    line.split(' ').collect()
+}
+
+async fn start() -> CliTestCluster {
+    let site = CliTestCluster::start().await;
+    site.set_up_sso();
+    site.write_file("secret", "s3cret");
+    site.succeed(&[
+        "account",
+        "create",
+        "olga",
+        &format!("--password={PASSWORD}"),
+    ]);
+    for line in [
+        "account modify olga --set mail=olga@example.org",
+        "group create operators --set role=operator --member olga",
+        "group create staff --set grants=old:admin --set grants=stock:admin",
+        "app create notes --redirect-uri https://notes.example/back --client-id shop",
+    ] {
+        site.succeed(&words(line));
+    }
+    site
+}
+
+/// What an interface has answered, in small letters and without its marks for code.
+#[derive(Debug)]
+struct Answer {
+    is_accepted: bool,
+    text: String,
+}
+
+impl Answer {
+    fn new(is_accepted: bool, text: &str) -> Self {
+        let text = text
+            .replace("&#39;", "'")
+            .replace(['`', '“', '”'], "")
+            .to_lowercase();
+        Self { is_accepted, text }
+    }
+
+    fn of_command(output: &Output) -> Self {
+        let text = [output.stdout.as_slice(), &output.stderr].concat();
+        Self::new(output.status.success(), &String::from_utf8_lossy(&text))
+    }
+
+    fn of_page(page: &Response) -> Self {
+        let (_, main) = page.body().split_once("<main").expect("a page");
+        Self::new(page.status().is_success(), main)
+    }
+
+    fn is(&self, expected: &Expected) -> bool {
+        let warns = self.text.contains("warning");
+        match expected {
+            Expected::Valid => self.is_accepted && !warns,
+            Expected::Warning(text) => self.is_accepted && warns && self.text.contains(text),
+            Expected::Refusal(text) => !self.is_accepted && self.text.contains(text),
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn options_files_and_forms_make_the_same_apps_apis_and_providers() {
+    let (by_options, by_file, by_form) = tokio::join!(start(), start(), start());
+    let at = Server(&by_form.cluster, 0);
+    let mut browser = Browser::default();
+    browser.log_in(at, "olga").await;
+    let secret = by_options.file("secret").display().to_string();
+    let mut wrong = Vec::new();
+    for case in CASES {
+        let [path, button] = case.form;
+        let form = browser.open(at, &format!("/console/{path}")).await;
+        let fields = [case.fields, &[("password", PASSWORD)]].concat();
+        let file = by_file.write_file("site.toml", case.file);
+        let answers = [
+            Answer::of_command(&by_options.run(&words(&case.options.replace("SECRET", &secret)))),
+            Answer::of_command(&by_file.run(&["apply", &file])),
+            Answer::of_page(&browser.press(at, &form, button, &fields).await),
+        ];
+        let others = answers.iter().filter(|answer| !answer.is(&case.expected));
+        wrong.extend(others.map(|answer| format!("{}: {answer:?}", case.options)));
+    }
+    assert!(wrong.is_empty(), "{}", wrong.join("\n\n"));
+    let [options, file, form] =
+        [by_options, by_file, by_form].map(|site| site.succeed(&words("export --format toml")));
+    for name in ["wiki", "board", "old", "billing", "stock", "forge"] {
+        assert!(options.contains(&format!("name = \"{name}\"")), "{options}");
+    }
+    assert_eq!(file, options);
+    assert_eq!(form, options);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_command_and_the_console_import_a_file_alike() {
+    let file = "login_name,real_name,mail,groups\n\
+        ana,Ana,ana@example.org,staff;new\n\
+        ana,Ana,ana@example.org,staff;new\n\
+        ben,Ben,,\"staff, sales\"\n\
+        cleo,Cleo,no address,\n\
+        dan,Dan,olga@example.org,\n\
+        olga,Other,,\n";
+    let (by_command, by_form) = tokio::join!(start(), start());
+    let path = by_command.write_file("people.csv", file);
+    let command = Answer::of_command(&by_command.run(&["import", &path]));
+
+    let at = Server(&by_form.cluster, 0);
+    let mut browser = Browser::default();
+    browser.log_in(at, "olga").await;
+    let preview = browser
+        .upload(at, "/console/import", "people.csv", file)
+        .await;
+    browser
+        .press(at, &preview, "Create them", &[("create-groups", "yes")])
+        .await;
+    let result = async {
+        loop {
+            let page = browser.open(at, "/console/import").await;
+            if page.body().contains("<p>Done.</p>") {
+                return page;
+            }
+            sleep(Duration::from_millis(20)).await;
+        }
+    };
+    let result = timeout(Duration::from_secs(60), result)
+        .await
+        .expect("the import ends");
+
+    for answer in [command, Answer::of_page(&preview), Answer::of_page(&result)] {
+        for message in [
+            "separate several by semicolons, or create it first",
+            "mail no address was left out",
+            "mail olga@example.org already belongs to account",
+            "login name olga already belongs to account",
+        ] {
+            assert!(answer.text.contains(message), "{message}: {answer:?}");
+        }
+    }
+    let [command, form] = [by_command, by_form].map(|site| {
+        let people = site.succeed(&words("account list --output json"));
+        let people = people
+            .lines()
+            .map(|line| serde_json::from_str::<Value>(line).expect("JSON"));
+        let mut people: Vec<_> = people
+            .map(|person| {
+                let name = person["login_name"].as_str().expect("a name");
+                format!(
+                    "{name} {} {:?}",
+                    site.lookup(name)["real_name"],
+                    site.groups_of(name)
+                )
+            })
+            .collect();
+        people.sort();
+        people
+    });
+    assert_eq!(
+        command,
+        [
+            r#"ana "Ana" ["new", "staff"]"#,
+            r#"ben "Ben" []"#,
+            r#"cleo "Cleo" []"#,
+            r#"olga "olga" ["operators"]"#
+        ]
+    );
+    assert_eq!(form, command);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn each_dry_run_shows_old_and_new_values_and_changes_nothing() {
+    let site = start().await;
+    let before = site.lookup("notes");
+    let file = site.write_file(
+        "site.toml",
+        "app = [{ name = 'notes', redirect_uris = ['https://new.example/back'] }]",
+    );
+    for arguments in [
+        &["app", "apply", &file, "--dry-run"][..],
+        &["apply", &file, "--dry-run"],
+    ] {
+        let plan = site.succeed(arguments);
+        assert!(
+            plan.contains("redirect_uri: https://notes.example/back -> https://new.example/back"),
+            "{plan}"
+        );
+    }
+
+    let at = Server(&site.cluster, 0);
+    let mut browser = Browser::default();
+    browser.log_in(at, "olga").await;
+    let id = before["id"].as_str().expect("an id");
+    let page = browser.open(at, &format!("/console/apps/{id}")).await;
+    let fields = [
+        ("a-redirect_uri", "https://new.example/back"),
+        ("dry-run", "yes"),
+    ];
+    let plan = browser.press(at, &page, "Show changes", &fields).await;
+    let rows = between(plan.body(), "<tbody>", "</tbody>");
+    for (column, value) in [
+        ("Property", "redirect_uri"),
+        ("Old", "https://notes.example/back"),
+        ("New", "https://new.example/back"),
+    ] {
+        assert!(
+            between(rows, &format!("data-name=\"{column}\""), "</td>").contains(value),
+            "{rows}"
+        );
+    }
+    assert_eq!(site.lookup("notes")["etag"], before["etag"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_app_is_no_person_and_its_page_begins_with_its_groups() {
+    let site = start().await;
+    let at = Server(&site.cluster, 0);
+    let mut browser = Browser::default();
+    let overview = browser.log_in(at, "olga").await;
+    assert_eq!(
+        between(overview.body(), "<small>Accounts</small> <strong>", "<"),
+        "1"
+    );
+
+    let path = format!(
+        "/console/apps/{}",
+        site.lookup("notes")["id"].as_str().expect("an id")
+    );
+    let page = browser.open(at, &path).await;
+    let first = between(page.body(), "<section>", "</section>");
+    assert!(
+        first.contains("Who may open it") && first.contains("<option>staff</option>"),
+        "{first}"
+    );
+    assert!(!page.body().contains("<details open>"));
+    let page = browser
+        .press(
+            at,
+            &page,
+            "Grant role",
+            &[("role", "admin"), ("role-group", "staff")],
+        )
+        .await;
+    assert!(between(page.body(), "<details open>", "</summary>").contains("Roles"));
+}
