@@ -86,6 +86,20 @@ impl Error {
         self
     }
 
+    /// Whether an import goes on after the error. See [`Import::rejects_denied`](crate::import::Import::rejects_denied).
+    pub(crate) fn rejects_one_line(&self, rejects_denied: bool) -> bool {
+        self.concerns_one_object() || rejects_denied && self.is_denied()
+    }
+
+    /// Whether the client lacks the rights for a request.
+    #[must_use]
+    pub fn is_denied(&self) -> bool {
+        let ErrorKind::Request(error) = &self.kind else {
+            return false;
+        };
+        matches!(&**error, quorid_api::Error::Rejected(rejected) if rejected.code == Code::PermissionDenied)
+    }
+
     /// Whether the error concerns only the object of one request, so that an import can go on.
     #[must_use]
     pub fn concerns_one_object(&self) -> bool {

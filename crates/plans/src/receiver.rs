@@ -27,11 +27,17 @@ pub struct ReceiverSpec {
 }
 
 impl ReceiverSpec {
+    /// Checks the address. `what` names it in the message.
+    pub fn checked_address(&self, what: &str) -> Result<String> {
+        let address = AttributeSyntax::WebAddress.parse(&self.address);
+        let address = address.map_err(|why| Error::invalid(format!("{what}: {why}")))?;
+        Ok(address.to_string())
+    }
+
     /// Adds the receiver with its token or secret. Nothing is sent before that is set, which is the last step.
     pub async fn add(&self, secret: &str, client: &Client) -> Result<Receiver> {
         let protocol = self.protocol;
-        let address = AttributeSyntax::WebAddress.parse(&self.address);
-        let address = address.map_err(|why| Error::invalid(format!("address: {why}")))?;
+        let address = self.checked_address("address")?;
         check_secret(protocol, secret).map_err(|why| Error::invalid(why.to_string()))?;
         if client.sso().await?.issuer.is_empty() {
             let why = "secrets of receivers are encrypted with the keys of single sign-on, which is not set up";
@@ -43,7 +49,7 @@ impl ReceiverSpec {
         let mut change = UpdateAccount::of(app.clone());
         change.edits.push(AttributeEdit::replace(
             names.of(protocol.address()),
-            [address.to_string()],
+            [address],
         ));
         if protocol == Protocol::Scim {
             for (flag, is_set) in [(SCIM_ADOPTS, self.adopt), (SCIM_DELETES, self.delete)] {

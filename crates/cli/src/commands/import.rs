@@ -217,6 +217,7 @@ pub(crate) async fn import_lines(
         in_flight,
         update: columns.update,
         creates_groups: true,
+        rejects_denied: false,
     };
     let report = ImportProgressReporter::new(context.out, &origin, rejected, how.dry_run)?;
     let mut report = Recorder::new(report, &import);

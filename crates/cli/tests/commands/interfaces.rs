@@ -261,6 +261,23 @@ async fn options_files_and_forms_make_the_same_apps_apis_and_providers() {
     assert_eq!(form, options);
 }
 
+async fn finish_import(browser: &mut Browser, at: Server<'_>, preview: &Response) -> Response {
+    let mut page = browser
+        .press(at, preview, "Create them", &[("create-groups", "yes")])
+        .await;
+    let ended = async {
+        while page.body().contains("are being created") {
+            sleep(Duration::from_millis(20)).await;
+            page = browser.open(at, "/console/import").await;
+        }
+    };
+    timeout(Duration::from_secs(60), ended)
+        .await
+        .expect("the import ends");
+    assert!(page.body().contains("<p>Done.</p>"), "{page:?}");
+    page
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn the_command_and_the_console_import_a_file_alike() {
     let file = "login_name,real_name,mail,groups\n\
@@ -280,21 +297,7 @@ async fn the_command_and_the_console_import_a_file_alike() {
     let preview = browser
         .upload(at, "/console/import", "people.csv", file)
         .await;
-    browser
-        .press(at, &preview, "Create them", &[("create-groups", "yes")])
-        .await;
-    let result = async {
-        loop {
-            let page = browser.open(at, "/console/import").await;
-            if page.body().contains("<p>Done.</p>") {
-                return page;
-            }
-            sleep(Duration::from_millis(20)).await;
-        }
-    };
-    let result = timeout(Duration::from_secs(60), result)
-        .await
-        .expect("the import ends");
+    let result = finish_import(&mut browser, at, &preview).await;
 
     for answer in [command, Answer::of_page(&preview), Answer::of_page(&result)] {
         for message in [
@@ -410,4 +413,60 @@ async fn an_app_is_no_person_and_its_page_begins_with_its_groups() {
         )
         .await;
     assert!(between(page.body(), "<details open>", "</summary>").contains("Roles"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn lines_that_only_operators_may_import_stop_no_import_in_the_console() {
+    let site = start().await;
+    site.succeed(&[
+        "account",
+        "create",
+        "mona",
+        &format!("--password={PASSWORD}"),
+    ]);
+    site.succeed(&words(
+        "group create managers --set role=user_manager --member mona",
+    ));
+    let file = "login_name,real_name,groups,totp_seed\n\
+        ana,Ana,operators,\n\
+        ben,Ben,,GEZDGNBVGY3TQOJQGEZDGNBVGY3TQOJQ\n\
+        cleo,Cleo,new,\n";
+    let at = Server(&site.cluster, 0);
+    let import_as = async |name| {
+        let mut browser = Browser::default();
+        browser.log_in(at, name).await;
+        let preview = browser
+            .upload(at, "/console/import", "people.csv", file)
+            .await;
+        Answer::of_page(&finish_import(&mut browser, at, &preview).await).text
+    };
+    let result = import_as("mona").await;
+    assert!(
+        result.contains("only operators can import totp_seed")
+            && result.contains("for operators only"),
+        "{result}"
+    );
+    assert_eq!(site.groups_of("ana"), [""; 0]);
+    assert_eq!(site.groups_of("cleo"), ["new"]);
+    assert!(!site.run(&words("account show ben")).status.success());
+
+    import_as("olga").await;
+    assert_eq!(site.groups_of("ana"), ["operators"]);
+    assert!(site.succeed(&words("factor list ben")).contains("totp"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_new_app_in_the_console_takes_over_no_service_account() {
+    let site = start().await;
+    site.succeed(&words("service create backup"));
+    let at = Server(&site.cluster, 0);
+    let mut browser = Browser::default();
+    browser.log_in(at, "olga").await;
+    let form = browser.open(at, "/console/apps/new").await;
+    let fields = [("a-login_name", "backup"), CALLBACK, ("password", PASSWORD)];
+    let page = browser.press(at, &form, "Create app", &fields).await;
+    assert!(
+        Answer::of_page(&page).is(&Expected::Refusal("already belongs to an account")),
+        "{page:?}"
+    );
 }

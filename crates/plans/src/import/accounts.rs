@@ -39,13 +39,6 @@ pub enum LineOutcome {
     Stopped(Error),
 }
 
-impl LineOutcome {
-    /// Any failure that concerns more than one line stops the import, because other lines would fail too.
-    fn of_failure(login_name: String, failure: Error) -> Self {
-        Rejection::of_failure(login_name, failure).map_or_else(Self::Stopped, Self::Rejected)
-    }
-}
-
 /// Result of importing a line: its effect, the names of the fields that the line sets, and the account.
 type AccountImportResult = (Effect, Vec<String>, Account);
 
@@ -55,6 +48,7 @@ pub struct AccountImporter {
     pub(super) schema: Schema,
     /// Whether the import changes accounts that exist already.
     pub(super) update: bool,
+    pub(super) rejects_denied: bool,
     /// Values of references whose accounts are known to exist.
     existing: Mutex<HashSet<String>>,
     /// Login names of lines that were rejected because an account has another spelling of them.
@@ -73,6 +67,7 @@ impl AccountImporter {
             client: import.client.clone(),
             schema: import.schema.clone(),
             update: import.update,
+            rejects_denied: import.rejects_denied,
             existing: Mutex::default(),
             namesakes: Mutex::default(),
             passwords: PasswordRequestLimit::up_to(import.in_flight),
@@ -80,11 +75,17 @@ impl AccountImporter {
         }
     }
 
+    /// Any failure that concerns more than one line stops the import, because other lines would fail too.
+    fn failed(&self, login_name: String, failure: Error) -> LineOutcome {
+        Rejection::of_failure(login_name, failure, self.rejects_denied)
+            .map_or_else(LineOutcome::Stopped, LineOutcome::Rejected)
+    }
+
     /// Imports the account of one line, without its references to accounts that do not exist yet.
     pub async fn import(&self, mut line: ParsedAccount) -> LineOutcome {
         match self.import_account(&mut line).await {
             Ok((object, references)) => LineOutcome::Done(object, Box::new(line), references),
-            Err(failure) => LineOutcome::of_failure(line.login_name, failure),
+            Err(failure) => self.failed(line.login_name, failure),
         }
     }
 
@@ -101,7 +102,7 @@ impl AccountImporter {
                 object.warnings = account.warnings;
                 LineOutcome::Done(object, Box::new(line), Vec::new())
             }
-            Err(error) => LineOutcome::of_failure(line.login_name, error.into()),
+            Err(error) => self.failed(line.login_name, error.into()),
         }
     }
 

@@ -120,7 +120,11 @@ impl<'a> GroupImporter<'a> {
             match imported {
                 Ok(imported) => nested.push((group, imported)),
                 Err(failure) => {
-                    let bad = Rejection::of_failure(shown(&group.line), failure)?;
+                    let bad = Rejection::of_failure(
+                        shown(&group.line),
+                        failure,
+                        self.import.rejects_denied,
+                    )?;
                     report.rejected(group.position, bad)?;
                 }
             }
@@ -146,7 +150,8 @@ impl<'a> GroupImporter<'a> {
         let mut nested = pin!(nested.buffered(self.import.in_flight));
         while let Some((group, object, refused)) = nested.next().await {
             for failure in refused {
-                let bad = Rejection::of_failure(shown(&group.line), failure)?;
+                let bad =
+                    Rejection::of_failure(shown(&group.line), failure, self.import.rejects_denied)?;
                 report.rejected(group.position, bad)?;
             }
             report.record(group.position, object)?;
@@ -324,7 +329,11 @@ impl<'a> GroupImporter<'a> {
             }
             match self.send(&next, part.clone()).await {
                 Ok(changed) => group = Some(changed),
-                Err(failure) if is_empty || !failure.concerns_one_object() => return Err(failure),
+                Err(failure)
+                    if is_empty || !failure.rejects_one_line(self.import.rejects_denied) =>
+                {
+                    return Err(failure);
+                }
                 // The server refuses the request because of a member or because of the group itself. To find out which,
                 // the request is repeated without members, and then with one member at a time.
                 Err(_) => {
@@ -341,7 +350,11 @@ impl<'a> GroupImporter<'a> {
                     for member in parts(part, 0) {
                         match self.send(&next, member).await {
                             Ok(changed) => group = Some(changed),
-                            Err(failure) if failure.concerns_one_object() => refused.push(failure),
+                            Err(failure)
+                                if failure.rejects_one_line(self.import.rejects_denied) =>
+                            {
+                                refused.push(failure)
+                            }
                             Err(failure) => return Err(failure),
                         }
                     }

@@ -57,7 +57,8 @@ pub(super) async fn set_all<R: Report>(
                 }
             }
             Err(failure) => {
-                let rejected = Rejection::of_failure(line.login_name, failure)?;
+                let rejected =
+                    Rejection::of_failure(line.login_name, failure, importer.rejects_denied)?;
                 report.rejected(line.position, rejected)?;
             }
         }

@@ -178,8 +178,12 @@ impl Rejection {
     }
 
     /// Turns the error of a line's request into its rejection. Returns the error if it ends the whole import.
-    pub(super) fn of_failure(login_name: String, error: Error) -> Result<Self> {
-        if error.concerns_one_object() {
+    pub(super) fn of_failure(
+        login_name: String,
+        error: Error,
+        rejects_denied: bool,
+    ) -> Result<Self> {
+        if error.rejects_one_line(rejects_denied) {
             Ok(Self { login_name, error })
         } else {
             Err(error)

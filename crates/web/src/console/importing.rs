@@ -214,6 +214,7 @@ pub(super) async fn upload(web: &Arc<Web>, head: &Parts, body: Body) -> Response
         return FORM.refuse(&visit, StatusCode::UNPROCESSABLE_ENTITY, &why);
     };
     let upload = UploadedImportFile {
+        takes_seeds: visit.has(Role::Operator),
         name,
         content,
         maps,

@@ -109,6 +109,7 @@ pub(super) async fn add(args: AddArgs, context: &Context) -> CommandResult {
         delete: args.delete,
         paused: args.paused,
     };
+    spec.checked_address(&format!("--{protocol}"))?;
     let secret = Secret::read(protocol, args.secret_file.as_deref())?;
     let receiver = spec.add(&secret.text, &context.client).await?;
     secret.show(receiver, context)?;

@@ -85,6 +85,7 @@ pub(crate) async fn import_groups(
         in_flight: 1,
         update: args.update,
         creates_groups: true,
+        rejects_denied: false,
     };
     let report = ImportProgressReporter::new(context.out, &origin, None, args.dry_run)?;
     let mut report = Recorder::new(report, &import);

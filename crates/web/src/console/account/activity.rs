@@ -97,6 +97,11 @@ async fn former_apps(
     let client = visit.client(visit.caller.clone());
     let apps = match logout::connected_apps(&name, &client).await {
         Ok(apps) => apps,
+        // The help desk may not read the history.
+        Err(error) if error.is_denied() => {
+            let lead = "No app has access to its data. User managers also see those that may keep a session of their own.";
+            return Ok(PageSection::new("Connected apps").lead(lead));
+        }
         Err(error) => {
             return Ok(PageSection::new("Connected apps").lead(problem::of_plan(&error)?.1));
         }

@@ -8,7 +8,7 @@ use quorid_directory::{
 };
 use quorid_plans::app::{
     groups::Grant,
-    plan::{Mode, Plan},
+    plan::{Mode, Outcome, Plan},
     spec::AppSpec,
 };
 use quorid_presets::SsoAppPreset;
@@ -284,8 +284,12 @@ async fn write(visit: &Visit, kind: Kind) -> Result<Reply, Refusal> {
     let spec = spec(visit, &visit.reading().await?, kind, &mut pasted)?.check(&pasted)?;
     let client = visit.client(confirmation::caller(visit)?);
     let plan = Plan::single(spec, Mode::Add, &client, &pasted).await?;
-    if plan.changes_existing_app() {
-        let text = format!("the app `{}` exists already", plan.spec.name);
+    // A service account would keep its groups, and an app would be reported as created.
+    if plan.outcome() != Outcome::Created {
+        let text = format!(
+            "the name `{}` already belongs to an account; choose another one",
+            plan.spec.name
+        );
         return Err(Refusal::Other(
             StatusCode::CONFLICT,
             problem::sentence(&text),

@@ -1,40 +1,27 @@
 //! The forms of the pages *Deliveries*. Those that decide where data goes need the operator's confirmation.
 
-use super::Action;
-use super::app_page;
-use super::new_page;
-use super::of;
-use super::protocol;
-use super::token_field;
-use crate::console::Reply;
-use crate::console::confirmation;
-use crate::console::not_found_page;
-use crate::console::visit::Visit;
-use crate::html::forms::ACTION;
-use crate::html::page::HtmlTable;
-use crate::html::page::HtmlTableCell;
-use crate::html::page::Page;
-use crate::html::page::PageForm;
-use crate::html::page::PageLink;
-use crate::html::page::PageSection;
-use crate::html::problem;
-use crate::url::Url;
 use http::StatusCode;
-use quorid_directory::AttributeEdit;
-use quorid_directory::EditAction;
-use quorid_directory::LoginName;
-use quorid_directory::ObjectId;
-use quorid_directory::ObjectSelector;
-use quorid_directory::Revision;
-use quorid_directory::delivery::Control;
-use quorid_directory::delivery::Protocol;
-use quorid_service::ChangeRequest;
-use quorid_service::Fault;
-use quorid_service::ServiceError;
-use quorid_service::deliveries::Error;
-use quorid_service::deliveries::check_secret;
-use quorid_service::deliveries::webhook_secret;
+use quorid_api::{AccountName, Read};
+use quorid_directory::{
+    AttributeEdit, EditAction, ObjectId, ObjectSelector, Revision,
+    delivery::{Control, Protocol},
+};
+use quorid_service::{
+    ChangeRequest, ServiceError,
+    deliveries::{Error, check_secret, webhook_secret},
+};
 use zeroize::Zeroizing;
+
+use super::{Action, app_page, new_page, of, protocol, token_field};
+use crate::{
+    console::{Reply, confirmation, not_found_page, visit::Visit},
+    html::{
+        forms::ACTION,
+        page::{HtmlTable, HtmlTableCell, Page, PageForm, PageLink, PageSection},
+        problem,
+    },
+    url::Url,
+};
 
 fn refuse(page: Page, error: &Error) -> Reply {
     Reply::Page(match error {
@@ -66,22 +53,20 @@ pub(in crate::console) async fn add(visit: &Visit) -> Result<Reply, ServiceError
             return Ok(Reply::Page(page.error(status, text)));
         }
     };
-    let named = LoginName::parse(&receiver.app).map_err(|why| Fault::new("reading a name", why))?;
-    let added = visit.service().deliveries();
-    let added = added
-        .list(&visit.caller, Some(&ObjectSelector::LoginName(named)))
-        .await?;
-    let Some(app) = added.value.first().map(|status| status.id.app) else {
-        return Ok(Reply::To(Url::Deliveries.into()));
-    };
     let warnings = spec.warnings(&client).await;
     let warnings = warnings.unwrap_or_else(|error| vec![error.message]);
-    let page = match protocol {
-        Protocol::Scim if warnings.is_empty() => {
-            return Ok(Reply::To(Url::Receivers(app).done("saved")));
+    // The secret is stored, so it is shown even if the app cannot be read now.
+    let app = client
+        .get_account(&AccountName::meant_by(&receiver.app), Read::Linearizable)
+        .await;
+    let app = app.ok().and_then(|app| app.id.parse().ok());
+    let next = app.map_or(Url::Deliveries, Url::Receivers);
+    let page = match (protocol, app) {
+        (Protocol::Webhook, _) => secret_page(next, &secret),
+        (Protocol::Scim, Some(app)) if !warnings.is_empty() => {
+            app_page(visit, app).await?.with_success("Saved.")
         }
-        Protocol::Scim => app_page(visit, app).await?.with_success("Saved."),
-        Protocol::Webhook => secret_page(app, &secret),
+        (Protocol::Scim, _) => return Ok(Reply::To(next.done("saved"))),
     };
     Ok(Reply::Page(page.with_warnings(&warnings)))
 }
@@ -95,10 +80,10 @@ fn secret(visit: &Visit, protocol: Protocol) -> Result<Zeroizing<String>, Error>
     check_secret(protocol, &secret).map(|()| secret)
 }
 
-fn secret_page(app: ObjectId, secret: &str) -> Page {
+fn secret_page(next: Url<'_>, secret: &str) -> Page {
     let lead = "The receiver verifies the webhooks with this secret. It is shown only now.";
     Page::new("Secret for webhooks")
-        .button("I have copied it", Url::Receivers(app))
+        .button("I have copied it", next)
         .section(PageSection::default().lead(lead).setting("Secret", secret))
 }
 
@@ -136,7 +121,7 @@ pub(in crate::console) async fn replace_secret(
             .await?;
         Ok(match protocol {
             Protocol::Scim => Reply::To(Url::Receivers(app).done("saved")),
-            Protocol::Webhook => Reply::Page(secret_page(app, &secret)),
+            Protocol::Webhook => Reply::Page(secret_page(Url::Receivers(app), &secret)),
         })
     };
     Ok(replace.await.unwrap_or_else(|error| refuse(page, &error)))

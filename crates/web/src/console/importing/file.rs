@@ -29,6 +29,8 @@ pub(super) struct UploadedImportFile {
     pub(super) ignored: Vec<String>,
     pub(super) ignores_others: bool,
     pub(super) encoding: Option<Encoding>,
+    /// Whether the visitor may import second factors, which a dry run does not check.
+    pub(super) takes_seeds: bool,
 }
 
 /// The content of a file, for the importer.
@@ -104,6 +106,14 @@ impl UploadedImportFile {
                     let rejected =
                         RejectedImportLine::new(line.number, &invalid.login_name, &invalid.message);
                     state.rejected.push(rejected);
+                }
+                Ok(account) if account.credentials.is_some() && !self.takes_seeds => {
+                    let why = "only operators can import totp_seed";
+                    state.rejected.push(RejectedImportLine::new(
+                        line.number,
+                        &account.login_name,
+                        why,
+                    ));
                 }
                 Ok(_) | Err(_) => source.accounts.push(line),
             }

@@ -97,6 +97,7 @@ pub(super) async fn import(
         in_flight: IN_FLIGHT,
         update: false,
         creates_groups,
+        rejects_denied: true,
     };
     let mut report = Recorder::new(Tally(state), &import);
     let accounts = stream::iter(Vec::from_iter(lines.accounts.into_iter().map(Ok)));

@@ -96,6 +96,7 @@ pub(super) async fn import(
         in_flight: usize::from(how.in_flight),
         update: true,
         creates_groups: true,
+        rejects_denied: false,
     };
     let report = ImportProgressReporter::new(context.out, &origin, rejected, how.dry_run)?;
     let mut report = Recorder::new(report, &import);
