@@ -1,27 +1,29 @@
 //! Executes commands: each request once. The outcome is stored and returned to every retry of the request.
 
-use crate::access::keep_apps_closed;
-use crate::account_invitation::follow_account;
-use crate::command::{Command, Operation, RequestFingerprint};
-use crate::deadline::follow_validity;
-use crate::deleted::remove_expired;
-use crate::delivery::follow_addresses;
-use crate::event::{CommandOutcome, CommandReply, Effect, ObjectChangeSummary, StateChangeEvent};
-use crate::execute::{ExecutionError, OperationExecution};
-use crate::factor::ImportedAccount;
-use crate::id::RequestEpoch;
-use crate::level::FeatureLevel;
-use crate::model::{ChangeMetadata, Revision, Time};
-use crate::object::DirectoryObject;
-use crate::planted::{PlantedBug, has_small_steps, is_planted};
-use crate::provider::Step;
-use crate::recorded::HistoryRecord;
-use crate::redaction::continue_redaction;
-use crate::rejection::Rejection;
-use crate::retention::{Retention, forget_changes, forget_outcomes, forget_timed_outcomes};
-use crate::suspended::remove_unrestorable;
-use crate::token::{NewTokenSpec, TokenId, continues_session};
-use crate::view::StateView;
+use crate::{
+    access::keep_apps_closed,
+    account_invitation::follow_account,
+    command::{Command, Operation, RequestFingerprint},
+    deadline::follow_validity,
+    deleted::remove_expired,
+    delivery::follow_addresses,
+    event::{CommandOutcome, CommandReply, Effect, ObjectChangeSummary, StateChangeEvent},
+    execute::{ExecutionError, OperationExecution},
+    factor::ImportedAccount,
+    id::RequestEpoch,
+    level::FeatureLevel,
+    model::{ChangeMetadata, Revision, Time},
+    object::DirectoryObject,
+    planted::{PlantedBug, has_small_steps, is_planted},
+    provider::Step,
+    recorded::HistoryRecord,
+    redaction::continue_redaction,
+    rejection::Rejection,
+    retention::{Retention, forget_changes, forget_outcomes, forget_timed_outcomes},
+    suspended::remove_unrestorable,
+    token::{NewTokenSpec, TokenId, continues_session},
+    view::StateView,
+};
 
 /// The result of a command: the answer for the client and the events to store.
 #[derive(Debug, Clone, PartialEq, Eq)]

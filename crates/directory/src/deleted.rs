@@ -6,29 +6,31 @@
 //! limited time, so that a new owner is not mistaken for the former one. The times in commands measure both periods,
 //! and later commands remove expired tombstones and reservations.
 
-use crate::change_record::{ChangeRecord, GroupWithChangedMembers};
-use crate::client;
-use crate::event::{ObjectChangeKind, ObjectChangeSummary, StateChangeEvent};
-use crate::execute::{Execution, ExecutionError, OperationExecution, RuleResult, reject};
-use crate::history::placeholder_object;
-use crate::id::ObjectId;
-use crate::level::FeatureLevel;
-use crate::members::{
-    AddedGroupMemberships, DirectoryLimit, NewGroupMemberValidator, check_limit, set_version,
+use crate::{
+    change_record::{ChangeRecord, GroupWithChangedMembers},
+    client,
+    event::{ObjectChangeKind, ObjectChangeSummary, StateChangeEvent},
+    execute::{Execution, ExecutionError, OperationExecution, RuleResult, reject},
+    history::placeholder_object,
+    id::ObjectId,
+    level::FeatureLevel,
+    members::{
+        AddedGroupMemberships, DirectoryLimit, NewGroupMemberValidator, check_limit, set_version,
+    },
+    model::{ChangeMetadata, Revision, StoredHash, Time},
+    name::LoginName,
+    object::{DirectoryObject, ObjectKind, UniqueValueKey},
+    planted::{PlantedBug, is_planted},
+    recorded::DirectoryWideChange,
+    redaction::begin_redaction,
+    rejection::Rejection,
+    retention::Retention,
+    schema::{LOGIN_NAME, SECOND_FACTORS},
+    settings::DirectorySetting,
+    spelling::aliases,
+    suspended::rejoin_large_group,
+    view::StateView,
 };
-use crate::model::{ChangeMetadata, Revision, StoredHash, Time};
-use crate::name::LoginName;
-use crate::object::{DirectoryObject, ObjectKind, UniqueValueKey};
-use crate::planted::{PlantedBug, is_planted};
-use crate::recorded::DirectoryWideChange;
-use crate::redaction::begin_redaction;
-use crate::rejection::Rejection;
-use crate::retention::Retention;
-use crate::schema::{LOGIN_NAME, SECOND_FACTORS};
-use crate::settings::DirectorySetting;
-use crate::spelling::aliases;
-use crate::suspended::rejoin_large_group;
-use crate::view::StateView;
 
 /// The data that is stored of a deleted object, so that it can be restored.
 #[derive(Debug, Clone, PartialEq, Eq)]

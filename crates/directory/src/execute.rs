@@ -2,50 +2,50 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::access::check_apps_of_deleted;
-use crate::change_record::ChangeRecord;
-use crate::claim::check_former_subject;
-use crate::client;
-use crate::command::{GroupMemberEdits, HashChange, ObjectSelector, Operation, Principal};
-use crate::deadline::{DueTask, schedule_sessions};
-use crate::definition::Definition;
-use crate::deleted::{
-    Ownership, Tombstone, end_own_reservation, find_owner, free_or_reserve, free_unique_values,
-    tombstone,
+use crate::{
+    access::check_apps_of_deleted,
+    change_record::ChangeRecord,
+    claim::check_former_subject,
+    client,
+    command::{GroupMemberEdits, HashChange, ObjectSelector, Operation, Principal},
+    deadline::{DueTask, schedule_sessions},
+    definition::Definition,
+    deleted::{
+        Ownership, Tombstone, end_own_reservation, find_owner, free_or_reserve, free_unique_values,
+        tombstone,
+    },
+    edit::AttributeEdit,
+    event::{ObjectChangeKind, StateChangeEvent},
+    factor::has_second_factor,
+    grant::check_new_grant,
+    id::ObjectId,
+    level::FeatureLevel,
+    members::{
+        DirectoryLimit, GroupMemberChanges, change_members, check_limit, check_nested_groups,
+        end_memberships,
+    },
+    model::{ChangeMetadata, Revision, StoredHash, Time},
+    name_confirmation::{check_ssh_keys, confirm_rename},
+    numbers::{advance_counter, next_number},
+    object::{DirectoryObject, ObjectKind, time_value},
+    planted::{PlantedBug, is_planted},
+    provider,
+    recorded::{DirectoryWideChange, DirectoryWideHistoryRecord, HistoryRecord, SettingDiff},
+    reference::resolve,
+    rejection::Rejection,
+    retention::Retention,
+    revocation::HolderRevocation,
+    rights::{Action, check_rights, vouched_after},
+    schema::{AttributeLabel, LOCKED_UNTIL, LOGIN_NAME, MAIL, POSIX_NUMBER},
+    settings::{DirectorySetting, SettingChange},
+    spelling::{respell_removals, stored_spellings},
+    sso::logout_notices,
+    staged::prepare_deletion,
+    suspended::is_large_group,
+    token::{TokenId, TokenPurpose, end_sessions, end_tokens, find_tokens, revokes_itself},
+    value::AttributeValue,
+    view::{ObjectView, StateView},
 };
-use crate::edit::AttributeEdit;
-use crate::event::{ObjectChangeKind, StateChangeEvent};
-use crate::factor::has_second_factor;
-use crate::grant::check_new_grant;
-use crate::id::ObjectId;
-use crate::level::FeatureLevel;
-use crate::members::{
-    DirectoryLimit, GroupMemberChanges, change_members, check_limit, check_nested_groups,
-    end_memberships,
-};
-use crate::model::{ChangeMetadata, Revision, StoredHash, Time};
-use crate::name_confirmation::{check_ssh_keys, confirm_rename};
-use crate::numbers::{advance_counter, next_number};
-use crate::object::{DirectoryObject, ObjectKind, time_value};
-use crate::planted::{PlantedBug, is_planted};
-use crate::provider;
-use crate::recorded::{
-    DirectoryWideChange, DirectoryWideHistoryRecord, HistoryRecord, SettingDiff,
-};
-use crate::reference::resolve;
-use crate::rejection::Rejection;
-use crate::retention::Retention;
-use crate::revocation::HolderRevocation;
-use crate::rights::{Action, check_rights, vouched_after};
-use crate::schema::{AttributeLabel, LOCKED_UNTIL, LOGIN_NAME, MAIL, POSIX_NUMBER};
-use crate::settings::{DirectorySetting, SettingChange};
-use crate::spelling::{respell_removals, stored_spellings};
-use crate::sso::logout_notices;
-use crate::staged::prepare_deletion;
-use crate::suspended::is_large_group;
-use crate::token::{TokenId, TokenPurpose, end_sessions, end_tokens, find_tokens, revokes_itself};
-use crate::value::AttributeValue;
-use crate::view::{ObjectView, StateView};
 
 /// Reason why an operation was not executed: a rule forbids it, or the state could not be read.
 pub(crate) enum ExecutionError<E> {

@@ -2,23 +2,23 @@
 
 mod text;
 
-use std::borrow::Cow;
-use std::collections::BTreeSet;
-use std::ops::RangeInclusive;
+use std::{borrow::Cow, collections::BTreeSet, ops::RangeInclusive};
 
+pub use text::InvalidSearchFilter;
 use unicode_normalization::UnicodeNormalization as _;
 
-use crate::id::ObjectId;
-use crate::members::all_groups_of;
-use crate::model::{Revision, Time};
-use crate::object::{DirectoryObject, ObjectKind, SearchKey, UniqueValueKey};
-use crate::reference::referenced_account;
-use crate::schema::{AttributeNumber, REAL_NAME, Schema};
-use crate::spelling::aliases;
-use crate::syntax::AttributeSyntax;
-use crate::value::AttributeValue;
-use crate::view::{ObjectView, StateView};
-pub use text::InvalidSearchFilter;
+use crate::{
+    id::ObjectId,
+    members::all_groups_of,
+    model::{Revision, Time},
+    object::{DirectoryObject, ObjectKind, SearchKey, UniqueValueKey},
+    reference::referenced_account,
+    schema::{AttributeNumber, REAL_NAME, Schema},
+    spelling::aliases,
+    syntax::AttributeSyntax,
+    value::AttributeValue,
+    view::{ObjectView, StateView},
+};
 
 /// A search condition on objects. LDAP, SCIM and the other interfaces parse their query languages into it. Comparisons
 /// of text ignore case: an extra search result is better than a missing one.

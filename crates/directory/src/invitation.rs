@@ -1,16 +1,18 @@
 //! Accounts that wait for a new operator. The client library creates one with each link for a new operator, with a random
 //! password and names that the invited person replaces. If nobody uses the link, the account is deleted.
 
-use crate::command::ObjectSelector;
-use crate::event::ObjectChangeKind;
-use crate::execute::{OperationExecution, RuleResult, find};
-use crate::id::ObjectId;
-use crate::level::FeatureLevel;
-use crate::model::Time;
-use crate::object::DirectoryObject;
-use crate::schema::REAL_NAME;
-use crate::token::TokenPurpose;
-use crate::view::StateView;
+use crate::{
+    command::ObjectSelector,
+    event::ObjectChangeKind,
+    execute::{OperationExecution, RuleResult, find},
+    id::ObjectId,
+    level::FeatureLevel,
+    model::Time,
+    object::DirectoryObject,
+    schema::REAL_NAME,
+    token::TokenPurpose,
+    view::StateView,
+};
 
 /// Beginning of the login name of an account that waits for a new operator. Eight hexadecimal digits follow.
 pub const INVITED_LOGIN_NAME_PREFIX: &str = "operator-";

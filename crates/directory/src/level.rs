@@ -27,14 +27,16 @@
 
 use std::fmt;
 
-use crate::command::{Command, HashChange, Operation, Principal};
-use crate::edit::{AttributeEdit, EditAction};
-use crate::id::{RequestEpoch, RequestId};
-use crate::model::StoredHash;
-use crate::object::ObjectKind;
-use crate::schema::{AttributeNumber, GROUP_NAME, LOGIN_NAME, Schema};
-use crate::syntax::DEFAULT_SIGNING_ALGORITHM;
-use crate::token::TokenPurpose;
+use crate::{
+    command::{Command, HashChange, Operation, Principal},
+    edit::{AttributeEdit, EditAction},
+    id::{RequestEpoch, RequestId},
+    model::StoredHash,
+    object::ObjectKind,
+    schema::{AttributeNumber, GROUP_NAME, LOGIN_NAME, Schema},
+    syntax::DEFAULT_SIGNING_ALGORITHM,
+    token::TokenPurpose,
+};
 
 /// Beginnings of the password hashes that servers below feature level 10 cannot verify.
 const FURTHER_HASH_PREFIXES: [&str; 7] =

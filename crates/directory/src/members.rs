@@ -1,22 +1,26 @@
 //! Group memberships: their rules and limits.
 
-use std::cell::RefCell;
-use std::collections::{BTreeMap, BTreeSet};
-use std::fmt;
+use std::{
+    cell::RefCell,
+    collections::{BTreeMap, BTreeSet},
+    fmt,
+};
 
-use crate::change_record::{GroupMemberChange, GroupWithChangedMembers};
-use crate::command::ObjectSelector;
-use crate::event::StateChangeEvent;
-use crate::execute::{ExecutionError, find, reject};
-use crate::id::ObjectId;
-use crate::level::FeatureLevel;
-use crate::model::{ChangeMetadata, Revision, Time};
-use crate::object::{DirectoryObject, ObjectKind};
-use crate::rejection::Rejection;
-use crate::staged::CurrentGroupMembers;
-use crate::suspended::suspended_memberships;
-use crate::timed_members::EndChange;
-use crate::view::StateView;
+use crate::{
+    change_record::{GroupMemberChange, GroupWithChangedMembers},
+    command::ObjectSelector,
+    event::StateChangeEvent,
+    execute::{ExecutionError, find, reject},
+    id::ObjectId,
+    level::FeatureLevel,
+    model::{ChangeMetadata, Revision, Time},
+    object::{DirectoryObject, ObjectKind},
+    rejection::Rejection,
+    staged::CurrentGroupMembers,
+    suspended::suspended_memberships,
+    timed_members::EndChange,
+    view::StateView,
+};
 
 /// The relation between a group and one of its members.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]

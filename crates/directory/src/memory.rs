@@ -3,33 +3,37 @@
 mod timed;
 mod whole;
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::convert::Infallible;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    convert::Infallible,
+};
 
-use crate::account_invitation::AccountInvitation;
-use crate::assertion::Assertion;
-use crate::change_record::{ChangeRecord, GroupMemberChange};
-use crate::command::Command;
-use crate::deadline::Deadline;
-use crate::decide::decide;
-use crate::deleted::{ExpiringItem, Expiry, LoginNameReservation, Tombstone};
-use crate::delivery::{Item, Receiver, ReceiverId, RemoteCopy};
-use crate::event::{CommandOutcome, CommandReply, StateChangeEvent};
-use crate::grant::SweepCursor;
-use crate::history::DirectoryHistoryReader;
-use crate::id::{ObjectId, RequestEpoch, RequestId};
-use crate::level::FeatureLevel;
-use crate::members::GroupMembership;
-use crate::model::{Revision, StoredHash, Time};
-use crate::object::{DirectoryObject, ObjectKind, SearchKey, UniqueValueKey};
-use crate::recorded::HistoryRecord;
-use crate::revocation::HolderName;
-use crate::schema::Schema;
-use crate::settings::DirectorySetting;
-use crate::sso::{LogoutNotice, SsoConfiguration};
-use crate::staged::{StagedChange, StagedChangeId, StagedChangePhase};
-use crate::token::{AccountToken, TokenId};
-use crate::view::{HistoryRecordSummary, ObjectView, StateView};
+use crate::{
+    account_invitation::AccountInvitation,
+    assertion::Assertion,
+    change_record::{ChangeRecord, GroupMemberChange},
+    command::Command,
+    deadline::Deadline,
+    decide::decide,
+    deleted::{ExpiringItem, Expiry, LoginNameReservation, Tombstone},
+    delivery::{Item, Receiver, ReceiverId, RemoteCopy},
+    event::{CommandOutcome, CommandReply, StateChangeEvent},
+    grant::SweepCursor,
+    history::DirectoryHistoryReader,
+    id::{ObjectId, RequestEpoch, RequestId},
+    level::FeatureLevel,
+    members::GroupMembership,
+    model::{Revision, StoredHash, Time},
+    object::{DirectoryObject, ObjectKind, SearchKey, UniqueValueKey},
+    recorded::HistoryRecord,
+    revocation::HolderName,
+    schema::Schema,
+    settings::DirectorySetting,
+    sso::{LogoutNotice, SsoConfiguration},
+    staged::{StagedChange, StagedChangeId, StagedChangePhase},
+    token::{AccountToken, TokenId},
+    view::{HistoryRecordSummary, ObjectView, StateView},
+};
 
 /// The complete state of a directory, in maps.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

@@ -1,20 +1,24 @@
 //! Objects of the directory: accounts and groups, with their attributes.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::fmt;
-
-use crate::claim::check_claims;
-use crate::client::check_removed_flows;
-use crate::edit::{AttributeEdit, EditAction};
-use crate::id::ObjectId;
-use crate::level::FeatureLevel;
-use crate::model::{ChangeMetadata, Revision, Time};
-use crate::schema::{
-    AttributeNumber, DEFAULT_HOME_PREFIX, DISABLED, EXPIRES, GROUP_NAME, HOME, LOCKED_UNTIL,
-    LOGIN_NAME, MAIL, POSIX_NUMBER, Schema, SchemaAttribute, VALID_FROM,
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt,
 };
-use crate::syntax::{AttributeSyntax, referenced};
-use crate::value::AttributeValue;
+
+use crate::{
+    claim::check_claims,
+    client::check_removed_flows,
+    edit::{AttributeEdit, EditAction},
+    id::ObjectId,
+    level::FeatureLevel,
+    model::{ChangeMetadata, Revision, Time},
+    schema::{
+        AttributeNumber, DEFAULT_HOME_PREFIX, DISABLED, EXPIRES, GROUP_NAME, HOME, LOCKED_UNTIL,
+        LOGIN_NAME, MAIL, POSIX_NUMBER, Schema, SchemaAttribute, VALID_FROM,
+    },
+    syntax::{AttributeSyntax, referenced},
+    value::AttributeValue,
+};
 
 /// Kind of an object: the account of a person, the account of a program, or a group.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]

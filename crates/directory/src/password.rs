@@ -1,7 +1,6 @@
 //! Clear-text passwords, as clients send them.
 
-use std::fmt;
-use std::sync::LazyLock;
+use std::{fmt, sync::LazyLock};
 
 use precis_core::profile::PrecisFastInvocation;
 use precis_profiles::OpaqueString;

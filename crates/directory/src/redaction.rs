@@ -3,12 +3,10 @@
 //! A long history would take one command too long. So the purge rewrites only its newest records, and marks the object.
 //! Readers get all records of a marked object in redacted form. Each later command rewrites a few more.
 
-use crate::event::StateChangeEvent;
-use crate::id::ObjectId;
-use crate::level::FeatureLevel;
-use crate::model::Revision;
-use crate::retention::Retention;
-use crate::view::StateView;
+use crate::{
+    event::StateChangeEvent, id::ObjectId, level::FeatureLevel, model::Revision,
+    retention::Retention, view::StateView,
+};
 
 /// Size of the history records that one command reads besides its own work, in bytes. It is small, because hundreds of
 /// commands may share one transaction.

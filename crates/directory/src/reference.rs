@@ -4,16 +4,18 @@
 
 use std::borrow::Cow;
 
-use crate::command::ObjectSelector;
-use crate::edit::{AttributeEdit, EditAction};
-use crate::execute::ExecutionError;
-use crate::name::{GroupName, LoginName};
-use crate::object::{DirectoryObject, SchemaViolation};
-use crate::rejection::Rejection;
-use crate::schema::{AttributeNumber, Schema, SchemaAttribute};
-use crate::syntax::{AttributeSyntax, referenced};
-use crate::value::AttributeValue;
-use crate::view::StateView;
+use crate::{
+    command::ObjectSelector,
+    edit::{AttributeEdit, EditAction},
+    execute::ExecutionError,
+    name::{GroupName, LoginName},
+    object::{DirectoryObject, SchemaViolation},
+    rejection::Rejection,
+    schema::{AttributeNumber, Schema, SchemaAttribute},
+    syntax::{AttributeSyntax, referenced},
+    value::AttributeValue,
+    view::StateView,
+};
 
 /// Replaces login names in the edits of reference attributes by account ids. A reference that the object already has is
 /// accepted even if its account was deleted, so that edits can keep or remove it.

@@ -7,23 +7,25 @@
 //!
 //! Only accounts are staged. Groups are added and removed by the commit, because they have to be checked for cycles.
 
-use crate::change_record::{ChangeRecord, GroupMemberChange};
-use crate::command::{GroupMemberEdits, HashChange, ObjectSelector, Operation};
-use crate::edit::AttributeEdit;
-use crate::event::StateChangeEvent;
-use crate::execute::{Execution, ExecutionError, OperationExecution, RuleResult, find, reject};
-use crate::id::ObjectId;
-use crate::members::{
-    GroupMemberChanges, GroupMembership, NewGroupMemberValidator, check_is_group,
-    requested_memberships, set_version,
+use crate::{
+    change_record::{ChangeRecord, GroupMemberChange},
+    command::{GroupMemberEdits, HashChange, ObjectSelector, Operation},
+    edit::AttributeEdit,
+    event::StateChangeEvent,
+    execute::{Execution, ExecutionError, OperationExecution, RuleResult, find, reject},
+    id::ObjectId,
+    members::{
+        GroupMemberChanges, GroupMembership, NewGroupMemberValidator, check_is_group,
+        requested_memberships, set_version,
+    },
+    model::{ChangeMetadata, Revision},
+    object::{DirectoryObject, ObjectKind},
+    recorded::HistoryRecord,
+    rejection::Rejection,
+    rights::Action,
+    timed_members::EndChange,
+    view::StateView,
 };
-use crate::model::{ChangeMetadata, Revision};
-use crate::object::{DirectoryObject, ObjectKind};
-use crate::recorded::HistoryRecord;
-use crate::rejection::Rejection;
-use crate::rights::Action;
-use crate::timed_members::EndChange;
-use crate::view::StateView;
 
 /// Maximum number of staged changes at one time. Every lookup of an account's groups reads them all.
 const STAGED_CHANGES_MAX: usize = 16;

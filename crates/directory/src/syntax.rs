@@ -9,21 +9,23 @@ mod uri;
 
 use std::ops::RangeInclusive;
 
-use unicode_normalization::UnicodeNormalization as _;
-
-use crate::id::ObjectId;
-use crate::invalid_name::{InvalidNameReason, NameKind};
-use crate::name::{LoginName, RealName};
-use crate::profile::within_bounds;
-use crate::rights::Role;
-use crate::value::AttributeValue;
 pub(crate) use app_tokens::DEFAULT_SIGNING_ALGORITHM;
 pub use app_tokens::{DEFAULT_ID_TOKEN_LIFETIME_MS, token_lifetime_ms};
 use app_tokens::{signing_algorithm, token_lifetime};
 pub use oauth::{IDENTITY_SCOPES, OauthSyntax};
 pub(crate) use of_site::referenced;
 use of_site::{flag, gecos, language, mail, path, phone, reference, ssh_key, time, zone};
+use unicode_normalization::UnicodeNormalization as _;
 use uri::{redirect_uri, web_address};
+
+use crate::{
+    id::ObjectId,
+    invalid_name::{InvalidNameReason, NameKind},
+    name::{LoginName, RealName},
+    profile::within_bounds,
+    rights::Role,
+    value::AttributeValue,
+};
 
 /// The syntax of an attribute. It determines valid values, and when two values are equal.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -9,22 +9,23 @@
 mod rules;
 mod text;
 
-use std::fmt;
-use std::str::FromStr;
-
-use crate::api::ApiAccess;
-use crate::factor::{FactorCredential, LoginMethod, SecondFactorKind};
-use crate::grant::{GrantState, OauthAppGrant};
-use crate::id::ObjectId;
-use crate::model::{ChangeMetadata, Revision, Time};
-use crate::syntax::{AttributeSyntax, ValueError};
-use crate::view::ObjectView;
+use std::{fmt, str::FromStr};
 
 pub use rules::end_sessions;
 pub(crate) use rules::{
     continues_session, end_tokens, find_tokens, new_token_events, revocation_events, revokes_itself,
 };
 pub use text::{PresentedToken, TokenSecret};
+
+use crate::{
+    api::ApiAccess,
+    factor::{FactorCredential, LoginMethod, SecondFactorKind},
+    grant::{GrantState, OauthAppGrant},
+    id::ObjectId,
+    model::{ChangeMetadata, Revision, Time},
+    syntax::{AttributeSyntax, ValueError},
+    view::ObjectView,
+};
 
 /// Id of a token: eight random bytes, independent of the token's secret. Its text form has 16 hexadecimal digits.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]

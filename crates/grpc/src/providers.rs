@@ -1,29 +1,25 @@
 //! gRPC service `quorid.v1.Providers`: other providers, and the links of persons to them.
 
-use super::RequestError;
-use super::call::GrpcCall;
-use super::call::GrpcResult;
-use super::call::grpc_service;
-use super::convert;
-use quorid_api::proto;
-use quorid_api::proto::ListProviderLinksRequest;
-use quorid_api::proto::ListProviderLinksResponse;
-use quorid_api::proto::ListProvidersRequest;
-use quorid_api::proto::ListProvidersResponse;
-use quorid_api::proto::RemoveProviderLinkRequest;
-use quorid_api::proto::SaveProviderRequest;
-use quorid_api::proto::TestProviderRequest;
-use quorid_api::proto::TestProviderResponse;
-use quorid_api::proto::providers_server::Providers;
+use quorid_api::{
+    proto,
+    proto::{
+        ListProviderLinksRequest, ListProviderLinksResponse, ListProvidersRequest,
+        ListProvidersResponse, RemoveProviderLinkRequest, SaveProviderRequest, TestProviderRequest,
+        TestProviderResponse, providers_server::Providers,
+    },
+};
 use quorid_frontend::provider_settings;
-use quorid_service::AtRevision;
-use quorid_service::ReadConsistency;
-use quorid_service::providers::Error;
-use quorid_service::providers::Preset;
-use quorid_service::providers::Settings;
-use quorid_service::providers::ShownLink;
-use quorid_service::providers::Status;
+use quorid_service::{
+    AtRevision, ReadConsistency,
+    providers::{Error, Preset, Settings, ShownLink, Status},
+};
 use zeroize::Zeroizing;
+
+use super::{
+    RequestError,
+    call::{GrpcCall, GrpcResult, grpc_service},
+    convert,
+};
 
 grpc_service!(Providers {
     list_providers(ListProvidersRequest) -> ListProvidersResponse;

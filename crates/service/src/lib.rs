@@ -58,9 +58,24 @@ use std::sync::{Arc, atomic::AtomicUsize};
 use parking_lot::Mutex;
 use quorid_directory::Time;
 use quorid_node::RaftNode;
-use quorid_runtime::admission::Admission;
+/// Parameters and results of operations on the Raft cluster.
+pub use quorid_node::{
+    ClusterMember, IfNotLeader, MembershipError, ObservedCluster, RaftRole, ServerStatus,
+    ServerStatusForPeers, ServerUnavailable, StateBackupReader, Timing, VotersShortOfDiskSpace,
+};
+use quorid_passwords::HashPool;
+use quorid_runtime::{
+    access::AccessMode,
+    admission::Admission,
+    audit::AuditLineQueue,
+    http_client,
+    seams::{Clock, RandomByteSource},
+};
+/// Error after a disk failure or a bug of the server.
+pub use quorid_storage::Fault;
+/// The rows of a backup.
+pub use quorid_storage::{ROW_FORMATS, SnapshotChunk, SnapshotTotals};
 
-pub use self::secret_fingerprint::secret_fingerprint;
 pub use self::{
     account_invitations::{
         AccountInvitations, InvitationCounts, InvitationList, InvitationMail, InvitationOutcome,
@@ -101,6 +116,7 @@ pub use self::{
         LoginCredentials, ObjectWithParentGroups, PasswordChange, ReadConsistency,
         ReferencedAccount, VisibleObject,
     },
+    secret_fingerprint::secret_fingerprint,
     sessions::{AllowedObjectActions, BrowserSessionTimeLimits, SessionUser},
     sso::{
         ActiveGrant, AppIconChange, AuthenticatedClient, CurrentIssuer, ForwardAuth, GrantError,
@@ -118,22 +134,6 @@ use self::{
     invitations::OpenClusterInvitations, logins::VerifiedLoginCache, reading::RecentListPositions,
     recent_logins::LoginTable,
 };
-/// Parameters and results of operations on the Raft cluster.
-pub use quorid_node::{
-    ClusterMember, IfNotLeader, MembershipError, ObservedCluster, RaftRole, ServerStatus,
-    ServerStatusForPeers, ServerUnavailable, StateBackupReader, Timing, VotersShortOfDiskSpace,
-};
-use quorid_passwords::HashPool;
-use quorid_runtime::{
-    access::AccessMode,
-    audit::AuditLineQueue,
-    http_client,
-    seams::{Clock, RandomByteSource},
-};
-/// Error after a disk failure or a bug of the server.
-pub use quorid_storage::Fault;
-/// The rows of a backup.
-pub use quorid_storage::{ROW_FORMATS, SnapshotChunk, SnapshotTotals};
 
 /// Maximum size of the accounts on one page of a list, in bytes as stored. This is half of the
 /// usual message limit of gRPC libraries, because the response also has attribute names and other

@@ -37,6 +37,7 @@ mod providers;
 mod requirements;
 mod roles;
 mod routes;
+mod subject;
 mod suggestions;
 mod tokens;
 mod upload;
@@ -64,19 +65,18 @@ use tonic::Code;
 
 #[cfg(any(test, feature = "fuzzing"))]
 pub use self::upload::fuzzing;
+use self::visit::Visit;
 pub(crate) use self::{importing::Imports, live::LivePages};
-use self::{routes::Route, visit::Visit};
 use crate::{
     Web,
     html::{
-        assets, cookies, forms,
-        forms::FormValues,
+        assets, cookies,
+        forms::{self, FormValues},
         page::{Page, moving},
         prefix::ProxyPathPrefix,
         problem,
     },
-    login,
-    login::{LoginFormOutcome, LoginForms, session},
+    login::{self, LoginFormOutcome, LoginForms, session},
     url::{CONSOLE, Path, Url},
 };
 
@@ -261,12 +261,18 @@ fn code(status: StatusCode) -> Code {
     }
 }
 
-async fn respond(web: &Arc<Web>, request: Request) -> Response {
-    let (parts, body) = request.into_parts();
+/// The path of a request below the console, and its route with the id, name or code in it.
+fn path_and_route(parts: &Parts) -> (&str, Option<(Path, &str)>) {
     let path = parts.uri.path().strip_prefix(CONSOLE);
     let path = path.unwrap_or_default().trim_matches('/');
     let found = routes::find(parts.method == Method::POST, path);
-    let route = found.map(|(route, _)| route.path);
+    (path, found.map(|(route, name)| (route.path, name)))
+}
+
+async fn respond(web: &Arc<Web>, request: Request) -> Response {
+    let (parts, body) = request.into_parts();
+    let (path, found) = path_and_route(&parts);
+    let route = found.map(|(route, _)| route);
     if route == Some(Path::Style) {
         return assets::style();
     }
@@ -295,7 +301,7 @@ async fn respond(web: &Arc<Web>, request: Request) -> Response {
         || route == Some(Path::Forgotten) && web.mail.is_some();
     let ui_locales = web.ui_locales(form.as_ref().unwrap_or(&query));
     let language = web.choose_language(&ui_locales, None, &parts.headers);
-    let answered = match authenticate(web, &parts, path, found).await {
+    let answered = match authenticate(web, &parts).await {
         Ok((_, Some(mut visit))) if !logs_in => {
             let account = Some(&visit.visitor.account);
             visit.language = web.choose_language(&ui_locales, account, &parts.headers);
@@ -349,9 +355,8 @@ async fn form(
 async fn authenticate(
     web: &Arc<Web>,
     parts: &Parts,
-    path: &str,
-    route: Option<(Route, &str)>,
 ) -> Result<(Caller, Option<Visit>), ServiceError> {
+    let (path, route) = path_and_route(parts);
     let remote = parts.extensions.get::<Remote>();
     let remote =
         remote.ok_or_else(|| Fault::new("reading a request", "it came without its connection"))?;
@@ -469,7 +474,10 @@ fn render(answer: Reply, visit: Option<&Visit>, prefix: Option<&ProxyPathPrefix>
                 Some(visit) => page.with_branding(&visit.web),
                 None => page,
             };
-            match page.html(visit.filter(|_| has_navigation).map(Visit::frame), prefix) {
+            match page.html(
+                visit.filter(|_| has_navigation).map(navigation::frame),
+                prefix,
+            ) {
                 Ok(html) => {
                     let kind = [(header::CONTENT_TYPE, "text/html; charset=utf-8")];
                     (page.status, kind, html).into_response()

@@ -21,7 +21,11 @@ use preview::PreviewArgs;
 use quorid_api::{AccountKinds, DeleteAccount, Read};
 use quorid_lab::table::TextColumn;
 use quorid_plans::{
-    app::{groups::AppGroups, stored, stored::find, warnings},
+    app::{
+        groups::AppGroups,
+        stored::{self, find},
+        warnings,
+    },
     names::Names,
 };
 use secret::SecretArgs;

@@ -8,42 +8,37 @@ mod report;
 pub(crate) mod source;
 mod spool;
 
-use crate::commands::invitation;
-use crate::commands::invitation::SendOptions;
-use crate::commands::schema;
-use crate::shared::context::Context;
-use crate::shared::destination::CliOutputDestination;
-use crate::shared::destination::check_not_overwritten;
-use crate::shared::errors::CommandFailure;
-use crate::shared::errors::IntoCommandFailure as _;
-use crate::shared::terminal::CliOutputWriter;
+use std::{future::ready, io::BufRead, panic::resume_unwind, path::PathBuf};
+
 use clap::Args;
-use futures_util::StreamExt as _;
-use futures_util::stream;
+use futures_util::{StreamExt as _, stream};
+pub(crate) use groups::{ImportGroupsArgs, import_groups};
 use quorid_directory::Schema;
-use quorid_formats::columns::ImportColumnMapping;
-use quorid_formats::columns::ImportColumnRules;
-use quorid_formats::columns::mapping;
-use quorid_formats::lines::ImportReadError;
-use quorid_formats::lines::ParsedImportLine;
+pub(crate) use quorid_formats::{AccountFileFormat, FilePosition, lines::AccountImportFileReader};
+use quorid_formats::{
+    columns::{ImportColumnMapping, ImportColumnRules, mapping},
+    lines::{ImportReadError, ParsedImportLine},
+};
 use quorid_lab::interrupted;
-use quorid_plans::import::Import;
-use quorid_plans::import::report::Recorder;
-use report::ImportProgressReporter;
-use report::LINES;
-use report::Noun;
-use std::future::ready;
-use std::io::BufRead;
-use std::panic::resume_unwind;
-use std::path::PathBuf;
+use quorid_plans::import::{Import, report::Recorder};
+pub(crate) use report::ENTRIES;
+use report::{ImportProgressReporter, LINES, Noun};
+pub(crate) use spool::EncryptedSpool;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 
-pub(crate) use quorid_formats::{AccountFileFormat, FilePosition, lines::AccountImportFileReader};
-
-pub(crate) use groups::{ImportGroupsArgs, import_groups};
-pub(crate) use report::ENTRIES;
-pub(crate) use spool::EncryptedSpool;
+use crate::{
+    commands::{
+        invitation::{self, SendOptions},
+        schema,
+    },
+    shared::{
+        context::Context,
+        destination::{CliOutputDestination, check_not_overwritten},
+        errors::{CommandFailure, IntoCommandFailure as _},
+        terminal::CliOutputWriter,
+    },
+};
 
 pub(crate) const EXAMPLES: &str = "\
 Examples:

@@ -7,13 +7,12 @@ use quorid_api::{Endpoint, fuzzing::assert_endpoint};
 use quorid_directory::AttributeSyntax;
 use quorid_formats::text::read_text;
 use quorid_net::{
-    certs,
-    certs::{CertOptions, CertificatePurpose, facts},
+    certs::{self, CertOptions, CertificatePurpose, facts},
     named_server::NamedServer,
     tls::{Holder, holder_of},
 };
 use quorid_plans::{app::metadata::Document, document::file};
-use quorid_server::{config, config::ValidatedServerConfig};
+use quorid_server::config::{self, ValidatedServerConfig};
 use quorid_storage::ServerIdentity;
 use rustls_pki_types::{CertificateDer, pem::PemObject as _};
 use serde_json::Value;

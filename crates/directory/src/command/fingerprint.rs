@@ -3,18 +3,20 @@
 use sha2::{Digest, Sha256};
 
 use super::{Command, GroupMemberEdits, HashChange, ObjectSelector, Operation, TokenSelector};
-use crate::account_invitation::InvitationStep;
-use crate::definition::AttributeProperties;
-use crate::delivery::Control;
-use crate::edit::{AttributeEdit, EditAction};
-use crate::factor::ImportedAccount;
-use crate::model::Revision;
-use crate::provider::Step;
-use crate::revocation::{HolderName, HolderRevocation};
-use crate::sso::LoginPageAppearance;
-use crate::staged::StagedChangeStep;
-use crate::token::{NewTokenSpec, TokenPurpose};
-use crate::value::AttributeValue;
+use crate::{
+    account_invitation::InvitationStep,
+    definition::AttributeProperties,
+    delivery::Control,
+    edit::{AttributeEdit, EditAction},
+    factor::ImportedAccount,
+    model::Revision,
+    provider::Step,
+    revocation::{HolderName, HolderRevocation},
+    sso::LoginPageAppearance,
+    staged::StagedChangeStep,
+    token::{NewTokenSpec, TokenPurpose},
+    value::AttributeValue,
+};
 
 /// Hash of the content of a client's request: the first 16 bytes of a SHA-256. A retry has the fingerprint of the first
 /// attempt; a different request with the same request id does not.

@@ -3,22 +3,24 @@
 use std::collections::BTreeSet;
 
 use super::{FactorCredential, LoginMethod, NewSecondFactor, SecondFactorKind, has_second_factor};
-use crate::change_record::ChangeRecord;
-use crate::command::{ObjectSelector, Principal};
-use crate::event::StateChangeEvent;
-use crate::execute::{Execution, ExecutionError, OperationExecution, RuleResult, find, reject};
-use crate::id::ObjectId;
-use crate::level::FeatureLevel;
-use crate::members::{DirectoryLimit, check_limit, set_version};
-use crate::model::{ChangeMetadata, Revision, Time};
-use crate::object::{DirectoryObject, ObjectKind};
-use crate::provider::{has_usable_link, links};
-use crate::rejection::Rejection;
-use crate::rights::{Action, check_rights};
-use crate::schema::SECOND_FACTORS;
-use crate::token::{AccountToken, TokenEffect, TokenId, TokenPurpose, TokenScope, end_tokens};
-use crate::value::AttributeValue;
-use crate::view::StateView;
+use crate::{
+    change_record::ChangeRecord,
+    command::{ObjectSelector, Principal},
+    event::StateChangeEvent,
+    execute::{Execution, ExecutionError, OperationExecution, RuleResult, find, reject},
+    id::ObjectId,
+    level::FeatureLevel,
+    members::{DirectoryLimit, check_limit, set_version},
+    model::{ChangeMetadata, Revision, Time},
+    object::{DirectoryObject, ObjectKind},
+    provider::{has_usable_link, links},
+    rejection::Rejection,
+    rights::{Action, check_rights},
+    schema::SECOND_FACTORS,
+    token::{AccountToken, TokenEffect, TokenId, TokenPurpose, TokenScope, end_tokens},
+    value::AttributeValue,
+    view::StateView,
+};
 
 /// Time after a login in which a person may change their own second factors, in ms.
 const CHANGE_WITHIN_MS: u64 = 30 * 60 * 1_000;

@@ -3,12 +3,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::MemoryState;
-use crate::deleted::{ExpiringItem, Expiry};
-use crate::members::{GroupMembership, all_groups_of};
-use crate::object::{ObjectKind, UniqueValueKey};
-use crate::recorded::HistoryRecord;
-use crate::staged::StagedChangePhase;
-use crate::view::ObjectView as _;
+use crate::{
+    deleted::{ExpiringItem, Expiry},
+    members::{GroupMembership, all_groups_of},
+    object::{ObjectKind, UniqueValueKey},
+    recorded::HistoryRecord,
+    staged::StagedChangePhase,
+    view::ObjectView as _,
+};
 
 impl MemoryState {
     /// Checks the invariants of the directory state. Each unique value belongs to the object that has it. Exactly the

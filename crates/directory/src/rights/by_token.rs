@@ -1,13 +1,15 @@
 //! Restrictions of what a client can do with a token, in addition to the rights of the token's account.
 
 use super::{Action, PasswordAction, Role, is_privileged, roles_of};
-use crate::execute::{ExecutionError, reject};
-use crate::factor::{LoginRequirement, replaces_password};
-use crate::id::ObjectId;
-use crate::model::{ChangeAuthor, Time};
-use crate::rejection::Rejection;
-use crate::token::{AccountToken, TokenId, TokenPurpose, TokenScope};
-use crate::view::ObjectView;
+use crate::{
+    execute::{ExecutionError, reject},
+    factor::{LoginRequirement, replaces_password},
+    id::ObjectId,
+    model::{ChangeAuthor, Time},
+    rejection::Rejection,
+    token::{AccountToken, TokenId, TokenPurpose, TokenScope},
+    view::ObjectView,
+};
 
 /// Checks that a client's token is still valid and allows this operation.
 pub(super) fn check_token<O: ObjectView>(

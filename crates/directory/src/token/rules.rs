@@ -2,24 +2,26 @@
 
 use std::cmp::Reverse;
 
-use crate::change_record::ChangeRecord;
-use crate::claim::changeable_subject;
-use crate::command::{Principal, TokenSelector};
-use crate::event::StateChangeEvent;
-use crate::execute::{Execution, ExecutionError, OperationExecution, RuleResult, find, reject};
-use crate::factor::{LoginMethod, has_second_factor};
-use crate::grant::Logins;
-use crate::id::ObjectId;
-use crate::last_login::login_event;
-use crate::level::FeatureLevel;
-use crate::members::{DirectoryLimit, check_limit, set_version};
-use crate::model::{ChangeAuthor, ChangeMetadata, Revision, Time};
-use crate::object::{DirectoryObject, ObjectKind};
-use crate::rejection::Rejection;
-use crate::settings::DirectorySetting;
-use crate::sso::logout_notices;
-use crate::token::{AccountToken, NewTokenSpec, TokenEffect, TokenId, TokenPurpose};
-use crate::view::StateView;
+use crate::{
+    change_record::ChangeRecord,
+    claim::changeable_subject,
+    command::{Principal, TokenSelector},
+    event::StateChangeEvent,
+    execute::{Execution, ExecutionError, OperationExecution, RuleResult, find, reject},
+    factor::{LoginMethod, has_second_factor},
+    grant::Logins,
+    id::ObjectId,
+    last_login::login_event,
+    level::FeatureLevel,
+    members::{DirectoryLimit, check_limit, set_version},
+    model::{ChangeAuthor, ChangeMetadata, Revision, Time},
+    object::{DirectoryObject, ObjectKind},
+    rejection::Rejection,
+    settings::DirectorySetting,
+    sso::logout_notices,
+    token::{AccountToken, NewTokenSpec, TokenEffect, TokenId, TokenPurpose},
+    view::StateView,
+};
 
 /// Minimum time between two password reset links that unauthenticated clients can have mailed to one account, in ms.
 /// Without it, these clients could fill the mailbox.

@@ -7,7 +7,6 @@ use std::{
     time::{Duration, Instant},
 };
 
-use crate::testbed::{Testbed, TestbedBuilder};
 use serde::Serialize;
 use serde_json::{Value, json};
 use tokio::time::sleep;
@@ -17,6 +16,7 @@ use crate::{
     error::{LabError, LabResult},
     table::{TextColumn, TextTable, bytes},
     terminal::Printer,
+    testbed::{Testbed, TestbedBuilder},
 };
 
 /// Duration of each benchmark in seconds, unless the number of its requests is given.

@@ -16,7 +16,10 @@ use super::{
     attribute::{API_SCOPE, GRANTS, OPEN_TO, OPENS_APP, REDIRECT_URI},
     stored::values,
 };
-use crate::{Result, names, names::Names};
+use crate::{
+    Result,
+    names::{self, Names},
+};
 
 /// A scope or a role, with the names of the groups whose members have it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]

@@ -27,8 +27,7 @@ use super::{
     keys,
     metadata::redirect_hosts,
     spec::{CheckedSpec, distinct},
-    stored,
-    stored::{account_name, is_client, values},
+    stored::{self, account_name, is_client, values},
     warnings,
 };
 use crate::{Change, Error, ErrorKind, Files, Result, names::Names, provider};

@@ -5,7 +5,10 @@ use quorid_directory::{AttributeValue, DirectoryObject, Schema};
 use quorid_formats::SERVICE;
 
 use super::attribute::{CALLS_API, CLIENT_ALIAS, ENABLING};
-use crate::{Error, Result, names, names::Names};
+use crate::{
+    Error, Result,
+    names::{self, Names},
+};
 
 /// Finds an app, an API or a machine by its name. Fails for other accounts.
 pub async fn find(name: &str, read: Read, client: &Client) -> Result<Account> {

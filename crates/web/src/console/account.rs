@@ -3,39 +3,25 @@
 
 mod activity;
 
-use super::apps;
-use super::deliveries;
-use super::factor_reset;
-use super::invitations;
-use super::links;
-use super::lists::columns::AccountState;
-use super::memberships;
-use super::new_password;
-use super::objects;
-use super::objects::Subject;
-use super::visit::Visit;
-use crate::html::page::ButtonForm;
-use crate::html::page::Page;
-use crate::html::page::PageForm;
-use crate::html::page::PageSection;
-use crate::url::Url;
-use quorid_directory::DEPARTMENT;
-use quorid_directory::DISABLED;
-use quorid_directory::DirectoryObject;
-use quorid_directory::MAIL;
-use quorid_directory::ObjectKind;
-use quorid_directory::ObjectSelector;
-use quorid_directory::REAL_NAME;
-use quorid_directory::Role;
-use quorid_directory::has_second_factor;
-use quorid_directory::is_oauth_client;
-use quorid_directory::provider::is_provider;
+use quorid_directory::{
+    DEPARTMENT, DISABLED, DirectoryObject, MAIL, ObjectKind, ObjectSelector, REAL_NAME, Role,
+    has_second_factor, is_oauth_client, provider::is_provider,
+};
 use quorid_languages::Language;
-use quorid_service::AllowedObjectActions;
-use quorid_service::Reader;
-use quorid_service::ServiceError;
+use quorid_service::{AllowedObjectActions, Reader, ServiceError};
 
 pub(super) use self::activity::end_sessions;
+use super::{
+    apps, deliveries, factor_reset, invitations, links,
+    lists::columns::AccountState,
+    memberships, new_password,
+    subject::{self, Subject},
+    visit::Visit,
+};
+use crate::{
+    html::page::{ButtonForm, Page, PageForm, PageSection},
+    url::Url,
+};
 
 pub(super) async fn page(visit: &Visit, subject: &Subject) -> Result<Page, ServiceError> {
     let Subject {
@@ -60,7 +46,7 @@ pub(super) async fn page(visit: &Visit, subject: &Subject) -> Result<Page, Servi
     if account.id != visit.visitor.account.id {
         page.buttons.extend(switches(reading, account, allowed));
     }
-    page = page.section(objects::facts(visit, reading, account)?);
+    page = page.section(subject::facts(visit, reading, account)?);
     activity::add(&mut page, visit, subject).await?;
     deliveries::receipt::add(&mut page, visit, account).await?;
     Ok(page.section(memberships::groups(visit, reading, account)?))
@@ -175,6 +161,6 @@ pub(super) async fn reset_page(
 }
 
 fn action_page(action: &str, account: &DirectoryObject) -> Page {
-    let back = objects::path(ObjectKind::Person, account.id);
+    let back = subject::path(ObjectKind::Person, account.id);
     Page::new(format!("{action}: {}", account.name())).link("Back to the account", back)
 }

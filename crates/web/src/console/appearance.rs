@@ -29,7 +29,6 @@ use crate::{
 const DEFAULT_COLOR: &str = "#1f5fa8";
 
 const FORM: FileForm = FileForm {
-    path: "appearance",
     role: Role::Operator,
     bytes_max: SsoConfiguration::LOGO_BYTES_MAX,
     too_large: "Nothing was changed: the logo is larger than 64 KiB. Choose a smaller image.",

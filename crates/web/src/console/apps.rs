@@ -14,58 +14,30 @@ mod presets;
 pub(super) mod preview;
 mod saml;
 
-use self::group_picker::GroupPicker;
-use super::Reply;
-use super::confirmation;
-use super::fields;
-use super::fields::WebFormWithErrors;
-use super::objects;
-use super::own_apps::APPS_MAX;
-use super::tokens;
-use super::visit::Visit;
-use crate::html::page::HtmlTable;
-use crate::html::page::HtmlTableCell;
-use crate::html::page::Page;
-use crate::html::page::PageAction;
-use crate::html::page::PageForm;
-use crate::html::page::PageSection;
-use crate::html::page::Tone;
-use crate::url::Path;
-use crate::url::Url;
 use http::StatusCode;
-use quorid_directory::API_ADDRESS;
-use quorid_directory::API_SCOPE;
-use quorid_directory::APP_ADDRESS;
-use quorid_directory::APP_NAME;
-use quorid_directory::AttributeEdit;
-use quorid_directory::AttributeNumber;
-use quorid_directory::AttributeValue;
-use quorid_directory::CALLS_API;
-use quorid_directory::CLIENT_ALIAS;
-use quorid_directory::CLIENT_KEY;
-use quorid_directory::DirectoryObject;
-use quorid_directory::EditAction;
-use quorid_directory::ObjectId;
-use quorid_directory::ObjectKind;
-use quorid_directory::ObjectSelector;
-use quorid_directory::PUBLIC_CLIENT;
-use quorid_directory::REDIRECT_URI;
-use quorid_directory::TokenPurpose;
-use quorid_directory::access::OpenTo;
-use quorid_directory::is_api;
-use quorid_directory::is_app;
-use quorid_oidc::AUTHORIZE_PATH;
-use quorid_oidc::INTROSPECT_PATH;
-use quorid_oidc::JWKS_PATH;
-use quorid_oidc::LOGOUT_PATH;
-use quorid_oidc::OPENID_CONFIGURATION_PATH;
-use quorid_oidc::TOKEN_PATH;
-use quorid_oidc::USERINFO_PATH;
-use quorid_service::ChangeRequest;
-use quorid_service::Reader;
-use quorid_service::ServiceError;
-use quorid_service::SsoAppListItem;
-use quorid_service::SsoAvailability;
+use quorid_directory::{
+    API_ADDRESS, API_SCOPE, APP_ADDRESS, APP_NAME, AttributeEdit, AttributeNumber, AttributeValue,
+    CALLS_API, CLIENT_ALIAS, CLIENT_KEY, DirectoryObject, EditAction, ObjectId, ObjectKind,
+    ObjectSelector, PUBLIC_CLIENT, REDIRECT_URI, TokenPurpose, access::OpenTo, is_api, is_app,
+};
+use quorid_oidc::{
+    AUTHORIZE_PATH, INTROSPECT_PATH, JWKS_PATH, LOGOUT_PATH, OPENID_CONFIGURATION_PATH, TOKEN_PATH,
+    USERINFO_PATH,
+};
+use quorid_service::{ChangeRequest, Reader, ServiceError, SsoAppListItem, SsoAvailability};
+
+use self::group_picker::GroupPicker;
+use super::{
+    Reply, confirmation,
+    fields::{self, WebFormWithErrors},
+    own_apps::APPS_MAX,
+    subject, tokens,
+    visit::Visit,
+};
+use crate::{
+    html::page::{HtmlTable, HtmlTableCell, Page, PageAction, PageForm, PageSection, Tone},
+    url::{Path, Url},
+};
 
 /// Keywords of successes after which a folded section stays open.
 pub(super) const GRANTED: &str = "granted";
@@ -199,7 +171,7 @@ async fn clients(reading: &Reader) -> Result<Vec<(SsoAppListItem, DirectoryObjec
 fn find(reading: &Reader, named: &ObjectSelector) -> Result<DirectoryObject, ServiceError> {
     let found = reading.find(named)?;
     let found = found.filter(|it| it.kind == ObjectKind::Service);
-    found.ok_or_else(|| objects::missing(reading, named))
+    found.ok_or_else(|| subject::missing(reading, named))
 }
 
 fn called_apis(
@@ -334,7 +306,7 @@ pub(super) async fn page(
     if is_app(&app) {
         page = page.link("Icon", Url::SetIcon(app.id));
     }
-    let account = objects::path(app.kind, app.id);
+    let account = subject::path(app.kind, app.id);
     page = page
         .link("Deliveries", Url::Receivers(app.id))
         .link("Service account", account)
@@ -374,7 +346,7 @@ pub(super) async fn page(
     Ok(page
         .section(preview::section(visit, &reading, &app).await?.folded())
         .section(details.folded_unless(given.is_some()))
-        .section(objects::delete_section(Url::DeleteApp(app.id), &app).folded()))
+        .section(subject::delete_section(Url::DeleteApp(app.id), &app).folded()))
 }
 
 /// Whether the visitor comes from the form at `path`: with its refusal, or with `done` after its success.
@@ -383,7 +355,7 @@ fn was_used(visit: &Visit, path: Path, done: &str) -> bool {
         || visit
             .route
             .as_ref()
-            .is_some_and(|(route, _)| route.path == path)
+            .is_some_and(|(route, _)| *route == path)
 }
 
 /// Creates the page section with the APIs that a machine calls.
@@ -399,7 +371,7 @@ fn apis(reading: &Reader, machine: &DirectoryObject) -> Result<PageSection, Serv
         .table(HtmlTable::new(&["API", "Address"], "", rows))
         .action(PageAction {
             name: "Change its groups",
-            to: objects::path(machine.kind, machine.id).into(),
+            to: subject::path(machine.kind, machine.id).into(),
             is_quiet: true,
         }))
 }
@@ -438,7 +410,7 @@ pub(super) async fn change_secrets(
 ) -> Result<Reply, ServiceError> {
     if tokens::revoke(visit).await? {
         Ok(Reply::To(
-            objects::path_here(visit, named).done(SECRET_REVOKED),
+            subject::path_here(visit, named).done(SECRET_REVOKED),
         ))
     } else {
         with_secret(visit, named).await
@@ -465,5 +437,5 @@ pub(super) async fn allow_redirect_uri(
     };
     let change = ChangeRequest::new(named.clone(), vec![edit]);
     visit.service().modify(&visit.caller, change).await?;
-    Ok(Reply::To(objects::path_here(visit, named).done("saved")))
+    Ok(Reply::To(subject::path_here(visit, named).done("saved")))
 }

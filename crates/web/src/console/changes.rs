@@ -3,45 +3,26 @@
 
 mod filter;
 
+use quorid_directory::{
+    AttributeSyntax, AttributeValue, ChangeAuthor, ChangeMetadata, ChangeRecord,
+    DirectoryWideChange, HistoryRecord, ObjectChangeKind, ObjectKind, ObjectSelector,
+    PasswordEffect, Revision, Schema, SchemaAttribute, SecondFactorKind, SettingValueUnit,
+    TokenPurpose, VisibleAttributes,
+};
+use quorid_service::{
+    ChangePageLimits, ChangeSearch, ObjectHistoryCursor, ReadConsistency, Reader, ServiceError,
+    VisibleChange,
+};
+
 use self::filter::Filter;
-use super::Reply;
-use super::fields;
-use super::objects::path;
-use super::visit::Visit;
-use crate::html::page::ButtonForm;
-use crate::html::page::HtmlTable;
-use crate::html::page::HtmlTableCell;
-use crate::html::page::Page;
-use crate::html::page::PageLink;
-use crate::html::page::PageSection;
-use crate::html::page::UnfinishedSearchNotice;
-use crate::html::page::shortened;
-use crate::url::Url;
-use quorid_directory::AttributeSyntax;
-use quorid_directory::AttributeValue;
-use quorid_directory::ChangeAuthor;
-use quorid_directory::ChangeMetadata;
-use quorid_directory::ChangeRecord;
-use quorid_directory::DirectoryWideChange;
-use quorid_directory::HistoryRecord;
-use quorid_directory::ObjectChangeKind;
-use quorid_directory::ObjectKind;
-use quorid_directory::ObjectSelector;
-use quorid_directory::PasswordEffect;
-use quorid_directory::Revision;
-use quorid_directory::Schema;
-use quorid_directory::SchemaAttribute;
-use quorid_directory::SecondFactorKind;
-use quorid_directory::SettingValueUnit;
-use quorid_directory::TokenPurpose;
-use quorid_directory::VisibleAttributes;
-use quorid_service::ChangePageLimits;
-use quorid_service::ChangeSearch;
-use quorid_service::ObjectHistoryCursor;
-use quorid_service::ReadConsistency;
-use quorid_service::Reader;
-use quorid_service::ServiceError;
-use quorid_service::VisibleChange;
+use super::{Reply, fields, subject::path, visit::Visit};
+use crate::{
+    html::page::{
+        ButtonForm, HtmlTable, HtmlTableCell, Page, PageLink, PageSection, UnfinishedSearchNotice,
+        shortened,
+    },
+    url::Url,
+};
 
 /// Size of a page of changes in the web console. Further members of a change are only counted.
 const PAGE: ChangePageLimits = ChangePageLimits {

@@ -1,19 +1,16 @@
 //! Confirmation of changes that outlive a session, so that nobody else can make them at an unattended browser. A visitor
 //! enters their password again. One who has no password logs in again.
 
-use super::visit::Visit;
-use crate::html::page::FormInputType;
-use crate::html::page::HtmlFormField;
-use crate::login;
-use crate::url::CONSOLE;
-use crate::url::Path;
-use quorid_directory::ClearTextPassword;
-use quorid_directory::LoginName;
-use quorid_directory::check_factor_change;
+use quorid_directory::{ClearTextPassword, LoginName, check_factor_change};
 use quorid_runtime::access::AccessDenied;
-use quorid_service::Caller;
-use quorid_service::LoginCredentials;
-use quorid_service::ServiceError;
+use quorid_service::{Caller, LoginCredentials, ServiceError};
+
+use super::visit::Visit;
+use crate::{
+    html::page::{FormInputType, HtmlFormField},
+    login,
+    url::{CONSOLE, Path},
+};
 
 /// Creates the form field for the visitor's own password, if they have one.
 pub(super) fn field(visit: &Visit) -> Option<HtmlFormField> {

@@ -5,7 +5,7 @@ use quorid_service::{ReadConsistency, ServiceError};
 use super::{
     Reply,
     lists::PAGE,
-    objects::{path, selector},
+    subject::{path, selector},
     visit::Visit,
 };
 use crate::{

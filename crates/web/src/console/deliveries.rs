@@ -11,7 +11,7 @@ use quorid_service::{
 };
 use strum::{Display, EnumString};
 
-use super::{confirmation, objects, visit::Visit};
+use super::{confirmation, subject, visit::Visit};
 use crate::{
     html::{
         forms::ACTION,
@@ -189,7 +189,7 @@ pub(super) async fn app_page(visit: &Visit, app: ObjectId) -> Result<Page, Servi
     let mut page = Page::new(format!("Deliveries to {name}"))
         .with_success(done)
         .link("All deliveries", Url::Deliveries)
-        .link("Service account", objects::path(ObjectKind::Service, app));
+        .link("Service account", subject::path(ObjectKind::Service, app));
     for protocol in Protocol::ALL {
         match receivers.iter().find(|it| it.id.protocol == protocol) {
             Some(status) => page = with_receiver(page, visit, status),

@@ -4,7 +4,7 @@ use quorid_directory::{DirectoryObject, ObjectKind, ObjectSelector};
 use quorid_frontend::factor_reset::FactorResetMailOutcome;
 use quorid_service::ServiceError;
 
-use super::{Reply, links, objects::path, visit::Visit};
+use super::{Reply, links, subject::path, visit::Visit};
 use crate::{
     html::page::{Page, PageForm, PageSection},
     url::Url,

@@ -13,7 +13,6 @@ use quorid_directory::{
 use quorid_languages::Language;
 use quorid_service::{Reader, ServiceError};
 
-use super::{requirements, roles};
 use crate::html::{
     forms::{FormValues, fingerprint},
     local_time::VisitorTimeZone,
@@ -310,7 +309,7 @@ fn requirement_help(row: &SchemaAttribute, object: &DirectoryObject) -> Option<S
     let requirement = LoginRequirement::ALL
         .into_iter()
         .find(|it| it.attribute() == row.number)?;
-    let consequence = requirements::consequence(requirement, object.kind != ObjectKind::Group);
+    let consequence = consequence(requirement, object.kind != ObjectKind::Group);
     Some(format!(
         "{consequence} The page Login rules shows whom this affects."
     ))
@@ -382,7 +381,7 @@ fn boxes(row: &SchemaAttribute) -> Option<Vec<(&'static str, &'static str)>> {
     if row.syntax == AttributeSyntax::Role {
         return Some(
             Role::ALL
-                .map(|role| (role.as_str(), roles::label(role)))
+                .map(|role| (role.as_str(), role_label(role)))
                 .into(),
         );
     }
@@ -554,6 +553,34 @@ fn keys(text: &str) -> Vec<&str> {
         }
     }
     keys
+}
+
+/// Describes what a requirement means for people. A group or the roles set it, unless `is_of_app`.
+pub(super) fn consequence(requirement: LoginRequirement, is_of_app: bool) -> &'static str {
+    match (requirement, is_of_app) {
+        (LoginRequirement::SecondFactor, false) => {
+            "People without a second factor must add one at their next login in a browser. LDAP, SCIM and the API \
+             refuse the passwords of all affected people, who need tokens there."
+        }
+        (LoginRequirement::SecondFactor, true) => {
+            "People without a second factor must add one before they can open this app."
+        }
+        (LoginRequirement::FreshLogin, false) => {
+            "People must log in again to open an app, unless they have just done so. Remembered devices do not count."
+        }
+        (LoginRequirement::FreshLogin, true) => {
+            "People must log in again to open this app, unless they have just done so. Remembered devices do not count."
+        }
+    }
+}
+
+pub(super) fn role_label(role: Role) -> &'static str {
+    match role {
+        Role::Reader => "Reader",
+        Role::HelpDesk => "Help desk",
+        Role::UserManager => "User manager",
+        Role::Operator => "Operator",
+    }
 }
 
 #[cfg(test)]

@@ -11,14 +11,13 @@ use quorid_directory::Role;
 use quorid_service::ServiceError;
 
 use super::{
-    Reply, anonymous_response, authenticate, plain, respond_to, routes,
+    Reply, anonymous_response, authenticate, plain, respond_to,
     upload::{boundary, parts},
     visit::Visit,
 };
 use crate::{
     Web,
     html::{forms, page::Page, problem},
-    url::below_console,
 };
 
 /// Maximum size in bytes of a form without its file: the other form fields and the multipart delimiters.
@@ -26,8 +25,6 @@ const REST_BYTES_MAX: usize = 16 * 1024;
 
 /// A form of the web console that takes a file.
 pub(super) struct FileForm {
-    /// URL path of the form's page, without `/console/`.
-    pub(super) path: &'static str,
     /// Role that may send the form.
     pub(super) role: Role,
     pub(super) bytes_max: usize,
@@ -68,8 +65,7 @@ impl FileForm {
                 "Nothing was changed: the form came from another site.",
             ));
         }
-        let route = routes::find(true, below_console(head.uri.path()));
-        let mut visit = match authenticate(web, head, self.path, route).await {
+        let mut visit = match authenticate(web, head).await {
             Ok((_, Some(visit))) => visit,
             Ok((_, None)) => return Err(anonymous_response(Reply::LoggedOut, &head.headers)),
             Err(error) => {

@@ -42,7 +42,6 @@ use crate::{
 /// Maximum size in bytes of an import file that is uploaded to the web console. The command line imports larger files.
 const FILE_BYTES_MAX: usize = 1024 * 1024;
 const FORM: FileForm = FileForm {
-    path: "import",
     role: Role::UserManager,
     bytes_max: FILE_BYTES_MAX,
     too_large: "Nothing was changed: the upload is incomplete or larger than 1 MiB. The command quorid import accepts any size.",

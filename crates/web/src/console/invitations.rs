@@ -2,37 +2,30 @@
 
 mod page;
 
-use super::Reply;
-use super::objects;
-use super::visit::Visit;
-use crate::html::forms::ACTION;
-use crate::html::page::FormInputType;
-use crate::html::page::HtmlFormField;
-use crate::html::page::Page;
-use crate::html::page::PageForm;
-use crate::html::page::PageSection;
-use crate::html::problem;
-use crate::url::Url;
-use http::StatusCode;
-use quorid_directory::AccountInvitation;
-use quorid_directory::DirectoryObject;
-use quorid_directory::InvitationObstacle;
-use quorid_directory::InvitationStage;
-use quorid_directory::InvitationState;
-use quorid_directory::ObjectId;
-use quorid_directory::ObjectKind;
-use quorid_directory::ObjectSelector;
-use quorid_directory::Role;
-use quorid_directory::SearchFilter;
-use quorid_frontend::links::NO_MAIL_SERVER;
-use quorid_service::Caller;
-use quorid_service::InvitationQuery;
-use quorid_service::ReadConsistency;
-use quorid_service::Reader;
-use quorid_service::ServiceError;
 use std::collections::BTreeMap;
-use strum::Display;
-use strum::EnumString;
+
+use http::StatusCode;
+use quorid_directory::{
+    AccountInvitation, DirectoryObject, InvitationObstacle, InvitationStage, InvitationState,
+    ObjectId, ObjectKind, ObjectSelector, Role, SearchFilter,
+};
+use quorid_frontend::links::NO_MAIL_SERVER;
+use quorid_service::{Caller, InvitationQuery, ReadConsistency, Reader, ServiceError};
+use strum::{Display, EnumString};
+
+use super::{
+    Reply,
+    subject::{self, FormOutcome},
+    visit::Visit,
+};
+use crate::{
+    html::{
+        forms::ACTION,
+        page::{FormInputType, HtmlFormField, Page, PageForm, PageSection},
+        problem,
+    },
+    url::Url,
+};
 
 /// Name of the box on the page *New account*.
 const FIELD: &str = "invite";
@@ -120,24 +113,25 @@ pub(super) fn field(visit: &Visit) -> Option<HtmlFormField> {
     })
 }
 
-/// Invites a new account if its [`field`] is ticked. Returns the account's page with the error if that fails.
+/// Invites a new account if its [`field`] is ticked. The error is for the account's page.
 pub(super) async fn after_creation(
     visit: &Visit,
     id: ObjectId,
-) -> Result<Option<Page>, ServiceError> {
+) -> Result<(), (StatusCode, String)> {
     if visit.form.find(FIELD).is_none() || visit.web.mail.is_none() {
-        return Ok(None);
+        return Ok(());
     }
     let (status, why) = match apply(visit, &visit.caller, Action::Invite, &by_id([id])).await {
         Err(error) => (problem::status(&error), problem::text(&error)),
         Ok(tally) if tally.skipped.contains_key(&InvitationObstacle::NoAddress) => {
             (StatusCode::OK, "It has no mail address.".to_owned())
         }
-        Ok(_) => return Ok(None),
+        Ok(_) => return Ok(()),
     };
-    let page = objects::page(visit, &ObjectSelector::AccountId(id), None).await?;
-    let text = format!("The account was created, but not invited. {why}");
-    Ok(Some(page.error(status, text)))
+    Err((
+        status,
+        format!("The account was created, but not invited. {why}"),
+    ))
 }
 
 /// Creates the section for the result of an import. `form` invites the new accounts.
@@ -151,21 +145,24 @@ pub(super) fn after_import(visit: &Visit, form: PageForm) -> PageSection {
 }
 
 /// Invites one account, or cancels its invitation. The browser returns to the page of the form.
-pub(super) async fn change(visit: &Visit, named: &ObjectSelector) -> Result<Reply, ServiceError> {
+pub(super) async fn change(
+    visit: &Visit,
+    named: &ObjectSelector,
+) -> Result<FormOutcome, ServiceError> {
     let action = visit
         .form
         .get(ACTION)
         .parse()
         .unwrap_or(Action::InviteAgain);
     if let Some(refusal) = refusal(visit, action) {
-        return Ok(refusal);
+        return Ok(Ok(refusal));
     }
     let tally = apply(visit, &visit.caller, action, std::slice::from_ref(named)).await?;
     if let Some(state) = visit.form.find("state") {
-        return Ok(page::result(action, &tally, state));
+        return Ok(Ok(page::result(action, &tally, state)));
     }
     let Some(obstacle) = tally.skipped.keys().next() else {
-        return Ok(Reply::To(objects::path_of(named).into()));
+        return Ok(Ok(Reply::To(subject::path_of(named).into())));
     };
     let status = match obstacle {
         InvitationObstacle::NotPermitted => StatusCode::FORBIDDEN,
@@ -177,9 +174,7 @@ pub(super) async fn change(visit: &Visit, named: &ObjectSelector) -> Result<Repl
         | InvitationObstacle::AlreadyInvited
         | InvitationObstacle::NotInvited => StatusCode::UNPROCESSABLE_ENTITY,
     };
-    let page = objects::page(visit, named, None).await?;
-    let text = format!("Nothing was changed: {obstacle}.");
-    Ok(Reply::Page(page.error(status, text)))
+    Ok(Err((status, format!("Nothing was changed: {obstacle}."))))
 }
 
 /// Shows the page *Invitations*. The parameter `do` asks about an action on all of them, and the form executes it.

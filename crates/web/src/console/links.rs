@@ -22,7 +22,7 @@ use quorid_service::{
     SsoAvailability, TokenCreationRequest, providers::Intent,
 };
 
-use super::{Reply, new_password, objects::path, own, password_reset, visit::Visit};
+use super::{Reply, new_password, own, password_reset, subject::path, visit::Visit};
 use crate::{
     Web,
     html::{

@@ -13,7 +13,7 @@ use self::{
     query::{LAST_LOGINS, ListQuery},
     scan::{FoundPage, ListPosition},
 };
-use super::{Reply, objects::path, visit::Visit};
+use super::{Reply, subject::path, visit::Visit};
 use crate::{
     html::page::{
         FormInputType, HtmlFormField, HtmlTable, HtmlTableCell, Page, PageForm, PageLink,

@@ -22,7 +22,7 @@ use tokio::{
     time::{Instant, sleep},
 };
 
-use super::{Reply, plain, response, routes, visit::Visit};
+use super::{Reply, navigation, plain, response, routes, visit::Visit};
 use crate::html::problem;
 
 const KIND: &str = "text/event-stream";
@@ -176,8 +176,11 @@ impl LivePageEventStream {
             return None;
         };
         self.revision = page.revision;
-        page.html(Some(self.visit.frame()), self.visit.prefix.as_ref())
-            .ok()
+        page.html(
+            Some(navigation::frame(&self.visit)),
+            self.visit.prefix.as_ref(),
+        )
+        .ok()
     }
 
     /// Whether the session is still valid. Also updates the visitor's roles. The check uses the state of this server,

@@ -1,44 +1,25 @@
 //! Memberships on the pages of the web console: the groups of an account, and the members of a group.
 
-use super::Reply;
-use super::lists::PAGE;
-use super::lists::scan::by_text;
-use super::objects::page;
-use super::objects::path;
-use super::objects::path_of;
-use super::objects::selector;
-use super::visit::Visit;
-use crate::html::page::ButtonForm;
-use crate::html::page::FormInputType;
-use crate::html::page::HtmlFormField;
-use crate::html::page::HtmlTable;
-use crate::html::page::HtmlTableCell;
-use crate::html::page::PageForm;
-use crate::html::page::PageLink;
-use crate::html::page::PageSection;
-use crate::html::page::SuggestionKind;
-use crate::html::page::UnfinishedSearchNotice;
-use crate::html::page::non_empty;
-use crate::url::Url;
-use crate::url::below_console;
 use http::StatusCode;
-use quorid_directory::DirectoryObject;
-use quorid_directory::GroupMemberEdits;
-use quorid_directory::GroupMembership;
-use quorid_directory::GroupName;
-use quorid_directory::LoginName;
-use quorid_directory::ObjectId;
-use quorid_directory::ObjectKind;
-use quorid_directory::ObjectSelector;
-use quorid_directory::REAL_NAME;
-use quorid_directory::ROLE;
-use quorid_directory::Role;
-use quorid_directory::TimedMembers;
-use quorid_directory::parse_reason;
-use quorid_service::AllowedObjectActions;
-use quorid_service::ChangeRequest;
-use quorid_service::Reader;
-use quorid_service::ServiceError;
+use quorid_directory::{
+    DirectoryObject, GroupMemberEdits, GroupMembership, GroupName, LoginName, ObjectId, ObjectKind,
+    ObjectSelector, REAL_NAME, ROLE, Role, TimedMembers, parse_reason,
+};
+use quorid_service::{AllowedObjectActions, ChangeRequest, Reader, ServiceError};
+
+use super::{
+    Reply,
+    lists::{PAGE, scan::by_text},
+    subject::{FormOutcome, find_group, path, path_of, selector},
+    visit::Visit,
+};
+use crate::{
+    html::page::{
+        ButtonForm, FormInputType, HtmlFormField, HtmlTable, HtmlTableCell, PageForm, PageLink,
+        PageSection, SuggestionKind, UnfinishedSearchNotice, non_empty,
+    },
+    url::{Url, below_console},
+};
 
 /// Maximum number of groups that the page of their member lists.
 const GROUPS_MAX: usize = 100;
@@ -320,14 +301,14 @@ fn row(
 pub(super) async fn change_members(
     visit: &Visit,
     group: &ObjectSelector,
-) -> Result<Reply, ServiceError> {
+) -> Result<FormOutcome, ServiceError> {
     let mut members = GroupMemberEdits::default();
     members.remove.extend(named_by(visit, "remove"));
     members.add.extend(named_by(visit, "add-object"));
     if let Some(typed) = visit.form.find("add") {
         match find_member(&visit.reading().await?, typed)? {
             Ok(member) => members.add.push(member),
-            Err(refusal) => return refuse(visit, group, refusal).await,
+            Err(refusal) => return Ok(refuse(refusal)),
         }
     }
     save(visit, group, group.clone(), members).await
@@ -337,7 +318,7 @@ pub(super) async fn change_members(
 pub(super) async fn change_groups(
     visit: &Visit,
     account: &ObjectSelector,
-) -> Result<Reply, ServiceError> {
+) -> Result<FormOutcome, ServiceError> {
     let mut members = GroupMemberEdits::default();
     if let Some(group) = named_by(visit, "remove").filter(|it| it.kind() == ObjectKind::Group) {
         members.remove.push(account.clone());
@@ -348,7 +329,7 @@ pub(super) async fn change_groups(
         find_changeable_group(visit, &visit.reading().await?, visit.form.get("add")).await?;
     match found {
         Ok(group) => save(visit, account, group, members).await,
-        Err(refusal) => refuse(visit, account, refusal).await,
+        Err(refusal) => Ok(refuse(refusal)),
     }
 }
 
@@ -363,7 +344,7 @@ async fn save(
     shown: &ObjectSelector,
     group: ObjectSelector,
     members: GroupMemberEdits,
-) -> Result<Reply, ServiceError> {
+) -> Result<FormOutcome, ServiceError> {
     let (service, term) = (visit.service(), visit.form.get("term"));
     if term.is_empty() {
         let change = ChangeRequest {
@@ -380,7 +361,7 @@ async fn save(
                     |why| format!("Reason: {why}."),
                     |_| "Choose a time.".to_owned(),
                 );
-                return refuse(visit, shown, (StatusCode::UNPROCESSABLE_ENTITY, why)).await;
+                return Ok(refuse((StatusCode::UNPROCESSABLE_ENTITY, why)));
             }
         };
         let duration_ms = hours.map(|it| u64::from(it) * 60 * 60 * 1_000);
@@ -399,29 +380,11 @@ async fn save(
         .append_pair("done", "saved")
         .extend_pairs(visit.form.find("q").map(|text| ("q", text)))
         .finish();
-    Ok(Reply::To(path_of(shown).with_query(query)))
+    Ok(Ok(Reply::To(path_of(shown).with_query(query))))
 }
 
-async fn refuse(
-    visit: &Visit,
-    shown: &ObjectSelector,
-    (status, why): (StatusCode, String),
-) -> Result<Reply, ServiceError> {
-    let page = page(visit, shown, None).await?;
-    Ok(Reply::Page(
-        page.error(status, format!("{why} Nobody was added.")),
-    ))
-}
-
-/// Finds the group with a name that a visitor typed.
-pub(super) fn find_group(
-    reading: &Reader,
-    typed: &str,
-) -> Result<Option<DirectoryObject>, ServiceError> {
-    match GroupName::parse(typed.trim()) {
-        Ok(name) => reading.find(&ObjectSelector::GroupName(name)),
-        Err(_) => Ok(None),
-    }
+fn refuse((status, why): (StatusCode, String)) -> FormOutcome {
+    Err((status, format!("{why} Nobody was added.")))
 }
 
 /// Finds a group whose members the visitor may change. Returns a message for the visitor if there is none.

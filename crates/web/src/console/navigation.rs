@@ -1,15 +1,27 @@
 //! The navigation of the console: the pages of the visitor's roles, and below them the visitor's own.
 
-use super::visit::Visit;
-use crate::html::icons::Icon;
-use crate::html::page::NavigationGroup;
-use crate::html::page::PageLink;
-use crate::url::CONSOLE;
-use crate::url::Url;
 use quorid_directory::Role;
 use quorid_languages::Language;
 
-pub(super) fn groups(visit: &Visit) -> Vec<NavigationGroup> {
+use super::visit::Visit;
+use crate::{
+    html::{
+        icons::Icon,
+        page::{NavigationBar, NavigationGroup, PageLink},
+    },
+    url::{CONSOLE, Url},
+};
+
+pub(super) fn frame(visit: &Visit) -> NavigationBar {
+    NavigationBar {
+        name: visit.visitor.account.login_name().to_owned(),
+        groups: groups(visit),
+        language: visit.language,
+        seal: visit.seal.clone(),
+    }
+}
+
+fn groups(visit: &Visit) -> Vec<NavigationGroup> {
     if visit.visitor.must_add_factor {
         return Vec::new();
     }

@@ -1,109 +1,27 @@
 //! Web console page of a group, and the forms to create, change and delete accounts and groups.
 
-use super::Reply;
-use super::account;
-use super::apps;
-use super::fields;
-use super::fields::FormFieldErrors;
-use super::fields::WebFormWithErrors;
-use super::invitations;
-use super::memberships;
-use super::new_password;
-use super::profile;
-use super::visit::Visit;
-use crate::html::page::FormInputType;
-use crate::html::page::HtmlFormField;
-use crate::html::page::Page;
-use crate::html::page::PageForm;
-use crate::html::page::PageSection;
-use crate::html::page::SuggestionKind;
-use crate::html::page::day;
-use crate::html::problem;
-use crate::url::Url;
 use http::StatusCode;
-use quorid_directory::DISABLED;
-use quorid_directory::DirectoryObject;
-use quorid_directory::GROUP_NAME;
-use quorid_directory::LOGIN_NAME;
-use quorid_directory::ObjectId;
-use quorid_directory::ObjectKind;
-use quorid_directory::ObjectSelector;
-use quorid_directory::PROVIDER_LINK;
-use quorid_directory::Rejection;
-use quorid_directory::Revision;
-use quorid_directory::Role;
-use quorid_directory::SECOND_FACTORS;
+use quorid_directory::{LOGIN_NAME, ObjectKind, ObjectSelector, Revision, Role};
 use quorid_languages::Language;
-use quorid_service::AllowedObjectActions;
-use quorid_service::ChangeRequest;
-use quorid_service::CreateRequest;
-use quorid_service::DeleteRequest;
-use quorid_service::PasswordChange;
-use quorid_service::Reader;
-use quorid_service::ServiceError;
+use quorid_service::{ChangeRequest, CreateRequest, DeleteRequest, PasswordChange, ServiceError};
 
-/// The account or group that a page is about, as the visitor sees it.
-pub(super) struct Subject {
-    pub(super) reading: Reader,
-    pub(super) object: DirectoryObject,
-    pub(super) allowed: AllowedObjectActions,
-}
-
-impl Subject {
-    pub(super) async fn read(visit: &Visit, named: &ObjectSelector) -> Result<Self, ServiceError> {
-        let reading = visit.reading().await?;
-        let found = reading.find(named)?;
-        let object = found.ok_or_else(|| missing(&reading, named))?;
-        let allowed = visit
-            .service()
-            .allowed_actions(&visit.caller, &object)
-            .await?;
-        Ok(Self {
-            reading,
-            object,
-            allowed,
-        })
-    }
-}
-
-/// URL path of the web console page for an account or group.
-pub(super) fn path(kind: ObjectKind, id: ObjectId) -> Url<'static> {
-    match kind {
-        ObjectKind::Person | ObjectKind::Service => Url::Account(id),
-        ObjectKind::Group => Url::Group(id),
-    }
-}
-
-pub(super) fn path_of(named: &ObjectSelector) -> Url<'static> {
-    match named {
-        ObjectSelector::AccountId(id) => path(ObjectKind::Person, *id),
-        ObjectSelector::GroupId(id) => path(ObjectKind::Group, *id),
-        ObjectSelector::LoginName(_) | ObjectSelector::GroupName(_) => Url::Console,
-    }
-}
-
-/// URL path of the page from which the visitor acted on an object. An app has two pages: its own,
-/// and that of its service account.
-pub(super) fn path_here(visit: &Visit, named: &ObjectSelector) -> Url<'static> {
-    if let ObjectSelector::AccountId(id) = named
-        && is_app_page(visit)
-    {
-        return apps::path(id);
-    }
-    if is_profile(visit) {
-        Url::Profile
-    } else {
-        path_of(named)
-    }
-}
-
-fn is_profile(visit: &Visit) -> bool {
-    visit.path == "account"
-}
-
-fn is_app_page(visit: &Visit) -> bool {
-    visit.path.starts_with("apps/")
-}
+use super::{
+    Reply, account, apps,
+    fields::{self, FormFieldErrors, WebFormWithErrors},
+    invitations, memberships, new_password, profile,
+    subject::{
+        FormOutcome, Subject, delete_section, facts, is_app_page, is_profile, missing, path,
+        path_here, path_of,
+    },
+    visit::Visit,
+};
+use crate::{
+    html::{
+        page::{FormInputType, HtmlFormField, Page, PageForm, PageSection, SuggestionKind},
+        problem,
+    },
+    url::Url,
+};
 
 pub(super) async fn show(visit: &Visit, named: &ObjectSelector) -> Result<Reply, ServiceError> {
     let page = page(visit, named, None).await?;
@@ -128,11 +46,6 @@ fn success_message(what: &str) -> &'static str {
     }
 }
 
-pub(super) fn missing(reading: &Reader, named: &ObjectSelector) -> ServiceError {
-    let object = named.clone();
-    ServiceError::rejected(Rejection::NotFound { object }, reading.revision())
-}
-
 pub(super) async fn page(
     visit: &Visit,
     named: &ObjectSelector,
@@ -152,6 +65,18 @@ pub(super) async fn page(
         account::page(visit, &subject).await
     } else {
         group_page(visit, &subject).await
+    }
+}
+
+/// Shows the refusal of a form on the page of its object.
+pub(super) async fn after_form(
+    visit: &Visit,
+    named: &ObjectSelector,
+    outcome: FormOutcome,
+) -> Result<Reply, ServiceError> {
+    match outcome {
+        Ok(reply) => Ok(reply),
+        Err((status, text)) => Ok(page(visit, named, None).await?.error(status, text).into()),
     }
 }
 
@@ -216,51 +141,6 @@ pub(super) async fn form_page(
         page = page.section(delete_section(to, &object));
     }
     Ok(page)
-}
-
-/// Creates the "Delete" section for the page of an account or group.
-pub(super) fn delete_section(to: Url<'_>, object: &DirectoryObject) -> PageSection {
-    let lead = "For a while, you can restore it on the page Deleted.";
-    PageSection::new("Delete").lead(lead).form(PageForm {
-        to: to.into(),
-        hidden: vec![("version", object.version.etag())],
-        submit: "Delete",
-        is_danger: true,
-        ..PageForm::default()
-    })
-}
-
-/// Creates the page section with the attributes that the visitor can read.
-pub(super) fn facts(
-    visit: &Visit,
-    reading: &Reader,
-    object: &DirectoryObject,
-) -> Result<PageSection, ServiceError> {
-    let mut section = PageSection::new("Details");
-    // The title, the badge and the ways to log in show these.
-    let is_shown_elsewhere = |number| {
-        [
-            LOGIN_NAME,
-            GROUP_NAME,
-            DISABLED,
-            SECOND_FACTORS,
-            PROVIDER_LINK,
-        ]
-        .contains(&number)
-    };
-    for row in reading.schema().rows() {
-        let value = fields::readable_values(reading, &visit.zone, row, object)?;
-        if !value.is_empty() && !is_shown_elsewhere(row.number) {
-            section = section.fact(&fields::label(row), value);
-        }
-    }
-    if let Some(login) = reading.last_login(&object.id)? {
-        section = section.fact("Last login", day(login));
-    }
-    Ok(section
-        .fact("Created", visit.time(object.created.time))
-        .fact("Last change", visit.time(object.changed.time))
-        .setting("Id", object.id))
 }
 
 /// Version of the object from which the web console form was created.
@@ -346,16 +226,6 @@ pub(super) async fn change(visit: &Visit, named: &ObjectSelector) -> Result<Repl
         Some(error) => page.error(problem::status(&error), problem::text(&error)),
         None => page.error(StatusCode::CONFLICT, language.text("profile-conflict")),
     }))
-}
-
-/// Parses the URL path of an account's or group's web console page, without `/console/`.
-pub(super) fn selector(path: &str) -> Option<ObjectSelector> {
-    let (kind, id) = path.split_once('/')?;
-    match kind {
-        "accounts" => id.parse().ok().map(ObjectSelector::AccountId),
-        "groups" => id.parse().ok().map(ObjectSelector::GroupId),
-        _ => None,
-    }
 }
 
 /// Sets the password of an account other than the visitor's own.
@@ -575,10 +445,9 @@ pub(super) async fn create(visit: &Visit, is_group: bool) -> Result<Reply, Servi
                             return Ok(Reply::Page(page.error(problem::status(&error), text)));
                         }
                     }
-                    if let Some(page) = invitations::after_creation(visit, id).await? {
-                        return Ok(Reply::Page(page));
-                    }
-                    return Ok(Reply::To(path(kind, id).done("created")));
+                    let outcome = invitations::after_creation(visit, id).await;
+                    let outcome = outcome.map(|()| Reply::To(path(kind, id).done("created")));
+                    return after_form(visit, &ObjectSelector::AccountId(id), outcome).await;
                 }
                 Err(error) if problem::is_session_ended(&error) => return Err(error),
                 Err(error) => (problem::status(&error), problem::text(&error)),

@@ -1,24 +1,20 @@
 //! *My account*: what the directory has about the visitor, and the form for the part that everybody may change. Both are
 //! translated.
 
-use super::fields;
-use super::fields::WebFormWithErrors;
-use super::objects::Subject;
-use super::own;
-use super::visit::Visit;
-use crate::html::page::FormInputType;
-use crate::html::page::HtmlFormField;
-use crate::html::page::Page;
-use crate::html::page::PageForm;
-use crate::html::page::PageSection;
-use crate::url::Url;
-use quorid_directory::LOCALE;
-use quorid_directory::ObjectSelector;
-use quorid_directory::SchemaAttribute;
-use quorid_directory::WriteAccess;
-use quorid_directory::provider::has_link;
+use quorid_directory::{LOCALE, ObjectSelector, SchemaAttribute, WriteAccess, provider::has_link};
 use quorid_languages::Language;
 use quorid_service::ServiceError;
+
+use super::{
+    fields::{self, WebFormWithErrors},
+    own,
+    subject::Subject,
+    visit::Visit,
+};
+use crate::{
+    html::page::{FormInputType, HtmlFormField, Page, PageForm, PageSection},
+    url::Url,
+};
 
 /// The built-in attributes that the page shows, each with the message of its label.
 const LABELS: [(&str, &str); 21] = [

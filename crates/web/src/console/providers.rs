@@ -11,7 +11,11 @@ use quorid_service::{
 use strum::{Display, EnumString};
 
 use self::form::Draft;
-use super::{Reply, confirmation, not_found_page, objects, objects::Subject, visit::Visit};
+use super::{
+    Reply, confirmation, not_found_page,
+    subject::{self, Subject},
+    visit::Visit,
+};
 use crate::{
     html::{
         forms::ACTION,
@@ -316,6 +320,6 @@ pub(super) async fn unlink(visit: &Visit, named: &ObjectSelector) -> Result<Repl
         .await?;
     Ok(Reply::To(format!(
         "{}?done=saved",
-        objects::path(ObjectKind::Person, account.id)
+        subject::path(ObjectKind::Person, account.id)
     )))
 }

@@ -12,10 +12,10 @@ use quorid_service::{ChangeRequest, Fault, Reader, ServiceError, SsoAvailability
 
 use super::{
     Reply, apps,
+    fields::consequence,
     lists::{PAGE, scan},
-    memberships::find_group,
-    objects::path,
     roles,
+    subject::{find_group, path},
     visit::Visit,
 };
 use crate::{
@@ -137,25 +137,6 @@ fn requirement(values: &FormValues) -> LoginRequirement {
     let mut all = LoginRequirement::ALL.into_iter();
     let named = all.find(|it| names(*it).0 == values.get("needs"));
     named.unwrap_or(LoginRequirement::SecondFactor)
-}
-
-/// Describes what a requirement means for people. A group or the roles set it, unless `is_of_app`.
-pub(super) fn consequence(requirement: LoginRequirement, is_of_app: bool) -> &'static str {
-    match (requirement, is_of_app) {
-        (LoginRequirement::SecondFactor, false) => {
-            "People without a second factor must add one at their next login in a browser. LDAP, SCIM and the API \
-             refuse the passwords of all affected people, who need tokens there."
-        }
-        (LoginRequirement::SecondFactor, true) => {
-            "People without a second factor must add one before they can open this app."
-        }
-        (LoginRequirement::FreshLogin, false) => {
-            "People must log in again to open an app, unless they have just done so. Remembered devices do not count."
-        }
-        (LoginRequirement::FreshLogin, true) => {
-            "People must log in again to open this app, unless they have just done so. Remembered devices do not count."
-        }
-    }
 }
 
 /// Shows the requirements that are set. With a scope in the query, shows whom a new one would affect.

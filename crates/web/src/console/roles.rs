@@ -7,7 +7,12 @@ use quorid_directory::{
 };
 use quorid_service::{ChangeRequest, CreateRequest, Reader, ServiceError};
 
-use super::{Reply, memberships::find_group, objects::path, visit::Visit};
+use super::{
+    Reply,
+    fields::role_label,
+    subject::{find_group, path},
+    visit::Visit,
+};
 use crate::{
     html::{
         page::{
@@ -21,15 +26,6 @@ use crate::{
 
 /// Maximum number of groups that the page lists for a role.
 const GROUPS_MAX: usize = 25;
-
-pub(super) fn label(role: Role) -> &'static str {
-    match role {
-        Role::Reader => "Reader",
-        Role::HelpDesk => "Help desk",
-        Role::UserManager => "User manager",
-        Role::Operator => "Operator",
-    }
-}
 
 fn description(role: Role) -> &'static str {
     match role {
@@ -110,7 +106,12 @@ pub(super) async fn page(visit: &Visit) -> Result<Page, ServiceError> {
                 groups.len()
             );
         }
-        page = page.section(PageSection::new(label(role)).lead(lead).table(table).half());
+        page = page.section(
+            PageSection::new(role_label(role))
+                .lead(lead)
+                .table(table)
+                .half(),
+        );
     }
     Ok(page.section(PageSection::new("Give a role to a group").form(form(visit))))
 }
@@ -120,7 +121,9 @@ fn form(visit: &Visit) -> PageForm {
         to: Url::Roles.into(),
         fields: vec![
             HtmlFormField {
-                input: FormInputType::choice(Role::ALL.map(|role| (role.as_str(), label(role)))),
+                input: FormInputType::choice(
+                    Role::ALL.map(|role| (role.as_str(), role_label(role))),
+                ),
                 ..HtmlFormField::new("role", "Role", visit.form.get("role"))
             },
             HtmlFormField {

@@ -110,7 +110,7 @@ routes! {
     EditAccount for Admitted { GET: objects::form_page(visit, named, None).await? }
     AccountHistory for Admitted { GET: changes::history(visit, named).await? }
     DeleteAccount for Admitted { POST: objects::delete(visit, named).await? }
-    GroupsOf for Admitted { POST: memberships::change_groups(visit, named).await? }
+    GroupsOf for Admitted { POST: objects::after_form(visit, named, memberships::change_groups(visit, named).await?).await? }
     SetPassword for Admitted {
         GET: account::password_page(visit, named).await?,
         POST: objects::set_password(visit, named).await?,
@@ -122,7 +122,7 @@ routes! {
         POST: factor_reset::reset(visit, named).await?,
     }
     SessionsOf for Admitted { POST: account::end_sessions(visit, named).await? }
-    Invitation for Admitted { POST: invitations::change(visit, named).await? }
+    Invitation for Admitted { POST: objects::after_form(visit, named, invitations::change(visit, named).await?).await? }
     LinksOf for Admitted { POST: providers::unlink(visit, named).await? }
 
     Groups for Admitted { GET: lists::search(visit, true).await? }
@@ -131,7 +131,7 @@ routes! {
     EditGroup for Admitted { GET: objects::form_page(visit, named, None).await? }
     GroupHistory for Admitted { GET: changes::history(visit, named).await? }
     DeleteGroup for Admitted { POST: objects::delete(visit, named).await? }
-    Members for Admitted { POST: memberships::change_members(visit, named).await? }
+    Members for Admitted { POST: objects::after_form(visit, named, memberships::change_members(visit, named).await?).await? }
 
     Suggestions for Admitted { GET: suggestions::list(visit).await? }
     Import for Admitted { GET | POST: importing::route(visit).await? }
@@ -209,7 +209,7 @@ pub(super) fn is_password_link(path: Path) -> bool {
 
 /// Executes the form of a request, and creates the page or redirect that answers it.
 pub(super) async fn answer(visit: &Visit, headers: &HeaderMap) -> Result<Reply, ServiceError> {
-    let Some((route, name)) = &visit.route else {
+    let Some((route, name)) = find(visit.is_form(), &visit.path) else {
         return Ok(not_found_page(visit).into());
     };
     if visit.visitor.must_add_factor && route.visitors != Visitors::All {

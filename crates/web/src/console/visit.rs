@@ -12,14 +12,16 @@ use quorid_service::{
 };
 use subtle::ConstantTimeEq as _;
 
-use super::{navigation, routes::Route};
 use crate::{
     Web,
     html::{
-        cookies, forms, forms::FormValues, local_time::VisitorTimeZone, page::NavigationBar,
+        cookies,
+        forms::{self, FormValues},
+        local_time::VisitorTimeZone,
         prefix::ProxyPathPrefix,
     },
     login::session,
+    url::Path,
 };
 
 /// Name of the cookie in which `script.js` names the browser's time zone.
@@ -32,8 +34,8 @@ pub(super) struct Visit {
     pub(super) visitor: SessionUser,
     /// URL path of the web console request, without `/console/`.
     pub(super) path: String,
-    /// Route of the URL path, with the id, name or code that the path contains. `None` if there is no such page.
-    pub(super) route: Option<(Route, String)>,
+    /// The path as it is declared, with the id, name or code that it contains. `None` if there is no such page.
+    pub(super) route: Option<(Path, String)>,
     /// Query parameters in the URL of the web console request.
     pub(super) query: FormValues,
     /// Fields of the form that the visitor sent.
@@ -47,7 +49,7 @@ pub(super) struct Visit {
     pub(super) prefix: Option<ProxyPathPrefix>,
     /// CSRF token, which is derived from the session and part of every form. Pages of other web sites cannot read the
     /// token.
-    seal: String,
+    pub(super) seal: String,
 }
 
 impl Visit {
@@ -58,7 +60,7 @@ impl Visit {
         session: &str,
         headers: &HeaderMap,
         path: &str,
-        route: Option<(Route, &str)>,
+        route: Option<(Path, &str)>,
     ) -> Self {
         let of_browser = cookies::get(headers, ZONE_COOKIE);
         Self {
@@ -140,14 +142,5 @@ impl Visit {
                 self.service().sso().availability(),
                 Ok(SsoAvailability::Off)
             )
-    }
-
-    pub(super) fn frame(&self) -> NavigationBar {
-        NavigationBar {
-            name: self.visitor.account.login_name().to_owned(),
-            groups: navigation::groups(self),
-            language: self.language,
-            seal: self.seal.clone(),
-        }
     }
 }

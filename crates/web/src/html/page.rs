@@ -22,8 +22,10 @@ pub(crate) use self::{
     widgets::{Badge, Figure, Step, Tone},
 };
 use super::{
-    chart, chart::LastHourMetricChart, icons::Icon, local_time::VisitorTimeZone,
-    prefix::ProxyPathPrefix, problem,
+    chart::{self, LastHourMetricChart},
+    icons::Icon,
+    local_time::VisitorTimeZone,
+    prefix::ProxyPathPrefix,
 };
 use crate::{Web, url::Url};
 
@@ -313,18 +315,6 @@ impl Page {
                 text: text.to_owned(),
                 is_error: false,
             });
-        }
-        self
-    }
-
-    /// Puts the warnings of a change that was made above all other sections.
-    pub(crate) fn with_warnings(mut self, warnings: &[String]) -> Self {
-        if !warnings.is_empty() {
-            let section = PageSection {
-                items: problem::sentences(warnings),
-                ..PageSection::new("Warnings")
-            };
-            self.sections.insert(0, section);
         }
         self
     }

@@ -11,7 +11,7 @@ use quorid_plans::ErrorKind;
 use quorid_runtime::access::AccessDenied;
 use quorid_service::{ServerUnavailable, ServiceError};
 
-use super::page::Page;
+use super::page::{Page, PageSection};
 use crate::url::Url;
 
 /// Whether the error means that the web console session has ended, so that the visitor must log in again.
@@ -212,6 +212,20 @@ pub(crate) fn sentence(message: &str) -> String {
         rest = after;
     }
     quoted + rest
+}
+
+impl Page {
+    /// Puts the warnings of a change that was made above all other sections.
+    pub(crate) fn with_warnings(mut self, warnings: &[String]) -> Self {
+        if !warnings.is_empty() {
+            let section = PageSection {
+                items: sentences(warnings),
+                ..PageSection::new("Warnings")
+            };
+            self.sections.insert(0, section);
+        }
+        self
+    }
 }
 
 /// Formats warnings as sentences.

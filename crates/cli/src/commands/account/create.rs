@@ -5,13 +5,15 @@ use quorid_api::{AccountName, NewAccount};
 use quorid_plans::names::values;
 
 use crate::{
-    commands::{account::operating_user, invitation, invitation::SendOptions},
+    commands::{
+        account::operating_user,
+        invitation::{self, SendOptions},
+    },
     shared::{
         assignment::{InitialAttributes, looks_like_assignment},
         context::Context,
         errors::{CommandFailure, CommandResult},
-        password,
-        password::{PasswordInputCliOptions, PasswordPrompt},
+        password::{self, PasswordInputCliOptions, PasswordPrompt},
         record::AccountCliOutput,
     },
 };

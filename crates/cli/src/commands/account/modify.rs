@@ -11,8 +11,9 @@ use crate::shared::{
     assignment::AttributeChangeCliOptions,
     context::Context,
     errors::{CommandFailure, CommandResult},
-    password,
-    password::{NewPasswordOptions, PasswordInputCliOptions, PasswordInputSource, PasswordPrompt},
+    password::{
+        self, NewPasswordOptions, PasswordInputCliOptions, PasswordInputSource, PasswordPrompt,
+    },
     record::AccountCliOutput,
     terminal::escape,
 };

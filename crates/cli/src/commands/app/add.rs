@@ -16,8 +16,7 @@ use crate::shared::{
     },
     context::Context,
     errors::{CommandFailure, CommandResult},
-    expectation,
-    expectation::Expectation,
+    expectation::{self, Expectation},
     files::LocalFiles,
 };
 

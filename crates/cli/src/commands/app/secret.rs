@@ -14,7 +14,7 @@ use serde::Serialize;
 use crate::{
     commands::token::lifetime,
     shared::{
-        app::{secrets, secrets::SecretRecord},
+        app::secrets::{self, SecretRecord},
         context::Context,
         errors::{CommandFailure, CommandResult},
         terminal::escape,

@@ -18,7 +18,10 @@ use serde::Serialize;
 
 use crate::shared::{
     app::{
-        record::SsoAppCliOutput, saml, secrets, secrets::SecretRecord, snippet, snippet::Issuer,
+        record::SsoAppCliOutput,
+        saml,
+        secrets::{self, SecretRecord},
+        snippet::{self, Issuer},
     },
     consistency::ConsistencyOptions,
     context::Context,

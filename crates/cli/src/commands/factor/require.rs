@@ -15,7 +15,7 @@ use quorid_plans::{
 use serde_json::{Value, json};
 
 use crate::{
-    commands::{token, token::AccessTokenCliOutput},
+    commands::token::{self, AccessTokenCliOutput},
     shared::{
         context::Context,
         errors::{CommandFailure, CommandResult},

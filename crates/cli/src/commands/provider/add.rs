@@ -16,8 +16,7 @@ use super::show::Output;
 use crate::shared::{
     context::Context,
     errors::{CommandFailure, CommandResult, IntoCommandFailure as _},
-    expectation,
-    expectation::Expectation,
+    expectation::{self, Expectation},
     password,
     terminal::escape,
 };

@@ -1,45 +1,28 @@
 //! Text and JSON output for single sign-on apps.
 
-use super::secrets::SecretRecord;
-use crate::shared::record::Fields;
-use crate::shared::record::by_name;
-use crate::shared::record::if_empty;
-use quorid_api::Account;
-use quorid_directory::access::OpenTo;
-use quorid_directory::client;
-use quorid_directory::client::Flow;
-use quorid_directory::is_api;
-use quorid_directory::is_app;
-use quorid_plans::app::attribute::ALLOWS_REGISTRATION;
-use quorid_plans::app::attribute::API_ADDRESS;
-use quorid_plans::app::attribute::APP_ADDRESS;
-use quorid_plans::app::attribute::APP_NAME;
-use quorid_plans::app::attribute::ASKS_CONSENT;
-use quorid_plans::app::attribute::CLAIM;
-use quorid_plans::app::attribute::CLIENT_ALIAS;
-use quorid_plans::app::attribute::CLIENT_KEY;
-use quorid_plans::app::attribute::GROUP_FILTER;
-use quorid_plans::app::attribute::ID_TOKEN_LIFETIME;
-use quorid_plans::app::attribute::LOGOUT_NOTICE_ADDRESS;
-use quorid_plans::app::attribute::LOGOUT_URI;
-use quorid_plans::app::attribute::PUBLIC_CLIENT;
-use quorid_plans::app::attribute::REDIRECT_URI;
-use quorid_plans::app::attribute::SAML_ATTRIBUTE;
-use quorid_plans::app::attribute::SAML_ENTITY;
-use quorid_plans::app::attribute::SAML_KEY;
-use quorid_plans::app::attribute::SIGNING_ALGORITHM;
-use quorid_plans::app::attribute::STAFF_CLAIM;
-use quorid_plans::app::attribute::SUBJECT;
-use quorid_plans::app::attribute::WORKLOAD;
-use quorid_plans::app::groups::AppGroups;
-use quorid_plans::app::groups::Grant;
-use quorid_plans::app::groups::Grants;
-use quorid_plans::app::keys::fingerprint;
-use quorid_plans::app::stored::call_names;
-use quorid_plans::app::stored::to_service;
-use quorid_plans::app::stored::values;
-use serde::Serialize;
 use std::collections::BTreeMap;
+
+use quorid_api::Account;
+use quorid_directory::{
+    access::OpenTo,
+    client::{self, Flow},
+    is_api, is_app,
+};
+use quorid_plans::app::{
+    attribute::{
+        ALLOWS_REGISTRATION, API_ADDRESS, APP_ADDRESS, APP_NAME, ASKS_CONSENT, CLAIM, CLIENT_ALIAS,
+        CLIENT_KEY, GROUP_FILTER, ID_TOKEN_LIFETIME, LOGOUT_NOTICE_ADDRESS, LOGOUT_URI,
+        PUBLIC_CLIENT, REDIRECT_URI, SAML_ATTRIBUTE, SAML_ENTITY, SAML_KEY, SIGNING_ALGORITHM,
+        STAFF_CLAIM, SUBJECT, WORKLOAD,
+    },
+    groups::{AppGroups, Grant, Grants},
+    keys::fingerprint,
+    stored::{call_names, to_service, values},
+};
+use serde::Serialize;
+
+use super::secrets::SecretRecord;
+use crate::shared::record::{Fields, by_name, if_empty};
 
 /// An app, as its service account describes it.
 #[derive(Debug, Serialize)]

@@ -16,8 +16,8 @@ use serde_json::json;
 use super::{
     machine,
     record::{add_grants, open_to},
-    saml, snippet,
-    snippet::Issuer,
+    saml,
+    snippet::{self, Issuer},
 };
 use crate::shared::{
     context::Context,

@@ -11,8 +11,7 @@ use crate::{
     app::{
         attribute::CLIENT_ALIAS,
         spec::{CheckedSpec, login_name},
-        stored,
-        stored::{is_client, values},
+        stored::{self, is_client, values},
     },
     names::Names,
 };

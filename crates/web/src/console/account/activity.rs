@@ -10,9 +10,8 @@ use quorid_service::{LoginEntry, ReadConsistency, RecentLogins, ServiceError};
 
 use crate::{
     console::{
-        Reply, invitations,
-        objects::{Subject, path_of},
-        providers,
+        Reply, invitations, providers,
+        subject::{Subject, path_of},
         visit::Visit,
     },
     html::{

@@ -5,15 +5,18 @@ use quorid_directory::{
     AttributeEdit, AttributeValue, DirectoryObject, EditAction, FeatureLevel, OPEN_TO, OPENS_APP,
     ObjectId, ObjectKind, ObjectSelector,
     access::{EVERYBODY, GROUPS, OpenTo},
-    client,
-    client::Flow,
+    client::{self, Flow},
     is_app,
 };
 use quorid_service::{ChangeRequest, Reader, ServiceError};
 
 use super::{GroupPicker, Kind, change_group, page, path, reference};
 use crate::{
-    console::{Reply, memberships::find_group, objects, visit::Visit},
+    console::{
+        Reply,
+        subject::{self, find_group},
+        visit::Visit,
+    },
     html::page::{ButtonForm, HtmlTable, HtmlTableCell, PageForm, PageSection},
     url::Url,
 };
@@ -77,7 +80,7 @@ pub(super) async fn groups(
         vec![
             HtmlTableCell::link(
                 group.name(),
-                objects::path(ObjectKind::Group, group.id).into(),
+                subject::path(ObjectKind::Group, group.id).into(),
             ),
             HtmlTableCell::button(Some(remove)),
         ]
@@ -116,7 +119,7 @@ pub(in crate::console) async fn change(
     let reading = visit.reading().await?;
     let app = reading
         .find(named)?
-        .ok_or_else(|| objects::missing(&reading, named))?;
+        .ok_or_else(|| subject::missing(&reading, named))?;
     let open_to = reading.open_to(&app).await?;
     let name = visit.form.get("add").trim();
     let added = find_group(&reading, name)?;

@@ -8,7 +8,7 @@ use quorid_service::{Reader, ServiceError};
 
 use super::{GRANTED, GroupPicker, Kind, change_group, find, page, path};
 use crate::{
-    console::{Reply, fields, memberships, objects, visit::Visit},
+    console::{Reply, fields, subject, visit::Visit},
     html::page::{
         ButtonForm, FormInputType, HtmlFormField, HtmlTable, HtmlTableCell, PageForm, PageSection,
     },
@@ -81,7 +81,7 @@ fn row(app: &DirectoryObject, name: &str, grant: &Grant<'_>) -> Vec<HtmlTableCel
     };
     vec![
         HtmlTableCell::text(name),
-        HtmlTableCell::link(group.name(), objects::path(group.kind, group.id).into()),
+        HtmlTableCell::link(group.name(), subject::path(group.kind, group.id).into()),
         HtmlTableCell::button(Some(remove)),
     ]
 }
@@ -184,7 +184,7 @@ fn requested(
     }
     let field = form.find("scope").map_or("role", |_| "scope");
     let name = form.get(&format!("{field}-group")).trim();
-    let Some(group) = memberships::find_group(reading, name)? else {
+    let Some(group) = subject::find_group(reading, name)? else {
         let text = format!("There is no group \"{name}\".");
         return Ok(Err((StatusCode::NOT_FOUND, text)));
     };

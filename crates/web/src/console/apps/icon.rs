@@ -16,7 +16,6 @@ use crate::{
 };
 
 const FORM: FileForm = FileForm {
-    path: "apps/icon",
     role: Role::Operator,
     bytes_max: LoginPageAppearance::ICON_BYTES_MAX,
     too_large: "Nothing was changed: the icon is larger than 32 KiB. Choose an SVG file, or 128 by 128 pixels.",

@@ -15,10 +15,17 @@ use quorid_presets::SsoAppPreset;
 use quorid_service::{ChangeRequest, Fault, Reader, ServiceError, SsoAvailability};
 
 use super::{
-    Kind, details, find, how_to_set_up, page, path, plan, plan::Pasted, presets, saml, secret_page,
+    Kind, details, find, how_to_set_up, page, path,
+    plan::{self, Pasted},
+    presets, saml, secret_page,
 };
 use crate::{
-    console::{Reply, confirmation, fields, fields::FormFieldErrors, memberships, visit::Visit},
+    console::{
+        Reply, confirmation,
+        fields::{self, FormFieldErrors},
+        subject,
+        visit::Visit,
+    },
     html::{
         page::{
             FormInputType, HtmlFormField, Page, PageForm, PageSection, SuggestionKind, non_empty,
@@ -403,7 +410,7 @@ fn scope(line: &str) -> Grant {
 }
 
 fn group_id(reading: &Reader, name: &str) -> Result<ObjectId, Refusal> {
-    let group = memberships::find_group(reading, name)?;
+    let group = subject::find_group(reading, name)?;
     group.map(|group| group.id).ok_or_else(|| {
         let text = format!("There is no group \"{name}\". Nothing was created.");
         Refusal::Other(StatusCode::NOT_FOUND, text)

@@ -5,8 +5,8 @@ use std::path::Path;
 use axum::body::Bytes;
 use quorid_directory::Schema;
 use quorid_formats::{
-    AccountFileFormat, columns,
-    columns::ImportColumnRules,
+    AccountFileFormat,
+    columns::{self, ImportColumnRules},
     encoding::Encoding,
     entries::LdifRemainder,
     format_of,
@@ -16,7 +16,9 @@ use quorid_formats::{
 use quorid_service::ServiceError;
 
 use super::{
-    WebConsoleImportProgress, mapping, mapping::ImportColumn, rejections::RejectedImportLine,
+    WebConsoleImportProgress,
+    mapping::{self, ImportColumn},
+    rejections::RejectedImportLine,
 };
 use crate::Web;
 

@@ -1,32 +1,21 @@
 //! The page *Invitations*: progress, and who has not answered.
 
-use super::Action;
-use super::Tally;
-use super::no_mail_text;
-use crate::console::Reply;
-use crate::console::objects::path;
-use crate::console::visit::Visit;
-use crate::html::forms::ACTION;
-use crate::html::page::ButtonForm;
-use crate::html::page::HtmlTable;
-use crate::html::page::HtmlTableCell;
-use crate::html::page::Page;
-use crate::html::page::PageForm;
-use crate::html::page::PageLink;
-use crate::html::page::PageSection;
-use crate::html::page::Tone;
-use crate::url::Url;
 use http::StatusCode;
-use quorid_directory::InvitationObstacle;
-use quorid_directory::InvitationStage;
-use quorid_directory::ObjectId;
-use quorid_directory::ObjectKind;
-use quorid_service::InvitationCounts;
-use quorid_service::InvitationList;
-use quorid_service::InvitationQuery;
-use quorid_service::ReadConsistency;
-use quorid_service::ServiceError;
-use quorid_service::ShownInvitation;
+use quorid_directory::{InvitationObstacle, InvitationStage, ObjectId, ObjectKind};
+use quorid_service::{
+    InvitationCounts, InvitationList, InvitationQuery, ReadConsistency, ServiceError,
+    ShownInvitation,
+};
+
+use super::{Action, Tally, no_mail_text};
+use crate::{
+    console::{Reply, subject::path, visit::Visit},
+    html::{
+        forms::ACTION,
+        page::{ButtonForm, HtmlTable, HtmlTableCell, Page, PageForm, PageLink, PageSection, Tone},
+    },
+    url::Url,
+};
 
 /// Number of invitations on a page. Each has two forms, and perhaps an error of the mail server.
 const ROWS: usize = 25;

@@ -7,7 +7,7 @@ use quorid_directory::{
 use quorid_service::{Reader, ServiceError};
 
 use super::columns::{AccountState, ListColumn};
-use crate::{console::memberships::find_group, html::forms::FormValues, url::Url};
+use crate::{console::subject::find_group, html::forms::FormValues, url::Url};
 
 const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
 

@@ -1,50 +1,29 @@
 //! Actions on several accounts of a list: invite, disable, enable, add to a group, delete, export.
 
-use super::PAGE;
-use super::query::ListQuery;
-use super::scan;
-use crate::console::Reply;
-use crate::console::fields;
-use crate::console::invitations;
-use crate::console::memberships::find_group;
-use crate::console::visit::Visit;
-use crate::html::forms::ACTION;
-use crate::html::forms::FormValues;
-use crate::html::page::FormInputType;
-use crate::html::page::HtmlFormField;
-use crate::html::page::HtmlTable;
-use crate::html::page::HtmlTableCell;
-use crate::html::page::Page;
-use crate::html::page::PageForm;
-use crate::html::page::PageSection;
-use crate::html::page::SuggestionKind;
-use crate::html::problem;
-use crate::url::Url;
-use futures_util::StreamExt as _;
-use futures_util::stream;
+use futures_util::{StreamExt as _, stream};
 use http::StatusCode;
-use quorid_directory::AttributeEdit;
-use quorid_directory::AttributeValue;
-use quorid_directory::DISABLED;
-use quorid_directory::DirectoryObject;
-use quorid_directory::EditAction;
-use quorid_directory::GroupMemberEdits;
-use quorid_directory::ObjectKind;
-use quorid_directory::ObjectSelector;
-use quorid_directory::Role;
-use quorid_formats::KIND;
-use quorid_formats::SERVICE;
-use quorid_formats::attributes;
-use quorid_formats::with_text_mark;
-use quorid_service::ChangeRequest;
-use quorid_service::DeleteRequest;
-use quorid_service::Reader;
-use quorid_service::ServiceError;
-use strum::EnumIter;
-use strum::EnumString;
-use strum::IntoEnumIterator as _;
-use strum::IntoStaticStr;
+use quorid_directory::{
+    AttributeEdit, AttributeValue, DISABLED, DirectoryObject, EditAction, GroupMemberEdits,
+    ObjectKind, ObjectSelector, Role,
+};
+use quorid_formats::{KIND, SERVICE, attributes, with_text_mark};
+use quorid_service::{ChangeRequest, DeleteRequest, Reader, ServiceError};
+use strum::{EnumIter, EnumString, IntoEnumIterator as _, IntoStaticStr};
 use tokio::time::Instant;
+
+use super::{PAGE, query::ListQuery, scan};
+use crate::{
+    console::{Reply, fields, invitations, subject::find_group, visit::Visit},
+    html::{
+        forms::{ACTION, FormValues},
+        page::{
+            FormInputType, HtmlFormField, HtmlTable, HtmlTableCell, Page, PageForm, PageSection,
+            SuggestionKind,
+        },
+        problem,
+    },
+    url::Url,
+};
 
 /// Maximum number of accounts in a selection. Their ids fit into one form.
 const ACCOUNTS_MAX: usize = 1_000;

@@ -1,18 +1,17 @@
 //! The form with the settings of a provider.
 
-use super::Action;
-use crate::console::confirmation;
-use crate::console::visit::Visit;
-use crate::html::forms::ACTION;
-use crate::html::page::BoundFields;
-use crate::html::page::FormInputType;
-use crate::html::page::HtmlFormField;
-use crate::html::page::PageForm;
-use crate::url::Url;
 use quorid_directory::provider::Permission;
-use quorid_service::providers::Preset;
-use quorid_service::providers::Settings;
-use quorid_service::providers::Status;
+use quorid_service::providers::{Preset, Settings, Status};
+
+use super::Action;
+use crate::{
+    console::{confirmation, visit::Visit},
+    html::{
+        forms::ACTION,
+        page::{BoundFields, FormInputType, HtmlFormField, PageForm},
+    },
+    url::Url,
+};
 
 pub(super) fn title(preset: Preset) -> &'static str {
     match preset {

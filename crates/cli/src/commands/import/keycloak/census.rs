@@ -2,28 +2,27 @@
 //!
 //! Names and addresses are kept as hashes of 64 bits. A collision only refuses a name or leaves out an address.
 
-use super::files::Export;
-use crate::shared::context::Context;
-use crate::shared::errors::CommandFailure;
-use crate::shared::errors::CommandResult;
+use std::{
+    collections::{HashMap, HashSet},
+    pin::pin,
+};
+
 use futures_util::TryStreamExt as _;
 use quorid_api::Read;
-use quorid_directory::AttributeSyntax;
-use quorid_directory::FORMER_SUBJECT;
-use quorid_directory::MAIL;
-use quorid_directory::MANAGED_BY;
-use quorid_directory::MIGRATED_STATE;
-use quorid_formats::entries::normal_name;
-use quorid_formats::keycloak::Person;
-use quorid_formats::keycloak::PersonRules;
-use quorid_plans::import::ledger::content_hash;
-use quorid_plans::names::values;
-use sha2::Digest as _;
-use sha2::Sha256;
-use std::collections::HashMap;
-use std::collections::HashSet;
-use std::pin::pin;
+use quorid_directory::{AttributeSyntax, FORMER_SUBJECT, MAIL, MANAGED_BY, MIGRATED_STATE};
+use quorid_formats::{
+    entries::normal_name,
+    keycloak::{Person, PersonRules},
+};
+use quorid_plans::{import::ledger::content_hash, names::values};
+use sha2::{Digest as _, Sha256};
 use uuid::Uuid;
+
+use super::files::Export;
+use crate::shared::{
+    context::Context,
+    errors::{CommandFailure, CommandResult},
+};
 
 /// Number of problems that an error lists.
 const PROBLEMS_MAX: usize = 10;

@@ -1,23 +1,21 @@
 //! The files of an export, and the choice of its realm.
 
-use crate::shared::errors::CommandFailure;
-use crate::shared::errors::CommandResult;
-use crate::shared::errors::IntoCommandFailure as _;
-use quorid_formats::FilePosition;
-use quorid_formats::entries::normal_name;
-use quorid_formats::keycloak;
-use quorid_formats::keycloak::Realm;
-use quorid_formats::keycloak::User;
-use quorid_formats::keycloak::UserSink;
+use std::{
+    collections::{BTreeMap, HashSet},
+    fs::{self, File},
+    io::BufReader,
+    ops::ControlFlow,
+    path::{Path, PathBuf},
+};
+
+use quorid_formats::{
+    FilePosition,
+    entries::normal_name,
+    keycloak::{self, Realm, User, UserSink},
+};
 use quorid_plans::import::ledger::content_hash;
-use std::collections::BTreeMap;
-use std::collections::HashSet;
-use std::fs;
-use std::fs::File;
-use std::io::BufReader;
-use std::ops::ControlFlow;
-use std::path::Path;
-use std::path::PathBuf;
+
+use crate::shared::errors::{CommandFailure, CommandResult, IntoCommandFailure as _};
 
 const WHOLE_EXPORT: &str = "kc.sh export --realm NAME --dir DIRECTORY, and then that directory";
 

@@ -1,0 +1,151 @@
+//! What the pages of accounts, groups and apps share: the object, its paths, and the sections that all of them have.
+
+use http::StatusCode;
+use quorid_directory::{
+    DISABLED, DirectoryObject, GROUP_NAME, GroupName, LOGIN_NAME, ObjectId, ObjectKind,
+    ObjectSelector, PROVIDER_LINK, Rejection, SECOND_FACTORS,
+};
+use quorid_service::{AllowedObjectActions, Reader, ServiceError};
+
+use super::{Reply, fields, visit::Visit};
+use crate::{
+    html::page::{PageForm, PageSection, day},
+    url::Url,
+};
+
+/// The answer to a form on the page of an object, or the status and text with which that page is shown again.
+pub(super) type FormOutcome = Result<Reply, (StatusCode, String)>;
+
+/// The account or group that a page is about, as the visitor sees it.
+pub(super) struct Subject {
+    pub(super) reading: Reader,
+    pub(super) object: DirectoryObject,
+    pub(super) allowed: AllowedObjectActions,
+}
+
+impl Subject {
+    pub(super) async fn read(visit: &Visit, named: &ObjectSelector) -> Result<Self, ServiceError> {
+        let reading = visit.reading().await?;
+        let found = reading.find(named)?;
+        let object = found.ok_or_else(|| missing(&reading, named))?;
+        let allowed = visit
+            .service()
+            .allowed_actions(&visit.caller, &object)
+            .await?;
+        Ok(Self {
+            reading,
+            object,
+            allowed,
+        })
+    }
+}
+
+/// URL path of the web console page for an account or group.
+pub(super) fn path(kind: ObjectKind, id: ObjectId) -> Url<'static> {
+    match kind {
+        ObjectKind::Person | ObjectKind::Service => Url::Account(id),
+        ObjectKind::Group => Url::Group(id),
+    }
+}
+
+pub(super) fn path_of(named: &ObjectSelector) -> Url<'static> {
+    match named {
+        ObjectSelector::AccountId(id) => path(ObjectKind::Person, *id),
+        ObjectSelector::GroupId(id) => path(ObjectKind::Group, *id),
+        ObjectSelector::LoginName(_) | ObjectSelector::GroupName(_) => Url::Console,
+    }
+}
+
+/// URL path of the page from which the visitor acted on an object. An app has two pages: its own,
+/// and that of its service account.
+pub(super) fn path_here(visit: &Visit, named: &ObjectSelector) -> Url<'static> {
+    if let ObjectSelector::AccountId(id) = named
+        && is_app_page(visit)
+    {
+        return Url::App(*id);
+    }
+    if is_profile(visit) {
+        Url::Profile
+    } else {
+        path_of(named)
+    }
+}
+
+pub(super) fn is_profile(visit: &Visit) -> bool {
+    visit.path == "account"
+}
+
+pub(super) fn is_app_page(visit: &Visit) -> bool {
+    visit.path.starts_with("apps/")
+}
+
+pub(super) fn missing(reading: &Reader, named: &ObjectSelector) -> ServiceError {
+    let object = named.clone();
+    ServiceError::rejected(Rejection::NotFound { object }, reading.revision())
+}
+
+/// Creates the "Delete" section for the page of an account or group.
+pub(super) fn delete_section(to: Url<'_>, object: &DirectoryObject) -> PageSection {
+    let lead = "For a while, you can restore it on the page Deleted.";
+    PageSection::new("Delete").lead(lead).form(PageForm {
+        to: to.into(),
+        hidden: vec![("version", object.version.etag())],
+        submit: "Delete",
+        is_danger: true,
+        ..PageForm::default()
+    })
+}
+
+/// Creates the page section with the attributes that the visitor can read.
+pub(super) fn facts(
+    visit: &Visit,
+    reading: &Reader,
+    object: &DirectoryObject,
+) -> Result<PageSection, ServiceError> {
+    let mut section = PageSection::new("Details");
+    // The title, the badge and the ways to log in show these.
+    let is_shown_elsewhere = |number| {
+        [
+            LOGIN_NAME,
+            GROUP_NAME,
+            DISABLED,
+            SECOND_FACTORS,
+            PROVIDER_LINK,
+        ]
+        .contains(&number)
+    };
+    for row in reading.schema().rows() {
+        let value = fields::readable_values(reading, &visit.zone, row, object)?;
+        if !value.is_empty() && !is_shown_elsewhere(row.number) {
+            section = section.fact(&fields::label(row), value);
+        }
+    }
+    if let Some(login) = reading.last_login(&object.id)? {
+        section = section.fact("Last login", day(login));
+    }
+    Ok(section
+        .fact("Created", visit.time(object.created.time))
+        .fact("Last change", visit.time(object.changed.time))
+        .setting("Id", object.id))
+}
+
+/// Parses the URL path of an account's or group's web console page, without `/console/`.
+pub(super) fn selector(path: &str) -> Option<ObjectSelector> {
+    let (kind, id) = path.split_once('/')?;
+    match kind {
+        "accounts" => id.parse().ok().map(ObjectSelector::AccountId),
+        "groups" => id.parse().ok().map(ObjectSelector::GroupId),
+        _ => None,
+    }
+}
+
+/// Finds the group with a name that a visitor typed.
+pub(super) fn find_group(
+    reading: &Reader,
+    typed: &str,
+) -> Result<Option<DirectoryObject>, ServiceError> {
+    match GroupName::parse(typed.trim()) {
+        Ok(name) => reading.find(&ObjectSelector::GroupName(name)),
+        Err(_) => Ok(None),
+    }
+}
