@@ -104,7 +104,8 @@ async fn report_lines<R: Report>(
     report: &mut Recorder<R>,
 ) -> Result<(Vec<DeferredReferences>, Memberships), R::Error> {
     let mut outcomes = pin!(outcomes);
-    let (mut deferred, mut memberships) = (Vec::new(), Memberships::default());
+    let mut deferred = Vec::new();
+    let mut memberships = Memberships::default();
     let mut waiting_names = HashSet::new();
     while let Some((position, outcome)) = outcomes.next().await {
         let (mut object, line, mut references) = match outcome {
@@ -133,13 +134,17 @@ async fn report_lines<R: Report>(
         // References of an earlier line of the account are set later, and must not replace those of this line.
         if waiting_names.contains(&login_name) {
             let mut own = line.attributes;
-            own.retain(|it| difference::is_reference(schema, it) && !references.contains(it));
+            own.retain(|attribute| {
+                difference::is_reference(schema, attribute) && !references.contains(attribute)
+            });
             references.extend(own);
         }
         // Whether an existing account changes is known only when its references are compared.
         let mut unreported = None;
         if references.is_empty() || object.effect == Effect::Created {
-            references.iter().for_each(|it| object.adds(&it.name));
+            references
+                .iter()
+                .for_each(|reference| object.adds(&reference.name));
             report.record(position, object)?;
         } else {
             unreported = Some(object);

@@ -41,7 +41,8 @@ impl ConnectedApp {
         Self {
             client_id,
             told: value("logout_notice_address").is_some(),
-            id_token_lifetime_ms: value("id_token_lifetime").and_then(|it| token_lifetime_ms(it)),
+            id_token_lifetime_ms: value("id_token_lifetime")
+                .and_then(|text| token_lifetime_ms(text)),
         }
     }
 }
@@ -108,7 +109,7 @@ mod tests {
             app("id_token_lifetime", "8h"),
         ];
         assert_eq!(
-            apps.each_ref().map(|it| it.told),
+            apps.each_ref().map(|app| app.told),
             [false, true, false, false]
         );
         let hours = |apps| longest_token_lifetime_ms(apps) / 3_600_000;

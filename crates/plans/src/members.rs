@@ -35,8 +35,8 @@ pub async fn change_members(
 pub fn parts(members: MemberChanges, bytes_max: usize) -> Vec<MemberChanges> {
     let mut parts = vec![MemberChanges::default()];
     let mut bytes = 0;
-    let removed = members.remove.into_iter().map(|it| (false, it));
-    for (is_added, member) in removed.chain(members.add.into_iter().map(|it| (true, it))) {
+    let removed = members.remove.into_iter().map(|name| (false, name));
+    for (is_added, member) in removed.chain(members.add.into_iter().map(|name| (true, name))) {
         let length = member.to_string().len() + 4;
         if bytes > 0 && bytes + length > bytes_max {
             parts.push(MemberChanges::default());
@@ -76,7 +76,7 @@ mod tests {
         let names = |part: &MemberChanges| [&part.remove[..], &part.add].concat();
         assert_eq!(parts.iter().flat_map(names).count(), 5_000);
         for part in &parts {
-            let bytes: usize = names(part).iter().map(|it| it.to_string().len()).sum();
+            let bytes: usize = names(part).iter().map(|name| name.to_string().len()).sum();
             assert!(bytes <= NAMES_BYTES_MAX);
         }
     }

@@ -41,8 +41,11 @@ impl Names {
     /// Gives the built-in attributes of a response their usual names, and drops custom attributes with these names.
     pub fn normalize(&self, attributes: &mut Vec<Attribute>) {
         for (usual, actual) in &self.0 {
-            attributes.retain(|it| it.name != *usual);
-            if let Some(attribute) = attributes.iter_mut().find(|it| it.name == *actual) {
+            attributes.retain(|attribute| attribute.name != *usual);
+            if let Some(attribute) = attributes
+                .iter_mut()
+                .find(|attribute| attribute.name == *actual)
+            {
                 attribute.name = (*usual).to_owned();
             }
         }
@@ -57,6 +60,6 @@ pub fn usual_name(number: AttributeNumber) -> &'static str {
 
 /// Values of one attribute among those of an account or group.
 pub fn values<'a>(attributes: &'a [Attribute], name: &str) -> &'a [String] {
-    let found = attributes.iter().find(|it| it.name == name);
-    found.map_or(&[], |it| &it.values)
+    let found = attributes.iter().find(|attribute| attribute.name == name);
+    found.map_or(&[], |attribute| &attribute.values)
 }

@@ -80,7 +80,11 @@ impl Impact {
         let is_of_app = matches!(scope, Scope::App(_));
         let mut affected = Self::among(persons, requirement, is_of_app);
         if affected.need_tokens() {
-            let names: BTreeSet<_> = affected.persons.iter().map(|it| &it.login_name).collect();
+            let names: BTreeSet<_> = affected
+                .persons
+                .iter()
+                .map(|person| &person.login_name)
+                .collect();
             let all = client.tokens(None, Read::Linearizable);
             let theirs = all.try_filter(|token| ready(names.contains(&token.login_name)));
             affected.tokens = theirs.try_collect().await?;
@@ -117,7 +121,10 @@ impl Impact {
     /// One warning for each consequence of the requirement that concerns somebody.
     pub fn warnings(&self) -> Vec<String> {
         let all: Vec<_> = self.persons.iter().collect();
-        let without_factor = self.persons.iter().filter(|it| !it.has_second_factor);
+        let without_factor = self
+            .persons
+            .iter()
+            .filter(|person| !person.has_second_factor);
         let without_factor: Vec<_> = without_factor.collect();
         let (consequence, persons) = match (self.requirement, self.is_of_app) {
             (LoginRequirement::SecondFactor, false) => (
@@ -157,8 +164,9 @@ impl Impact {
 /// Words the warning that a consequence applies to these persons. `None` if there are none.
 fn warning(consequence: &str, persons: &[&AffectedPerson]) -> Option<String> {
     let named = persons.iter().take(NAMES_IN_WARNING_MAX);
-    let names: Vec<_> = named.map(|it| it.login_name.as_str()).collect();
-    let (names, more) = (names.join(", "), persons.len() - names.len());
+    let names: Vec<_> = named.map(|person| person.login_name.as_str()).collect();
+    let more = persons.len() - names.len();
+    let names = names.join(", ");
     Some(match (persons.len(), more) {
         (0, _) => return None,
         (1, _) => format!("1 person {consequence}: {names}"),
@@ -184,10 +192,10 @@ impl Warnings {
             value.is_ok_and(|value| value.as_text() == Some("true"))
         };
         // Most edits concern no requirement, and need no request for the names.
-        let usual = LoginRequirement::ALL.map(|it| usual_name(it.attribute()));
+        let usual = LoginRequirement::ALL.map(|requirement| usual_name(requirement.attribute()));
         if !edits
             .iter()
-            .any(|edit| usual.iter().any(|it| edit.attribute.ends_with(it)))
+            .any(|edit| usual.iter().any(|name| edit.attribute.ends_with(name)))
         {
             return Self::default();
         }
@@ -208,11 +216,16 @@ impl Warnings {
     /// Prepares the warnings for changes of the directory's settings. There are none unless a change sets a requirement.
     pub async fn of_settings(client: &Client, changes: &[SettingChange]) -> Self {
         let is_set = |setting: DirectorySetting| {
-            let last = changes.iter().rfind(|it| it.name == setting.as_str());
+            let last = changes
+                .iter()
+                .rfind(|change| change.name == setting.as_str());
             last.is_some_and(|change| change.value == Some(1))
         };
-        let for_everybody = |it: LoginRequirement| it.setting_for_everybody().is_some_and(is_set);
-        let for_roles = |it: LoginRequirement| !for_everybody(it) && is_set(it.setting_for_roles());
+        let for_everybody =
+            |requirement: LoginRequirement| requirement.setting_for_everybody().is_some_and(is_set);
+        let for_roles = |requirement: LoginRequirement| {
+            !for_everybody(requirement) && is_set(requirement.setting_for_roles())
+        };
         let mut warnings = Self::read(client, for_everybody, &Scope::Everybody).await;
         let of_roles = Self::read(client, for_roles, &Scope::Roles).await;
         warnings.0.extend(of_roles.0);
@@ -225,7 +238,10 @@ impl Warnings {
         scope: &Scope,
     ) -> Self {
         let mut warnings = Vec::new();
-        for requirement in LoginRequirement::ALL.into_iter().filter(|it| is_set(*it)) {
+        for requirement in LoginRequirement::ALL
+            .into_iter()
+            .filter(|requirement| is_set(*requirement))
+        {
             match Impact::read(client, requirement, scope).await {
                 Ok(affected) => warnings.extend(affected.warnings()),
                 // The change reports its own error, such as a missing group, and then no warning is printed.
@@ -313,7 +329,7 @@ async fn persons_of_app(
 
 async fn all_persons(client: &Client, names: &Names) -> Result<Vec<AffectedPerson>, ApiError> {
     let all = client.accounts_of(AccountKinds::Persons, "", Read::Linearizable);
-    all.map_ok(|it| AffectedPerson::new(it, names))
+    all.map_ok(|account| AffectedPerson::new(account, names))
         .try_collect()
         .await
 }
@@ -324,7 +340,8 @@ async fn persons_among(
     names: &Names,
     mut pending: Vec<MemberName>,
 ) -> Result<Vec<AffectedPerson>, ApiError> {
-    let (mut seen, mut accounts) = (BTreeSet::new(), Vec::new());
+    let mut seen = BTreeSet::new();
+    let mut accounts = Vec::new();
     while let Some(member) = pending.pop() {
         if !seen.insert(member.to_string()) {
             continue;
@@ -336,7 +353,7 @@ async fn persons_among(
     }
     let reads = accounts
         .iter()
-        .map(|it| client.get_account(it, Read::Session));
+        .map(|name| client.get_account(name, Read::Session));
     let mut reads = stream::iter(reads).buffer_unordered(CONCURRENT_READS);
     let mut persons = Vec::new();
     while let Some(read) = reads.next().await {

@@ -58,7 +58,7 @@ impl Default for AttributeSpec {
 impl From<&AttributeSpec> for AttributeDefinition {
     fn from(args: &AttributeSpec) -> Self {
         Self {
-            kinds: args.of.iter().map(|it| it.kind().to_owned()).collect(),
+            kinds: args.of.iter().map(|of| of.kind().to_owned()).collect(),
             name: args.name.clone(),
             syntax: args.syntax.clone(),
             values_max: args.multi,
@@ -76,7 +76,7 @@ impl From<AttributeDefinition> for AttributeSpec {
         let of = Holders::value_variants().iter().copied();
         Self {
             of: of
-                .filter(|of| row.kinds.iter().any(|it| it == of.kind()))
+                .filter(|of| row.kinds.iter().any(|kind| kind == of.kind()))
                 .collect(),
             name: row.name,
             syntax: row.syntax,
@@ -126,7 +126,7 @@ pub async fn read(client: &Client, read: Read) -> Result<Schema> {
 
 /// Checks the definition of an attribute of the site.
 pub fn definition(row: AttributeDefinition) -> Result<Definition, String> {
-    let has = |kind: &str| row.kinds.iter().any(|it| it == kind);
+    let has = |kind: &str| row.kinds.iter().any(|other| other == kind);
     let properties = AttributeProperties {
         accounts: has("account"),
         groups: has("group"),

@@ -213,7 +213,7 @@ async fn list(read: ConsistencyOptions, context: &Context) -> CommandResult {
     for service in &mut services {
         names.normalize(&mut service.attributes);
     }
-    let apps = services.iter().filter(|it| stored::is_client(it));
+    let apps = services.iter().filter(|service| stored::is_client(service));
     for warning in apps
         .clone()
         .flat_map(|app| warnings::of_stored(app, &services))

@@ -72,19 +72,19 @@ async fn add(args: AttributeSpec, context: &Context) -> CommandResult {
 
 /// Columns of `quorid schema list`.
 const COLUMNS: &[TextColumn<AttributeDefinition>] = &[
-    ("name", |it| it.name.clone()),
-    ("number", |it| it.number.to_string()),
-    ("of", |it| it.kinds.join(",")),
-    ("syntax", |it| it.syntax.clone()),
-    ("values", |it| match (it.values_max, it.required) {
+    ("name", |row| row.name.clone()),
+    ("number", |row| row.number.to_string()),
+    ("of", |row| row.kinds.join(",")),
+    ("syntax", |row| row.syntax.clone()),
+    ("values", |row| match (row.values_max, row.required) {
         (1, true) => "1 (required)".to_owned(),
         (1, false) => "1".to_owned(),
         (most, _) => format!("up to {most}"),
     }),
-    ("unique", |it| if it.unique { "yes" } else { "-" }.into()),
-    ("index", |it| if it.indexed { "yes" } else { "-" }.into()),
-    ("changed by", |it| it.changed_by.clone()),
-    ("read by", |it| it.read_by.clone()),
+    ("unique", |row| if row.unique { "yes" } else { "-" }.into()),
+    ("index", |row| if row.indexed { "yes" } else { "-" }.into()),
+    ("changed by", |row| row.changed_by.clone()),
+    ("read by", |row| row.read_by.clone()),
 ];
 
 async fn list(read: ConsistencyOptions, context: &Context) -> CommandResult {

@@ -163,7 +163,8 @@ fn metadata_document(bytes: &[u8]) {
 
 /// Checks that a file of `quorid apply` is read the same after it was written as JSON.
 fn apply_file(text: &str) {
-    let written = |it| serde_json::to_string::<file::Document>(&it).expect("JSON has every text");
+    let written =
+        |document| serde_json::to_string::<file::Document>(&document).expect("JSON has every text");
     match file::Document::parse(text, "the file") {
         Err(failure) => assert_ne!(failure.message, ""),
         Ok(document) => {

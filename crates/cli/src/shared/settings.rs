@@ -332,7 +332,9 @@ impl EnvironmentVariables<'_> {
 
 /// The directory that contains a file.
 pub(crate) fn dir_of(file: &Path) -> &Path {
-    let parent = file.parent().filter(|it| !it.as_os_str().is_empty());
+    let parent = file
+        .parent()
+        .filter(|parent| !parent.as_os_str().is_empty());
     parent.unwrap_or(Path::new("."))
 }
 

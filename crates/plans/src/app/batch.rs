@@ -27,7 +27,10 @@ impl Batch {
         for Entry { place, value } in apps {
             specs.push((
                 place,
-                value.clone().check(files).map_err(|it| it.after(place))?,
+                value
+                    .clone()
+                    .check(files)
+                    .map_err(|error| error.after(place))?,
             ));
         }
         check_unique(&specs)?;
@@ -39,7 +42,7 @@ impl Batch {
         let mut plans = Vec::new();
         for (place, spec) in specs {
             let plan = Plan::new(spec, Mode::Replace, &access, &planned, client, files).await;
-            plans.push((place.clone(), plan.map_err(|it| it.after(place))?));
+            plans.push((place.clone(), plan.map_err(|error| error.after(place))?));
         }
         Ok(Self(plans))
     }
@@ -52,7 +55,9 @@ impl Batch {
     /// Lets the servers validate every app.
     pub async fn validate(&self, client: &Client) -> Result {
         for (place, plan) in &self.0 {
-            plan.validate(client).await.map_err(|it| it.after(place))?;
+            plan.validate(client)
+                .await
+                .map_err(|error| error.after(place))?;
         }
         Ok(())
     }

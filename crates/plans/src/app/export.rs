@@ -34,7 +34,8 @@ impl Exporter {
     ) -> Option<(AppSpec, bool)> {
         let mut app = service.clone();
         names.normalize(&mut app.attributes);
-        let list = |attribute| Some(values(&app, attribute).to_vec()).filter(|it| !it.is_empty());
+        let list =
+            |attribute| Some(values(&app, attribute).to_vec()).filter(|list| !list.is_empty());
         let one = |attribute| values(&app, attribute).first().cloned();
         let flag = |attribute| (values(&app, attribute) == ["true"]).then_some(true);
         let Grants { api_scopes, roles } = Grants::read(&app, &self.0);
@@ -43,7 +44,7 @@ impl Exporter {
         let url = one(APP_ADDRESS).and_then(|stored| {
             address(&stored)
                 .ok()
-                .filter(|it| format!("{it}/") == stored)
+                .filter(|plain| format!("{plain}/") == stored)
         });
         let open_to = self.0.open_to(&app);
         let spec = AppSpec {
@@ -64,13 +65,16 @@ impl Exporter {
             id_token_lifetime: one(ID_TOKEN_LIFETIME),
             signing_algorithm: one(SIGNING_ALGORITHM),
             api: one(API_ADDRESS),
-            scopes: Some(api_scopes).filter(|it| !it.is_empty()),
+            scopes: Some(api_scopes).filter(|scopes| !scopes.is_empty()),
             // A deleted API has only its id, which no file can name.
             calls: Some(calls).filter(|all| {
-                !all.is_empty() && all.iter().all(|it| !values(&app, CALLS_API).contains(it))
+                !all.is_empty()
+                    && all
+                        .iter()
+                        .all(|name| !values(&app, CALLS_API).contains(name))
             }),
             workloads: list(WORKLOAD),
-            roles: Some(roles).filter(|it| !it.is_empty()),
+            roles: Some(roles).filter(|roles| !roles.is_empty()),
             claims: list(CLAIM),
             staff_claims: list(STAFF_CLAIM),
             group_filter: list(GROUP_FILTER),

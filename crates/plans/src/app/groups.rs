@@ -64,7 +64,12 @@ impl Grant {
         grants: &Option<Vec<Self>>,
         file: S,
     ) -> Result<S::Ok, S::Error> {
-        file.collect_map(grants.iter().flatten().map(|it| (&it.name, &it.groups)))
+        file.collect_map(
+            grants
+                .iter()
+                .flatten()
+                .map(|grant| (&grant.name, &grant.groups)),
+        )
     }
 }
 
@@ -82,7 +87,9 @@ impl Grants {
     pub fn read(account: &Account, access: &AppGroups) -> Self {
         let service = account.login_name.as_str();
         let grant = |name: &str, value: &str| {
-            let groups = access.granted(service).filter(|(_, it)| *it == value);
+            let groups = access
+                .granted(service)
+                .filter(|(_, granted)| *granted == value);
             Grant {
                 name: name.to_owned(),
                 groups: groups.map(|(group, _)| group.group_name.clone()).collect(),
@@ -150,9 +157,10 @@ impl AppGroups {
         self.all().flat_map(move |group| {
             let values = names::values(&group.attributes, GRANTS).iter();
             values
-                .filter(move |it| {
-                    it.strip_prefix(service)
-                        .is_some_and(|it| it.starts_with(':'))
+                .filter(move |grant| {
+                    grant
+                        .strip_prefix(service)
+                        .is_some_and(|rest| rest.starts_with(':'))
                 })
                 .map(move |value| (group, value.as_str()))
         })

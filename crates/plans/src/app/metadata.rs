@@ -71,10 +71,17 @@ pub enum DocumentError {
 impl Source {
     /// Checks that `url` can be the client id of a document.
     pub fn new(url: &str, file: Option<PathBuf>) -> Result<Self> {
-        let is_valid =
-            |syntax: AttributeSyntax| syntax.parse(url).is_ok_and(|it| it.to_string() == url);
+        let is_valid = |syntax: AttributeSyntax| {
+            syntax
+                .parse(url)
+                .is_ok_and(|parsed| parsed.to_string() == url)
+        };
         let has_plain_path = url.parse::<Uri>().is_ok_and(|uri| {
-            uri.path() != "/" && !uri.path().split('/').any(|it| [".", ".."].contains(&it))
+            uri.path() != "/"
+                && !uri
+                    .path()
+                    .split('/')
+                    .any(|step| [".", ".."].contains(&step))
         });
         if url.starts_with("https://")
             && is_valid(AttributeSyntax::WebAddress)
@@ -115,7 +122,7 @@ impl Document {
     pub fn parse(url: &str, text: &str, has_key: bool) -> Result<Self, DocumentError> {
         let fields: Map<String, Value> =
             serde_json::from_str(text).map_err(|why| DocumentError::Json(why.to_string()))?;
-        let field = |name: &str| fields.get(name).filter(|it| !it.is_null());
+        let field = |name: &str| fields.get(name).filter(|value| !value.is_null());
         if field("client_id").and_then(Value::as_str) != Some(url) {
             return Err(DocumentError::ClientId);
         }
@@ -129,7 +136,7 @@ impl Document {
             Some(_) => return Err(DocumentError::Method),
         }
         let listed = field("redirect_uris").and_then(Value::as_array);
-        let listed = listed.filter(|it| !it.is_empty());
+        let listed = listed.filter(|uris| !uris.is_empty());
         let mut redirect_uris = Vec::new();
         let mut seen = HashSet::new();
         for (position, uri) in (1..).zip(listed.ok_or(DocumentError::NoRedirectUris)?) {

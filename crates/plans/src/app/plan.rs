@@ -161,7 +161,10 @@ impl Plan {
         let name = AccountName::Login(spec.name.clone());
         let names = Names::read(client, Read::Linearizable).await?;
         let present = stored::get(&name, Read::Linearizable, &names, client).await?;
-        if present.as_ref().is_some_and(|it| it.kind != SERVICE) {
+        if present
+            .as_ref()
+            .is_some_and(|account| account.kind != SERVICE)
+        {
             let why = format!("`{}` is the account of a person", spec.name);
             return Err(Error::invalid(why).hint("another name for the app"));
         }
@@ -171,8 +174,9 @@ impl Plan {
         let claims = spec.values(CLAIM).iter().chain(spec.values(STAFF_CLAIM));
         planned_values.extend(
             claims
-                .filter(|it| {
-                    it.split_once('=')
+                .filter(|account| {
+                    account
+                        .split_once('=')
                         .is_some_and(|(_, name)| planned.attributes.contains(name))
                 })
                 .cloned(),
@@ -186,7 +190,7 @@ impl Plan {
         for (name, _) in spec
             .values(WORKLOAD)
             .iter()
-            .filter_map(|it| it.split_once(':'))
+            .filter_map(|workload| workload.split_once(':'))
             .filter(|(name, _)| !planned.providers.contains(*name))
         {
             provider::find(name, client).await?;
@@ -281,7 +285,7 @@ impl Plan {
             send(client, changes.revocations(&self.names)).await?;
             // An API without scopes needs no grant, so it gets its scopes before more groups may open it.
             let mut scopes = self.edits_of(&account);
-            scopes.retain(|it| it.attribute == API_SCOPE && !it.values.is_empty());
+            scopes.retain(|edit| edit.attribute == API_SCOPE && !edit.values.is_empty());
             let account = self.update(client, account, scopes).await?;
             if changes.opens_to_all {
                 self.open_to_everybody(client, &account).await?;
@@ -303,7 +307,7 @@ impl Plan {
             let is_public = values(&account, PUBLIC_CLIENT) == ["true"];
             let has_key = [CLIENT_KEY, WORKLOAD]
                 .iter()
-                .any(|it| !values(&account, it).is_empty());
+                .any(|attribute| !values(&account, attribute).is_empty());
             let secrets = client.client_secrets(Some(&account_name(&account)), read);
             let has_secret = pin!(secrets).try_next().await?.is_some();
             let saml = if values(&account, SAML_ENTITY).is_empty() {
@@ -375,12 +379,14 @@ impl Plan {
     ) -> Result<Account> {
         let attributes = self.spec.attributes.iter().map(|(name, values)| Attribute {
             name: self.names.actual(name).to_owned(),
-            values: Vec::from_iter(values.iter().filter(|it| !omits(name, it)).cloned()),
+            values: Vec::from_iter(values.iter().filter(|value| !omits(name, value)).cloned()),
         });
         let new = NewAccount {
             login_name: self.spec.name.clone(),
             service: true,
-            attributes: attributes.filter(|it| !it.values.is_empty()).collect(),
+            attributes: attributes
+                .filter(|attribute| !attribute.values.is_empty())
+                .collect(),
             ..NewAccount::default()
         };
         let mut account = client.create_account(new).await?;
@@ -465,7 +471,8 @@ async fn resolve_calls(
     let Some(calls) = &spec.calls else {
         return Ok(Vec::new());
     };
-    let (mut references, mut planned) = (Vec::new(), Vec::new());
+    let mut references = Vec::new();
+    let mut planned = Vec::new();
     for name in calls {
         let selector = AccountName::meant_by(name);
         let found = stored::get(&selector, Read::Linearizable, names, client).await?;

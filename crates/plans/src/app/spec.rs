@@ -252,7 +252,7 @@ impl AppSpec {
         self.groups
             .iter()
             .flatten()
-            .chain(grants.flat_map(|it| &it.groups))
+            .chain(grants.flat_map(|grant| &grant.groups))
     }
 
     /// Validates the requested properties of the app and adds those from its preset.
@@ -269,14 +269,16 @@ impl AppSpec {
                 Some(SsoAppPreset::named(preset).ok_or_else(|| unknown_preset(preset))?)
             }
             None if document.is_some() || !saml.attributes.is_empty() => None,
-            None => SsoAppPreset::named(&name).filter(|it| url.is_some() || !it.needs_url()),
+            None => {
+                SsoAppPreset::named(&name).filter(|preset| url.is_some() || !preset.needs_url())
+            }
         };
-        if let Some(preset) = preset.filter(|it| it.needs_url() && url.is_none()) {
+        if let Some(preset) = preset.filter(|preset| preset.needs_url() && url.is_none()) {
             let why = format!("the preset {} needs the address of the app", preset.name);
             return Err(Error::invalid(why).hint("--url https://app.example.org"));
         }
         let url = url.unwrap_or_default();
-        let url = preset.map(|it| it.spell(&url)).unwrap_or(url);
+        let url = preset.map(|preset| preset.spell(&url)).unwrap_or(url);
         let expanded = |uris: fn(&SsoAppPreset) -> &'static [&'static str]| {
             let uris = preset.map_or(&[][..], uris).iter();
             uris.map(|uri| uri.replace("{url}", &url))
@@ -286,10 +288,14 @@ impl AppSpec {
         for (attribute, preset_uris, uris) in [
             (
                 REDIRECT_URI,
-                expanded(|it| it.redirect_uris),
+                expanded(|preset| preset.redirect_uris),
                 self.redirect_uris,
             ),
-            (LOGOUT_URI, expanded(|it| it.logout_uris), self.logout_uris),
+            (
+                LOGOUT_URI,
+                expanded(|preset| preset.logout_uris),
+                self.logout_uris,
+            ),
         ] {
             let mut all = preset_uris;
             for uri in uris {
@@ -326,7 +332,7 @@ impl AppSpec {
         attributes.extend(token_attributes);
         attributes.append(&mut saml.attributes);
         let registers = self.registration == Some(true);
-        let is_public = registers || preset.is_some_and(|it| it.is_public);
+        let is_public = registers || preset.is_some_and(|preset| preset.is_public);
         let asks_consent = registers || document.is_some();
         if asks_consent && self.consent == Some(false) {
             let why = "an app with registration or a metadata document always asks for consent";
@@ -353,7 +359,7 @@ impl AppSpec {
             roles: self.roles,
             calls: self
                 .calls
-                .map(|all| all.iter().map(|it| it.to_ascii_lowercase()).collect()),
+                .map(|all| all.iter().map(|name| name.to_ascii_lowercase()).collect()),
             key_files: self.keys,
             document,
             saml,
@@ -516,7 +522,7 @@ mod tests {
         let mut gitea = at("gitea", "https://git.example.org/");
         gitea.redirect_uris = vec!["https://old.example.org/callback".to_owned()];
         let gitea = gitea.check(&NoFiles).expect("valid");
-        assert_eq!(gitea.preset.map(|it| it.name), Some("gitea"));
+        assert_eq!(gitea.preset.map(|preset| preset.name), Some("gitea"));
         let expected = [
             "https://git.example.org/user/oauth2/quorid/callback",
             "https://old.example.org/callback",

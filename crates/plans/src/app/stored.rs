@@ -76,7 +76,10 @@ pub fn client_id(app: &Account) -> &str {
 
 /// Whether an account is an app, an API or a machine.
 pub fn is_client(account: &Account) -> bool {
-    account.kind == SERVICE && ENABLING.iter().any(|it| !values(account, it).is_empty())
+    account.kind == SERVICE
+        && ENABLING
+            .iter()
+            .any(|attribute| !values(account, attribute).is_empty())
 }
 
 /// The built-in attributes of an account, in the form that the rules of the directory take.

@@ -14,7 +14,10 @@ const REVISIONS_MAX: u64 = 100_000;
 pub async fn last_change(difference: &Difference, client: &Client) -> Result<Option<Change>> {
     let is_cause = |change: &Change| {
         difference.action != Action::Change
-            || difference.fields().iter().any(|it| touches(change, it))
+            || difference
+                .fields()
+                .iter()
+                .any(|field| touches(change, field))
     };
     let mut found = Vec::new();
     for source in &difference.sources {
@@ -41,10 +44,10 @@ pub async fn last_change(difference: &Difference, client: &Client) -> Result<Opt
         found.extend(
             page.changes
                 .into_iter()
-                .rfind(|it| it.id.is_empty() && is_cause(it)),
+                .rfind(|change| change.id.is_empty() && is_cause(change)),
         );
     }
-    Ok(found.into_iter().max_by_key(|it| it.revision))
+    Ok(found.into_iter().max_by_key(|change| change.revision))
 }
 
 fn touches(change: &Change, field: &str) -> bool {
@@ -54,5 +57,8 @@ fn touches(change: &Change, field: &str) -> bool {
         "groups" => "opens_app",
         field => field,
     };
-    change.attributes.iter().any(|it| it.attribute == attribute)
+    change
+        .attributes
+        .iter()
+        .any(|edit| edit.attribute == attribute)
 }

@@ -67,9 +67,13 @@ impl Directory {
             .accounts_of(AccountKinds::Services, "", read)
             .try_collect()
             .await?;
-        let of_groups = groups.iter().map(|it| (&it.id, &it.group_name));
+        let of_groups = groups.iter().map(|group| (&group.id, &group.group_name));
         let names: HashMap<_, _> = of_groups
-            .chain(services.iter().map(|it| (&it.id, &it.login_name)))
+            .chain(
+                services
+                    .iter()
+                    .map(|service| (&service.id, &service.login_name)),
+            )
             .collect();
         let stored = |kind,
                       [id, etag, name]: [&String; 3],
@@ -81,18 +85,18 @@ impl Directory {
                     .copied()
                     .or(referenced
                         .iter()
-                        .find(|it| it.id == *id)
-                        .map(|it| &it.login_name))
+                        .find(|service| service.id == *id)
+                        .map(|service| &service.login_name))
                     .cloned()
             };
-            let attributes = attributes.iter().map(|it| {
+            let attributes = attributes.iter().map(|attribute| {
                 // A reference to something deleted has no name, and no effect.
-                let values = if schema.by_name(&it.name).is_ok_and(is_reference) {
-                    it.values.iter().filter_map(named).collect()
+                let values = if schema.by_name(&attribute.name).is_ok_and(is_reference) {
+                    attribute.values.iter().filter_map(named).collect()
                 } else {
-                    it.values.clone()
+                    attribute.values.clone()
                 };
-                (it.name.clone(), values)
+                (attribute.name.clone(), values)
             });
             let stored = Stored {
                 id: id.clone(),
@@ -102,20 +106,20 @@ impl Directory {
             };
             ((kind, key(name)), stored)
         };
-        let of_groups = groups.iter().map(|it| {
+        let of_groups = groups.iter().map(|group| {
             stored(
                 Kind::Group,
-                [&it.id, &it.etag, &it.group_name],
-                &it.attributes,
-                &it.referenced,
+                [&group.id, &group.etag, &group.group_name],
+                &group.attributes,
+                &group.referenced,
             )
         });
-        let of_services = services.iter().map(|it| {
+        let of_services = services.iter().map(|service| {
             stored(
                 Kind::Service,
-                [&it.id, &it.etag, &it.login_name],
-                &it.attributes,
-                &it.referenced,
+                [&service.id, &service.etag, &service.login_name],
+                &service.attributes,
+                &service.referenced,
             )
         });
         let objects = of_groups.chain(of_services).collect();
@@ -134,7 +138,9 @@ impl Directory {
     /// The first value of a built-in attribute; empty if there is none.
     pub(super) fn text<'a>(&self, object: &'a Stored, attribute: AttributeNumber) -> &'a str {
         let values = object.attributes.get(self.names.of(attribute));
-        values.and_then(|it| it.first()).map_or("", String::as_str)
+        values
+            .and_then(|values| values.first())
+            .map_or("", String::as_str)
     }
 
     pub(super) fn owner<'a>(&self, object: &'a Stored) -> &'a str {
@@ -146,7 +152,7 @@ impl Directory {
 pub(super) fn key(name: &str) -> String {
     let normal = AttributeSyntax::GroupName.parse(name);
     normal
-        .map_or_else(|_| name.to_owned(), |it| it.to_string())
+        .map_or_else(|_| name.to_owned(), |parsed| parsed.to_string())
         .to_ascii_lowercase()
 }
 
@@ -158,7 +164,7 @@ pub(super) fn is_reference(row: &SchemaAttribute) -> bool {
 pub(super) fn usual_name(row: &SchemaAttribute) -> &'static str {
     Schema::builtin()
         .by_number(row.number)
-        .map_or("", |it| &it.name)
+        .map_or("", |stored| &stored.name)
 }
 
 /// Whether the table `attributes` of an entry may have this attribute.

@@ -35,9 +35,9 @@ pub async fn export(client: &Client) -> Result<String> {
         .settings()
         .await?
         .into_iter()
-        .filter(|it| it.value != it.default_value);
+        .filter(|known| known.value != known.default_value);
     document.settings = changed
-        .map(|it| (it.name.clone(), setting(&it).into()))
+        .map(|known| (known.name.clone(), setting(&known).into()))
         .collect();
     let sso = client.sso().await?;
     let text = |text: String| Some(text).filter(|text| !text.is_empty());
@@ -54,23 +54,27 @@ pub async fn export(client: &Client) -> Result<String> {
         .list_attributes(Read::Linearizable)
         .await?
         .into_iter()
-        .filter(|it| AttributeNumber(it.number).is_site_attribute());
-    document.attribute = rows.map(|it| AttributeSpec::from(it).into()).collect();
-    let (apps, providers) = (Exporter::new(client).await?, client.providers(None).await?);
+        .filter(|row| AttributeNumber(row.number).is_site_attribute());
+    document.attribute = rows.map(|row| AttributeSpec::from(row).into()).collect();
+    let apps = Exporter::new(client).await?;
+    let providers = client.providers(None).await?;
     for ((kind, _), stored) in &directory.objects {
         let name = stored.name.clone();
         let attributes = |has_key: &dyn Fn(&str) -> bool| attributes(&directory, stored, has_key);
         let provider = providers
             .iter()
-            .find(|it| it.id == stored.id)
-            .and_then(|it| it.settings.clone());
-        let account = directory.services.iter().find(|it| it.id == stored.id);
+            .find(|provider| provider.id == stored.id)
+            .and_then(|provider| provider.settings.clone());
+        let account = directory
+            .services
+            .iter()
+            .find(|service| service.id == stored.id);
         if *kind == Kind::Group {
             let [_, services, groups] = Members::read(client, &directory, &stored.id).await?;
             let groups = groups
                 .iter()
-                .filter_map(|it| directory.get(Kind::Group, it))
-                .map(|it| it.name.clone());
+                .filter_map(|name| directory.get(Kind::Group, name))
+                .map(|group| group.name.clone());
             let (member_services, member_groups) =
                 (Some(Vec::from_iter(services)), Some(groups.collect()));
             document.group.push(
@@ -84,7 +88,8 @@ pub async fn export(client: &Client) -> Result<String> {
                 .into(),
             );
         } else if let Some(settings) = provider {
-            let attributes = attributes(&|it| it.starts_with("provider_") || it == "app_name");
+            let attributes =
+                attributes(&|name| name.starts_with("provider_") || name == "app_name");
             let flag = |permission: Permission| {
                 (directory.text(stored, permission.attribute()) == "true").then_some(true)
             };
@@ -99,10 +104,10 @@ pub async fn export(client: &Client) -> Result<String> {
                 .into(),
             );
         } else if let Some((mut app, has_address)) =
-            account.and_then(|it| apps.entry(it, &directory.services, &directory.names))
+            account.and_then(|account| apps.entry(account, &directory.services, &directory.names))
         {
-            app.attributes = attributes(&|it| {
-                KEYED_ATTRIBUTES.contains(&it) || has_address && it == "app_address"
+            app.attributes = attributes(&|name| {
+                KEYED_ATTRIBUTES.contains(&name) || has_address && name == "app_address"
             });
             document.app.push(app.into());
         } else {
@@ -141,7 +146,7 @@ fn attributes(
             .schema
             .by_name(name)
             .ok()
-            .filter(|it| is_listed(it) && !has_key(usual_name(it)))?;
+            .filter(|row| is_listed(row) && !has_key(usual_name(row)))?;
         let values = match texts.as_slice() {
             [text] if row.syntax == AttributeSyntax::Flag => Values::Flag(text == "true"),
             [text] if row.values_max == 1 => Values::Text(text.clone()),
@@ -154,22 +159,23 @@ fn attributes(
 
 fn receivers(directory: &Directory, app: &Stored) -> impl Iterator<Item = ReceiverEntry> {
     let address = |protocol: Protocol| {
-        Some(directory.text(app, protocol.address()).to_owned()).filter(|it| !it.is_empty())
+        Some(directory.text(app, protocol.address()).to_owned())
+            .filter(|address| !address.is_empty())
     };
     let flag = |number| (directory.text(app, number) == "true").then_some(true);
     let entry = || ReceiverEntry {
         app: app.name.clone(),
         ..ReceiverEntry::default()
     };
-    let scim = address(Protocol::Scim).map(|it| ReceiverEntry {
-        scim: Some(it),
+    let scim = address(Protocol::Scim).map(|address| ReceiverEntry {
+        scim: Some(address),
         adopt: flag(SCIM_ADOPTS),
         delete: flag(SCIM_DELETES),
         ..entry()
     });
     scim.into_iter()
-        .chain(address(Protocol::Webhook).map(|it| ReceiverEntry {
-            webhook: Some(it),
+        .chain(address(Protocol::Webhook).map(|address| ReceiverEntry {
+            webhook: Some(address),
             ..entry()
         }))
 }

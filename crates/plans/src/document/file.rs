@@ -220,40 +220,40 @@ impl Document {
         let mut document: Self;
         if ["{", "//", "/*"]
             .iter()
-            .any(|it| text.trim_start().starts_with(it))
+            .any(|start| text.trim_start().starts_with(start))
         {
             let invalid = |error: serde_json::Error| {
                 let is_comment = text
                     .lines()
                     .nth(error.line().saturating_sub(1))
-                    .is_some_and(|it| it.trim_start().starts_with('/'));
+                    .is_some_and(|rest| rest.trim_start().starts_with('/'));
                 Error::input(format!("{name}: invalid JSON: {error}"))
                     .hints(is_comment.then_some("no comments, or TOML"))
             };
             document = serde_json::from_str(text).map_err(invalid)?;
             let positions = serde_json::from_str(text).map_err(invalid)?;
-            document.locate(positions, |it: &RawValue| {
-                line(it.get().as_ptr().addr() - text.as_ptr().addr())
+            document.locate(positions, |entry: &RawValue| {
+                line(entry.get().as_ptr().addr() - text.as_ptr().addr())
             });
         } else {
             // The error's own text would quote the line, which may have a pasted secret.
             let invalid = |error: toml::de::Error| {
                 Error::input(format!(
                     "{}: invalid TOML: {}",
-                    line(error.span().map_or(0, |it| it.start)),
+                    line(error.span().map_or(0, |span| span.start)),
                     error.message()
                 ))
             };
             document = toml::from_str(text).map_err(invalid)?;
             document.locate(
                 toml::from_str(text).map_err(invalid)?,
-                |it: Spanned<toml::Value>| line(it.span().start),
+                |entry: Spanned<toml::Value>| line(entry.span().start),
             );
         }
         // A file that a failed step has emptied must not look like one that is applied.
         if text
             .lines()
-            .all(|it| it.trim().is_empty() || it.trim_start().starts_with('#'))
+            .all(|line| line.trim().is_empty() || line.trim_start().starts_with('#'))
         {
             return Err(Error::input(format!(
                 "{name} is empty: it has no app, group or setting"
@@ -263,7 +263,7 @@ impl Document {
         if document
             .managed_by
             .as_ref()
-            .is_some_and(|it| it.trim().is_empty() || it.contains(':'))
+            .is_some_and(|line| line.trim().is_empty() || line.contains(':'))
         {
             return Err(Error::input(format!(
                 "{name}: managed_by needs a name without a colon, such as \"git\""
@@ -295,20 +295,20 @@ impl Document {
         set(&mut self.attribute, lines(positions.attribute), |_| {
             String::new()
         });
-        set(&mut self.group, lines(positions.group), |it| {
-            format!(": group `{}`", it.name)
+        set(&mut self.group, lines(positions.group), |entry| {
+            format!(": group `{}`", entry.name)
         });
-        set(&mut self.service, lines(positions.service), |it| {
-            format!(": service `{}`", it.name)
+        set(&mut self.service, lines(positions.service), |entry| {
+            format!(": service `{}`", entry.name)
         });
-        set(&mut self.provider, lines(positions.provider), |it| {
-            format!(": provider `{}`", it.name)
+        set(&mut self.provider, lines(positions.provider), |entry| {
+            format!(": provider `{}`", entry.name)
         });
-        set(&mut self.app, lines(positions.app), |it| {
-            format!(": app `{}`", it.name)
+        set(&mut self.app, lines(positions.app), |entry| {
+            format!(": app `{}`", entry.name)
         });
-        set(&mut self.receiver, lines(positions.receiver), |it| {
-            format!(": receiver of `{}`", it.app)
+        set(&mut self.receiver, lines(positions.receiver), |entry| {
+            format!(": receiver of `{}`", entry.app)
         });
     }
 
@@ -316,28 +316,28 @@ impl Document {
         let groups = self
             .group
             .iter()
-            .map(|it| (&it.place, "group", &it.value.name));
+            .map(|entry| (&entry.place, "group", &entry.value.name));
         let services = self
             .service
             .iter()
-            .map(|it| (&it.place, "account", &it.value.name));
+            .map(|entry| (&entry.place, "account", &entry.value.name));
         let providers = self
             .provider
             .iter()
-            .map(|it| (&it.place, "account", &it.value.name));
+            .map(|entry| (&entry.place, "account", &entry.value.name));
         let apps = self
             .app
             .iter()
-            .map(|it| (&it.place, "account", &it.value.name));
-        let receivers = self.receiver.iter().map(|it| {
+            .map(|entry| (&entry.place, "account", &entry.value.name));
+        let receivers = self.receiver.iter().map(|entry| {
             (
-                &it.place,
-                if it.value.scim.is_some() {
+                &entry.place,
+                if entry.value.scim.is_some() {
                     "scim"
                 } else {
                     "webhook"
                 },
-                &it.value.app,
+                &entry.value.app,
             )
         });
         let mut seen = BTreeSet::new();
@@ -364,8 +364,9 @@ impl Document {
             self.provider.len(),
             self.receiver.len(),
         ];
-        let has_more =
-            |it: &Entry<AppSpec>| it.value.secret_file.is_some() || !it.value.attributes.is_empty();
+        let has_more = |app: &Entry<AppSpec>| {
+            app.value.secret_file.is_some() || !app.value.attributes.is_empty()
+        };
         if lengths != [0; 6]
             || self.sso.is_some()
             || self.managed_by.is_some()

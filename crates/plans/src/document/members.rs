@@ -25,7 +25,7 @@ impl Members {
         let set = |names: &Option<Vec<String>>, normal: fn(&str) -> String| {
             names
                 .as_ref()
-                .map(|all| all.iter().map(|it| normal(it)).collect())
+                .map(|all| all.iter().map(|name| normal(name)).collect())
         };
         Self {
             persons: set(&entry.members, normal_name),
@@ -67,15 +67,15 @@ impl Members {
         let wanted = [&self.persons, &self.services, &self.groups];
         let present = match directory
             .get(Kind::Group, group)
-            .filter(|_| wanted.iter().any(|it| it.is_some()))
+            .filter(|_| wanted.iter().any(|names| names.is_some()))
         {
             Some(stored) => Self::read(client, directory, &stored.id).await?,
             None => Default::default(),
         };
         let account: fn(&String) -> MemberName =
-            |it| MemberName::Account(AccountName::Login(it.clone()));
-        let names = [account, account, |it| {
-            MemberName::Group(GroupName::Name(it.clone()))
+            |name| MemberName::Account(AccountName::Login(name.clone()));
+        let names = [account, account, |name| {
+            MemberName::Group(GroupName::Name(name.clone()))
         }];
         let mut changes = MemberChanges::default();
         for ((wanted, present), name) in wanted.into_iter().zip(&present).zip(names) {
@@ -96,7 +96,8 @@ pub(super) async fn find_cycle(
     inner: &mut BTreeMap<String, BTreeSet<String>>,
     start: &str,
 ) -> Result<Option<Vec<String>>> {
-    let (mut ways, mut seen) = (vec![vec![start.to_owned()]], BTreeSet::new());
+    let mut ways = vec![vec![start.to_owned()]];
+    let mut seen = BTreeSet::new();
     while let Some(way) = ways.pop() {
         let last = &way[way.len() - 1];
         if let Some(stored) = directory
@@ -110,7 +111,7 @@ pub(super) async fn find_cycle(
             .get(last)
             .into_iter()
             .flatten()
-            .filter(|it| seen.insert((*it).clone()))
+            .filter(|name| seen.insert((*name).clone()))
         {
             let longer = [&way[..], std::slice::from_ref(next)].concat();
             if next == start {

@@ -50,7 +50,8 @@ impl SecretChange {
 
 impl Object {
     pub(super) fn new(kind: Kind, name: &str, place: &str) -> Self {
-        let (name, place) = (name.trim().to_owned(), place.to_owned());
+        let name = name.trim().to_owned();
+        let place = place.to_owned();
         Self {
             kind,
             name,
@@ -117,18 +118,19 @@ impl Object {
 
     /// The attributes that differ, with their new values.
     pub(super) fn changes(&self, schema: &Schema, stored: Option<&Stored>) -> Vec<Attribute> {
-        let present = stored.iter().flat_map(|it| it.attributes.keys());
+        let present = stored.iter().flat_map(|stored| stored.attributes.keys());
         let is_surplus = |name: &&String| {
             self.is_whole
                 && schema
                     .by_name(name)
-                    .is_ok_and(|it| is_listed(it) && !KEPT.contains(&usual_name(it)))
+                    .is_ok_and(|row| is_listed(row) && !KEPT.contains(&usual_name(row)))
         };
         let names = BTreeSet::from_iter(self.attributes.keys().chain(present.filter(is_surplus)));
         let differing = names.into_iter().filter_map(|name| {
-            let (row, values) = (schema.by_name(name).ok()?, self.attributes.get(name));
+            let row = schema.by_name(name).ok()?;
+            let values = self.attributes.get(name);
             let differs = comparable(row, values)
-                != comparable(row, stored.and_then(|it| it.attributes.get(name)));
+                != comparable(row, stored.and_then(|stored| stored.attributes.get(name)));
             differs.then(|| Attribute {
                 name: name.clone(),
                 values: values.cloned().unwrap_or_default(),
@@ -145,7 +147,7 @@ impl Object {
         mut attributes: Vec<Attribute>,
     ) -> Result {
         let Some(stored) = stored else {
-            attributes.retain(|it| !it.values.is_empty());
+            attributes.retain(|attribute| !attribute.values.is_empty());
             let name = self.name.clone();
             match self.kind {
                 Kind::Group => drop(
@@ -170,17 +172,15 @@ impl Object {
             }
             return Ok(());
         };
-        let edit = |it: Attribute| {
-            if it.values.is_empty() {
-                AttributeEdit::clear(&it.name)
+        let edit = |attribute: Attribute| {
+            if attribute.values.is_empty() {
+                AttributeEdit::clear(&attribute.name)
             } else {
-                AttributeEdit::replace(&it.name, it.values)
+                AttributeEdit::replace(&attribute.name, attribute.values)
             }
         };
-        let (edits, etag) = (
-            Vec::from_iter(attributes.into_iter().map(edit)),
-            Some(stored.etag.clone()),
-        );
+        let edits = Vec::from_iter(attributes.into_iter().map(edit));
+        let etag = Some(stored.etag.clone());
         match self.kind {
             _ if edits.is_empty() => {}
             Kind::Group => drop(
@@ -226,18 +226,19 @@ impl Object {
             chosen
                 .into_iter()
                 .chain(PresentedToken::parse(secret.reveal()))
-                .map(|it| it.id.to_string()),
+                .map(|token| token.id.to_string()),
         );
         let tokens: Vec<Token> = client
             .client_secrets(Some(&AccountName::meant_by(&stored.id)), Read::Linearizable)
             .try_collect()
             .await?;
-        let (same, others): (Vec<_>, Vec<_>) =
-            tokens.into_iter().partition(|it| ids.contains(&it.id));
+        let (same, others): (Vec<_>, Vec<_>) = tokens
+            .into_iter()
+            .partition(|token| ids.contains(&token.id));
         let outdated = others
             .into_iter()
-            .filter(|it| it.label == SUPPLIED)
-            .map(|it| it.id);
+            .filter(|token| token.label == SUPPLIED)
+            .map(|token| token.id);
         Ok(SecretChange {
             is_missing: same.is_empty(),
             outdated: outdated.collect(),
@@ -268,14 +269,14 @@ fn comparable(row: &SchemaAttribute, texts: Option<&Vec<String>>) -> BTreeSet<St
     let texts = texts
         .into_iter()
         .flatten()
-        .filter(|it| row.syntax != AttributeSyntax::Flag || *it != "false");
+        .filter(|text| row.syntax != AttributeSyntax::Flag || *text != "false");
     let normal = |text: &String| {
         if is_reference(row) {
             key(text)
         } else {
             row.syntax
                 .parse(text)
-                .map_or_else(|_| text.clone(), |it| it.to_string())
+                .map_or_else(|_| text.clone(), |value| value.to_string())
         }
     };
     texts.map(normal).collect()

@@ -105,14 +105,14 @@ impl<'a> Plan<'a> {
         let new = |label| {
             wanted
                 .iter()
-                .filter(move |it: &&Wanted| it.label == label)
-                .map(|it| &it.object)
-                .filter(|it| it.stored(&directory).is_none())
+                .filter(move |wanted: &&Wanted| wanted.label == label)
+                .map(|wanted| &wanted.object)
+                .filter(|object| object.stored(&directory).is_none())
         };
         let planned = Planned {
             apis: BTreeSet::new(),
-            groups: new("group").map(|it| key(&it.name)).collect(),
-            providers: new("provider").map(|it| key(&it.name)).collect(),
+            groups: new("group").map(|object| key(&object.name)).collect(),
+            providers: new("provider").map(|object| key(&object.name)).collect(),
             attributes: site::added_attributes(&first),
         };
         let apps = Batch::new(&document.app, planned, client, files).await?;
@@ -141,14 +141,14 @@ impl<'a> Plan<'a> {
 
     /// Everything that differs, in the order in which it is changed.
     pub fn differences(&self) -> impl Iterator<Item = &Difference> {
-        let first = self.first.iter().map(|it| &it.difference);
-        let objects = self.objects.iter().map(|it| &it.difference);
-        let receivers = self.receivers.iter().map(|it| &it.difference);
+        let first = self.first.iter().map(|step| &step.difference);
+        let objects = self.objects.iter().map(|step| &step.difference);
+        let receivers = self.receivers.iter().map(|step| &step.difference);
         first
             .chain(objects)
             .chain(receivers)
-            .chain(self.settings.iter().map(|it| &it.difference))
-            .chain(self.pruned.iter().map(|it| &it.1))
+            .chain(self.settings.iter().map(|step| &step.difference))
+            .chain(self.pruned.iter().map(|pruned| &pruned.1))
     }
 
     /// Lets the servers validate each object, without what refers to things that do not exist yet.
@@ -162,11 +162,11 @@ impl<'a> Plan<'a> {
         {
             let stored = object.stored(&self.directory);
             let mut changes = self.without_references(object.changes(&self.schema, stored));
-            changes.retain(|it| !added.contains(&it.name));
+            changes.retain(|change| !added.contains(&change.name));
             object
                 .send(&client, stored, changes)
                 .await
-                .map_err(|it| it.after(&object.place))?;
+                .map_err(|error| error.after(&object.place))?;
         }
         self.apps.validate(&client).await
     }
@@ -214,7 +214,8 @@ impl<'a> Plan<'a> {
             return Ok(());
         }
         for Step { wanted, secret, .. } in &self.objects {
-            let (object, stored) = (&wanted.object, wanted.object.stored(&self.directory));
+            let object = &wanted.object;
+            let stored = wanted.object.stored(&self.directory);
             let done = async {
                 if let Some(saving) = &wanted.provider {
                     return saving.send(client).await;
@@ -228,7 +229,7 @@ impl<'a> Plan<'a> {
                     .await?;
                 object.send_secret(client, secret).await
             };
-            done.await.map_err(|it| it.after(&object.place))?;
+            done.await.map_err(|error| error.after(&object.place))?;
         }
         let directory = Directory::read(client).await?;
         for Step {
@@ -244,7 +245,8 @@ impl<'a> Plan<'a> {
                     .await?;
                 self.add_members(client, &object.name, &members.add).await
             };
-            done.await.map_err(|it: Error| it.after(&object.place))?;
+            done.await
+                .map_err(|error: Error| error.after(&object.place))?;
         }
         let movers = self.joining();
         self.remove_members(client, |member| !movers.contains(&member.to_string()))
@@ -346,8 +348,8 @@ impl<'a> Plan<'a> {
     }
 
     fn without_references(&self, mut changes: Vec<Attribute>) -> Vec<Attribute> {
-        changes.retain(|it| {
-            it.values.is_empty() || !self.schema.by_name(&it.name).is_ok_and(is_reference)
+        changes.retain(|change| {
+            change.values.is_empty() || !self.schema.by_name(&change.name).is_ok_and(is_reference)
         });
         changes
     }
@@ -361,7 +363,8 @@ impl Step {
         schema: &Schema,
         client: &Client,
     ) -> Result<Option<Self>> {
-        let (object, stored) = (&wanted.object, wanted.object.stored(directory));
+        let object = &wanted.object;
+        let stored = wanted.object.stored(directory);
         let members = object
             .members
             .changes(client, directory, &object.name)
@@ -395,8 +398,11 @@ impl Step {
             .map(|group| Kind::Group.history(&group));
         let sources = groups.chain([object.kind.history(&object.name)]).collect();
         let difference = Difference::new(wanted.label, &object.name, stored.is_none(), fields);
-        Ok(difference.map(|it| Self {
-            difference: Difference { sources, ..it },
+        Ok(difference.map(|difference| Self {
+            difference: Difference {
+                sources,
+                ..difference
+            },
             wanted,
             members,
             secret,
@@ -413,15 +419,15 @@ fn surplus(
     let names = BTreeSet::from_iter(
         wanted
             .iter()
-            .map(|it| (it.object.kind, key(&it.object.name))),
+            .map(|wanted| (wanted.object.kind, key(&wanted.object.name))),
     );
     let owned = directory
         .objects
         .iter()
-        .filter(|(_, it)| Some(directory.owner(it)) == document.managed_by.as_deref());
+        .filter(|(_, stored)| Some(directory.owner(stored)) == document.managed_by.as_deref());
     let surplus = owned
         .filter(|(name, _)| !names.contains(name))
-        .map(|((kind, _), it)| {
+        .map(|((kind, _), stored)| {
             let label = if *kind == Kind::Group {
                 "group"
             } else {
@@ -431,10 +437,10 @@ fn surplus(
                 *kind,
                 Difference {
                     kind: label,
-                    name: it.name.clone(),
+                    name: stored.name.clone(),
                     action: Action::Delete,
                     changes: Vec::new(),
-                    sources: vec![kind.history(&it.id)],
+                    sources: vec![kind.history(&stored.id)],
                 },
             )
         });
@@ -452,31 +458,33 @@ async fn compare_receivers(
     if document.receiver.is_empty() && !prunes {
         return Ok(Vec::new());
     }
-    let (stored, mut steps) = (client.receivers(None).await?, Vec::new());
+    let stored = client.receivers(None).await?;
+    let mut steps = Vec::new();
     for entry in &document.receiver {
         steps.extend(
             receivers::Step::new(&entry.value, &entry.place, directory, &stored)
-                .map_err(|it| it.after(&entry.place))?,
+                .map_err(|error| error.after(&entry.place))?,
         );
     }
     let is_surplus = |receiver: &&Receiver| {
         let mut entries = document
             .receiver
             .iter()
-            .filter(|it| key(&it.value.app) == key(&receiver.app));
+            .filter(|entry| key(&entry.value.app) == key(&receiver.app));
         directory
             .get(Kind::Service, &receiver.app)
-            .map(|it| directory.owner(it))
+            .map(|app| directory.owner(app))
             == document.managed_by.as_deref()
-            && !entries
-                .any(|it| it.value.scim.is_some() == (receiver.protocol == Protocol::Scim.as_str()))
+            && !entries.any(|entry| {
+                entry.value.scim.is_some() == (receiver.protocol == Protocol::Scim.as_str())
+            })
             && pruned
                 .iter()
-                .all(|(kind, it)| *kind == Kind::Group || it.name != receiver.app)
+                .all(|(kind, stored)| *kind == Kind::Group || stored.name != receiver.app)
     };
     for receiver in stored.iter().filter(|_| prunes).filter(is_surplus) {
         let removal = Protocol::parse(&receiver.protocol)
-            .map(|it| receivers::Step::removal(receiver, it, &directory.schema));
+            .map(|app| receivers::Step::removal(receiver, app, &directory.schema));
         steps.extend(removal.transpose()?);
     }
     Ok(steps)

@@ -22,19 +22,20 @@ impl Saving {
     /// Checks an entry, and compares it. `None` if the stored provider equals it.
     pub(super) fn new(entry: &ProviderEntry, stored: Option<&Provider>) -> Result<Option<Self>> {
         let old = stored
-            .and_then(|it| it.settings.clone())
+            .and_then(|provider| provider.settings.clone())
             .unwrap_or_default();
         let new = settings(entry, &old)?;
         let secret = entry.secret.clone();
-        let fingerprint = stored.map_or("", |it| &it.secret_fingerprint);
+        let fingerprint = stored.map_or("", |provider| &provider.secret_fingerprint);
         if !new.client_id.is_empty()
             && secret.is_none()
             && (fingerprint.is_empty() || old.issuer != new.issuer)
         {
             return Err(Error::input("it needs a secret_file"));
         }
-        let secret = secret.filter(|it| {
-            secret_fingerprint(it.reveal().as_bytes()) != fingerprint || old.issuer != new.issuer
+        let secret = secret.filter(|secret| {
+            secret_fingerprint(secret.reveal().as_bytes()) != fingerprint
+                || old.issuer != new.issuer
         });
         let compared = attributes(&old).into_iter().zip(attributes(&new));
         let mut changes: Vec<_> = compared
@@ -123,10 +124,10 @@ fn settings(entry: &ProviderEntry, stored: &ProviderSettings) -> Result<Provider
     let list = |values: &Option<Vec<String>>| values.clone().unwrap_or_default();
     let domains = list(&entry.domains)
         .into_iter()
-        .map(|it| preset.domain(&it));
+        .map(|domain| preset.domain(&domain));
     let organisations = list(&entry.organisations)
         .into_iter()
-        .map(|it| preset.organisation(&it));
+        .map(|name| preset.organisation(&name));
     let mut settings = Settings {
         name: entry.name.to_ascii_lowercase(),
         label: text(&entry.display_name),
@@ -151,8 +152,8 @@ fn settings(entry: &ProviderEntry, stored: &ProviderSettings) -> Result<Provider
 
 impl From<ProviderSettings> for ProviderEntry {
     fn from(settings: ProviderSettings) -> Self {
-        let text = |value: String| Some(value).filter(|it| !it.is_empty());
-        let list = |values: Vec<String>| Some(values).filter(|it| !it.is_empty());
+        let text = |value: String| Some(value).filter(|text| !text.is_empty());
+        let list = |values: Vec<String>| Some(values).filter(|list| !list.is_empty());
         Self {
             name: settings.name,
             preset: text(settings.preset),

@@ -49,13 +49,11 @@ impl Step {
             Some(address),
             [entry.adopt, entry.delete],
         )?;
-        let stored = receivers
-            .iter()
-            .find(|it| it.app.eq_ignore_ascii_case(&entry.app) && it.protocol == protocol.as_str());
-        let (fingerprint, secret) = (
-            stored.map_or("", |it| &it.secret_fingerprint),
-            entry.secret.clone(),
-        );
+        let stored = receivers.iter().find(|receiver| {
+            receiver.app.eq_ignore_ascii_case(&entry.app) && receiver.protocol == protocol.as_str()
+        });
+        let fingerprint = stored.map_or("", |receiver| &receiver.secret_fingerprint);
+        let secret = entry.secret.clone();
         match &secret {
             Some(secret) => check_secret(protocol, secret.reveal())
                 .map_err(|why| Error::input(why.to_string()))?,
@@ -64,7 +62,8 @@ impl Step {
             }
             None => {}
         }
-        let secret = secret.filter(|it| secret_fingerprint(it.reveal().as_bytes()) != fingerprint);
+        let secret =
+            secret.filter(|secret| secret_fingerprint(secret.reveal().as_bytes()) != fingerprint);
         // The address of a webhook often contains its secret.
         let fields = app
             .changes(&directory.schema, app.stored(directory))
@@ -75,8 +74,11 @@ impl Step {
             .collect();
         let difference = Difference::new("receiver", &entry.app, stored.is_none(), fields);
         let sources = vec![Kind::Service.history(&entry.app)];
-        Ok(difference.map(|it| Self {
-            difference: Difference { sources, ..it },
+        Ok(difference.map(|difference| Self {
+            difference: Difference {
+                sources,
+                ..difference
+            },
             app,
             protocol,
             secret,
@@ -88,10 +90,8 @@ impl Step {
         protocol: Protocol,
         schema: &Schema,
     ) -> Result<Self> {
-        let (name, sources) = (
-            receiver.app.clone(),
-            vec![Kind::Service.history(&receiver.app)],
-        );
+        let name = receiver.app.clone();
+        let sources = vec![Kind::Service.history(&receiver.app)];
         Ok(Self {
             app: object(schema, &name, &name, protocol, None, [None; 2])?,
             difference: Difference {
@@ -133,7 +133,8 @@ impl Step {
             }
             Ok(())
         };
-        done.await.map_err(|it: Error| it.after(&self.app.place))
+        done.await
+            .map_err(|error: Error| error.after(&self.app.place))
     }
 }
 

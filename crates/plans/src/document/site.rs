@@ -69,7 +69,9 @@ pub(super) async fn sso(document: &Document, client: &Client) -> Result<Option<S
     let issuer = entry
         .issuer
         .as_deref()
-        .map_or(stored.issuer.as_str(), |it| it.trim_end_matches('/'));
+        .map_or(stored.issuer.as_str(), |issuer| {
+            issuer.trim_end_matches('/')
+        });
     if issuer.is_empty() {
         let failure = Error::input("single sign-on is not set up").after(place);
         return Err(
@@ -87,12 +89,12 @@ pub(super) async fn sso(document: &Document, client: &Client) -> Result<Option<S
     }
     let change = ChangeSsoRequest {
         issuer: if stored.issuer.is_empty() { issuer } else { "" }.to_owned(),
-        name: entry.name.clone().filter(|it| it.trim() != stored.name),
+        name: entry.name.clone().filter(|name| name.trim() != stored.name),
         color: entry
             .accent
             .clone()
-            .filter(|it| !it.eq_ignore_ascii_case(&stored.color)),
-        logo: entry.image.clone().filter(|it| *it != stored.logo),
+            .filter(|color| !color.eq_ignore_ascii_case(&stored.color)),
+        logo: entry.image.clone().filter(|image| *image != stored.logo),
         ..ChangeSsoRequest::default()
     };
     let changed = |name, old: &String, new: &Option<String>| {
@@ -116,16 +118,18 @@ pub(super) async fn sso(document: &Document, client: &Client) -> Result<Option<S
 
 /// Returns the attributes to add, and the schema with them.
 pub(super) fn attributes(document: &Document, stored: &Schema) -> Result<(Vec<Step>, Schema)> {
-    let (mut steps, mut schema) = (Vec::new(), stored.clone());
+    let mut steps = Vec::new();
+    let mut schema = stored.clone();
     for entry in &document.attribute {
-        let (row, place) = (AttributeDefinition::from(&entry.value), entry.place.clone());
+        let row = AttributeDefinition::from(&entry.value);
+        let place = entry.place.clone();
         let refuse =
             |why: String| Error::input(format!("{place}: attribute `{}`: {why}", row.name));
         let definition = schema::definition(row.clone()).map_err(refuse)?;
         match schema
             .by_name(&row.name)
             .ok()
-            .filter(|it| it.number.is_site_attribute())
+            .filter(|row| row.number.is_site_attribute())
         {
             Some(present) if *present == definition.clone().numbered(present.number) => {}
             Some(_) => {
@@ -137,7 +141,7 @@ pub(super) fn attributes(document: &Document, stored: &Schema) -> Result<(Vec<St
                 let last = schema
                     .rows()
                     .iter()
-                    .map(|it| it.number.0)
+                    .map(|row| row.number.0)
                     .max()
                     .unwrap_or_default();
                 schema = schema.with(definition.numbered(AttributeNumber(last.max(999) + 1)));
@@ -158,8 +162,8 @@ pub(super) fn attributes(document: &Document, stored: &Schema) -> Result<(Vec<St
 pub(super) fn added_attributes(steps: &[Step]) -> BTreeSet<String> {
     let added = steps
         .iter()
-        .filter(|it| matches!(it.request, Request::Attribute(_)));
-    added.map(|it| it.difference.name.clone()).collect()
+        .filter(|step| matches!(step.request, Request::Attribute(_)));
+    added.map(|step| step.difference.name.clone()).collect()
 }
 
 /// Compares the settings. They change in one request.
@@ -167,7 +171,9 @@ pub(super) async fn settings(document: &Document, client: &Client) -> Result<Opt
     if document.settings.is_empty() {
         return Ok(None);
     }
-    let (known, mut changes, mut place) = (client.settings().await?, Vec::new(), String::new());
+    let known = client.settings().await?;
+    let mut changes = Vec::new();
+    let mut place = String::new();
     let mut shown = Vec::new();
     for (name, entry) in &document.settings {
         let text = if let Values::Flag(flag) = entry.value {
@@ -175,7 +181,8 @@ pub(super) async fn settings(document: &Document, client: &Client) -> Result<Opt
         } else {
             entry.value.texts().join(",")
         };
-        let value = settings::parse(name, &text, &known).map_err(|it| it.after(&entry.place))?;
+        let value =
+            settings::parse(name, &text, &known).map_err(|error| error.after(&entry.place))?;
         if let Ok(setting) = quorid_directory::DirectorySetting::parse(name) {
             quorid_directory::SettingChange::new(setting, Some(value))
                 .map_err(|why| Error::input(why.to_string()).after(&entry.place))?;

@@ -123,7 +123,7 @@ impl AccountImporter {
             let missing = line
                 .attributes
                 .iter()
-                .filter(|it| is_missing_reference(&self.schema, &account, it));
+                .filter(|attribute| is_missing_reference(&self.schema, &account, attribute));
             references.extend(missing.cloned());
         }
         let mut object = Imported {
@@ -134,9 +134,12 @@ impl AccountImporter {
         };
         if effect != Effect::Unchanged {
             object.attributes = account.attributes;
-            let is_assigned =
-                |it: &Attribute| line.assign_posix_number && it.name == POSIX_NUMBER_NAME;
-            object.attributes.retain(|it| !is_assigned(it));
+            let is_assigned = |attribute: &Attribute| {
+                line.assign_posix_number && attribute.name == POSIX_NUMBER_NAME
+            };
+            object
+                .attributes
+                .retain(|attribute| !is_assigned(attribute));
             object.attributes.push(Attribute {
                 name: "login_name".to_owned(),
                 values: vec![account.login_name],
@@ -154,7 +157,7 @@ impl AccountImporter {
         for attribute in line
             .attributes
             .iter()
-            .filter(|it| is_reference(&self.schema, it))
+            .filter(|attribute| is_reference(&self.schema, attribute))
         {
             for value in &attribute.values {
                 if !self.exists(value).await? {
@@ -163,7 +166,8 @@ impl AccountImporter {
                 }
             }
         }
-        line.attributes.retain(|it| !unknown.contains(it));
+        line.attributes
+            .retain(|attribute| !unknown.contains(attribute));
         Ok(unknown)
     }
 
@@ -171,7 +175,7 @@ impl AccountImporter {
     pub(super) async fn exists(&self, reference: &str) -> Result<bool, ApiError> {
         let Ok(reference) = AttributeSyntax::Reference
             .parse(reference)
-            .map(|it| it.to_string())
+            .map(|value| value.to_string())
         else {
             return Ok(false);
         };
@@ -181,7 +185,7 @@ impl AccountImporter {
         let exists = self
             .account(&AccountName::meant_by(&reference))
             .await?
-            .is_some_and(|it| it.login_name == reference || it.id == reference);
+            .is_some_and(|account| account.login_name == reference || account.id == reference);
         self.existing.lock().extend(exists.then_some(reference));
         Ok(exists)
     }
@@ -235,10 +239,13 @@ impl AccountImporter {
         );
         let account = self.account(&name).await?;
         self.check_spelling(line, account.as_ref())?;
-        if let Some(account) = account.as_ref().filter(|it| self.kind_differs(it, line)) {
+        if let Some(account) = account
+            .as_ref()
+            .filter(|account| self.kind_differs(account, line))
+        {
             return Err(other_kind(account));
         }
-        let Some(account) = account.filter(|it| is_as_new(&self.schema, it, line)) else {
+        let Some(account) = account.filter(|account| is_as_new(&self.schema, account, line)) else {
             return Err(ApiError::from(rejected).into());
         };
         self.last_existed.store(true, Ordering::Relaxed);
@@ -260,11 +267,9 @@ impl AccountImporter {
                     let mut fields = difference.fields();
                     let is_same = fields.is_empty();
                     // Factors come first, so that a new password never works without them.
-                    if let Some(credentials) = line
-                        .credentials
-                        .as_ref()
-                        .filter(|it| it.replace || !has_factor(&self.schema, &account))
-                    {
+                    if let Some(credentials) = line.credentials.as_ref().filter(|credentials| {
+                        credentials.replace || !has_factor(&self.schema, &account)
+                    }) {
                         fields.push("credentials".to_owned());
                         if !self.client.is_dry_run() {
                             account = self
@@ -333,7 +338,8 @@ impl AccountImporter {
     fn check_spelling(&self, line: &ParsedAccount, account: Option<&Account>) -> Result {
         let name = normal_name(&line.login_name);
         let fold = |name: &str| AttributeSyntax::LoginName.fold(name);
-        let differs = |it: &&Account| it.login_name != name && fold(&it.login_name) == fold(&name);
+        let differs =
+            |other: &&Account| other.login_name != name && fold(&other.login_name) == fold(&name);
         let Some(Account { id, .. }) = account.filter(differs) else {
             return Ok(());
         };
@@ -427,7 +433,10 @@ fn other_kind(account: &Account) -> Error {
 
 /// Returns the names of all fields that an account gets if this line of the import file creates it.
 fn fields_of_new(line: &ParsedAccount) -> Vec<String> {
-    let attributes = line.attributes.iter().map(|it| it.name.as_str());
+    let attributes = line
+        .attributes
+        .iter()
+        .map(|attribute| attribute.name.as_str());
     let number = line.assign_posix_number.then_some(POSIX_NUMBER_NAME);
     let has_password = line.password.is_some() || line.password_hash.is_some();
     let names = ["login_name", "real_name"].into_iter().chain(attributes);

@@ -28,15 +28,21 @@ impl AccountDiff {
     pub(super) fn of(schema: &Schema, account: &Account, line: &ParsedAccount) -> Self {
         let edits = line.attributes.iter();
         let edits = edits.filter(|asked| !has(schema, account, asked));
-        let edits = edits.map(|it| AttributeEdit::replace(&it.name, it.values.clone()));
+        let edits = edits
+            .map(|attribute| AttributeEdit::replace(&attribute.name, attribute.values.clone()));
         let assigns = line.assign_posix_number && !has_posix_number(account);
         let assigned = assigns.then(|| AttributeEdit::assign(POSIX_NUMBER_NAME));
-        let is_there = |name: &&String| account.attributes.iter().any(|it| it.name == **name);
+        let is_there = |name: &&String| {
+            account
+                .attributes
+                .iter()
+                .any(|attribute| attribute.name == **name)
+        };
         let cleared = line
             .cleared
             .iter()
             .filter(is_there)
-            .map(|it| AttributeEdit::clear(it));
+            .map(|name| AttributeEdit::clear(name));
         let password = match (&line.password, &line.password_hash) {
             _ if (account.has_password || has_factor(schema, account))
                 && !line.replaces_password =>
@@ -46,7 +52,7 @@ impl AccountDiff {
             (Some(password), _) => PasswordChange::Set(Password::from(password.as_str())),
             (None, Some(hash)) => PasswordChange::SetHash(Password::from(hash.as_str())),
             (None, None)
-                if account.has_password && line.cleared.iter().any(|it| it == "password") =>
+                if account.has_password && line.cleared.iter().any(|name| name == "password") =>
             {
                 PasswordChange::Remove
             }
@@ -111,7 +117,10 @@ pub(super) fn is_as_new(schema: &Schema, account: &Account, line: &ParsedAccount
 
 pub(super) fn has_factor(schema: &Schema, account: &Account) -> bool {
     let factors = schema.name(SECOND_FACTORS).name;
-    account.attributes.iter().any(|it| it.name == factors)
+    account
+        .attributes
+        .iter()
+        .any(|attribute| attribute.name == factors)
 }
 
 pub(super) fn is_reference(schema: &Schema, attribute: &Attribute) -> bool {
@@ -121,7 +130,11 @@ pub(super) fn is_reference(schema: &Schema, attribute: &Attribute) -> bool {
 
 /// Whether an attribute of a line is a reference, and the account has no value of it.
 pub(super) fn is_missing_reference(schema: &Schema, account: &Account, asked: &Attribute) -> bool {
-    is_reference(schema, asked) && account.attributes.iter().all(|it| it.name != asked.name)
+    is_reference(schema, asked)
+        && account
+            .attributes
+            .iter()
+            .all(|attribute| attribute.name != asked.name)
 }
 
 /// The real name that follows from the line's given and family name, if the account's real name consists of its own.
@@ -134,7 +147,7 @@ fn derived_real_name(account: &Account, line: &ParsedAccount) -> Option<String> 
                     .iter()
                     .copied()
                     .flatten()
-                    .find(|it| it.name == name)?;
+                    .find(|attribute| attribute.name == name)?;
                 attribute.values.first().cloned()
             });
         parts.collect::<Vec<_>>().join(" ")
@@ -179,8 +192,8 @@ pub(super) fn has_values(
     let key = |text: &String| {
         let value = attribute.syntax.parse(text).ok()?;
         let mut referenced = referenced.iter();
-        let names_it = |it: &&ReferencedAccount| {
-            it.attribute == asked.name && value.as_text() == Some(&it.login_name)
+        let names_it = |referenced: &&ReferencedAccount| {
+            referenced.attribute == asked.name && value.as_text() == Some(&referenced.login_name)
         };
         let value = match referenced.find(names_it) {
             Some(account) => attribute.syntax.parse(&account.id).ok()?,

@@ -86,7 +86,9 @@ impl<'a> GroupImporter<'a> {
         report: &mut Recorder<R>,
     ) -> Result<(), R::Error> {
         let groups = self.without_unwanted(groups, report).await?;
-        let names = groups.iter().map(|it| Member::group(&it.line.group_name));
+        let names = groups
+            .iter()
+            .map(|group| Member::group(&group.line.group_name));
         let names: HashSet<_> = names.collect();
         // Some members are deferred: groups from the same import source are added after all groups
         // exist. A dry run validates neither these members nor accounts that the import would
@@ -96,9 +98,9 @@ impl<'a> GroupImporter<'a> {
             Member::Group(_) => names.contains(member),
         };
         let groups = groups.into_iter().map(|group| {
-            let accounts = group.line.members.iter().map(|it| Member::account(it));
+            let accounts = group.line.members.iter().map(|name| Member::account(name));
             let inner = group.line.member_groups.iter();
-            let members = accounts.chain(inner.map(|it| Member::group(it)));
+            let members = accounts.chain(inner.map(|name| Member::group(name)));
             let (later, now) = members.partition(is_later);
             (group, now, later)
         });
@@ -130,7 +132,8 @@ impl<'a> GroupImporter<'a> {
             }
         }
         let nested = stream::iter(nested).map(async |(group, (mut object, mut refused, later))| {
-            let (asked, before) = (later.len(), refused.len());
+            let asked = later.len();
+            let before = refused.len();
             if asked > 0 && !self.import.client.is_dry_run() {
                 let members = MemberChanges {
                     add: later,
@@ -220,11 +223,13 @@ impl<'a> GroupImporter<'a> {
             }
         }
         let missing = |members: &[Member]| -> Vec<MemberName> {
-            let missing = members.iter().filter(|it| !there.contains(it));
+            let missing = members.iter().filter(|member| !there.contains(member));
             missing.cloned().map(Member::name).collect()
         };
         let stay: HashSet<_> = now.iter().chain(later).collect();
-        let extra = there.iter().filter(|it| self.remove && !stay.contains(it));
+        let extra = there
+            .iter()
+            .filter(|member| self.remove && !stay.contains(member));
         let members = MemberChanges {
             add: missing(&now),
             remove: extra.cloned().map(Member::name).collect(),
@@ -277,34 +282,34 @@ impl<'a> GroupImporter<'a> {
                 .attributes
                 .iter()
                 .chain(&automatic)
-                .map(|it| it.name.clone());
+                .map(|attribute| attribute.name.clone());
             let fields = ["group_name".to_owned()]
                 .into_iter()
                 .chain(fields)
                 .collect();
             return (GroupRequest::Create(new), fields);
         };
-        let differs = |it: &Attribute| {
+        let differs = |attribute: &Attribute| {
             self.import.update
                 && !has_values(
                     &self.import.schema,
                     &group.attributes,
                     &group.referenced,
-                    it,
+                    attribute,
                 )
         };
         let edits = attributes
             .into_iter()
             .filter(differs)
-            .map(|it| AttributeEdit::replace(&it.name, it.values));
+            .map(|attribute| AttributeEdit::replace(&attribute.name, attribute.values));
         let has_number = group
             .attributes
             .iter()
-            .any(|it| it.name == POSIX_NUMBER_NAME);
+            .any(|attribute| attribute.name == POSIX_NUMBER_NAME);
         let assigned = automatic
             .iter()
             .filter(|_| self.import.update && !has_number);
-        let assigned = assigned.map(|it| AttributeEdit::assign(&it.name));
+        let assigned = assigned.map(|attribute| AttributeEdit::assign(&attribute.name));
         let edits: Vec<_> = edits.chain(assigned).collect();
         let fields = edits.iter().map(|edit| edit.attribute.clone()).collect();
         let etag = Some(group.etag.clone()).filter(|_| !edits.is_empty());
@@ -321,7 +326,9 @@ impl<'a> GroupImporter<'a> {
         request: GroupRequest,
         members: MemberChanges,
     ) -> Result<(Option<Group>, Vec<Error>)> {
-        let (mut next, mut group, mut refused) = (request, None, Vec::new());
+        let mut next = request;
+        let mut group = None;
+        let mut refused = Vec::new();
         for part in parts(members, NAMES_BYTES_MAX) {
             let is_empty = part == MemberChanges::default();
             if is_empty && !next.changes_attributes() {

@@ -54,7 +54,7 @@ impl Memberships {
         mut memberships: Vec<PrimaryGroupMembership>,
         passed_over: &mut IgnoredLdifItemCounts,
     ) -> Result {
-        memberships.retain(|it| !self.rejected.contains(&it.position.line));
+        memberships.retain(|membership| !self.rejected.contains(&membership.position.line));
         if memberships.is_empty() {
             return Ok(());
         }
@@ -65,11 +65,11 @@ impl Memberships {
             let numbers = group
                 .attributes
                 .into_iter()
-                .filter(|it| it.name == POSIX_NUMBER_NAME);
+                .filter(|attribute| attribute.name == POSIX_NUMBER_NAME);
             names.extend(
                 numbers
-                    .flat_map(|it| it.values)
-                    .map(|it| (it, group.group_name.clone())),
+                    .flat_map(|attribute| attribute.values)
+                    .map(|number| (number, group.group_name.clone())),
             );
         }
         for membership in memberships {

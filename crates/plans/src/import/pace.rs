@@ -38,7 +38,8 @@ impl PasswordRequestLimit {
             .expect("the semaphore is never closed");
         let began = Instant::now();
         let result = request.await;
-        let (took, mut limit) = (began.elapsed(), self.limit.lock());
+        let took = began.elapsed();
+        let mut limit = self.limit.lock();
         if took < FAST && *limit < self.limit_max {
             *limit += 1;
             self.permits.add_permits(1);
@@ -59,7 +60,8 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn no_request_waits_long_in_the_queue_of_a_server_and_a_fast_one_gets_many() {
         for (hash_ms, limit_min) in [(600, 1), (5, 64)] {
-            let (limit, thread) = (PasswordRequestLimit::up_to(64), Semaphore::new(1));
+            let limit = PasswordRequestLimit::up_to(64);
+            let thread = Semaphore::new(1);
             let request = || async {
                 let began = Instant::now();
                 let _hashing = thread.acquire().await;
@@ -67,7 +69,10 @@ mod tests {
                 began.elapsed()
             };
             let took = join_all((0..200).map(|_| limit.run(request()))).await;
-            assert!(took.iter().all(|it| *it < 3 * FAST), "{hash_ms}: {took:?}");
+            assert!(
+                took.iter().all(|time| *time < 3 * FAST),
+                "{hash_ms}: {took:?}"
+            );
             assert!(*limit.limit.lock() >= limit_min, "{hash_ms}");
         }
     }

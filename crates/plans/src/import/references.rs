@@ -33,13 +33,19 @@ pub(super) async fn set_all<R: Report>(
     report: &mut Recorder<R>,
 ) -> Result<(), R::Error> {
     let planned = |line: &DeferredReferences| -> Vec<String> {
-        let values = line.references.iter().flat_map(|it| &it.values);
+        let values = line
+            .references
+            .iter()
+            .flat_map(|reference| &reference.values);
         values
-            .filter(|it| report.would_create(it))
+            .filter(|name| report.would_create(name))
             .cloned()
             .collect()
     };
-    let deferred: Vec<_> = deferred.into_iter().map(|it| (planned(&it), it)).collect();
+    let deferred: Vec<_> = deferred
+        .into_iter()
+        .map(|line| (planned(&line), line))
+        .collect();
     let results = stream::iter(deferred).map(async |(planned, mut line)| {
         let _turn = turns.get(&line.login_name).lock().await;
         let result = line.set(importer, &planned).await;
@@ -75,14 +81,19 @@ impl DeferredReferences {
         if self.unreported.is_some()
             && let Some(account) = importer.account(&name).await?
         {
-            references.retain(|it| !has(&importer.schema, &account, it));
-            let has_other =
-                |asked: &Attribute| account.attributes.iter().any(|it| it.name == asked.name);
+            references.retain(|reference| !has(&importer.schema, &account, reference));
+            let has_other = |asked: &Attribute| {
+                account
+                    .attributes
+                    .iter()
+                    .any(|attribute| attribute.name == asked.name)
+            };
             if !importer.update && references.iter().any(has_other) {
                 return Err(already_exists(&account));
             }
         }
-        let (mut edits, mut messages) = (Vec::new(), Vec::new());
+        let mut edits = Vec::new();
+        let mut messages = Vec::new();
         for Attribute { name, values } in references {
             let mut known = Vec::new();
             for value in values {

@@ -153,7 +153,7 @@ impl Imported {
 
     /// Adds a field name to the list of fields that the import sets in this account or group.
     pub fn adds(&mut self, field: &str) {
-        if !self.fields.iter().any(|it| it == field) {
+        if !self.fields.iter().any(|known| known == field) {
             self.fields.push(field.to_owned());
         }
         if self.effect == Effect::Unchanged {

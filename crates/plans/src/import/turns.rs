@@ -17,7 +17,7 @@ impl Turns {
     }
 
     pub(super) fn get(&self, login_name: &str) -> &Mutex<()> {
-        let normal = LoginName::parse(login_name).map(|it| it.folded());
+        let normal = LoginName::parse(login_name).map(|name| name.folded());
         let name = normal.as_ref().map_or(login_name, LoginName::as_str);
         let hash = BuildHasherDefault::<DefaultHasher>::new().hash_one(name);
         let stripe = usize::try_from(hash % Self::STRIPES as u64).unwrap_or_default();

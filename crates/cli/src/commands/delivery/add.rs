@@ -122,7 +122,7 @@ pub(super) async fn replace_secret(args: SecretArgs, context: &Context) -> Comma
     let protocol = receivers
         .first()
         .filter(|_| receivers.len() == 1)
-        .and_then(|it| Protocol::parse(&it.protocol));
+        .and_then(|receiver| Protocol::parse(&receiver.protocol));
     let protocol = protocol.ok_or_else(|| {
         CommandFailure::usage("the app has two receivers")
             .hint("--protocol scim, or --protocol webhook")

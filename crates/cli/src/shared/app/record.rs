@@ -87,7 +87,7 @@ impl SsoAppCliOutput {
         let calls = call_names(&account, apis);
         let [claims, staff_claims] = [CLAIM, STAFF_CLAIM].map(|attribute| {
             let pairs = values(&account, attribute).iter();
-            let pairs = pairs.filter_map(|it| it.split_once('='));
+            let pairs = pairs.filter_map(|pair| pair.split_once('='));
             pairs
                 .map(|(name, source)| (name.to_owned(), source.to_owned()))
                 .collect()
@@ -116,7 +116,7 @@ impl SsoAppCliOutput {
             saml_attributes: all(SAML_ATTRIBUTE),
             client_ids: all(CLIENT_ALIAS),
             group_filter: all(GROUP_FILTER),
-            key_fingerprints: all(CLIENT_KEY).iter().map(|it| fingerprint(it)).collect(),
+            key_fingerprints: all(CLIENT_KEY).iter().map(|key| fingerprint(key)).collect(),
             workloads: all(WORKLOAD),
             redirect_uris: all(REDIRECT_URI),
             logout_uris: all(LOGOUT_URI),

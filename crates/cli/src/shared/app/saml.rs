@@ -23,7 +23,7 @@ impl Settings {
         let chosen = sso
             .saml_keys
             .iter()
-            .find(|it| values(app, SAML_KEY).contains(&it.id));
+            .find(|key| values(app, SAML_KEY).contains(&key.id));
         let (key, issuer) = (&chosen.or(sso.saml_keys.first())?.id, &sso.issuer);
         Some(Self {
             entity_id: format!("{issuer}{METADATA_PATH}"),

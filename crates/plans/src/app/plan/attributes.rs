@@ -103,7 +103,7 @@ impl Stored<'_> {
         let document = source.read(has_key, files).await?;
         spec.set(REDIRECT_URI, document.redirect_uris);
         if let (Some(name), None) = (document.name, spec.requested(APP_NAME)) {
-            let name = display_name(&name).map_err(|it| it.hint("--display-name TEXT"))?;
+            let name = display_name(&name).map_err(|error| error.hint("--display-name TEXT"))?;
             spec.set(APP_NAME, vec![name]);
         }
         Ok(())
@@ -130,7 +130,11 @@ impl Stored<'_> {
             .requested(SAML_ATTRIBUTE)
             .filter(|_| self.mode == Mode::Add)
         {
-            let is_kept = |old: &&String| wanted.iter().all(|it| claim_name(it) != claim_name(old));
+            let is_kept = |old: &&String| {
+                wanted
+                    .iter()
+                    .all(|claim| claim_name(claim) != claim_name(old))
+            };
             let kept = values(self.account, SAML_ATTRIBUTE).iter().filter(is_kept);
             spec.set(SAML_ATTRIBUTE, kept.chain(wanted).cloned().collect());
         }
@@ -157,7 +161,8 @@ impl Stored<'_> {
         let is_set = |attribute| self.after(spec, attribute) == ["true"];
         let asks = |attribute| !spec.values(attribute).is_empty();
         let refuse = |why: String, hint: &str| Err(Error::invalid(why).hint(hint));
-        let (is_app, is_api) = (has(REDIRECT_URI), has(API_ADDRESS));
+        let is_app = has(REDIRECT_URI);
+        let is_api = has(API_ADDRESS);
         let redirect = "--redirect-uri, as the app's documentation names it";
         if asks(API_SCOPE) && !is_api {
             let why = format!("`{name}` is not an API, and only APIs have scopes");
@@ -216,9 +221,9 @@ impl Stored<'_> {
             return refuse(why, "public = true, or registration = false");
         }
         let scopes = self.after(spec, API_SCOPE);
-        for role in spec.roles.iter().flatten().map(|it| &it.name) {
+        for role in spec.roles.iter().flatten().map(|grant| &grant.name) {
             let value = grant_value(name, role);
-            if scopes.iter().any(|it| grant_value(name, it) == value) {
+            if scopes.iter().any(|scope| grant_value(name, scope) == value) {
                 let why = format!("the role `{role}` would grant the scope of the same name");
                 return refuse(why, "another name for the role");
             }
@@ -266,13 +271,13 @@ impl Stored<'_> {
         let known = Vec::from_iter(
             SAML_CLAIMS
                 .into_iter()
-                .chain(own.iter().map(|it| claim_name(it))),
+                .chain(own.iter().map(|claim| claim_name(claim))),
         );
         let mut named = spec
             .values(SAML_ATTRIBUTE)
             .iter()
-            .filter_map(|it| it.split(['{', '}']).nth(1));
-        match named.find(|it| !known.contains(it)) {
+            .filter_map(|text| text.split(['{', '}']).nth(1));
+        match named.find(|name| !known.contains(name)) {
             Some(claim) => refuse(
                 format!("`{name}` has no claim `{claim}`"),
                 &format!("one of {}; --claim adds others", known.join(", ")),
@@ -286,7 +291,7 @@ impl Stored<'_> {
         let mut edits = self.replaced_claims(spec);
         for (name, wanted) in &spec.attributes {
             let present = values(self.account, name);
-            let missing = wanted.iter().filter(|it| !present.contains(it));
+            let missing = wanted.iter().filter(|value| !present.contains(value));
             let missing: Vec<_> = missing.cloned().collect();
             // The first alias is the client id that apps are told.
             let is_same = missing.is_empty()
@@ -326,13 +331,18 @@ impl Stored<'_> {
     /// Removes the stored claims whose names get another attribute, or move between `claim` and `staff_claim`.
     fn replaced_claims(self, spec: &CheckedSpec) -> Vec<AttributeEdit> {
         let requested = [spec.values(CLAIM), spec.values(STAFF_CLAIM)].concat();
-        let is_requested = |old: &str| requested.iter().any(|it| claim_name(it) == claim_name(old));
-        let kept = [CLAIM, STAFF_CLAIM]
-            .into_iter()
-            .filter(|it| self.only_adds(spec, it) || spec.requested(it).is_none());
+        let is_requested = |old: &str| {
+            requested
+                .iter()
+                .any(|claim| claim_name(claim) == claim_name(old))
+        };
+        let kept = [CLAIM, STAFF_CLAIM].into_iter().filter(|attribute| {
+            self.only_adds(spec, attribute) || spec.requested(attribute).is_none()
+        });
         kept.filter_map(|attribute| {
             let old = values(self.account, attribute).iter();
-            let old = old.filter(|it| is_requested(it) && !spec.values(attribute).contains(it));
+            let old =
+                old.filter(|value| is_requested(value) && !spec.values(attribute).contains(value));
             let old: Vec<_> = old.cloned().collect();
             (!old.is_empty()).then(|| AttributeEdit::remove(attribute, old))
         })
@@ -350,7 +360,7 @@ mod tests {
     fn account(attributes: &[(&str, &[&str])]) -> Account {
         let attributes = attributes.iter().map(|(name, values)| Attribute {
             name: (*name).to_owned(),
-            values: values.iter().map(|it| (*it).to_owned()).collect(),
+            values: values.iter().map(|value| (*value).to_owned()).collect(),
         });
         Account {
             attributes: attributes.collect(),

@@ -28,13 +28,14 @@ pub(super) async fn check(
         Err(Error::invalid(why).hint(format!("quorid app show {}", other.login_name)))
     };
     for alias in spec.values(CLIENT_ALIAS) {
-        let is_other_name = *alias != spec.name && login_name(alias).is_ok_and(|it| it == *alias);
+        let is_other_name =
+            *alias != spec.name && login_name(alias).is_ok_and(|name| name == *alias);
         if !is_other_name || values(own, CLIENT_ALIAS).contains(alias) {
             continue;
         }
         let name = AccountName::meant_by(alias);
         let other = stored::get(&name, Read::Linearizable, names, client).await?;
-        if let Some(other) = other.filter(|it| is_client(it) && it.login_name == *alias) {
+        if let Some(other) = other.filter(|other| is_client(other) && other.login_name == *alias) {
             return taken(alias, &other);
         }
     }

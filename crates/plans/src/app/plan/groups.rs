@@ -59,7 +59,7 @@ impl GroupChanges {
         let grants = spec.scopes.iter().chain(&spec.roles).flatten();
         let names = spec.groups.iter().flatten();
         let mut named = NamedGroups::new();
-        for name in BTreeSet::from_iter(names.chain(grants.flat_map(|it| &it.groups))) {
+        for name in BTreeSet::from_iter(names.chain(grants.flat_map(|grant| &grant.groups))) {
             let group = if planned.groups.contains(&name.to_ascii_lowercase()) {
                 // Requests take a name wherever they take an id.
                 Group {
@@ -87,18 +87,22 @@ impl GroupChanges {
         access: &AppGroups,
         named: &NamedGroups<'_>,
     ) {
-        let wanted = spec.groups.iter().flatten().map(|it| &named[it.as_str()]);
+        let wanted = spec
+            .groups
+            .iter()
+            .flatten()
+            .map(|name| &named[name.as_str()]);
         let replaces = spec.everybody || stored.mode == Mode::Replace && spec.groups.is_some();
         let mut known = BTreeSet::new();
         for group in access.groups_of(&stored.account.id) {
             known.insert(&group.id);
-            if replaces && !wanted.clone().any(|it| it.id == group.id) {
+            if replaces && !wanted.clone().any(|other| other.id == group.id) {
                 self.closed.push(group.id.clone());
             } else {
                 self.open_to.push(group.group_name.clone());
             }
         }
-        for group in wanted.filter(|it| known.insert(&it.id)) {
+        for group in wanted.filter(|group| known.insert(&group.id)) {
             self.opened.push(group.id.clone());
             self.open_to.push(group.group_name.clone());
         }
@@ -136,7 +140,7 @@ impl GroupChanges {
         let mut change = Change::without_values(GRANTS);
         let mut missing = BTreeMap::new();
         for grant in spec.scopes.iter().chain(&spec.roles).flatten() {
-            let groups = grant.groups.iter().map(|it| &named[it.as_str()]);
+            let groups = grant.groups.iter().map(|name| &named[name.as_str()]);
             missing.extend(
                 groups.map(|group| ((group.id.clone(), value_of(&grant.name)), &group.group_name)),
             );
@@ -150,7 +154,8 @@ impl GroupChanges {
             {
                 continue;
             }
-            let (was_scope, is_scope) = (old_scopes.contains(value), new_scopes.contains(value));
+            let was_scope = old_scopes.contains(value);
+            let is_scope = new_scopes.contains(value);
             let is_listed = if was_scope || is_scope {
                 spec.scopes.is_some()
             } else {
@@ -161,7 +166,8 @@ impl GroupChanges {
                 revoked.insert(value.to_owned());
                 change.old.push(format!("{value}={}", group.group_name));
             } else if !is_client(stored.account) || is_scope && !was_scope {
-                let (group, app) = (&group.group_name, &spec.name);
+                let group = &group.group_name;
+                let app = &spec.name;
                 self.warnings.push(format!(
                     "the group `{group}` has grants={value} already, which now holds for `{app}`"
                 ));
@@ -208,7 +214,8 @@ impl GroupChanges {
 
     /// Changes who may open the app. Additions come first, so that nobody is locked out in between.
     pub(super) fn access(&self, app_id: &str, names: &Names) -> Vec<UpdateGroup> {
-        let (attribute, id) = (names.actual(OPENS_APP), || [app_id.to_owned()]);
+        let attribute = names.actual(OPENS_APP);
+        let id = || [app_id.to_owned()];
         let open = |group: &String| update(group, AttributeEdit::add(attribute, id()));
         let close = |group: &String| update(group, AttributeEdit::remove(attribute, id()));
         let opened = self.opened.iter().map(open);

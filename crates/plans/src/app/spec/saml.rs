@@ -30,16 +30,17 @@ impl AppSpec {
             preset: self.preset.as_deref().and_then(SamlPreset::named),
             ..SamlSpec::default()
         };
-        let (mut entity, mut attributes) = (self.saml_entity.take(), self.saml_attributes.take());
+        let mut entity = self.saml_entity.take();
+        let mut attributes = self.saml_attributes.take();
         if let Some(preset) = spec.preset {
             let why = format!("the preset {} needs {}", preset.name, preset.tenant);
-            let tenant = self.tenant.take().filter(|it| is_plain_name(it));
+            let tenant = self.tenant.take().filter(|tenant| is_plain_name(tenant));
             let tenant = tenant.ok_or_else(|| Error::invalid(why).hint("--tenant NAME"))?;
             let fill = |text: &str| text.replace("{tenant}", &tenant);
             entity.get_or_insert(fill(preset.entity_id));
             attributes
                 .get_or_insert_default()
-                .extend(preset.attributes.iter().map(|it| fill(it)));
+                .extend(preset.attributes.iter().map(|attribute| fill(attribute)));
             self.redirect_uris.push(fill(preset.consumer));
             self.preset = None;
         }
@@ -58,7 +59,7 @@ impl AppSpec {
             (
                 SAML_ENTITY,
                 AttributeSyntax::Oauth(OauthSyntax::ClientId),
-                entity.map(|it| vec![it]),
+                entity.map(|entity| vec![entity]),
             ),
             (
                 SAML_ATTRIBUTE,
@@ -68,12 +69,12 @@ impl AppSpec {
             (
                 SAML_KEY,
                 AttributeSyntax::Line { bytes_max: 16 },
-                self.saml_key.take().map(|it| vec![it]),
+                self.saml_key.take().map(|key| vec![key]),
             ),
         ];
         for (attribute, syntax, texts) in wanted {
             if let Some(texts) = texts {
-                let values = texts.iter().map(|it| valid(syntax, it, attribute));
+                let values = texts.iter().map(|text| valid(syntax, text, attribute));
                 spec.attributes
                     .push((attribute, distinct(values.collect::<Result<_, _>>()?)));
             }

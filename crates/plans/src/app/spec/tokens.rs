@@ -34,15 +34,15 @@ impl AppSpec {
                 .hint(format!("at least one flow, or: quorid disable {name}")));
         }
         let scopes = self.scopes.as_ref();
-        let scopes = scopes.map(|all| all.iter().map(|it| it.name.clone()).collect());
+        let scopes = scopes.map(|all| all.iter().map(|scope| scope.name.clone()).collect());
         let mut attributes = Vec::new();
         for (attribute, values) in [
-            (API_ADDRESS, self.api.clone().map(|it| vec![it])),
+            (API_ADDRESS, self.api.clone().map(|address| vec![address])),
             (API_SCOPE, scopes),
             (CLAIM, self.claims.take()),
             (STAFF_CLAIM, self.staff_claims.take()),
             (GROUP_FILTER, self.group_filter.take()),
-            (SUBJECT, self.subject.take().map(|it| vec![it])),
+            (SUBJECT, self.subject.take().map(|subject| vec![subject])),
             (CLIENT_ALIAS, self.aliases(name)),
             (CLIENT_FLOW, self.flows.take()),
             (WORKLOAD, self.workloads.take()),
@@ -50,7 +50,7 @@ impl AppSpec {
             let Some(values) = values else { continue };
             let checked = values
                 .iter()
-                .map(|it| valid(syntax_of(attribute), it, attribute));
+                .map(|text| valid(syntax_of(attribute), text, attribute));
             attributes.push((attribute, distinct(checked.collect::<Result<_, _>>()?)));
         }
         check_claim_names(&attributes)?;
@@ -72,7 +72,10 @@ fn check_claim_names(attributes: &[(&str, Vec<String>)]) -> Result {
         .iter()
         .filter(|(name, _)| [CLAIM, STAFF_CLAIM].contains(name));
     let mut names = Vec::new();
-    for name in claims.flat_map(|(_, all)| all).map(|it| claim_name(it)) {
+    for name in claims
+        .flat_map(|(_, all)| all)
+        .map(|claim| claim_name(claim))
+    {
         if names.contains(&name) {
             let why = format!("the claim `{name}` is given twice");
             return Err(Error::invalid(why));
@@ -101,7 +104,12 @@ pub(super) fn write_claim_table<S: Serializer>(
     claims: &Option<Vec<String>>,
     file: S,
 ) -> Result<S::Ok, S::Error> {
-    file.collect_map(claims.iter().flatten().filter_map(|it| it.split_once('=')))
+    file.collect_map(
+        claims
+            .iter()
+            .flatten()
+            .filter_map(|claim| claim.split_once('=')),
+    )
 }
 
 fn syntax_of(attribute: &str) -> AttributeSyntax {

@@ -6,7 +6,7 @@ fn toml_and_json_describe_the_same_apps_with_their_lines() {
         "\n[[app]]\nname = \"gitea\"\nurl = \"https://git.example.org\"\ngroups = [\"dev\"]\n";
     let json = " {\"app\": [\n{\"name\": \"gitea\", \"url\": \"https://git.example.org\", \"groups\": [\"dev\"]}]}";
     let [toml, json] =
-        [toml, json].map(|it| Document::parse(it, "f").expect("valid").app.remove(0));
+        [toml, json].map(|text| Document::parse(text, "f").expect("valid").app.remove(0));
     assert_eq!(toml.value, json.value);
     assert_eq!(Vec::from_iter(toml.value.group_names()), ["dev"]);
     assert_eq!([toml.place, json.place], ["f, line 2: app `gitea`"; 2]);

@@ -33,7 +33,7 @@ pub(super) async fn references(
     names.extend(
         wanted
             .iter()
-            .map(|it| (it.object.kind, key(&it.object.name))),
+            .map(|wanted| (wanted.object.kind, key(&wanted.object.name))),
     );
     for (kind, difference) in pruned {
         names.remove(&(*kind, key(&difference.name)));
@@ -59,35 +59,36 @@ pub(super) async fn references(
         let mut gone = entry
             .value
             .group_names()
-            .filter(|it| directory.get(Kind::Group, it).is_some());
-        gone.try_for_each(|it| require(Kind::Group, it, &entry.place))?;
+            .filter(|name| directory.get(Kind::Group, name).is_some());
+        gone.try_for_each(|name| require(Kind::Group, name, &entry.place))?;
     }
     let mut persons = BTreeMap::new();
     for Wanted { object, .. } in wanted {
-        let (members, place) = (&object.members, object.place.as_str());
+        let members = &object.members;
+        let place = object.place.as_str();
         let of_syntax = |syntax| {
             object
                 .attributes
                 .iter()
-                .filter(move |(name, _)| schema.by_name(name).is_ok_and(|it| it.syntax == syntax))
-                .flat_map(|it| it.1)
+                .filter(move |(name, _)| schema.by_name(name).is_ok_and(|row| row.syntax == syntax))
+                .flat_map(|attribute| attribute.1)
         };
         members
             .groups
             .iter()
             .flatten()
             .chain(of_syntax(AttributeSyntax::GroupReference))
-            .try_for_each(|it| require(Kind::Group, it, place))?;
+            .try_for_each(|name| require(Kind::Group, name, place))?;
         members
             .services
             .iter()
             .flatten()
-            .try_for_each(|it| require(Kind::Service, it, place))?;
+            .try_for_each(|name| require(Kind::Service, name, place))?;
         if let Some(name) = members
             .persons
             .iter()
             .flatten()
-            .find(|it| exists(Kind::Service, it))
+            .find(|name| exists(Kind::Service, name))
         {
             return Err(
                 Error::input(format!("`{name}` is no person; list it in member_services"))
@@ -95,14 +96,14 @@ pub(super) async fn references(
             );
         }
         let referenced =
-            of_syntax(AttributeSyntax::Reference).filter(|it| !exists(Kind::Service, it));
+            of_syntax(AttributeSyntax::Reference).filter(|name| !exists(Kind::Service, name));
         persons.extend(
             members
                 .persons
                 .iter()
                 .flatten()
                 .chain(referenced)
-                .map(|it| (it, place)),
+                .map(|name| (name, place)),
         );
     }
     let lookups = stream::iter(persons).map(async |(name, place)| {
@@ -120,7 +121,7 @@ pub(super) async fn references(
 async fn cycles(wanted: &[Wanted], directory: &Directory, client: &Client) -> Result {
     let nesting = wanted
         .iter()
-        .filter_map(|it| Some((&it.object, it.object.members.groups.as_ref()?)));
+        .filter_map(|wanted| Some((&wanted.object, wanted.object.members.groups.as_ref()?)));
     let mut inner = BTreeMap::from_iter(
         nesting
             .clone()

@@ -63,10 +63,11 @@ pub(super) async fn read(
             &entry.place,
             &entry.value.attributes,
         )?;
-        let stored = providers.iter().find(|it| {
-            it.settings
+        let stored = providers.iter().find(|provider| {
+            provider
+                .settings
                 .as_ref()
-                .is_some_and(|it| it.name == key(&entry.value.name))
+                .is_some_and(|settings| settings.name == key(&entry.value.name))
         });
         if stored.is_none() && wanted.object.stored(directory).is_some() {
             return Err(
@@ -76,7 +77,8 @@ pub(super) async fn read(
         if !options.is_migration {
             set_permissions(&entry.value, schema, &mut wanted.object)?;
         }
-        wanted.provider = Saving::new(&entry.value, stored).map_err(|it| it.after(&entry.place))?;
+        wanted.provider =
+            Saving::new(&entry.value, stored).map_err(|error| error.after(&entry.place))?;
         all.push(wanted);
     }
     for entry in &document.group {
@@ -111,7 +113,7 @@ pub(super) async fn read(
             .object
             .secret
             .as_ref()
-            .is_some_and(|it| !PresentedToken::can_be_chosen(it.reveal()))
+            .is_some_and(|secret| !PresentedToken::can_be_chosen(secret.reveal()))
         {
             let why = format!(
                 "its secret needs {} to 512 random ASCII characters, without spaces",
@@ -154,7 +156,7 @@ impl Reader<'_> {
         let checked = object
             .set_all(self.schema, attributes, is_allowed)
             .and_then(|()| self.own(label, &mut object));
-        checked.map_err(|it| it.after(place))?;
+        checked.map_err(|error| error.after(place))?;
         Ok(Wanted {
             label,
             object,
@@ -169,7 +171,7 @@ impl Reader<'_> {
         };
         match object
             .stored(self.directory)
-            .map(|it| self.directory.owner(it))
+            .map(|stored| self.directory.owner(stored))
         {
             None => {}
             Some(other) if other == owner => {}
