@@ -18,7 +18,7 @@ use super::{Facts, commands::wait_for_wiki, log_in, run, sources, start};
 /// Source files that send requests by HTTP, each with the snapshot that has their samples.
 const SENDERS: [(&str, Option<&str>); 6] = [
     // Fetches a public document.
-    ("cli/src/shared/app/document.rs", None),
+    ("cli/src/shared/files.rs", None),
     (
         "outbound/src/deliveries/scim/remote.rs",
         Some("scim-requests.txt"),
