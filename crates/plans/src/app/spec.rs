@@ -37,6 +37,7 @@ const SAML: &str = "SAML";
     schemars(rename = "App", description = "An app, an API or a machine.")
 )]
 #[serde(deny_unknown_fields)]
+#[allow(rustdoc::bare_urls, reason = "the comments are also the help")]
 pub struct AppSpec {
     /// Name of the app, which becomes its client id
     pub name: String,
