@@ -11,7 +11,7 @@ pub type Result<T = (), E = Error> = std::result::Result<T, E>;
 pub struct Error {
     /// Class of the error.
     pub kind: ErrorKind,
-    /// What happened, and to which object.
+    /// The cause, with the object concerned.
     pub message: String,
     /// Next steps, in terms of the command line. The console leaves them out.
     pub hints: Vec<String>,

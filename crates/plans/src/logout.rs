@@ -25,7 +25,7 @@ pub struct ConnectedApp {
 }
 
 impl ConnectedApp {
-    /// What the app learns when the account loses its access.
+    /// The notice that the app gets when the account loses its access.
     #[must_use]
     pub fn consequence(&self) -> &'static str {
         if self.told {

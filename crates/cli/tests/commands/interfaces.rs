@@ -194,7 +194,7 @@ async fn start() -> CliTestCluster {
     site
 }
 
-/// What an interface has answered, in small letters and without its marks for code.
+/// The answer of an interface, in small letters and without its marks for code.
 #[derive(Debug)]
 struct Answer {
     is_accepted: bool,

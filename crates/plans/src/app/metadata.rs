@@ -60,7 +60,7 @@ pub enum DocumentError {
     RedirectUri {
         /// Its place in the list.
         position: usize,
-        /// What is wrong with it.
+        /// The reason for its refusal.
         why: String,
     },
     /// A redirect URI has no TLS.

@@ -57,7 +57,7 @@ pub struct Planned {
 /// The changes of the directory that register or change an app.
 #[derive(Debug)]
 pub struct Plan {
-    /// What was asked for.
+    /// The properties that were requested.
     pub spec: CheckedSpec,
     mode: Mode,
     /// Service account of the app; `None` if it does not exist yet.
@@ -420,7 +420,7 @@ impl Plan {
         self.group_changes.ids().cloned().collect()
     }
 
-    /// What executing the plan does.
+    /// The effect of executing the plan.
     pub fn outcome(&self) -> Outcome {
         if self.present.is_none() {
             Outcome::Created

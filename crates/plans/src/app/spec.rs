@@ -229,7 +229,7 @@ pub struct CheckedSpec {
     pub key_files: Option<Vec<PathBuf>>,
     /// Its client ID metadata document.
     pub document: Option<Source>,
-    /// What concerns SAML.
+    /// The properties for SAML.
     pub saml: SamlSpec,
 }
 

@@ -4,7 +4,7 @@ use quorid_api::HistoryOf;
 
 use crate::Change;
 
-/// What a plan does with an object.
+/// The effect of a plan on an object.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Action {
     /// Only the file has it.
@@ -34,7 +34,7 @@ pub struct Difference {
     pub kind: &'static str,
     /// Name of the object; empty for the settings and for single sign-on.
     pub name: String,
-    /// What the plan does.
+    /// The effect of the plan.
     pub action: Action,
     /// The properties of an existing object that change.
     pub changes: Vec<Change>,

@@ -105,7 +105,7 @@ impl<R> DerefMut for Recorder<R> {
 /// An account or a group after its import, or after a dry run as it would be if it were imported.
 #[derive(Debug)]
 pub struct Imported {
-    /// What happens to the account or group.
+    /// The effect on the account or group.
     pub effect: Effect,
     /// Login name of the account, or `group:` and the name of the group.
     pub name: String,

@@ -1,4 +1,4 @@
-//! What the pages of accounts, groups and apps share: the object, its paths, and the sections that all of them have.
+//! The common parts of the pages of accounts, groups and apps: the object, its paths, and the sections that all of them have.
 
 use http::StatusCode;
 use quorid_directory::{
