@@ -1,8 +1,9 @@
 #!/usr/bin/env python3
 """Follows docs/operations/deliveries.md with real receivers: scim2-server, a second Quorid, and standardwebhooks.
 
-    try.py                                  runs all trials
-    try.py page faults                      runs these: page, quorid, faults, kills
+    try.py                                  runs the default trials
+    try.py page faults                      runs these: page, quorid, faults, kills, products
+    try.py products --only zulip            delivers to one product's server or mock, instead of all in products/
     try.py kills --kills 20 --changes 10000 kills so many leaders during so many changes, instead of 2 during 300
     try.py --can                            only installs the libraries; exit code 77 if the trials cannot run here
 
@@ -30,20 +31,23 @@ import faults  # noqa: E402
 import kills  # noqa: E402
 import page  # noqa: E402
 import second_quorid  # noqa: E402
+from products import trial as products  # noqa: E402
 from sender import Sender  # noqa: E402
 
-TRIALS = ["page", "quorid", "faults", "kills"]
+TRIALS = ["page", "quorid", "faults", "kills", "products"]
+DEFAULT_TRIALS = ["page", "quorid", "faults", "kills"]
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("trials", nargs="*", metavar="TRIAL", help="trials to run (all)")
+    parser.add_argument("trials", nargs="*", metavar="TRIAL", help=f"trials to run ({', '.join(DEFAULT_TRIALS)})")
     parser.add_argument("--kills", type=int, default=2, help="number of leaders to kill (2)")
     parser.add_argument("--changes", type=int, default=300, help="number of random changes meanwhile (300)")
     parser.add_argument("--seed", type=int, default=1, help="seed of those changes (1)")
+    parser.add_argument("--only", choices=products.NAMES, metavar="NAME", help="the one product to deliver to (all)")
     parser.add_argument("--can", action="store_true", help="only check whether the trials can run")
     arguments = parser.parse_args()
-    if unknown := [it for it in arguments.trials if it not in TRIALS]:
+    if unknown := [trial for trial in arguments.trials if trial not in TRIALS]:
         parser.error(f"unknown trial: {unknown[0]}")
     if arguments.can:
         return
@@ -60,7 +64,13 @@ def main() -> None:
 
 
 def test(program: Path, processes: Processes, arguments: argparse.Namespace) -> None:
-    trials = arguments.trials or TRIALS
+    trials = arguments.trials or DEFAULT_TRIALS
+    if "products" in trials:
+        # A cluster of its own, because a receipt waits for all apps.
+        with Cluster(program, processes, "--timing", "busy", "--servers", "1") as cluster:
+            products.test(Sender(cluster), arguments.only)
+        if set(trials) == {"products"}:
+            return
     with Cluster(program, processes, "--timing", "busy", "--servers", "1") as second:
         os.environ["SSL_CERT_FILE"] = str(second.authority)
         with Cluster(program, processes, "--timing", "busy") as cluster:
