@@ -17,6 +17,8 @@ mod settings;
 mod tests;
 mod token;
 
+use base64::{Engine as _, prelude::BASE64_STANDARD};
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::{Map, Value};
 use zeroize::Zeroizing;
 
@@ -34,6 +36,14 @@ pub type Claims = Map<String, Value>;
 
 /// Longest text of a provider that a message quotes, in characters.
 const QUOTED_CHARS_MAX: usize = 200;
+
+/// Characters that are encoded in Basic credentials (RFC 6749, section 2.3.1). Some providers do not decode them, so as few
+/// as possible.
+const RESERVED: &AsciiSet = &NON_ALPHANUMERIC
+    .remove(b'-')
+    .remove(b'.')
+    .remove(b'_')
+    .remove(b'~');
 
 /// Reason why a provider's answer is refused. The messages tell an operator what to change, and have no secret.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -55,6 +65,15 @@ pub enum Error {
     /// A document, a token or a setting is wrong.
     #[error("{0}")]
     Invalid(String),
+}
+
+/// The place of the client secret in a token request (RFC 6749, section 2.3.1).
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum AuthMethod {
+    /// The header `Authorization`.
+    Basic,
+    /// The form.
+    Post,
 }
 
 /// A request to a provider. It is a POST if it has a form.
@@ -84,6 +103,38 @@ impl Request {
     pub fn keys(url: &str) -> Self {
         Self {
             accept: "application/json, application/jwk-set+json",
+            ..Self::get(url)
+        }
+    }
+
+    /// Creates a request to a token endpoint, with `fields` and the client's authentication.
+    pub fn token(
+        url: &str,
+        fields: &[(&str, &str)],
+        client_id: &str,
+        secret: &str,
+        method: AuthMethod,
+    ) -> Self {
+        let mut form = form_urlencoded::Serializer::new(String::new());
+        form.extend_pairs(fields);
+        let authorization = match method {
+            AuthMethod::Basic => {
+                let [id, secret] =
+                    [client_id, secret].map(|part| utf8_percent_encode(part, RESERVED));
+                let pair = Zeroizing::new(format!("{id}:{secret}"));
+                Some(Zeroizing::new(format!(
+                    "Basic {}",
+                    BASE64_STANDARD.encode(&*pair)
+                )))
+            }
+            AuthMethod::Post => {
+                form.extend_pairs([("client_id", client_id), ("client_secret", secret)]);
+                None
+            }
+        };
+        Self {
+            authorization,
+            form: Some(Zeroizing::new(form.finish())),
             ..Self::get(url)
         }
     }

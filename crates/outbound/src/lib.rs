@@ -5,6 +5,7 @@
 pub mod deliveries;
 pub mod logout_notices;
 pub mod mail;
+pub mod oauth;
 
 /// Maximum length of a stored error of another program, in characters.
 const REASON_CHARS_MAX: usize = 200;
@@ -17,6 +18,10 @@ fn one_line(text: &str) -> String {
 
 /// Makes one short line of another program's error. It may quote a secret, which must be neither stored nor logged.
 fn reason(error: &str, secret: &str) -> String {
-    let line = one_line(&error.replace(secret, "..."));
+    let line = if secret.is_empty() {
+        one_line(error)
+    } else {
+        one_line(&error.replace(secret, "..."))
+    };
     line.chars().take(REASON_CHARS_MAX).collect()
 }

@@ -1,27 +1,15 @@
 //! The authorization code flow at a provider, with PKCE (OpenID Connect Core 1.0, section 3.1; RFC 9700).
 
-use base64::{
-    Engine as _,
-    prelude::{BASE64_STANDARD, BASE64_URL_SAFE_NO_PAD},
-};
-use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+use base64::{Engine as _, prelude::BASE64_URL_SAFE_NO_PAD};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 use zeroize::Zeroizing;
 
 use super::{
-    Claims, Error, Identity, KeySet, Metadata, Preset, Request, Settings, invalid, object, quoted,
-    text, token,
+    AuthMethod, Claims, Error, Identity, KeySet, Metadata, Preset, Request, Settings, invalid,
+    object, quoted, text, token,
 };
 use crate::jwt::{Jwt, audiences};
-
-/// Characters that are encoded in Basic credentials (RFC 6749, section 2.3.1). Some providers do not decode them, so as few
-/// as possible.
-const RESERVED: &AsciiSet = &NON_ALPHANUMERIC
-    .remove(b'-')
-    .remove(b'.')
-    .remove(b'_')
-    .remove(b'~');
 
 /// One attempt to log in at a provider. The browser carries it, encrypted.
 #[derive(Clone, Serialize, Deserialize)]
@@ -147,33 +135,24 @@ impl Login {
         secret: &str,
         code: &str,
     ) -> Request {
-        let mut form = form_urlencoded::Serializer::new(String::new());
-        form.extend_pairs([
+        let fields = [
             ("grant_type", "authorization_code"),
             ("code", code),
             ("redirect_uri", callback),
             ("code_verifier", &self.derive("verifier")),
-        ]);
-        let mut authorization = None;
-        if metadata.posts_secret {
-            form.extend_pairs([
-                ("client_id", settings.client_id.as_str()),
-                ("client_secret", secret),
-            ]);
+        ];
+        let method = if metadata.posts_secret {
+            AuthMethod::Post
         } else {
-            let [id, secret] =
-                [&settings.client_id, secret].map(|it| utf8_percent_encode(it, RESERVED));
-            let pair = Zeroizing::new(format!("{id}:{secret}"));
-            authorization = Some(Zeroizing::new(format!(
-                "Basic {}",
-                BASE64_STANDARD.encode(&*pair)
-            )));
-        }
-        Request {
-            authorization,
-            form: Some(Zeroizing::new(form.finish())),
-            ..Request::get(&metadata.token)
-        }
+            AuthMethod::Basic
+        };
+        Request::token(
+            &metadata.token,
+            &fields,
+            &settings.client_id,
+            secret,
+            method,
+        )
     }
 
     /// Verifies the ID token, and returns its claims (OpenID Connect Core 1.0, section 3.1.3.7).

@@ -16,7 +16,7 @@ use serde_json::{Value, json};
 use super::{Facts, commands::wait_for_wiki, log_in, run, sources, start};
 
 /// Source files that send requests by HTTP, each with the snapshot that has their samples.
-const SENDERS: [(&str, Option<&str>); 6] = [
+const SENDERS: [(&str, Option<&str>); 7] = [
     // Fetches a public document.
     ("cli/src/shared/files.rs", None),
     (
@@ -25,6 +25,8 @@ const SENDERS: [(&str, Option<&str>); 6] = [
     ),
     ("outbound/src/deliveries/webhook.rs", Some("webhooks.txt")),
     ("outbound/src/logout_notices.rs", Some("logout-notices.txt")),
+    // RFC 6749 defines these requests, and the tests of the file compare them byte for byte.
+    ("outbound/src/oauth.rs", None),
     // OTLP defines these messages, and the names of spans are no promise.
     ("runtime/src/traces/export.rs", None),
     // The providers of `make golden-test` get these requests.
