@@ -3,6 +3,8 @@
 //! Call only addresses that an operator has stored, never one from a request. The client follows no redirects. It
 //! connects through [`Network`], which `reqwest` would bypass, and with it the simulation.
 
+mod proxy;
+
 use std::{io, sync::Arc, time::Duration};
 
 use bytes::Bytes;
@@ -17,6 +19,9 @@ use tokio::{
 };
 use tokio_rustls::TlsConnector;
 
+pub use self::proxy::{
+    InvalidProxyAddress, InvalidProxyException, Proxy, ProxyAddress, ProxyException, is_local,
+};
 use crate::seams::{BoxedIo, Network};
 
 /// Default time limit from connecting to the last byte of the response.
@@ -30,6 +35,7 @@ const IDLE_MAX: Duration = Duration::from_secs(1);
 pub struct Client {
     network: Arc<dyn Network>,
     tls: Option<Arc<ClientConfig>>,
+    proxy: Option<Arc<Proxy>>,
     timeout: Duration,
 }
 
@@ -93,7 +99,17 @@ impl Client {
         Self {
             network,
             tls,
+            proxy: None,
             timeout: TIMEOUT,
+        }
+    }
+
+    /// Sets the outgoing proxy.
+    #[must_use]
+    pub fn with_proxy(self, proxy: Option<Proxy>) -> Self {
+        Self {
+            proxy: proxy.map(Arc::new),
+            ..self
         }
     }
 
@@ -173,7 +189,13 @@ impl Client {
         let host = url.host().ok_or(Error::Address)?;
         let has_tls = url.scheme_str() == Some("https");
         let port = url.port_u16().unwrap_or(if has_tls { 443 } else { 80 });
-        let stream = self.network.connect(&format!("{host}:{port}")).await?;
+        let target = format!("{host}:{port}");
+        let stream = match &self.proxy {
+            Some(proxy) if proxy.takes(host, port, has_tls) => {
+                proxy.connect(&*self.network, &target).await?
+            }
+            Some(_) | None => self.network.connect(&target).await?,
+        };
         if !has_tls {
             return Ok(stream);
         }

@@ -110,13 +110,14 @@ impl RequestTracer {
         settings: TraceExportSettings,
         server: &str,
         outside: &Seams,
+        client: Client,
         lost: IntCounter,
     ) -> Self {
         let (ended, waiting) = mpsc::channel(WAITING_MAX);
         let exporter = TraceExporter {
             collector: settings.collector,
             server: server.to_owned(),
-            client: Client::new(Arc::clone(&outside.network), None),
+            client,
             lost: lost.clone(),
         };
         // The task that sends traces runs on a thread for client connections, so that it does not

@@ -6,6 +6,7 @@ mod display;
 mod error;
 mod file;
 mod memory;
+mod proxy;
 mod settings;
 
 use std::path::PathBuf;
@@ -24,7 +25,8 @@ use quorid_oidc::OidcIssuerUrl;
 use quorid_outbound::mail::MailSettings;
 use quorid_passwords::PasswordSettings;
 use quorid_runtime::{
-    access::AccessMode, audit::AuditLogDestination, source::IpNetwork, traces::TraceExportSettings,
+    access::AccessMode, audit::AuditLogDestination, http_client::Proxy, source::IpNetwork,
+    traces::TraceExportSettings,
 };
 use quorid_web::SsoSettings;
 use serde::Deserialize;
@@ -34,6 +36,7 @@ use self::{
         advertised, backup, check_initial_servers, check_timing, console_address, http, language,
         ldap, mail, missing, of, parse_all, password, server_threads, tls, traces, within,
     },
+    proxy::ProxyVariables,
     settings::MergeableSettingsLayer as _,
 };
 pub use self::{
@@ -134,6 +137,8 @@ pub struct ValidatedServerConfig {
     pub sso: SsoSettings,
     /// Settings of the mail server for password links; none if the server sends no mail.
     pub mail: Option<MailSettings>,
+    /// Proxy for the HTTP requests that the server sends; none if it connects directly.
+    pub outgoing_proxy: Option<Proxy>,
     /// Settings for exporting request traces; none if no traces are exported.
     pub traces: Option<TraceExportSettings>,
     /// Destination of the audit log; none if it is disabled.
@@ -152,7 +157,8 @@ impl ValidatedServerConfig {
             Some(path) => file::read(path)?,
             None => ServerSettings::default(),
         };
-        Self::from_settings(args.settings.clone().over(from_file))
+        let variables = ProxyVariables::read(|name| std::env::var(name).ok());
+        Self::validate(args.settings.clone().over(from_file), &variables)
     }
 
     /// Returns the settings that a new server of the same cluster should have.
@@ -179,9 +185,17 @@ impl ValidatedServerConfig {
         }
     }
 
-    /// Adds the defaults of missing settings and validates all settings.
+    /// Adds the defaults of missing settings and validates all settings. It reads no environment variable.
     pub fn from_settings(settings: ServerSettings) -> Result<Self, ServerConfigError> {
+        Self::validate(settings, &ProxyVariables::default())
+    }
+
+    fn validate(
+        settings: ServerSettings,
+        variables: &ProxyVariables,
+    ) -> Result<Self, ServerConfigError> {
         let mut warnings = Vec::new();
+        let outgoing_proxy = proxy::resolve(&settings, variables, &mut warnings)?;
         let name = settings.name.ok_or_else(|| missing("name"))?;
         check_name(&name).map_err(of("name"))?;
         let join = settings.join.unwrap_or(false);
@@ -267,6 +281,7 @@ impl ValidatedServerConfig {
                 stale_reads: settings.sso.stale_reads.unwrap_or_default(),
             },
             mail: mail(settings.mail, language)?,
+            outgoing_proxy,
             traces: traces(settings.trace_collector, settings.trace_one_in)?,
             audit_log: settings.audit_log,
             log_format: settings.log_format.unwrap_or_default(),

@@ -2,7 +2,7 @@
 
 use std::{fmt, path::Path};
 
-use super::{LogMessageFormat, ValidatedServerConfig};
+use super::{LogMessageFormat, ValidatedServerConfig, proxy};
 
 /// Prints the listed settings as TOML lines, with each field's name as the key.
 macro_rules! lines {
@@ -49,6 +49,16 @@ impl fmt::Display for ValidatedServerConfig {
         }
         lines!(f, self => server_threads);
         lines!(f, self => cache_bytes, log_cache_bytes);
+        match &self.outgoing_proxy {
+            Some(proxy) => {
+                // Without its password, the line must not be loaded again.
+                let sign = if proxy.address.has_login() { "# " } else { "" };
+                writeln!(f, "{sign}outgoing_proxy = {}", quoted(&proxy.address))?;
+                writeln!(f, "outgoing_proxy_exceptions = {}", list(&proxy.exceptions))?;
+                writeln!(f, "outgoing_proxy_all = {}", proxy.takes_all)?;
+            }
+            None => writeln!(f, "outgoing_proxy = {}", quoted(proxy::NONE))?,
+        }
         if let Some(traces) = &self.traces {
             writeln!(f, "trace_collector = {}", quoted(&traces.collector))?;
             writeln!(f, "trace_one_in = {}", traces.one_in)?;

@@ -72,7 +72,8 @@ pub fn parse(path: &Path, text: &str) -> Result<ServerSettings, ServerConfigErro
 #[must_use]
 pub fn describe_toml_error(error: &toml::de::Error) -> String {
     let mut text = String::new();
-    for character in error.to_string().trim_end().chars() {
+    let lines: Vec<_> = error.to_string().lines().map(without_proxy_login).collect();
+    for character in lines.join("\n").trim_end().chars() {
         if character.is_ascii() {
             text.push(character)
         } else {
@@ -80,6 +81,15 @@ pub fn describe_toml_error(error: &toml::de::Error) -> String {
         }
     }
     text
+}
+
+/// Removes the value from a quoted line that may have the password of a proxy.
+fn without_proxy_login(line: &str) -> String {
+    const KEY: &str = "outgoing_proxy";
+    match line.split_once(KEY) {
+        Some((before, value)) if value.contains('@') => format!("{before}{KEY} = ..."),
+        Some(_) | None => line.to_owned(),
+    }
 }
 
 fn refuse_unknown(
@@ -141,6 +151,15 @@ mod tests {
     }
 
     #[test]
+    fn an_error_does_not_quote_the_password_of_a_proxy() {
+        let error = error("outgoing_proxy = http://ana:violet@proxy:3128");
+        assert!(
+            error.contains("outgoing_proxy") && !error.contains("violet"),
+            "{error}"
+        );
+    }
+
+    #[test]
     fn every_known_key_is_accepted() {
         let text = r#"
             name = "n1"
@@ -175,6 +194,9 @@ mod tests {
             server_threads = 10
             cache_bytes = 8
             log_cache_bytes = 9
+            outgoing_proxy = "http://proxy:3128"
+            outgoing_proxy_exceptions = ["example.org"]
+            outgoing_proxy_all = true
             trace_collector = "http://127.0.0.1:4318"
             trace_one_in = 100
             audit_log = "audit.log"

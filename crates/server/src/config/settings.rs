@@ -252,6 +252,17 @@ settings! {
         /// Settings in table `mail` of the configuration file.
         #[command(flatten)]
         pub mail: MailConfigSection,
+        /// Proxy for the HTTP requests that this server sends, such as http://USER:PASSWORD@proxy:3128; or `none`
+        /// [default: $HTTPS_PROXY]
+        #[arg(long, with_env(), hide_env_values = true, value_name = "URL|none")]
+        pub outgoing_proxy: Option<String>,
+        /// Domains, addresses and networks that are reached without the outgoing proxy; repeat the flag, or separate
+        /// with commas [default: $NO_PROXY]
+        #[arg(long, with_env(), value_name = "HOST", value_delimiter = ',')]
+        pub outgoing_proxy_exceptions: Option<Vec<String>>,
+        /// Use the outgoing proxy also for plain HTTP and for loopback addresses [default: false]
+        #[arg(long, with_env(), optional_bool())]
+        pub outgoing_proxy_all: Option<bool>,
         /// URL of an OpenTelemetry collector that gets traces of requests, by HTTP without TLS,
         /// such as http://127.0.0.1:4318 [default: none]
         #[arg(long, with_env(), value_name = "URL")]

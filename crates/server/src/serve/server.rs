@@ -21,7 +21,7 @@ use quorid_outbound::{
 use quorid_passwords::HashPool;
 use quorid_runtime::{
     audit::{AuditLine, AuditLineQueue},
-    http_client,
+    http_client::{self, Proxy},
     seams::{CallerThreadExecutor, Seams},
     traces::RequestTracer,
 };
@@ -91,11 +91,18 @@ impl RunningServer {
             tls.client_config_peers(),
         )?;
         let metrics = Arc::new(Metrics::new());
+        let apps_tls = tls.client_config_apps(outside.public_authorities.clone())?;
+        let apps = http_client::Client::new(Arc::clone(&outside.network), Some(apps_tls))
+            .with_proxy(config.outgoing_proxy.clone());
+        if let Some(Proxy { address, .. }) = &config.outgoing_proxy {
+            info!(event = "outgoing_proxy", proxy = %address, "requests to other programs go through the proxy {address}");
+        }
         let traces = config.traces.clone().map(|settings| {
             RequestTracer::start(
                 settings,
                 &config.own.name,
                 &outside,
+                apps.clone(),
                 metrics.traces_lost.clone(),
             )
         });
@@ -104,7 +111,6 @@ impl RunningServer {
             entropy,
             network,
             threads,
-            public_authorities,
             ..
         } = outside;
 
@@ -191,8 +197,6 @@ impl RunningServer {
             };
             threads.connection_runtime().spawn(backups.run())
         });
-        let apps =
-            http_client::Client::new(network, Some(tls.client_config_apps(public_authorities)?));
         let service = DirectoryService::new(
             node.clone(),
             config.access,
