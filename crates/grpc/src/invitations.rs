@@ -94,16 +94,20 @@ impl Invitations for GrpcApiServices {
     }
 }
 
-/// Converts mail settings to those that a new server gets. The password is not among them.
+/// Converts mail settings to those that a new server gets. Password and client secret are not among them.
 #[must_use]
 pub fn shared_mail(mail: &MailSettings) -> SharedMailSettings {
     let authorities = mail.authorities.as_ref();
+    let oauth = mail.oauth.as_ref();
     SharedMailSettings {
         server: mail.server(),
         from: mail.from.to_string(),
         tls: mail.tls.as_str().to_owned(),
         user: mail.user.clone().unwrap_or_default(),
         authorities: authorities.map_or_else(String::new, |it| it.display().to_string()),
+        token_address: oauth.map_or_else(String::new, |oauth| oauth.token_address.clone()),
+        client_id: oauth.map_or_else(String::new, |oauth| oauth.client_id.clone()),
+        scope: oauth.map_or_else(String::new, |oauth| oauth.scope.clone()),
     }
 }
 

@@ -2,6 +2,7 @@
 
 pub mod invitations;
 pub mod notices;
+mod smtp;
 
 use std::{
     fs, io,
@@ -12,33 +13,31 @@ use std::{
 };
 
 use lettre::{
-    Address, AsyncSmtpTransport, AsyncTransport as _, Message, Tokio1Executor,
+    Address, Message,
     address::AddressError,
     message::{
         Mailbox,
         header::{ContentType, HeaderName, HeaderValue},
     },
-    transport::smtp::{
-        authentication::Credentials,
-        client::{Certificate, CertificateStore, Tls, TlsParameters},
-        extension::ClientId,
-    },
+    transport::smtp::client::{Certificate, CertificateStore, TlsParameters},
 };
 use quorid_api::{pem, pem::PemError};
 use quorid_directory::Time;
 use quorid_languages::Language;
-use quorid_runtime::seams::{Clock, RandomByteSource};
+use quorid_runtime::{
+    http_client::Client,
+    seams::{Clock, RandomByteSource},
+};
 use quorid_service::{DirectoryService, SsoAvailability};
 use serde::Deserialize;
 use strum::IntoStaticStr;
-use tokio::{
-    sync::{Semaphore, SemaphorePermit},
-    time::timeout,
-};
+use tokio::sync::{Semaphore, SemaphorePermit};
 use zeroize::Zeroizing;
 
-/// Time-out for the connection to the mail server.
-const PATIENCE: Duration = Duration::from_secs(20);
+pub use self::smtp::Step;
+use self::smtp::{Mail, Transport};
+use crate::oauth;
+
 /// Time-out for a whole mail. The mail library would wait forever for a reply.
 const MAIL_TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -90,8 +89,10 @@ pub struct MailSettings {
     pub from: Mailbox,
     /// User name for the login at the mail server; none if no login is needed.
     pub user: Option<String>,
-    /// Path of the file with the password for the mail server; none if no login is needed.
+    /// Path of the file with the password for the mail server; none without a login by password.
     pub password_file: Option<PathBuf>,
+    /// Source of the tokens for a login by XOAUTH2.
+    pub oauth: Option<OauthSettings>,
     /// Path of a PEM file with certificate authorities that are trusted for the mail server; none
     /// to trust those of the system.
     pub authorities: Option<PathBuf>,
@@ -99,6 +100,19 @@ pub struct MailSettings {
     pub invitations_per_minute: u32,
     /// Language of mails to accounts that have none with a catalogue.
     pub language: Language,
+}
+
+/// The client that gets tokens for the mail server, by client credentials.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct OauthSettings {
+    /// URL of the token endpoint.
+    pub token_address: String,
+    /// Id of the client.
+    pub client_id: String,
+    /// Path of the file with the client's secret.
+    pub client_secret_file: PathBuf,
+    /// Scopes to ask for, separated by spaces. May be empty.
+    pub scope: String,
 }
 
 impl MailSettings {
@@ -126,10 +140,11 @@ impl MailSettings {
         if let Some(file) = &self.authorities {
             tls = tls.certificate_store(CertificateStore::None);
             for authority in pem::authorities(file)? {
-                tls = tls.add_root_certificate(Certificate::from_der(authority.to_vec())?);
+                let authority = Certificate::from_der(authority.to_vec());
+                tls = tls.add_root_certificate(authority.map_err(MailError::Tls)?);
             }
         }
-        Ok(tls.build()?)
+        tls.build().map_err(MailError::Tls)
     }
 }
 
@@ -153,12 +168,33 @@ pub enum MailError {
     /// The mail message could not be created.
     #[error("cannot write the message: {0}")]
     Message(#[from] lettre::error::Error),
+    /// The trusted authorities or the name of the mail server are unusable.
+    #[error("cannot set up TLS: {0}")]
+    Tls(lettre::transport::smtp::Error),
+    /// There is no token for the login.
+    #[error("{0}")]
+    Token(oauth::Error),
+    /// The mail server lacks an extension that the settings need.
+    #[error("the mail server does not offer {0}")]
+    Lacks(&'static str),
+    /// The recipient's address needs an extension that the mail server lacks.
+    #[error(
+        "the mail address has characters outside of ASCII, and the mail server does not offer SMTPUTF8"
+    )]
+    InternationalAddress,
     /// The mail server refused the message or is unreachable.
-    #[error("cannot deliver the message to the mail server: {}", whole(.0))]
-    Server(#[from] lettre::transport::smtp::Error),
-    /// The mail server has stopped answering. It may have taken the message.
-    #[error("the mail server has not answered within {} s", MAIL_TIMEOUT.as_secs())]
-    Timeout,
+    #[error("cannot deliver the message to the mail server ({step}): {text}")]
+    Server {
+        /// The part of the conversation that has failed.
+        step: Step,
+        /// Code of the refusal, from 400 to 599; none if there was no such reply.
+        status: Option<u16>,
+        /// The reply, or the error of the connection.
+        text: String,
+    },
+    /// The mail server has stopped answering.
+    #[error("the mail server has not answered within {} s ({})", MAIL_TIMEOUT.as_secs(), .0)]
+    Timeout(Step),
 }
 
 impl MailError {
@@ -167,22 +203,42 @@ impl MailError {
     #[must_use]
     pub fn may_pass(&self) -> bool {
         match self {
-            Self::Server(error) => !error.is_permanent(),
-            Self::Timeout => true,
-            Self::File { .. } | Self::Pem(_) | Self::Address(_) | Self::Message(_) => false,
+            Self::Server { status, .. } => status.is_none_or(|status| status < 500),
+            Self::Token(error) => error.may_pass(),
+            Self::Timeout(_) => true,
+            Self::File { .. }
+            | Self::Pem(_)
+            | Self::Address(_)
+            | Self::Message(_)
+            | Self::Tls(_)
+            | Self::Lacks(_)
+            | Self::InternationalAddress => false,
         }
     }
-}
 
-/// Formats an error of the mail library with all its causes, which the library's own text omits.
-fn whole(error: &(dyn std::error::Error + 'static)) -> String {
-    let texts: Vec<_> = anyhow::Chain::new(error).map(ToString::to_string).collect();
-    texts.join(": ")
+    /// Whether the password, the token or the client's secret was refused. Further attempts can lock the mailbox.
+    fn is_login_refused(&self) -> bool {
+        matches!(
+            self,
+            Self::Server {
+                step: Step::Login,
+                ..
+            } | Self::Token(_)
+        ) && !self.may_pass()
+    }
+
+    /// The code of the mail server's refusal.
+    fn status(&self) -> Option<u16> {
+        let Self::Server { status, .. } = self else {
+            return None;
+        };
+        *status
+    }
 }
 
 /// Client that sends mails through the configured mail server.
 pub struct MailClient {
-    server: AsyncSmtpTransport<Tokio1Executor>,
+    transport: Transport,
     from: Mailbox,
     language: Language,
     invitations_per_minute: u32,
@@ -193,9 +249,10 @@ pub struct MailClient {
 
 impl MailClient {
     /// Creates a client for the mail server. Reads the files that the settings name, but does not
-    /// connect yet.
+    /// connect yet. `http` fetches the tokens for a login by XOAUTH2.
     pub fn new(
         settings: &MailSettings,
+        http: Client,
         clock: Arc<dyn Clock>,
         entropy: Arc<dyn RandomByteSource>,
     ) -> Result<Self, MailError> {
@@ -203,23 +260,8 @@ impl MailClient {
             settings.from.name.clone(),
             with_ascii_domain(&settings.from.email)?,
         );
-        let mut server =
-            AsyncSmtpTransport::<Tokio1Executor>::builder_dangerous(settings.bare_host())
-                .port(settings.port)
-                .hello_name(ClientId::Domain(from.email.domain().to_owned()))
-                .timeout(Some(PATIENCE))
-                .tls(match settings.tls {
-                    MailTlsMode::Implicit => Tls::Wrapper(settings.tls_parameters()?),
-                    MailTlsMode::Starttls => Tls::Required(settings.tls_parameters()?),
-                    MailTlsMode::None => Tls::None,
-                });
-        if let (Some(user), Some(file)) = (&settings.user, &settings.password_file) {
-            let password = Zeroizing::new(read(file)?);
-            let password = String::from_utf8_lossy(&password).trim_end().to_owned();
-            server = server.credentials(Credentials::new(user.clone(), password));
-        }
         Ok(Self {
-            server: server.build(),
+            transport: Transport::new(settings, from.email.domain(), http)?,
             from,
             language: settings.language,
             invitations_per_minute: settings.invitations_per_minute,
@@ -259,18 +301,22 @@ impl MailClient {
         let now = Duration::from_millis(self.clock.now().0);
         // This header prevents automatic replies, such as vacation notices.
         let automatic = HeaderName::new_from_ascii_str("Auto-Submitted");
+        let to = with_ascii_domain(&to.parse()?)?;
         let message = Message::builder()
             .from(self.from.clone())
-            .to(Mailbox::new(None, with_ascii_domain(&to.parse()?)?))
+            .to(Mailbox::new(None, to.clone()))
             .subject(subject)
             .date(SystemTime::UNIX_EPOCH + now)
             .message_id(Some(format!("<{id:032x}@{}>", self.from.email.domain())))
             .raw_header(HeaderValue::new(automatic, "auto-generated".to_owned()))
             .header(ContentType::TEXT_PLAIN)
             .body(text)?;
-        let sent = timeout(MAIL_TIMEOUT, self.server.send(message)).await;
-        sent.ok().ok_or(MailError::Timeout)??;
-        Ok(())
+        let mail = Mail {
+            from: &self.from.email,
+            to: &to,
+            text: &message.formatted(),
+        };
+        self.transport.send(&mail).await
     }
 }
 
@@ -294,9 +340,13 @@ fn with_ascii_domain(address: &Address) -> Result<Address, AddressError> {
     Address::new(address.user(), domain)
 }
 
-fn read(path: &Path) -> Result<Vec<u8>, MailError> {
-    fs::read(path).map_err(|error| MailError::File {
+fn read_secret(path: &Path) -> Result<Zeroizing<String>, MailError> {
+    let bytes = fs::read(path).map_err(|error| MailError::File {
         path: path.to_owned(),
         error,
-    })
+    })?;
+    let bytes = Zeroizing::new(bytes);
+    Ok(Zeroizing::new(
+        String::from_utf8_lossy(&bytes).trim_end().to_owned(),
+    ))
 }

@@ -171,7 +171,7 @@ pub fn seeds() -> Vec<Vec<u8>> {
             from: "id@example.org".to_owned(),
             tls: "starttls".to_owned(),
             user: "id".to_owned(),
-            authorities: String::new(),
+            ..SharedMailSettings::default()
         }),
     };
     let operator = Invitation::new(Invited::Operator("ana".to_owned()));

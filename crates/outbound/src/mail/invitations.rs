@@ -4,13 +4,13 @@
 //! results. After a failover, the next leader mails those without a result again, so nobody is left out.
 //!
 //! A mail that the mail server does not take is deferred, and tried again after a pause. While the mail server takes
-//! none at all, the rest of the queue waits for that pause too.
+//! none at all, the rest of the queue waits too, and one mail after each pause finds out whether it works again.
 
 mod outcome;
 mod text;
 
 use std::{
-    sync::{Arc, Weak},
+    sync::{Arc, OnceLock, Weak},
     time::Duration,
 };
 
@@ -20,7 +20,9 @@ use quorid_service::{DirectoryService, InvitationMail, ServiceError};
 use tokio::time::{Instant, sleep, sleep_until};
 use tracing::{debug, info, warn};
 
-use super::MailClient;
+use self::outcome::Outcomes;
+use super::{MailClient, MailError};
+use crate::reason;
 
 /// Reason why a server without mail settings sends no invitations.
 pub const NO_MAIL_SERVER: &str =
@@ -35,6 +37,8 @@ const AT_ONCE: usize = 3;
 /// Pause before deferred mails are tried again. It doubles with each further failure.
 const FIRST_PAUSE: Duration = Duration::from_secs(1);
 const LONGEST_PAUSE: Duration = Duration::from_secs(60);
+/// After a refused login the pause grows fourfold up to this, because failed logins can lock the mailbox.
+const LONGEST_LOGIN_PAUSE: Duration = Duration::from_secs(5 * 60);
 
 /// Makes the URL of a link from its code; `None` once the server stops.
 pub type LinkFormat = Box<dyn Fn(&str) -> Option<String> + Send + Sync>;
@@ -55,8 +59,27 @@ struct Retries {
     pause: Duration,
     /// Last deferred account that was tried. The next round continues after it.
     cursor: Option<ObjectId>,
-    /// Whether the mail server has deferred all mails of the last round.
+    /// Whether the mail server took nothing in the last round. Then a round has one mail.
+    is_probing: bool,
+    /// Whether the last probe was a waiting mail. They alternate with deferred ones, which may have faults of their own.
+    has_probed_waiting: bool,
+    /// Whether waiting mails wait for the pause too. A new invitation in an empty queue does not.
     is_held: bool,
+}
+
+/// The results of a round, as far as the schedule depends on them.
+#[derive(Clone, Copy, Default)]
+struct Tally {
+    has_accepted: bool,
+    has_deferred: bool,
+    is_login_refused: bool,
+}
+
+/// The attempt to send one mail.
+enum Attempt {
+    Made(Result<(), MailError>),
+    /// It was left out for this reason.
+    Skipped(String),
 }
 
 impl Retries {
@@ -65,6 +88,8 @@ impl Retries {
             due: Instant::now(),
             pause: FIRST_PAUSE,
             cursor: None,
+            is_probing: false,
+            has_probed_waiting: false,
             is_held: false,
         }
     }
@@ -75,7 +100,9 @@ impl Retries {
         size: usize,
         queued: impl Fn(InvitationStage, Option<ObjectId>) -> Result<Vec<ObjectId>, ServiceError>,
     ) -> Result<Vec<ObjectId>, ServiceError> {
-        let waiting = queued(InvitationStage::Waiting, None)?;
+        let size = if self.is_probing { 1 } else { size };
+        let mut waiting = queued(InvitationStage::Waiting, None)?;
+        waiting.truncate(size);
         self.is_held &= !waiting.is_empty();
         if Instant::now() < self.due {
             return Ok(if self.is_held { Vec::new() } else { waiting });
@@ -87,16 +114,30 @@ impl Retries {
         if accounts.is_empty() {
             self.pause = FIRST_PAUSE;
         }
-        accounts.truncate(size - waiting.len().min(size / 2));
-        self.cursor = accounts.last().copied();
+        self.has_probed_waiting = self.is_probing && !self.has_probed_waiting;
+        let share = if self.has_probed_waiting { 1 } else { size / 2 };
+        accounts.truncate(size - waiting.len().min(share));
+        self.cursor = accounts.last().copied().or(self.cursor);
         accounts.extend(waiting.into_iter().take(size - accounts.len()));
         Ok(accounts)
     }
 
-    fn end_round(&mut self, deferred: usize, mails: usize) {
-        self.is_held = deferred > 0 && deferred == mails;
-        if deferred > 0 && self.due <= Instant::now() {
-            self.due = Instant::now() + self.pause;
+    fn end_round(&mut self, tally: Tally) {
+        let now = Instant::now();
+        if self.is_probing && tally.has_accepted {
+            self.due = now;
+            self.pause = FIRST_PAUSE;
+        }
+        self.is_probing = tally.is_login_refused || tally.has_deferred && !tally.has_accepted;
+        self.is_held = self.is_probing;
+        if !tally.has_deferred || now < self.due {
+            return;
+        }
+        if tally.is_login_refused {
+            self.pause = LONGEST_LOGIN_PAUSE.min(self.pause * 4);
+            self.due = now + self.pause;
+        } else {
+            self.due = now + LONGEST_PAUSE.min(self.pause);
             self.pause = LONGEST_PAUSE.min(self.pause * 2);
         }
     }
@@ -112,6 +153,7 @@ impl InvitationSender {
         let size = (per_minute / 60).clamp(2, ROUND_MAX) as usize;
         let pace = Duration::from_secs(60) / per_minute;
         let (mut retries, mut next) = (Retries::new(), Instant::now());
+        let mut outcomes = Outcomes::default();
         while let Some(service) = self.service.upgrade() {
             let invitations = service.account_invitations();
             let round = async {
@@ -121,9 +163,9 @@ impl InvitationSender {
                     return Ok(false);
                 }
                 let mails = invitations.issue(&accounts).await?;
-                let deliveries = self.send_all(&mails, pace, &mut next).await;
-                let deferred = deliveries.iter().filter(|it| is_deferred(&it.outcome));
-                retries.end_round(deferred.count(), deliveries.len());
+                let (deliveries, tally) =
+                    self.send_all(&mails, pace, &mut next, &mut outcomes).await;
+                retries.end_round(tally);
                 invitations.report(deliveries).await?;
                 Ok::<_, ServiceError>(true)
             };
@@ -146,52 +188,80 @@ impl InvitationSender {
         mails: &[InvitationMail],
         pace: Duration,
         next: &mut Instant,
-    ) -> Vec<InvitationDelivery> {
+        outcomes: &mut Outcomes,
+    ) -> (Vec<InvitationDelivery>, Tally) {
+        let login_refusal = OnceLock::new();
         let mut sending = Vec::new();
         for mail in mails {
             let at = Instant::now().max(*next);
             *next = at + pace;
-            sending.push(self.send(mail, at));
+            sending.push(self.send(mail, at, &login_refusal));
         }
-        stream::iter(sending).buffered(AT_ONCE).collect().await
+        let mut attempts = stream::iter(sending).buffered(AT_ONCE);
+        let mut deliveries = Vec::new();
+        let mut tally = Tally::default();
+        while let Some(attempt) = attempts.next().await {
+            let mail = &mails[deliveries.len()];
+            let outcome = match attempt {
+                Attempt::Made(sent) => outcomes.judge(&sent, &mail.code),
+                Attempt::Skipped(why) => DeliveryOutcome::Deferred(why),
+            };
+            log(&mail.login_name, &outcome);
+            tally.has_accepted |= outcome == DeliveryOutcome::Accepted;
+            tally.has_deferred |= is_deferred(&outcome);
+            deliveries.push(InvitationDelivery {
+                account: mail.account,
+                link: mail.link,
+                outcome,
+            });
+        }
+        tally.is_login_refused = login_refusal.get().is_some();
+        (deliveries, tally)
     }
 
-    async fn send(&self, mail: &InvitationMail, at: Instant) -> InvitationDelivery {
+    /// Sends a mail at a time, unless an earlier one of its round has set `login_refusal`.
+    async fn send(
+        &self,
+        mail: &InvitationMail,
+        at: Instant,
+        login_refusal: &OnceLock<String>,
+    ) -> Attempt {
         sleep_until(at).await;
-        let site_and_url = |client: &MailClient| {
-            Some((
-                client.site(&*self.service.upgrade()?),
-                (self.url)(&mail.code)?,
-            ))
-        };
-        let outcome = match self.mail.as_deref().map(|it| (it, site_and_url(it))) {
-            Some((client, Some((site, url)))) => {
-                let (subject, text) =
-                    text::compose(client.language(&mail.locale), &site, mail, &url);
-                let sent = client.send(&mail.address, &subject, text).await;
-                outcome::of(sent, &mail.code)
-            }
-            None => DeliveryOutcome::Deferred(NO_MAIL_SERVER.to_owned()),
-            Some((_, None)) => DeliveryOutcome::Deferred("the leader is stopping".to_owned()),
-        };
-        let account = &mail.login_name;
-        match &outcome {
-            DeliveryOutcome::Accepted => info!(
-                event = "invitation_mailed",
-                account, "an invitation was mailed for {account:?}"
-            ),
-            DeliveryOutcome::Refused(why)
-            | DeliveryOutcome::Deferred(why)
-            | DeliveryOutcome::Unknown(why) => warn!(
-                event = "mail_failed",
-                account, why, "an invitation was not mailed for {account:?}: {why}"
-            ),
+        if let Some(why) = login_refusal.get() {
+            return Attempt::Skipped(why.clone());
         }
-        InvitationDelivery {
-            account: mail.account,
-            link: mail.link,
-            outcome,
+        let Some(client) = &self.mail else {
+            return Attempt::Skipped(NO_MAIL_SERVER.to_owned());
+        };
+        let site = self.service.upgrade().map(|service| client.site(&service));
+        let Some((site, url)) = site.zip((self.url)(&mail.code)) else {
+            return Attempt::Skipped("the leader is stopping".to_owned());
+        };
+        let (subject, text) = text::compose(client.language(&mail.locale), &site, mail, &url);
+        let sent = client.send(&mail.address, &subject, text).await;
+        if let Err(error) = &sent
+            && error.is_login_refused()
+        {
+            login_refusal.get_or_init(|| reason(&error.to_string(), &mail.code));
         }
+        Attempt::Made(sent)
+    }
+}
+
+fn log(account: &str, outcome: &DeliveryOutcome) {
+    match outcome {
+        DeliveryOutcome::Accepted => info!(
+            event = "invitation_mailed",
+            account, "an invitation was mailed for {account:?}"
+        ),
+        DeliveryOutcome::Refused(why) | DeliveryOutcome::Deferred(why) => warn!(
+            event = "mail_failed",
+            account, why, "an invitation was not mailed for {account:?}: {why}"
+        ),
+        DeliveryOutcome::Unknown(why) => warn!(
+            event = "mail_failed",
+            account, why, "an invitation for {account:?} may or may not have been mailed: {why}"
+        ),
     }
 }
 
@@ -222,23 +292,53 @@ mod tests {
         accounts.iter().map(|it| it.as_bytes()[0]).collect()
     }
 
+    const DEFERRED: Tally = Tally {
+        has_accepted: false,
+        has_deferred: true,
+        is_login_refused: false,
+    };
+    const ACCEPTED: Tally = Tally {
+        has_accepted: true,
+        has_deferred: false,
+        is_login_refused: false,
+    };
+
+    /// Checks that nothing is sent for a pause, and returns the round after it.
+    async fn round_after(retries: &mut Retries, pause_s: u64) -> Vec<u8> {
+        advance(Duration::from_millis(pause_s * 1_000 - 1)).await;
+        assert_eq!(round(retries, 1..5, 5..20), [0; 0]);
+        advance(Duration::from_millis(1)).await;
+        round(retries, 1..5, 5..20)
+    }
+
     #[tokio::test(start_paused = true)]
-    async fn a_mail_server_that_takes_nothing_holds_the_queue_for_growing_pauses() {
+    async fn a_mail_server_that_takes_nothing_gets_one_mail_after_growing_pauses() {
         let mut retries = Retries::new();
         assert_eq!(round(&mut retries, 0..0, 1..20), [1, 2, 3, 4]);
-        for (pause_s, expected) in [(1, [1, 2, 5, 6]), (2, [3, 4, 5, 6]), (4, [1, 2, 5, 6])] {
-            retries.end_round(4, 4);
-            advance(Duration::from_millis(pause_s * 1_000 - 1)).await;
-            assert_eq!(round(&mut retries, 1..5, 5..20), [0; 0]);
-            advance(Duration::from_millis(1)).await;
-            assert_eq!(round(&mut retries, 1..5, 5..20), expected);
+        for (pause_s, probe) in [(1, 5), (2, 1), (4, 5), (8, 2)] {
+            retries.end_round(DEFERRED);
+            assert_eq!(round_after(&mut retries, pause_s).await, [probe]);
+        }
+        retries.end_round(ACCEPTED);
+        assert_eq!(round(&mut retries, 1..5, 5..20), [3, 4, 5, 6]);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_refused_login_is_repeated_rarely() {
+        let mut retries = Retries::new();
+        for pause_s in [4, 16, 64, 256, 300, 300] {
+            retries.end_round(Tally {
+                is_login_refused: true,
+                ..DEFERRED
+            });
+            assert_eq!(round_after(&mut retries, pause_s).await.len(), 1);
         }
     }
 
     #[tokio::test(start_paused = true)]
     async fn one_deferred_mail_delays_no_new_invitation() {
         let mut retries = Retries::new();
-        retries.end_round(1, 1);
+        retries.end_round(DEFERRED);
         assert_eq!(round(&mut retries, 1..2, 0..0), [0; 0]);
         assert_eq!(round(&mut retries, 1..2, 5..6), [5]);
     }

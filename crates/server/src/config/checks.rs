@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeSet, fmt::Display, ops::RangeInclusive, str::FromStr};
 
+use quorid_directory::AttributeSyntax;
 use quorid_languages::Language;
 use quorid_ldap::{LdapListenerSettings, LdapTreeLayout};
 use quorid_net::{
@@ -9,11 +10,11 @@ use quorid_net::{
     ports::ReverseProxyPortSettings,
     tls::{PublicCertPaths, ServerTlsFilePaths},
 };
-use quorid_outbound::mail::{MailSettings, MailTlsMode};
+use quorid_outbound::mail::{MailSettings, MailTlsMode, OauthSettings};
 use quorid_passwords::{
     ITERATIONS_MAX, MEMORY_KIB_MAX, NIST_LENGTH_MIN, PARALLELISM_MAX, PasswordSettings,
 };
-use quorid_runtime::traces::TraceExportSettings;
+use quorid_runtime::{http_client::is_local, traces::TraceExportSettings};
 
 use super::{
     BackupConfigSection, INITIAL_SERVERS_MAX, LdapConfigSection, MailConfigSection,
@@ -298,12 +299,13 @@ pub(super) fn mail(
     if flags == MailConfigSection::default() {
         return Ok(None);
     }
+    let oauth = mail_oauth(&flags)?;
     let server = flags.server.ok_or_else(|| missing("mail.server"))?;
     check_reachable(&server).map_err(of("mail.server"))?;
     let address = server.rsplit_once(':');
     let address = address.and_then(|(host, port)| Some((host, port.parse().ok()?)));
     let (host, port) = address.ok_or_else(|| invalid("mail.server", "it has no port"))?;
-    if flags.user.is_some() != flags.password_file.is_some() {
+    if flags.user.is_some() != (flags.password_file.is_some() || oauth.is_some()) {
         return Err(missing(match flags.user {
             Some(_) => "mail.password_file",
             None => "mail.user",
@@ -320,6 +322,7 @@ pub(super) fn mail(
         tls: flags.tls.unwrap_or_default(),
         user: flags.user,
         password_file: flags.password_file,
+        oauth,
         authorities: flags.authorities,
         invitations_per_minute: within(
             "mail.invitations_per_minute",
@@ -336,6 +339,44 @@ pub(super) fn mail(
         return Err(invalid("mail.tls", why));
     }
     Ok(Some(settings))
+}
+
+/// Validates the settings for a login by XOAUTH2. Returns none if there are none.
+fn mail_oauth(flags: &MailConfigSection) -> Result<Option<OauthSettings>, ServerConfigError> {
+    const ADDRESS: &str = "mail.token_address";
+    let Some(address) = &flags.token_address else {
+        if flags.client_id.is_some() || flags.client_secret_file.is_some() || flags.scope.is_some()
+        {
+            return Err(missing(ADDRESS));
+        }
+        return Ok(None);
+    };
+    let address = AttributeSyntax::WebAddress
+        .parse(address)
+        .map_err(of(ADDRESS))?
+        .to_string();
+    if !address.to_ascii_lowercase().starts_with("https://") && !is_local(&address) {
+        return Err(invalid(
+            ADDRESS,
+            "it gets the client secret, so it must begin with https://",
+        ));
+    }
+    if flags.password_file.is_some() {
+        let why = "the login is by a password or by a token; leave out one of mail.password_file and mail.token_address";
+        return Err(invalid("mail.password_file", why));
+    }
+    Ok(Some(OauthSettings {
+        token_address: address,
+        client_id: flags
+            .client_id
+            .clone()
+            .ok_or_else(|| missing("mail.client_id"))?,
+        client_secret_file: flags
+            .client_secret_file
+            .clone()
+            .ok_or_else(|| missing("mail.client_secret_file"))?,
+        scope: flags.scope.clone().unwrap_or_default(),
+    }))
 }
 
 pub(super) fn language(tag: Option<String>) -> Result<Language, ServerConfigError> {

@@ -89,6 +89,16 @@ impl fmt::Display for ValidatedServerConfig {
             if let Some(user) = &mail.user {
                 writeln!(f, "user = {}", quoted(user))?;
             }
+            if let Some(oauth) = &mail.oauth {
+                writeln!(f, "token_address = {}", quoted(&oauth.token_address))?;
+                writeln!(f, "client_id = {}", quoted(&oauth.client_id))?;
+                writeln!(
+                    f,
+                    "client_secret_file = {}",
+                    path(&oauth.client_secret_file)
+                )?;
+                writeln!(f, "scope = {}", quoted(&oauth.scope))?;
+            }
             for (key, file) in [
                 ("password_file", &mail.password_file),
                 ("authorities", &mail.authorities),

@@ -41,6 +41,7 @@ pub(super) fn read(path: &Path) -> Result<ServerSettings, ServerConfigError> {
         &mut tls.public_cert,
         &mut tls.public_key,
         &mut settings.mail.password_file,
+        &mut settings.mail.client_secret_file,
         &mut settings.mail.authorities,
     ] {
         *entry = entry.take().map(|relative: PathBuf| from.join(relative));
@@ -232,6 +233,10 @@ mod tests {
             tls = "implicit"
             user = "id"
             password_file = "mail.password"
+            token_address = "https://login.example.org/token"
+            client_id = "quorid"
+            client_secret_file = "mail.secret"
+            scope = "mail"
             authorities = "mail.pem"
             invitations_per_minute = 30
         "#;

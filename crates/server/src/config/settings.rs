@@ -401,6 +401,18 @@ settings! {
         /// File with the password for the mail server
         #[arg(long, in_table("mail"), value_name = "FILE")]
         pub password_file: Option<PathBuf>,
+        /// Token endpoint for a login at the mail server by XOAUTH2 instead of a password [default: none]
+        #[arg(long, in_table("mail"), value_name = "URL")]
+        pub token_address: Option<String>,
+        /// Client id at that token endpoint
+        #[arg(long, in_table("mail"), value_name = "ID")]
+        pub client_id: Option<String>,
+        /// File with the client secret for that token endpoint
+        #[arg(long, in_table("mail"), value_name = "FILE")]
+        pub client_secret_file: Option<PathBuf>,
+        /// Scopes to ask that token endpoint for, separated by spaces [default: none]
+        #[arg(long, in_table("mail"), value_name = "SCOPES")]
+        pub scope: Option<String>,
         /// Certificates of the authorities that are trusted for the mail server, PEM [default:
         /// those that the system trusts]
         #[arg(long, in_table("mail"), value_name = "FILE")]

@@ -97,6 +97,13 @@ fn the_printed_settings_can_be_loaded_again() {
         "--outgoing-proxy=http://proxy:3128",
         "--outgoing-proxy-exceptions=.example.org,10.0.0.0/8",
         "--outgoing-proxy-all",
+        "--mail-server=mail.example.org:587",
+        "--mail-from=id@example.org",
+        "--mail-user=id@example.org",
+        "--mail-token-address=https://login.example.org/token",
+        "--mail-client-id=quorid",
+        "--mail-client-secret-file=/secret",
+        "--mail-scope=a b",
         "--http-listen=127.0.0.1:7480",
         "--url=https://id.example.org",
         "-v",
@@ -257,6 +264,54 @@ fn mail_without_tls_stays_on_this_machine() {
         let server = format!("--mail-server={server}");
         let config = trio_and(&[&server, "--mail-from=id@example.org", "--mail-tls=none"]);
         assert_eq!(config.is_ok(), is_allowed, "{server}: {config:?}");
+    }
+}
+
+#[test]
+fn a_login_by_token_needs_a_user_a_client_and_tls() {
+    let mail = ["--mail-server=a:587", "--mail-from=id@example.org"];
+    let user = "--mail-user=id";
+    let address = "--mail-token-address=https://a/token";
+    let id = "--mail-client-id=quorid";
+    let secret = "--mail-client-secret-file=secret";
+    let table: [(&[&str], Option<&str>); 8] = [
+        (&[user, address, id, secret], None),
+        (
+            &[
+                user,
+                "--mail-token-address=http://localhost:1/t",
+                id,
+                secret,
+            ],
+            None,
+        ),
+        (
+            &[user, "--mail-token-address=http://a/t", id, secret],
+            Some("https://"),
+        ),
+        (&[address, id, secret], Some("`mail.user` is missing")),
+        (&[user, id, secret], Some("`mail.token_address` is missing")),
+        (
+            &[user, address, secret],
+            Some("`mail.client_id` is missing"),
+        ),
+        (
+            &[user, address, id],
+            Some("`mail.client_secret_file` is missing"),
+        ),
+        (
+            &[user, address, id, secret, "--mail-password-file=a"],
+            Some("leave out one"),
+        ),
+    ];
+    for (flags, expected) in table {
+        let error = trio_and(&[&mail, flags].concat())
+            .err()
+            .map(|error| error.to_string());
+        match (&error, expected) {
+            (Some(error), Some(expected)) => assert!(error.contains(expected), "{error}"),
+            _ => assert_eq!(error.as_deref(), expected, "{flags:?}"),
+        }
     }
 }
 

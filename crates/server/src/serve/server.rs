@@ -127,7 +127,12 @@ impl RunningServer {
         };
         let mail = match &config.mail {
             Some(settings) => {
-                let mail = MailClient::new(settings, Arc::clone(&clock), Arc::clone(&entropy));
+                let mail = MailClient::new(
+                    settings,
+                    apps.clone(),
+                    Arc::clone(&clock),
+                    Arc::clone(&entropy),
+                );
                 Some(Arc::new(mail.context("cannot send mail")?))
             }
             None => None,

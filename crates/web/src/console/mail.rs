@@ -74,12 +74,19 @@ fn facts(visit: &Visit, settings: &MailSettings) -> PageSection {
         MailTlsMode::Implicit => "TLS",
         MailTlsMode::None => "none: the relay is on the same machine",
     };
+    let login = match (&settings.user, &settings.oauth) {
+        (Some(user), Some(oauth)) => {
+            format!("{user}, by XOAUTH2 as the client {}", oauth.client_id)
+        }
+        (Some(user), None) => user.clone(),
+        (None, _) => "none".to_owned(),
+    };
     PageSection::new(&format!("Settings of the server {}", visit.web.name))
         .lead("Each server has its own, in the table [mail] of its configuration file.")
         .fact("Mail server", settings.server())
         .fact("Sender", &settings.from)
         .fact("Encryption", encryption)
-        .fact("Login", settings.user.as_deref().unwrap_or("none"))
+        .fact("Login", login)
 }
 
 fn test_form(visit: &Visit) -> PageSection {

@@ -69,13 +69,12 @@ impl MailOptions {
         place: &ServerInstallOptions,
     ) -> CommandResult<Option<SharedMailSettings>> {
         let section = MailConfigSection {
-            invitations_per_minute: None,
             server: self.mail_server.clone(),
             from: self.mail_from.clone(),
             tls: self.mail_tls,
             user: self.mail_user.clone(),
             password_file: place.files.mail_password_file.clone(),
-            authorities: None,
+            ..MailConfigSection::default()
         };
         Ok(section.validated()?.as_ref().map(quorid_grpc::shared_mail))
     }

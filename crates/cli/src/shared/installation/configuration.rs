@@ -151,6 +151,11 @@ impl LocalServerInstallation {
         } else {
             MAIL_PASSWORD
         };
+        let secret_key = if mail.token_address.is_empty() {
+            "password_file"
+        } else {
+            "client_secret_file"
+        };
         let sign = if self.lacks_mail_file(mail) { "# " } else { "" };
         let mut table = format!("{sign}[mail]\n");
         for (key, value) in [
@@ -158,7 +163,10 @@ impl LocalServerInstallation {
             ("from", &mail.from),
             ("tls", &mail.tls),
             ("user", &mail.user),
-            ("password_file", password_file),
+            ("token_address", &mail.token_address),
+            ("client_id", &mail.client_id),
+            ("scope", &mail.scope),
+            (secret_key, password_file),
             ("authorities", &mail.authorities),
         ] {
             // A line break would end the comment.
@@ -274,6 +282,25 @@ mod tests {
             let rules = (password.nist, password.length_min);
             assert_eq!(rules, (password_nist, expected_length), "{text}");
         }
+    }
+
+    #[test]
+    fn a_joining_server_gets_the_login_by_token() {
+        let mail = SharedMailSettings {
+            server: "mail.example.org:587".to_owned(),
+            from: "id@example.org".to_owned(),
+            tls: "starttls".to_owned(),
+            user: "id@example.org".to_owned(),
+            authorities: String::new(),
+            token_address: "https://login.example.org/token".to_owned(),
+            client_id: "quorid".to_owned(),
+            scope: "mail".to_owned(),
+        };
+        let table = LocalServerInstallation::for_fuzzing("s4").mail_table(&mail);
+        let settings = config::parse(Path::new("quorid.toml"), &table.replace("# ", ""));
+        let settings = settings.and_then(|settings| settings.mail.validated());
+        let settings = settings.expect("valid").expect("mail settings");
+        assert_eq!(quorid_grpc::shared_mail(&settings), mail);
     }
 
     #[test]

@@ -23,7 +23,7 @@ pub(crate) struct GivenFiles {
     /// The private key of that certificate, PEM; it is copied
     #[arg(long, value_name = "FILE", requires = "public_cert", help_heading = PUBLIC_NAME_HEADING)]
     public_key: Option<PathBuf>,
-    /// File with the password for the mail server; it is copied
+    /// File with the password for the mail server, or with the client secret if the cluster uses XOAUTH2; it is copied
     #[arg(long, value_name = "FILE", help_heading = MAIL_HEADING)]
     pub(crate) mail_password_file: Option<PathBuf>,
 }

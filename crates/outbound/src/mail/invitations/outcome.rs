@@ -1,84 +1,227 @@
 //! Decides whether an error of the mail server ends one invitation, or may concern all of them.
 
+use std::time::Duration;
+
 use quorid_directory::DeliveryOutcome;
+use tokio::time::Instant;
 
-use crate::{mail::MailError, reason};
+use crate::{
+    mail::{MailError, Step},
+    reason,
+};
 
-/// Converts the result of a mail whose link has the secret `code`.
-pub(super) fn of(sent: Result<(), MailError>, code: &str) -> DeliveryOutcome {
-    let Err(error) = sent else {
-        return DeliveryOutcome::Accepted;
-    };
-    let text = error.to_string();
-    let reason = reason(&text, code);
-    match &error {
-        MailError::Address(_) | MailError::Message(_) => DeliveryOutcome::Refused(reason),
-        MailError::Server(error)
-            if error
-                .status()
-                .is_some_and(|it| blames_recipient(it.into(), &text))
-                || error.is_client() && text.contains("SMTPUTF8") =>
-        {
-            DeliveryOutcome::Refused(reason)
+/// Number of equal refusals in a row from which the mail server is the likelier cause than the addresses.
+const SERIES_MIN: u32 = 10;
+/// Time after which a series is believed. The addresses may all be wrong, and then no mail would ever end it.
+const DOUBT: Duration = Duration::from_secs(60 * 60);
+
+/// Converts the results of mails, in their order.
+#[derive(Default)]
+pub(super) struct Outcomes {
+    series: Option<Series>,
+}
+
+/// Equal refusals of recipients, without an accepted mail between them.
+struct Series {
+    /// Status and enhanced status. The texts differ by addresses and session ids.
+    codes: (u16, Option<String>),
+    count: u32,
+    /// Time of the refusal that made it a series, or of the last one before that.
+    since: Instant,
+    last: Instant,
+}
+
+impl Outcomes {
+    /// Converts the result of a mail whose link has the secret `code`.
+    pub(super) fn judge(&mut self, sent: &Result<(), MailError>, code: &str) -> DeliveryOutcome {
+        let Err(error) = sent else {
+            self.series = None;
+            return DeliveryOutcome::Accepted;
+        };
+        let why = reason(&error.to_string(), code);
+        match error {
+            MailError::Address(_) | MailError::Message(_) | MailError::InternationalAddress => {
+                DeliveryOutcome::Refused(why)
+            }
+            MailError::Server {
+                step: Step::Recipient,
+                status: Some(status),
+                text,
+            } if blames_recipient(*status, text) => {
+                if self.is_doubtful(*status, text) {
+                    let why = format!("many recipients in a row were refused: {text}");
+                    return DeliveryOutcome::Deferred(reason(&why, code));
+                }
+                DeliveryOutcome::Refused(why)
+            }
+            MailError::Server {
+                step: Step::Text,
+                status: None,
+                ..
+            }
+            | MailError::Timeout(Step::Text) => DeliveryOutcome::Unknown(why),
+            MailError::Server { .. }
+            | MailError::Timeout(_)
+            | MailError::Token(_)
+            | MailError::Lacks(_)
+            | MailError::Tls(_)
+            | MailError::File { .. }
+            | MailError::Pem(_) => DeliveryOutcome::Deferred(why),
         }
-        // The connection broke without a reply, perhaps after the mail server had taken the mail.
-        MailError::Server(error)
-            if error.status().is_none()
-                && (error.is_response()
-                    || error.is_timeout()
-                    || text.contains("network error")) =>
-        {
-            DeliveryOutcome::Unknown(reason)
+    }
+
+    /// Counts the refusal of a recipient. Returns whether it belongs to a series.
+    fn is_doubtful(&mut self, status: u16, text: &str) -> bool {
+        let now = Instant::now();
+        let codes = (status, enhanced_status(text).map(str::to_owned));
+        self.series
+            .take_if(|series| series.codes != codes || now - series.last > DOUBT);
+        let series = self.series.get_or_insert(Series {
+            codes,
+            count: 0,
+            since: now,
+            last: now,
+        });
+        series.count += 1;
+        series.last = now;
+        if series.count <= SERIES_MIN {
+            series.since = now;
         }
-        MailError::Timeout => DeliveryOutcome::Unknown(reason),
-        MailError::Server(_) | MailError::File { .. } | MailError::Pem(_) => {
-            DeliveryOutcome::Deferred(reason)
-        }
+        series.count >= SERIES_MIN && now - series.since < DOUBT
     }
 }
 
-/// Whether a reply refuses the recipient for good. A wrong password, a refused sender and a denied relay are permanent
-/// errors too, but the operator can mend them for the whole queue. The mail library does not tell which command failed.
+/// Whether a reply to `RCPT` refuses the recipient for good. Postfix and Exim also give their refusals of the client, the
+/// sender and the relay only there, and the operator can mend those for the whole queue.
 fn blames_recipient(status: u16, text: &str) -> bool {
     let text = text.to_ascii_lowercase();
-    let mut words = text.split([' ', '#', '(', ')', ':']);
-    // An enhanced status code is `class.subject.detail` (RFC 3463).
-    let enhanced = words.find_map(|it| it.strip_prefix("5.")?.split_once('.'));
-    if status < 500 || text.contains("sender ") {
+    let has_word = |beginnings: &[&str]| {
+        let mut words = text.split_whitespace().filter(|word| !word.contains('@'));
+        words.any(|word| {
+            beginnings
+                .iter()
+                .any(|beginning| word.starts_with(beginning))
+        })
+    };
+    // 500, 502 to 504 and 530 to 538 are about the command or the login.
+    if !matches!(status, 501 | 540..) || has_word(&["sender"]) {
         return false;
     }
-    match enhanced {
+    match enhanced_status(&text).and_then(|code| code.split_once('.')) {
         Some(("1", detail)) => !matches!(detail, "7" | "8"),
         Some(("2", _)) => true,
         // Providers report the limits of the sending account as congestion.
-        Some(("3" | "7", _) | ("4", "5")) => false,
-        Some(_) | None => matches!(status, 501 | 550..=553) && !text.contains("relay"),
+        Some(("3", _) | ("4", "5")) => false,
+        Some(_) | None => !has_word(&["relay", "auth", "client", "helo"]),
     }
+}
+
+/// The `subject.detail` of a permanent enhanced status code (RFC 3463).
+fn enhanced_status(text: &str) -> Option<&str> {
+    let mut words = text.split([' ', '#', '(', ')', ':']);
+    words.find_map(|word| word.strip_prefix("5.").filter(|rest| rest.contains('.')))
 }
 
 #[cfg(test)]
 mod tests {
+    use tokio::time::advance;
+
     use super::*;
+
+    fn judge(outcomes: &mut Outcomes, step: Step, reply: &str) -> &'static str {
+        let error = MailError::Server {
+            step,
+            status: reply.get(..3).and_then(|status| status.parse().ok()),
+            text: reply.to_owned(),
+        };
+        match outcomes.judge(&Err(error), "secret") {
+            DeliveryOutcome::Accepted => "accepted",
+            DeliveryOutcome::Refused(_) => "refused",
+            DeliveryOutcome::Deferred(_) => "deferred",
+            DeliveryOutcome::Unknown(_) => "unknown",
+        }
+    }
 
     #[test]
     fn only_a_refused_recipient_ends_an_invitation() {
-        for (status, text, expected) in [
-            (550, "no such mailbox", true),
-            (550, "5.1.1 <a@b>: User unknown in relay table", true),
-            (552, "5.2.2 mailbox full", true),
-            (550, "5.4.1 Recipient address rejected", true),
-            (450, "4.2.0 greylisted", false),
-            (421, "too many connections", false),
-            (535, "5.7.8 wrong password", false),
-            (530, "authentication required", false),
-            (554, "5.7.1 <a@b>: Relay access denied", false),
-            (550, "relay not permitted", false),
-            (550, "5.4.5 Daily user sending limit exceeded", false),
-            (550, "5.1.0 <id@b>: Sender address rejected", false),
-            (553, "5.1.8 domain does not exist", false),
-            (554, "no service here", false),
+        for (reply, expected) in [
+            ("550 no such mailbox", "refused"),
+            ("550 author@b is unknown", "refused"),
+            ("550 5.1.1 <a@b>: User unknown in relay table", "refused"),
+            ("552 5.2.2 mailbox full", "refused"),
+            ("550 5.4.1 Recipient address rejected", "refused"),
+            ("554 5.7.1 <a@b>: Recipient address rejected", "refused"),
+            ("450 4.2.0 greylisted", "deferred"),
+            ("421 too many connections", "deferred"),
+            ("530 5.7.0 log in first", "deferred"),
+            ("550 authentication required", "deferred"),
+            ("554 5.7.1 <a@b>: Relay access denied", "deferred"),
+            ("554 5.7.1 <c[10.0.0.1]>: Client host rejected", "deferred"),
+            ("550 relay not permitted", "deferred"),
+            ("550 5.4.5 Daily user sending limit exceeded", "deferred"),
+            ("550 5.1.0 <id@b>: Sender address rejected", "deferred"),
+            ("553 5.1.8 domain does not exist", "deferred"),
         ] {
-            assert_eq!(blames_recipient(status, text), expected, "{text}");
+            assert_eq!(
+                judge(&mut Outcomes::default(), Step::Recipient, reply),
+                expected,
+                "{reply}"
+            );
+        }
+        for step in [
+            Step::Connection,
+            Step::Login,
+            Step::Sender,
+            Step::Data,
+            Step::Text,
+        ] {
+            for reply in ["554 5.2.252 SendAsDenied", "550 5.1.1 no such mailbox"] {
+                assert_eq!(
+                    judge(&mut Outcomes::default(), step, reply),
+                    "deferred",
+                    "{step}"
+                );
+            }
+        }
+    }
+
+    #[test]
+    fn only_a_mail_whose_text_was_sent_may_have_arrived() {
+        for (step, expected) in [
+            (Step::Connection, "deferred"),
+            (Step::Recipient, "deferred"),
+            (Step::Data, "deferred"),
+            (Step::Text, "unknown"),
+        ] {
+            assert_eq!(
+                judge(&mut Outcomes::default(), step, "network error"),
+                expected
+            );
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn equal_refusals_in_a_row_are_deferred_until_a_mail_is_accepted_or_an_hour_is_over() {
+        let mut outcomes = Outcomes::default();
+        let refuse = |outcomes: &mut Outcomes, number: u32| {
+            judge(
+                outcomes,
+                Step::Recipient,
+                &format!("554 5.7.1 <p{number}@b>: Access denied"),
+            )
+        };
+        for _ in 0..2 {
+            assert_eq!(outcomes.judge(&Ok(()), "secret"), DeliveryOutcome::Accepted);
+            for number in 1..SERIES_MIN {
+                assert_eq!(refuse(&mut outcomes, number), "refused");
+            }
+            assert_eq!(refuse(&mut outcomes, SERIES_MIN), "deferred");
+        }
+        advance(DOUBT / 2).await;
+        assert_eq!(refuse(&mut outcomes, 0), "deferred");
+        advance(DOUBT / 2).await;
+        for number in 0..2 * SERIES_MIN {
+            assert_eq!(refuse(&mut outcomes, number), "refused");
         }
     }
 

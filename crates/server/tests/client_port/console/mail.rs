@@ -2,7 +2,10 @@
 
 use std::{
     net,
-    sync::{Arc, Mutex},
+    sync::{
+        Arc, Mutex,
+        atomic::{AtomicBool, Ordering},
+    },
     time::Duration,
 };
 
@@ -88,20 +91,22 @@ async fn serve(
     listener: TcpListener,
     acceptor: TlsAcceptor,
     tls: MailTlsMode,
-    taken: impl Fn(String),
+    taken: impl Fn(String) + Clone + Send + Sync + 'static,
 ) {
-    let mut was_busy = false;
+    let was_busy = Arc::new(AtomicBool::new(false));
     while let Ok((stream, _)) = listener.accept().await {
-        let stream = match tls {
-            MailTlsMode::Implicit => stream,
-            MailTlsMode::Starttls => start_tls(stream).await,
-            MailTlsMode::None => {
-                talk(stream, true, &taken, &mut was_busy).await;
-                continue;
-            }
-        };
-        let stream = acceptor.accept(stream).await.expect("a handshake");
-        talk(stream, tls == MailTlsMode::Implicit, &taken, &mut was_busy).await;
+        let acceptor = acceptor.clone();
+        let taken = taken.clone();
+        let was_busy = Arc::clone(&was_busy);
+        tokio::spawn(async move {
+            let stream = match tls {
+                MailTlsMode::Implicit => stream,
+                MailTlsMode::Starttls => start_tls(stream).await,
+                MailTlsMode::None => return talk(stream, true, &taken, &was_busy).await,
+            };
+            let stream = acceptor.accept(stream).await.expect("a handshake");
+            talk(stream, tls == MailTlsMode::Implicit, &taken, &was_busy).await;
+        });
     }
 }
 
@@ -132,7 +137,7 @@ async fn talk(
     stream: impl AsyncRead + AsyncWrite + Unpin,
     greets: bool,
     taken: &impl Fn(String),
-    was_busy: &mut bool,
+    was_busy: &AtomicBool,
 ) {
     let mut stream = BufReader::new(stream);
     if greets {
@@ -160,8 +165,10 @@ async fn talk(
                 "354 go on"
             }
             (None, "QUIT") => "221 bye",
-            (None, line) if line.starts_with("RCPT TO:<busy@") && !*was_busy => {
-                *was_busy = true;
+            (None, line)
+                if line.starts_with("RCPT TO:<busy@")
+                    && !was_busy.swap(true, Ordering::Relaxed) =>
+            {
                 "450 later"
             }
             (None, line) if line.starts_with("RCPT TO:<gone@") => "550 no such mailbox",

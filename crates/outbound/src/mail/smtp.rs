@@ -1,0 +1,519 @@
+//! The conversation with the mail server. The transport of the mail library does not tell which command has failed.
+
+use std::{
+    collections::VecDeque,
+    sync::{Arc, Weak},
+    time::Duration,
+};
+
+use base64::{Engine as _, engine::general_purpose::STANDARD};
+use lettre::{
+    Address,
+    transport::smtp::{
+        self,
+        authentication::{Credentials, DEFAULT_MECHANISMS, Mechanism},
+        client::{AsyncSmtpConnection as Connection, TlsParameters},
+        commands::{Data, Mail as MailFrom, Rcpt, Rset},
+        extension::{ClientId, Extension, MailBodyParameter, MailParameter},
+        response::{Response, Severity},
+    },
+};
+use quorid_runtime::http_client::Client;
+use tokio::{
+    sync::Mutex,
+    time::{Instant, sleep, timeout},
+};
+use zeroize::Zeroizing;
+
+use super::{MAIL_TIMEOUT, MailError, MailSettings, MailTlsMode, read_secret};
+use crate::oauth::{self, TokenSource};
+
+/// Time-out for connecting, and for finding out whether a kept connection still works.
+const PATIENCE: Duration = Duration::from_secs(20);
+/// Time for which a connection is kept for the next mail.
+const IDLE: Duration = Duration::from_secs(10);
+const KEPT_MAX: usize = 3;
+/// Maximum length of a command (RFC 5321, section 4.5.3.1.4).
+const COMMAND_BYTES_MAX: usize = 512;
+
+/// The part of the conversation in which a mail has failed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, strum::Display)]
+pub enum Step {
+    /// The connection, TLS and `EHLO`.
+    #[strum(to_string = "connection")]
+    Connection,
+    /// `AUTH`.
+    #[strum(to_string = "login")]
+    Login,
+    /// `MAIL FROM`.
+    #[strum(to_string = "sender")]
+    Sender,
+    /// `RCPT TO`.
+    #[strum(to_string = "recipient")]
+    Recipient,
+    /// `DATA`.
+    #[strum(to_string = "start of the text")]
+    Data,
+    /// The text and its final dot. Only from here on can the mail have arrived.
+    #[strum(to_string = "end of the text")]
+    Text,
+}
+
+/// A mail with its envelope.
+pub(super) struct Mail<'a> {
+    pub(super) from: &'a Address,
+    pub(super) to: &'a Address,
+    pub(super) text: &'a [u8],
+}
+
+/// Sends mails, and keeps a few connections between them.
+pub(super) struct Transport {
+    host: String,
+    port: u16,
+    hello: ClientId,
+    implicit_tls: Option<TlsParameters>,
+    starttls: Option<TlsParameters>,
+    login: Option<Login>,
+    /// The oldest is first.
+    kept: Arc<Mutex<VecDeque<Kept>>>,
+}
+
+enum Login {
+    Password(Credentials),
+    Oauth {
+        user: String,
+        tokens: Box<Mutex<TokenSource>>,
+    },
+}
+
+struct Kept {
+    connection: Connection,
+    since: Instant,
+    /// Whether the last mail was refused, so that its transaction may still be open.
+    needs_reset: bool,
+}
+
+impl Transport {
+    /// Reads the files that the settings name. `http` fetches tokens, and `domain` is this side's name in `EHLO`.
+    pub(super) fn new(
+        settings: &MailSettings,
+        domain: &str,
+        http: Client,
+    ) -> Result<Self, MailError> {
+        let tls = |mode| {
+            (settings.tls == mode)
+                .then(|| settings.tls_parameters())
+                .transpose()
+        };
+        Ok(Self {
+            host: settings.bare_host().to_owned(),
+            port: settings.port,
+            hello: ClientId::Domain(domain.to_owned()),
+            implicit_tls: tls(MailTlsMode::Implicit)?,
+            starttls: tls(MailTlsMode::Starttls)?,
+            login: Login::read(settings, http)?,
+            kept: Arc::default(),
+        })
+    }
+
+    /// Returns once the mail server has accepted the mail.
+    pub(super) async fn send(&self, mail: &Mail<'_>) -> Result<(), MailError> {
+        let mut step = Step::Connection;
+        let mut open = None;
+        let conversation = async {
+            let connection = match self.begin_on_kept(mail).await {
+                Some(connection) => open.insert(connection),
+                None => {
+                    let connection = open.insert(self.connect().await?);
+                    step = Step::Login;
+                    self.log_in(connection).await?;
+                    step = Step::Sender;
+                    begin(connection, mail).await?;
+                    connection
+                }
+            };
+            step = Step::Recipient;
+            let reply = connection
+                .command(Rcpt::new(mail.to.clone(), Vec::new()))
+                .await;
+            check(step, reply, Severity::PositiveCompletion)?;
+            step = Step::Data;
+            check(
+                step,
+                connection.command(Data).await,
+                Severity::PositiveIntermediate,
+            )?;
+            step = Step::Text;
+            check(
+                step,
+                connection.message(mail.text).await,
+                Severity::PositiveCompletion,
+            )
+        };
+        // The future is large, and the requests that send mail would have to hold it.
+        let sent = timeout(MAIL_TIMEOUT, Box::pin(conversation)).await;
+        let sent = sent.unwrap_or(Err(MailError::Timeout(step)));
+        let is_answered = sent
+            .as_ref()
+            .err()
+            .is_none_or(|error| error.status().is_some());
+        if let Some(connection) = open.filter(|_| is_answered) {
+            if matches!(step, Step::Recipient | Step::Data | Step::Text) {
+                self.keep(connection, sent.is_err()).await;
+            } else {
+                close(connection);
+            }
+        }
+        sent
+    }
+
+    /// Begins a mail on a kept connection. Any failure there is left for a new connection to confirm, because mail
+    /// servers end sessions that are idle, have sent too many mails, or whose token has expired.
+    async fn begin_on_kept(&self, mail: &Mail<'_>) -> Option<Connection> {
+        let mut kept = self.kept.lock().await.pop_back()?;
+        let begun = async {
+            if kept.needs_reset {
+                kept.connection.command(Rset).await.ok()?;
+            }
+            begin(&mut kept.connection, mail).await.ok()
+        };
+        timeout(PATIENCE, begun).await.ok()??;
+        Some(kept.connection)
+    }
+
+    async fn connect(&self) -> Result<Connection, MailError> {
+        let failed = |error| failure(Step::Connection, &error);
+        let address = (self.host.as_str(), self.port);
+        let tls = self.implicit_tls.clone();
+        let connection =
+            Connection::connect_tokio1(address, Some(PATIENCE), &self.hello, tls, None);
+        let mut connection = connection.await.map_err(failed)?;
+        if let Some(tls) = self.starttls.clone() {
+            connection
+                .starttls(tls, &self.hello)
+                .await
+                .map_err(failed)?;
+        }
+        Ok(connection)
+    }
+
+    async fn log_in(&self, connection: &mut Connection) -> Result<(), MailError> {
+        match &self.login {
+            None => Ok(()),
+            Some(Login::Password(credentials)) => {
+                let reply = connection.auth(DEFAULT_MECHANISMS, credentials).await;
+                check(Step::Login, reply, Severity::PositiveCompletion)
+            }
+            Some(Login::Oauth { user, tokens }) => {
+                if !connection
+                    .server_info()
+                    .supports_auth_mechanism(Mechanism::Xoauth2)
+                {
+                    return Err(MailError::Lacks("XOAUTH2"));
+                }
+                let token = tokens
+                    .lock()
+                    .await
+                    .token()
+                    .await
+                    .map_err(MailError::Token)?;
+                let result = xoauth2(connection, user, &token).await;
+                if result.as_ref().is_err_and(MailError::is_login_refused) {
+                    tokens.lock().await.forget();
+                }
+                result
+            }
+        }
+    }
+
+    async fn keep(&self, connection: Connection, needs_reset: bool) {
+        let mut kept = self.kept.lock().await;
+        if kept.len() == KEPT_MAX {
+            return close(connection);
+        }
+        kept.push_back(Kept {
+            connection,
+            since: Instant::now(),
+            needs_reset,
+        });
+        tokio::spawn(close_when_idle(Arc::downgrade(&self.kept)));
+    }
+}
+
+impl Login {
+    fn read(settings: &MailSettings, http: Client) -> Result<Option<Self>, MailError> {
+        let Some(user) = settings.user.clone() else {
+            return Ok(None);
+        };
+        if let Some(oauth) = &settings.oauth {
+            let credentials = oauth::Credentials {
+                token_address: oauth.token_address.clone(),
+                client_id: oauth.client_id.clone(),
+                client_secret: read_secret(&oauth.client_secret_file)?,
+                scope: oauth.scope.clone(),
+            };
+            let tokens = Box::new(Mutex::new(TokenSource::new(http, credentials)));
+            return Ok(Some(Self::Oauth { user, tokens }));
+        }
+        let password = settings
+            .password_file
+            .as_deref()
+            .map(read_secret)
+            .transpose()?;
+        Ok(password.map(|password| Self::Password(Credentials::new(user, password.to_string()))))
+    }
+}
+
+/// Sends `MAIL FROM`, with the extensions that the mail needs (RFC 6531, RFC 6152).
+async fn begin(connection: &mut Connection, mail: &Mail<'_>) -> Result<(), MailError> {
+    let supports = |extension| connection.server_info().supports_feature(extension);
+    let is_international = |address: &Address| !address.user().is_ascii();
+    let mut parameters = Vec::new();
+    if is_international(mail.from) || is_international(mail.to) {
+        if !supports(Extension::SmtpUtfEight) {
+            return Err(if is_international(mail.from) {
+                MailError::Lacks("SMTPUTF8")
+            } else {
+                MailError::InternationalAddress
+            });
+        }
+        parameters.push(MailParameter::SmtpUtfEight);
+    }
+    if !mail.text.is_ascii() {
+        if !supports(Extension::EightBitMime) {
+            return Err(MailError::Lacks("8BITMIME"));
+        }
+        parameters.push(MailParameter::Body(MailBodyParameter::EightBitMime));
+    }
+    let reply = connection
+        .command(MailFrom::new(Some(mail.from.clone()), parameters))
+        .await;
+    check(Step::Sender, reply, Severity::PositiveCompletion)
+}
+
+/// Logs in by a token. The mail library would take the challenge that explains a refusal for an error of its own, and
+/// would put a token of any length into the command (RFC 4954, section 4).
+async fn xoauth2(connection: &mut Connection, user: &str, token: &str) -> Result<(), MailError> {
+    let plain = Zeroizing::new(format!("user={user}\x01auth=Bearer {token}\x01\x01"));
+    let response = Zeroizing::new(STANDARD.encode(&*plain));
+    let exchange = async {
+        let mut line = Zeroizing::new(format!("AUTH XOAUTH2 {}\r\n", *response));
+        if line.len() > COMMAND_BYTES_MAX {
+            connection.command("AUTH XOAUTH2\r\n").await?;
+            line = Zeroizing::new(format!("{}\r\n", *response));
+        }
+        let reply = connection.command(line.as_str()).await?;
+        if reply.has_code(334) {
+            return connection.command("\r\n").await;
+        }
+        Ok(reply)
+    };
+    let mut result = check(Step::Login, exchange.await, Severity::PositiveCompletion);
+    if let Err(MailError::Server { text, .. }) = &mut result {
+        *text = text.replace(response.as_str(), "...").replace(token, "...");
+    }
+    result
+}
+
+fn check(
+    step: Step,
+    reply: Result<Response, smtp::Error>,
+    expected: Severity,
+) -> Result<(), MailError> {
+    let code = reply.map_err(|error| failure(step, &error))?.code();
+    if code.severity == expected {
+        return Ok(());
+    }
+    Err(MailError::Server {
+        step,
+        status: None,
+        text: format!("unexpected reply {code}"),
+    })
+}
+
+fn failure(step: Step, error: &smtp::Error) -> MailError {
+    MailError::Server {
+        step,
+        status: error.status().map(u16::from),
+        text: error.to_string(),
+    }
+}
+
+async fn close_when_idle(kept: Weak<Mutex<VecDeque<Kept>>>) {
+    sleep(IDLE).await;
+    let Some(kept) = kept.upgrade() else {
+        return;
+    };
+    let mut kept = kept.lock().await;
+    while let Some(idle) = kept.pop_front_if(|oldest| oldest.since.elapsed() >= IDLE) {
+        close(idle.connection);
+    }
+}
+
+/// Says `QUIT`. No mail waits for the reply.
+fn close(mut connection: Connection) {
+    tokio::spawn(async move { timeout(PATIENCE, connection.abort()).await });
+}
+
+#[cfg(test)]
+mod tests {
+    use quorid_languages::Language;
+    use quorid_runtime::seams::TcpNetwork;
+    use tokio::{
+        io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader},
+        net::TcpListener,
+        task::JoinHandle,
+    };
+
+    use super::*;
+
+    /// Beginnings of the expected lines, each with its reply. `.` is a whole text. The connection ends after the last one.
+    type Script = Vec<(&'static str, &'static str)>;
+
+    const MAIL: [(&str, &str); 4] = [
+        ("MAIL FROM:<id@example.org>", "250 well"),
+        ("RCPT TO:<ana@example.org>", "250 well"),
+        ("DATA", "354 go on"),
+        (".", "250 taken"),
+    ];
+
+    /// Starts a mail server that follows a script for each connection. Its task ends after the last one.
+    async fn start(scripts: Vec<Script>) -> (Transport, JoinHandle<()>) {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let settings = MailSettings {
+            host: "127.0.0.1".to_owned(),
+            port: listener.local_addr().unwrap().port(),
+            tls: MailTlsMode::None,
+            from: "id@example.org".parse().unwrap(),
+            user: None,
+            password_file: None,
+            oauth: None,
+            authorities: None,
+            invitations_per_minute: 1,
+            language: Language::ENGLISH,
+        };
+        let server = tokio::spawn(async move {
+            for script in scripts {
+                let mut stream = BufReader::new(listener.accept().await.unwrap().0);
+                stream.write_all(b"220 mail\r\n").await.unwrap();
+                let hello = ("EHLO example.org", "250-mail\r\n250 AUTH XOAUTH2");
+                for (expected, reply) in [hello].into_iter().chain(script) {
+                    let mut text = String::new();
+                    while text.is_empty() || expected == "." && !text.ends_with("\r\n.\r\n") {
+                        assert!(
+                            stream.read_line(&mut text).await.unwrap() > 0,
+                            "no {expected}"
+                        );
+                    }
+                    assert!(
+                        expected == "." || text.starts_with(expected),
+                        "{text} for {expected}"
+                    );
+                    if !reply.is_empty() {
+                        stream
+                            .write_all(format!("{reply}\r\n").as_bytes())
+                            .await
+                            .unwrap();
+                    }
+                }
+            }
+        });
+        let http = Client::new(Arc::new(TcpNetwork), None);
+        (
+            Transport::new(&settings, "example.org", http).unwrap(),
+            server,
+        )
+    }
+
+    async fn send(transport: &Transport, to: &str) -> Result<(), String> {
+        let mail = Mail {
+            from: &"id@example.org".parse().unwrap(),
+            to: &to.parse().unwrap(),
+            text: b"Subject: a\r\n\r\nb",
+        };
+        transport
+            .send(&mail)
+            .await
+            .map_err(|error| error.to_string())
+    }
+
+    #[tokio::test]
+    async fn a_connection_is_kept_also_after_a_refused_recipient() {
+        let refusal = [MAIL[0], ("RCPT TO:<gone@", "550 no"), ("RSET", "250 well")];
+        let (transport, server) = start(vec![[&MAIL[..], &refusal, &MAIL].concat()]).await;
+        assert_eq!(send(&transport, "ana@example.org").await, Ok(()));
+        assert!(send(&transport, "gone@example.org").await.is_err());
+        assert_eq!(send(&transport, "ana@example.org").await, Ok(()));
+        server.await.unwrap();
+    }
+
+    #[tokio::test]
+    async fn a_kept_connection_that_has_ended_fails_no_mail() {
+        let tired = [&MAIL[..], &[("MAIL", "421 too many mails")]].concat();
+        let (transport, server) = start(vec![MAIL.into(), tired, MAIL.into()]).await;
+        for _ in 0..3 {
+            assert_eq!(send(&transport, "ana@example.org").await, Ok(()));
+        }
+        server.await.unwrap();
+    }
+
+    #[tokio::test]
+    async fn an_idle_connection_is_closed() {
+        let (transport, server) = start(vec![[&MAIL[..], &[("QUIT", "221 bye")]].concat()]).await;
+        assert_eq!(send(&transport, "ana@example.org").await, Ok(()));
+        tokio::time::pause();
+        server.await.unwrap();
+    }
+
+    #[tokio::test]
+    async fn an_error_names_its_step_and_has_the_reply_once() {
+        for (index, reply, expected) in [
+            (0, "550 no", "(sender): permanent error (550): no"),
+            (1, "450 no", "(recipient): transient error (450): no"),
+            (2, "250 no", "(start of the text): unexpected reply 250"),
+            (3, "554 no", "(end of the text): permanent error (554): no"),
+            (
+                3,
+                "",
+                "(end of the text): response error: incomplete response",
+            ),
+        ] {
+            let mut script = MAIL[..=index].to_vec();
+            script[index].1 = reply;
+            let (transport, server) = start(vec![script]).await;
+            let expected = format!("cannot deliver the message to the mail server {expected}");
+            assert_eq!(send(&transport, "ana@example.org").await, Err(expected));
+            server.await.unwrap();
+        }
+    }
+
+    #[tokio::test]
+    async fn a_long_token_follows_its_command_and_a_refusal_does_not_quote_it() {
+        let (transport, server) = start(vec![
+            vec![(
+                "AUTH XOAUTH2 dXNlcj1pZAFhdXRoPUJlYXJlciB2aW9sZXQBAQ==\r\n",
+                "235 welcome",
+            )],
+            vec![
+                ("AUTH XOAUTH2\r\n", "334 "),
+                ("dXNlcj1pZAFh", "235 welcome"),
+            ],
+            vec![
+                ("AUTH XOAUTH2 ", "334 e30="),
+                ("\r\n", "535 5.7.8 violet has expired"),
+            ],
+        ])
+        .await;
+        let log_in =
+            async |token: &str| xoauth2(&mut transport.connect().await?, "id", token).await;
+        log_in("violet").await.unwrap();
+        log_in(&"x".repeat(2_000)).await.unwrap();
+        let error = log_in("violet").await.unwrap_err();
+        assert!(error.is_login_refused(), "{error}");
+        assert!(
+            error.to_string().ends_with("(535): 5.7.8 ... has expired"),
+            "{error}"
+        );
+        server.await.unwrap();
+    }
+}
