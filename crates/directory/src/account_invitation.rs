@@ -43,6 +43,8 @@ impl AccountInvitation {
     pub const BATCH_MAX: usize = 500;
     /// Maximum number of valid links. A further one replaces the oldest.
     pub const LINKS_MAX: usize = 4;
+    /// Number of mails with an unknown outcome after which no further one is sent (RFC 1047).
+    pub const UNKNOWN_MAX: usize = 3;
 }
 
 /// Progress of an invitation.
@@ -125,7 +127,7 @@ impl InvitationStage {
 /// Cause of an invitation's end.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum InvitationFailure {
-    /// The mail server has refused the address with this error.
+    /// The mail server has refused the address, or has confirmed none of several mails. The text says which.
     Refused(String),
     /// The account was disabled or has expired.
     Inactive,
@@ -254,6 +256,7 @@ pub enum DeliveryOutcome {
     Refused(String),
     /// The mail was not delivered, and a later attempt may succeed.
     Deferred(String),
-    /// The mail server has not answered in time. The mail is tried again, but may have arrived.
+    /// The mail server has got the text, and has not answered. The mail may have arrived, and is tried again up to
+    /// [`AccountInvitation::UNKNOWN_MAX`].
     Unknown(String),
 }

@@ -154,6 +154,8 @@ impl FeatureLevel {
     pub const BOUNDED_WORK: Self = Self(14);
     /// Feature level from which refresh tokens have a tag. Earlier versions would refuse them.
     pub const TAGGED_REFRESH_TOKENS: Self = Self(14);
+    /// Feature level from which an invitation fails after several mails with an unknown outcome.
+    pub const LIMITED_UNKNOWN_MAILS: Self = Self(14);
     /// The highest feature level that this program version supports.
     pub const SUPPORTED: Self = Self(14);
 

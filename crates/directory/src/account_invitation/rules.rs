@@ -10,6 +10,7 @@ use crate::command::{ObjectSelector, Principal};
 use crate::event::{ObjectChangeKind, StateChangeEvent};
 use crate::execute::{OperationExecution, RuleResult};
 use crate::factor::{LoginMethod, has_credential};
+use crate::level::FeatureLevel;
 use crate::model::{ChangeAuthor, ChangeMetadata, Revision, Time};
 use crate::object::{DirectoryObject, ObjectKind};
 use crate::revocation::HolderName;
@@ -227,6 +228,13 @@ impl<V: StateView> OperationExecution<'_, V> {
                 (InvitationState::Failed { time, reason }, false)
             }
             DeliveryOutcome::Deferred(error) => (deferred(error), false),
+            DeliveryOutcome::Unknown(error) if has_mailed_enough(self.view, &invitation)? => {
+                let mails = AccountInvitation::UNKNOWN_MAX;
+                let reason = InvitationFailure::Refused(format!(
+                    "the mail server has confirmed none of {mails} mails, which may have arrived: {error}"
+                ));
+                (InvitationState::Failed { time, reason }, true)
+            }
             DeliveryOutcome::Unknown(error) => (deferred(error), true),
         };
         let mut events = Vec::new();
@@ -241,6 +249,19 @@ impl<V: StateView> OperationExecution<'_, V> {
 
 fn is_queued(invitation: &AccountInvitation) -> bool {
     InvitationStage::QUEUED.contains(&invitation.state.stage())
+}
+
+/// Whether the mails of a queued invitation that may have arrived have reached their limit. Only these keep their links.
+fn has_mailed_enough<V: StateView>(
+    view: &V,
+    invitation: &AccountInvitation,
+) -> Result<bool, V::Error> {
+    if view.level()? < FeatureLevel::LIMITED_UNKNOWN_MAILS {
+        return Ok(false);
+    }
+    let mut links = stored_links(view, invitation)?;
+    links.retain(|link| link.created.time >= invitation.requested.time);
+    Ok(links.len() >= AccountInvitation::UNKNOWN_MAX)
 }
 
 fn may_make_link<V: StateView>(

@@ -43,7 +43,10 @@ fn set_of(name: &str, attribute: &str, text: &str) -> Operation {
 
 impl Site {
     fn new() -> Self {
-        let mut log = CommandExecutingTestDirectory::new();
+        Self::on(CommandExecutingTestDirectory::new())
+    }
+
+    fn on(mut log: CommandExecutingTestDirectory) -> Self {
         log.run(create(ANA, "ana")).expect("made");
         for (id, name) in [(2, "ben"), (3, "mona"), (4, "xena")] {
             log.run(create_with_password(id, name, "x")).expect("made");
@@ -307,6 +310,33 @@ fn retries_displace_no_link_that_may_have_arrived() {
         Some(InvitationFailure::Refused("550".to_owned()))
     );
     assert_eq!(site.links(), [1]);
+}
+
+#[test]
+fn the_third_unknown_outcome_of_a_request_ends_it_and_its_links_stay() {
+    let mut site = Site::invited_by(ben());
+    for first in [1, 4] {
+        for number in first..first + 3 {
+            assert_eq!(site.failure(), None);
+            site.issue(number);
+            site.report(number, DeliveryOutcome::Unknown("no answer".to_owned()));
+        }
+        let failure = site.failure().expect("a failure").to_string();
+        assert!(failure.contains("none of 3 mails"), "{failure}");
+        assert!(site.links().ends_with(&[first, first + 1, first + 2]));
+        site.step(ben(), request(false)).expect("accepted");
+    }
+}
+
+#[test]
+fn unknown_outcomes_end_no_invitation_while_older_servers_may_apply_them() {
+    let mut site = Site::on(log_at(FeatureLevel(13)));
+    site.step(ben(), request(false)).expect("accepted");
+    for number in 1..6 {
+        site.issue(number);
+        site.report(number, DeliveryOutcome::Unknown("no answer".to_owned()));
+        assert_eq!(site.stage(), Some(InvitationStage::Deferred));
+    }
 }
 
 #[test]
