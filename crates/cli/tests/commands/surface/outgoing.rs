@@ -55,6 +55,10 @@ async fn webhooks_stay() {
     directory.set_up_sso();
     let mut receiver = Receiver::listen(|_| String::new()).await;
     directory.write_file("password", "violet-ladder-orbit-17");
+    // So many long names make a message too large for their list.
+    let crowd = Vec::from_iter((0..900).map(|number| format!("p{number:030}")));
+    let file = format!("login_name,real_name\n{},P\n", crowd.join(",P\n"));
+    directory.succeed(&["import", &directory.write_file("crowd.csv", &file)]);
     run(
         &directory,
         &format!("delivery add audit --webhook {}", receiver.url),
@@ -62,12 +66,14 @@ async fn webhooks_stay() {
     run(&directory, "delivery test audit");
     run(&directory, "create ana Ana --password-file password");
     let change = run(&directory, "modify ana --set title=Cook").remove(0);
+    let revision = u64::from_str_radix(text(&change, "etag"), 16).expect("a version");
     for command in [
-        &format!("revert {}", text(&change, "etag")),
+        &format!("revert {revision}"),
         "modify ana --remove-password",
         "service create ci",
         "token create ci --label web",
         "group create staff --member ci",
+        &format!("group add staff {}", crowd.join(" ")),
         "group add staff ana --for 1d --reason ticket",
         "group add staff ana --for 2d --reason ticket",
         "delete ana",

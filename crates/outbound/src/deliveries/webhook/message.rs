@@ -7,7 +7,12 @@ use quorid_directory::{
     PasswordEffect, Revision, Time, delivery::is_urgent,
 };
 use quorid_service::VisibleChange;
-use serde_json::{Value, json};
+use serde_json::{Map, Value, json};
+
+/// Maximum size of a body. Express takes 100 KiB by default, and a refused message blocks all later ones.
+const BODY_BYTES_MAX: usize = 96 * 1024;
+/// The fields of `data` that grow with a change.
+const LISTS: [&str; 5] = ["attributes", "members", "ends", "groups", "tokens"];
 
 /// A webhook before it is signed.
 pub(super) struct Message {
@@ -74,7 +79,37 @@ impl Message {
 
 fn chained(name: &str, time: Time, previous: Revision, revision: Revision, data: Value) -> String {
     let (time, previous, revision) = (time.to_string(), previous.0, revision.0);
-    json!({"type": name, "timestamp": time, "revision": revision, "previous": previous, "data": data}).to_string()
+    let mut message =
+        json!({"type": name, "timestamp": time, "revision": revision, "previous": previous});
+    message["data"] = data;
+    let mut body = message.to_string();
+    while body.len() > BODY_BYTES_MAX && omit_largest_list(&mut message["data"]) {
+        body = message.to_string();
+    }
+    body
+}
+
+/// Empties the largest list, and notes its length in `omitted`. Returns false if all are empty.
+fn omit_largest_list(data: &mut Value) -> bool {
+    let length = |list: &Value| {
+        list.as_array()
+            .map(Vec::len)
+            .or(list.as_object().map(Map::len))
+            .unwrap_or(0)
+    };
+    let filled = LISTS.into_iter().filter(|key| length(&data[key]) > 0);
+    let Some(key) = filled.max_by_key(|key| data[key].to_string().len()) else {
+        return false;
+    };
+    let list = data[key].take();
+    // The key stays with its type, so that no receiver fails on it.
+    data[key] = if list.is_array() {
+        json!([])
+    } else {
+        json!({})
+    };
+    data["omitted"][key] = length(&list).into();
+    true
 }
 
 fn of_object(record: &ChangeRecord, change: &VisibleChange) -> (String, Value) {
@@ -162,6 +197,49 @@ mod tests {
             after: FeatureLevel::SUPPORTED,
         };
         assert_eq!(of_directory(&raised), json!({"name": "level"}));
+    }
+
+    fn body(data: &Value) -> String {
+        chained(
+            "group.changed",
+            Time(0),
+            Revision(1),
+            Revision(2),
+            data.clone(),
+        )
+    }
+
+    fn shortened(data: &Value) -> Value {
+        let body = body(data);
+        assert!(body.len() <= BODY_BYTES_MAX);
+        serde_json::from_str::<Value>(&body).expect("JSON")["data"].take()
+    }
+
+    #[test]
+    fn a_message_is_whole_up_to_the_largest_size() {
+        let data = |bytes| json!({"members": ["x".repeat(bytes)]});
+        let room = BODY_BYTES_MAX - body(&data(0)).len();
+        let whole = json!({"type": "group.changed", "timestamp": Time(0).to_string(), "revision": 2, "previous": 1, "data": data(room)});
+        assert_eq!(body(&data(room)), whole.to_string());
+        assert_eq!(
+            shortened(&data(room + 1)),
+            json!({"members": [], "omitted": {"members": 1}})
+        );
+    }
+
+    #[test]
+    fn the_largest_lists_become_counts_until_a_message_fits() {
+        let large = "x".repeat(BODY_BYTES_MAX);
+        assert_eq!(
+            shortened(
+                &json!({"attributes": {"disabled": 1}, "members": [large, 2], "ends": [large], "groups": [1]})
+            ),
+            json!({"attributes": {"disabled": 1}, "members": [], "ends": [], "groups": [1], "omitted": {"members": 2, "ends": 1}})
+        );
+        assert_eq!(
+            shortened(&json!({"attributes": {"a": large}, "members": [1]})),
+            json!({"attributes": {}, "members": [1], "omitted": {"attributes": 1}})
+        );
     }
 
     #[test]
