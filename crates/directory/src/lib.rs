@@ -54,6 +54,7 @@ mod revert;
 mod revocation;
 mod rights;
 mod schema;
+mod secret_path;
 mod settings;
 mod spelling;
 mod sso;
@@ -153,6 +154,7 @@ pub use schema::{
     SUBJECT, Schema, SchemaAttribute, UnknownAttributeError, WEBHOOK_ADDRESS, WORKLOAD,
     WriteAccess, ZONE,
 };
+pub use secret_path::secret_path;
 pub use settings::{DirectorySetting, InvalidSettingChangeReason, SettingChange, SettingValueUnit};
 pub use spelling::aliases;
 pub use sso::{

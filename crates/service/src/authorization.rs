@@ -124,7 +124,7 @@ impl DirectoryService {
         principal: &Principal,
     ) -> Result<Visibility, ServiceError> {
         Ok(if self.sees_all(principal) {
-            Visibility::all(view.schema())
+            Visibility::without_roles(view.schema(), matches!(principal, Principal::Operator(_)))
         } else {
             Visibility::of_account(
                 view,

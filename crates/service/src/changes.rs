@@ -82,6 +82,7 @@ impl VisibleChange {
     ) -> Result<Self, Fault> {
         let visibility = ChangeHistoryVisibility {
             addresses: true,
+            secret_paths: true,
             own: None,
             member_names: usize::MAX,
         };
@@ -136,6 +137,8 @@ pub enum ChangeSubscriptionStart {
 struct ChangeHistoryVisibility {
     /// Whether the client may see the network addresses from which changes were made.
     addresses: bool,
+    /// Whether the client may see path and query of the addresses of webhooks.
+    secret_paths: bool,
     /// The client's own account, if the client may read only the history of this account. Details
     /// of other objects are hidden then. `None` if the client may read all changes.
     own: Option<ObjectId>,
@@ -518,6 +521,7 @@ impl DirectoryService {
         if matches!(principal, Principal::Operator(_)) {
             return Ok(ChangeHistoryVisibility {
                 addresses: true,
+                secret_paths: true,
                 own: None,
                 member_names: usize::MAX,
             });
@@ -527,6 +531,7 @@ impl DirectoryService {
         let own = principal.account().filter(|_| !reads_all);
         Ok(ChangeHistoryVisibility {
             addresses: roles.contains(&Role::Operator) || own.is_some(),
+            secret_paths: roles.contains(&Role::Operator),
             own,
             member_names: usize::MAX,
         })
@@ -576,6 +581,9 @@ fn client_view(
         if record.id != own {
             record.attributes.clear();
         }
+    }
+    if !visibility.secret_paths {
+        record.hide_secret_path();
     }
     let name = |id: &ObjectId| -> Result<String, Fault> {
         let object = view.object(id)?;

@@ -33,7 +33,7 @@ impl DirectoryService {
         self.wait_until_fresh(caller, consistency).await?;
         if !login_needed {
             let view = self.node.read()?;
-            let visibility = Visibility::all(view.schema());
+            let visibility = Visibility::without_roles(view.schema(), caller.operator.is_some());
             return Ok((view, visibility));
         }
         let principal = self.authenticate(caller).await?;

@@ -14,7 +14,7 @@ use quorid_storage::Fault;
 
 use super::VisibleObject;
 
-/// The part of the directory that a client may see. A client always sees all of its own account.
+/// The part of the directory that a client may see. A client sees every attribute of its own account.
 #[derive(Debug, Clone)]
 pub(super) struct Visibility {
     schema: Schema,
@@ -22,6 +22,8 @@ pub(super) struct Visibility {
     is_staff: bool,
     /// Whether the client may see the network addresses from which objects were changed.
     addresses: bool,
+    /// Whether the client may see path and query of the addresses of webhooks.
+    secret_paths: bool,
     /// Attributes of other persons that the client may see.
     of_persons: VisibleAttributes,
     /// The only groups that the client may see; `None` if it sees all.
@@ -30,14 +32,24 @@ pub(super) struct Visibility {
 }
 
 impl Visibility {
+    /// All objects and attributes, as anybody sees them in an open directory.
     pub(super) fn all(schema: &Schema) -> Self {
         Self {
             schema: schema.clone(),
             is_staff: true,
             addresses: true,
+            secret_paths: false,
             of_persons: VisibleAttributes::ALL,
             groups: None,
             own: None,
+        }
+    }
+
+    /// The visibility of a client whose roles need no look: it has an operator's certificate, or the directory is open.
+    pub(super) fn without_roles(schema: &Schema, has_certificate: bool) -> Self {
+        Self {
+            secret_paths: has_certificate,
+            ..Self::all(schema)
         }
     }
 
@@ -51,6 +63,7 @@ impl Visibility {
         let mut visibility = Self {
             is_staff: !roles.is_empty(),
             addresses: roles.contains(&Role::Operator),
+            secret_paths: roles.contains(&Role::Operator),
             own,
             ..Self::all(view.schema())
         };
@@ -117,11 +130,15 @@ impl Visibility {
     /// only this reduced object, so that a filter cannot reveal hidden values.
     pub(super) fn of<'a>(&self, object: &'a DirectoryObject) -> Cow<'a, DirectoryObject> {
         let is_shown = |number: &AttributeNumber| self.shows_attribute(object, *number);
-        if object.attributes.keys().all(is_shown) {
+        let hides_path = !self.secret_paths && object.has_secret_path();
+        if !hides_path && object.attributes.keys().all(is_shown) {
             return Cow::Borrowed(object);
         }
         let mut seen = object.clone();
         seen.attributes.retain(|number, _| is_shown(number));
+        if hides_path {
+            seen.hide_secret_path();
+        }
         Cow::Owned(seen)
     }
 

@@ -52,7 +52,7 @@ impl DirectoryService {
         object: DirectoryObject,
     ) -> Result<VisibleObject, ServiceError> {
         let visibility = if self.sees_all(principal) {
-            Visibility::all(&self.schema())
+            Visibility::without_roles(&self.schema(), matches!(principal, Principal::Operator(_)))
         } else {
             self.visibility(caller, &self.node.read()?, principal)?
         };

@@ -49,3 +49,4 @@ mod timed_members;
 mod tokens;
 mod unread;
 mod verbs;
+mod webhook_addresses;

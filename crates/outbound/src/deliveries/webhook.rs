@@ -1,5 +1,6 @@
 //! Sends every change to a receiver, in order, by Standard Webhooks. A failure blocks all later messages.
 
+mod answer;
 mod message;
 
 use std::{convert::Infallible, time::Duration};
@@ -65,7 +66,8 @@ fn next_messages(worker: &Worker) -> Result<Vec<Message>, Stop> {
         Backlog::Changes(changes) => changes,
     };
     let mut messages = Vec::new();
-    for (revision, record) in changes {
+    for (revision, mut record) in changes {
+        record.hide_secret_path();
         messages.push(Message::change(
             previous,
             &view.with_names(revision, record)?,
@@ -125,6 +127,7 @@ async fn send(
         .header("webhook-timestamp", seconds)
         .header("webhook-signature", signatures.join(" "));
     let sent = session.send(head, message.body.clone().into()).await;
+    let sent = sent.map(|answer| answer::without_path(answer, &target.address));
     Failure::check(sent, &target.secrets[0].0).map(drop)
 }
 
