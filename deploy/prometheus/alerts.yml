@@ -175,6 +175,14 @@ groups:
           summary: "{{ $value }} deactivations at {{ $labels.app }} wait for an operator"
           description: Read them by quorid delivery plan. Then undo the change, or approve them.
           runbook_url: https://github.com/quorid/quorid/blob/main/docs/operations/monitoring.md#quoriddeactivationsheld
+      - alert: QuoridCreationsHeld
+        expr: max by (job, app) (quorid_delivery_held_creations) > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $value }} new accounts at {{ $labels.app }} wait for an operator"
+          description: Read them by quorid delivery plan. Then undo the change, or approve them.
+          runbook_url: https://github.com/quorid/quorid/blob/main/docs/operations/monitoring.md#quoridcreationsheld
       - alert: QuoridFeatureLevelLow
         expr: min by (job) (quorid_feature_level_supported) > max by (job) (quorid_feature_level)
         for: 1d

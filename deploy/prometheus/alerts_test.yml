@@ -10,6 +10,7 @@ tests:
       - { series: 'quorid_delivery_lag_seconds{job="quorid", instance="n1", app="wiki", protocol="scim"}', values: '1x1500' }
       - { series: 'quorid_delivery_failed_objects{job="quorid", instance="n1", app="wiki", protocol="scim"}', values: '0x1500' }
       - { series: 'quorid_delivery_held_deactivations{job="quorid", instance="n1", app="wiki", protocol="scim"}', values: '0x1500' }
+      - { series: 'quorid_delivery_held_creations{job="quorid", instance="n1", app="wiki", protocol="scim"}', values: '0x1500' }
       - { series: 'up{job="quorid", instance="n1"}', values: '1x1500' }
       - { series: 'up{job="quorid", instance="n2"}', values: '1x1500' }
       - { series: 'quorid_term{job="quorid", instance="n1"}', values: '3x100 4x1400' }
@@ -238,6 +239,7 @@ tests:
       - { series: 'quorid_delivery_lag_seconds{job="quorid", instance="n1", app="chat", protocol="scim"}', values: '1x120' }
       - { series: 'quorid_delivery_failed_objects{job="quorid", instance="n1", app="chat", protocol="scim"}', values: '2x120' }
       - { series: 'quorid_delivery_held_deactivations{job="quorid", instance="n1", app="git", protocol="scim"}', values: '40x120' }
+      - { series: 'quorid_delivery_held_creations{job="quorid", instance="n1", app="crm", protocol="scim"}', values: '30x120' }
     promql_expr_test:
       - expr: count by (alertname, app) (ALERTS{alertstate="firing"})
         eval_time: 17m
@@ -245,6 +247,7 @@ tests:
           - { labels: '{alertname="QuoridDeliveryBehind", app="wiki"}', value: 1 }
           - { labels: '{alertname="QuoridDeliveryRefused", app="chat"}', value: 1 }
           - { labels: '{alertname="QuoridDeactivationsHeld", app="git"}', value: 1 }
+          - { labels: '{alertname="QuoridCreationsHeld", app="crm"}', value: 1 }
 
   - name: a feature level that was forgotten
     interval: 10s

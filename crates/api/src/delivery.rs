@@ -9,8 +9,8 @@ use crate::{
     client::pages,
     proto::{
         ControlReceiverRequest, GetReceiptRequest, ListReceiversRequest, PlannedDelivery,
-        PreviewDeliveriesRequest, Receipt, Receiver, TestReceiverRequest,
-        control_receiver_request::Control,
+        PreviewDeliveriesRequest, Receipt, Receiver, TestReceiverRequest, TestReceiverResponse,
+        TickOffRequest, control_receiver_request::Control,
     },
     retries::{CallTargetServers, FailedCallTries},
 };
@@ -48,16 +48,23 @@ impl Client {
         app: &AccountName,
         protocol: &str,
     ) -> Result<Result<(), String>, Error> {
+        let error = self.examine_receiver(app, protocol).await?.error;
+        Ok(if error.is_empty() { Ok(()) } else { Err(error) })
+    }
+
+    /// Like [`test_receiver`](Self::test_receiver), with all that the test has found.
+    pub async fn examine_receiver(
+        &self,
+        app: &AccountName,
+        protocol: &str,
+    ) -> Result<TestReceiverResponse, Error> {
         let request = TestReceiverRequest {
             app: app.to_string(),
             protocol: protocol.to_owned(),
         };
         let plan = self.long_call_plan(CallTargetServers::Leader, false);
-        let error = self
-            .call(&plan, request, &mut FailedCallTries::default())
-            .await?
-            .error;
-        Ok(if error.is_empty() { Ok(()) } else { Err(error) })
+        self.call(&plan, request, &mut FailedCallTries::default())
+            .await
     }
 
     /// Streams what a receiver would get next. Only for operators.
@@ -66,12 +73,30 @@ impl Client {
         app: &AccountName,
         protocol: &str,
     ) -> impl Stream<Item = Result<PlannedDelivery, Error>> + Send + use<> {
+        self.preview(app, protocol, false)
+    }
+
+    /// Streams the persons with an active user at an app's SCIM receiver that is not managed from here. Only for operators.
+    pub fn existing_users(
+        &self,
+        app: &AccountName,
+    ) -> impl Stream<Item = Result<PlannedDelivery, Error>> + Send + use<> {
+        self.preview(app, "scim", true)
+    }
+
+    fn preview(
+        &self,
+        app: &AccountName,
+        protocol: &str,
+        existing: bool,
+    ) -> impl Stream<Item = Result<PlannedDelivery, Error>> + Send + use<> {
         let (app, protocol) = (app.to_string(), protocol.to_owned());
         pages(self.clone(), move |client, page_token| {
             let request = PreviewDeliveriesRequest {
                 app: app.clone(),
                 protocol: protocol.clone(),
                 page_token,
+                existing,
             };
             async move {
                 let page = client.read(Read::Linearizable, request).await?;
@@ -83,6 +108,41 @@ impl Client {
     /// Returns which receivers have confirmed the present state of an account. Waits up to `wait` while one may still do so,
     /// also through a change of the leader. For user managers and operators.
     pub async fn receipt(&self, account: &AccountName, wait: Duration) -> Result<Receipt, Error> {
+        self.wait_for_receipt(account, wait, false).await
+    }
+
+    /// Like [`receipt`](Self::receipt), but SCIM receivers are asked anew whether the person is out.
+    pub async fn fresh_receipt(
+        &self,
+        account: &AccountName,
+        wait: Duration,
+    ) -> Result<Receipt, Error> {
+        self.wait_for_receipt(account, wait, true).await
+    }
+
+    /// States that a person who is disabled, expired or deleted is out of an app. `is_done = false` takes that back. For user
+    /// managers and operators.
+    pub async fn tick_off(
+        &self,
+        account: &AccountName,
+        app: &AccountName,
+        is_done: bool,
+    ) -> Result<Receipt, Error> {
+        let request = TickOffRequest {
+            account: account.to_string(),
+            app: app.to_string(),
+            undo: !is_done,
+            request_id: String::new(),
+        };
+        self.write(request).await
+    }
+
+    async fn wait_for_receipt(
+        &self,
+        account: &AccountName,
+        wait: Duration,
+        mut ask: bool,
+    ) -> Result<Receipt, Error> {
         /// Time for which one call waits. It is below the time limit of an attempt.
         const STEP_MS: u32 = 200;
         let until = tokio::time::Instant::now() + wait;
@@ -92,6 +152,7 @@ impl Client {
             let request = GetReceiptRequest {
                 account: account.to_string(),
                 wait_ms,
+                ask: std::mem::take(&mut ask),
             };
             let receipt = self.read(Read::Linearizable, request).await?;
             if wait_ms < STEP_MS || receipt.confirmations.iter().all(|it| !it.pending) {

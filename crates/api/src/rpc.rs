@@ -354,6 +354,7 @@ rpcs! {
     Deliveries.test_receiver(TestReceiverRequest) -> proto::TestReceiverResponse;
     Deliveries.preview_deliveries(PreviewDeliveriesRequest) -> proto::PreviewDeliveriesResponse;
     Deliveries.get_receipt(GetReceiptRequest) -> proto::Receipt;
+    Deliveries.tick_off(TickOffRequest) -> proto::Receipt;
     Schema.list_attributes(ListAttributesRequest) -> proto::ListAttributesResponse;
     Schema.add_attribute(AddAttributeRequest) -> proto::AttributeDefinition;
     Imports.import_credentials(ImportCredentialsRequest) -> proto::Account;
@@ -436,6 +437,7 @@ changes! {
     ChangeMembersRequest: ChangeMembers -> Group,
     AddTimedMembersRequest: AddTimedMembers -> Group,
     ControlReceiverRequest,
+    TickOffRequest,
     ImportCredentialsRequest,
     ResetFactorsRequest: ResetFactors -> FactorsReset,
     SendInvitationsRequest: SendInvitations -> Invitations,

@@ -8,7 +8,7 @@ use crate::account_invitation::InvitationStep;
 use crate::assertion::Assertion;
 use crate::definition::Definition;
 use crate::deleted::Tombstone;
-use crate::delivery::{ControlRequest, Report};
+use crate::delivery::{ControlRequest, Question, Report, Tick};
 use crate::edit::AttributeEdit;
 use crate::factor::{FirstPasskey, Import, NewSecondFactor, SecondFactorLogin};
 use crate::grant::SweepCursor;
@@ -87,6 +87,10 @@ pub enum Operation {
     ControlReceiver(ControlRequest),
     /// Stores the progress of the deliveries to an app. Only servers propose this operation; clients cannot.
     ReportDeliveries(Box<Report>),
+    /// Lets the leader ask apps whether a person is out. Only servers propose this operation; clients cannot.
+    AskReceivers(Question),
+    /// States that a person who has left is out of an app, or takes that back.
+    TickOff(Tick),
     /// Stores accounts that a group will get and lose when their staged change is committed.
     StageMembers {
         /// The staged change that gets the members. Its first step begins it.

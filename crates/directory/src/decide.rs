@@ -6,7 +6,7 @@ use crate::{
     command::{Command, Operation, RequestFingerprint},
     deadline::follow_validity,
     deleted::remove_expired,
-    delivery::follow_addresses,
+    delivery::{follow_addresses, follow_departure},
     event::{CommandOutcome, CommandReply, Effect, ObjectChangeSummary, StateChangeEvent},
     execute::{ExecutionError, OperationExecution},
     factor::ImportedAccount,
@@ -149,6 +149,7 @@ pub fn decide_with<V: StateView>(
                     {
                         events.extend(follow_validity(record, &changed));
                         events.extend(follow_addresses(view, revision, record)?);
+                        events.extend(follow_departure(view, revision, record, &changed, &events)?);
                     }
                     let change = ObjectChangeSummary::of(done, &changed);
                     object = Some(changed);
@@ -312,6 +313,8 @@ fn id_is_in_use<V: StateView>(view: &V, command: &Command) -> Result<bool, V::Er
         | Operation::PassDeadline
         | Operation::ControlReceiver(_)
         | Operation::ReportDeliveries(_)
+        | Operation::AskReceivers(_)
+        | Operation::TickOff(_)
         | Operation::RevokeTokens { .. }
         | Operation::NoteTokenUse { .. }
         | Operation::NoteLogin { .. }

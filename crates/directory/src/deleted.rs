@@ -350,6 +350,9 @@ pub(crate) fn remove_expired<V: StateView>(
                 // A suspended membership that the command adds is removed later, with the others of its group.
                 events.retain(|event| !stores_former_membership(event, &id));
                 events.push(StateChangeEvent::TombstoneRemoved { id });
+                // The command itself may have ticked off a line.
+                events.retain(|event| !matches!(event, StateChangeEvent::ChecklistSet { account, .. } if *account == id));
+                events.extend(crate::delivery::forget_checklist(view, id)?);
                 // The command itself has removed those whose time is over.
                 events.retain(|event| !removes_former_membership(event, &id));
                 for membership in view.former_memberships(&id)? {

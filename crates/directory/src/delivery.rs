@@ -6,6 +6,9 @@
 //! **Invariant:** a copy is stored as [`CopyState::Unknown`] before a request can change it at the receiver. So whatever a
 //! leader had begun, the next one finds it, and a copy in another state is what the receiver has confirmed.
 
+mod checklist;
+mod consequences;
+mod options;
 mod rules;
 mod scim;
 
@@ -13,11 +16,16 @@ use std::fmt;
 
 use crate::command::ObjectSelector;
 use crate::id::ObjectId;
+use crate::level::FeatureLevel;
 use crate::model::{Revision, Time};
 use crate::schema::{AttributeNumber, SCIM_ADDRESS, WEBHOOK_ADDRESS};
 
+pub use checklist::{Checklist, Departure, Line, Tick, has_left};
+pub(crate) use checklist::{follow_departure, forget as forget_checklist, note_login};
+pub use consequences::{Consequences, brakes, ended_members, is_urgent};
+pub use options::{Feature, Features, OauthClient, Options, UserName};
 pub(crate) use rules::follow_addresses;
-pub use scim::{Consequences, Person, Plan, Scope, Step, Wanted, brakes, is_urgent};
+pub use scim::{Person, Plan, Scope, Step, Wanted};
 
 /// The way in which an app gets changes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -92,6 +100,12 @@ pub struct Receiver {
     pub accounts: u64,
     /// Number of copies with an error.
     pub failed: u64,
+    /// Number of persons with a [namesake](RemoteCopy::namesake).
+    pub namesakes: u64,
+    /// A header of each webhook, as `name: value` and encrypted like the secrets; empty for none.
+    pub header: Vec<u8>,
+    /// Revision of the last [`Question`]. It wakes the leader's sender.
+    pub asked: Revision,
 }
 
 /// Reason why a receiver gets nothing until an operator resumes it.
@@ -128,6 +142,16 @@ pub struct Progress {
     pub error: String,
     /// Time of that error.
     pub error_time: Time,
+    /// Features for which another request has worked instead.
+    pub lacks: Features,
+    /// Whether a comparison has ended. The brake holds no creation before that.
+    pub is_synchronized: bool,
+    /// Number of creations that wait for an operator.
+    pub held_creations: u64,
+    /// Number of creations that an operator has allowed to the next comparison.
+    pub allowed_creations: u64,
+    /// Revision of the backup from which the cluster was restored. The former cluster may have sent more afterwards.
+    pub restored: Revision,
 }
 
 impl Progress {
@@ -175,6 +199,32 @@ pub struct RemoteCopy {
     pub failures: u32,
     /// The last of these failures.
     pub error: String,
+    /// Revision after which the receiver has shown that the person has no active user; 0 if it has not.
+    pub checked: Revision,
+    /// The receiver's id of an active user with the person's name or address that is not managed from here, or empty.
+    pub namesake: String,
+    /// Whether the receiver has refused the creation with 409, so that it has somebody whom searches may not find.
+    pub has_conflict: bool,
+    /// A name that was free at the receiver when a creation with an unknown outcome was sent, or empty. It identifies the
+    /// result where `externalId` is not kept.
+    pub claim: String,
+    /// A bit for each attribute whose value at the receiver is not from here: none was sent, or the receiver ignores it.
+    pub unowned: u32,
+}
+
+impl RemoteCopy {
+    /// The copy of a person of whom the receiver has got nothing.
+    pub fn absent() -> Self {
+        Self {
+            state: CopyState::Inactive,
+            ..Self::default()
+        }
+    }
+
+    /// Whether the copy only records what was read: the receiver has no user from here, and no request is open.
+    fn is_only_noted(&self) -> bool {
+        self.id.is_empty() && self.state == CopyState::Inactive && self.due.is_none()
+    }
 }
 
 /// The content of a [`RemoteCopy`].
@@ -203,12 +253,14 @@ pub enum Control {
     Resume,
     /// Reads a SCIM receiver's lists now, and repairs the differences.
     Compare,
-    /// Allows the deactivations that the brake holds, if they are no more than this number.
+    /// Allows the deactivations and creations that the brake holds, if they are no more than this number.
     Approve(u64),
     /// Sets the cursor of webhooks. Changes after it are sent again, or those before it skipped.
     Rewind(Revision),
     /// Sets the secret, which is encrypted with the cluster secret.
     SetSecret(Vec<u8>),
+    /// Sets the [header](Receiver::header) of webhooks.
+    SetHeader(Vec<u8>),
 }
 
 /// The leader's work for a receiver since its last report.
@@ -224,6 +276,44 @@ pub struct Report {
     pub is_gone: bool,
     /// Copies to store or to remove.
     pub copies: Vec<CopyChange>,
+}
+
+impl Report {
+    /// Removes what servers below the level [`EVIDENCE`](FeatureLevel::EVIDENCE) would not store.
+    pub fn remove_evidence(&mut self) {
+        let progress = &mut self.progress;
+        progress.lacks = Features::default();
+        progress.is_synchronized = false;
+        progress.held_creations = 0;
+        progress.allowed_creations = 0;
+        progress.restored = Revision(0);
+        for copy in self.copies.iter_mut().flat_map(|change| &mut change.copy) {
+            copy.checked = Revision(0);
+            copy.namesake.clear();
+            copy.has_conflict = false;
+            copy.claim.clear();
+            copy.unowned = 0;
+        }
+    }
+
+    pub(crate) fn level(&self) -> FeatureLevel {
+        let mut plain = self.clone();
+        plain.remove_evidence();
+        if plain == *self {
+            FeatureLevel::DELIVERIES
+        } else {
+            FeatureLevel::EVIDENCE
+        }
+    }
+}
+
+/// Lets the leader ask SCIM receivers anew whether a person is out.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Question {
+    /// The person, who may be deleted.
+    pub account: ObjectId,
+    /// The apps of the receivers.
+    pub apps: Vec<ObjectId>,
 }
 
 /// A new value of a copy.

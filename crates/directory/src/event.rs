@@ -6,7 +6,7 @@ use crate::change_record::GroupMemberChange;
 use crate::command::RequestFingerprint;
 use crate::deadline::Deadline;
 use crate::deleted::{LoginNameReservation, Tombstone};
-use crate::delivery::{Item, Receiver, ReceiverId, RemoteCopy};
+use crate::delivery::{Checklist, Item, Receiver, ReceiverId, RemoteCopy};
 use crate::grant::SweepCursor;
 use crate::id::{ObjectId, RequestId};
 use crate::level::FeatureLevel;
@@ -261,6 +261,13 @@ pub enum StateChangeEvent {
         item: Item,
         /// `None` removes the stored copy, if there is one.
         copy: Option<RemoteCopy>,
+    },
+    /// Stores or removes the checklist of a person.
+    ChecklistSet {
+        /// Id of the person, who may be deleted.
+        account: ObjectId,
+        /// `None` removes the stored list.
+        checklist: Option<Checklist>,
     },
     /// Adds an attribute to the schema.
     AttributeDefined(SchemaAttribute),

@@ -172,6 +172,8 @@ impl<V: StateView> OperationExecution<'_, V> {
             Operation::PassDeadline => self.pass_deadline(),
             Operation::ControlReceiver(request) => self.control_receiver(request),
             Operation::ReportDeliveries(report) => self.report_deliveries(report),
+            Operation::AskReceivers(question) => self.ask_receivers(question),
+            Operation::TickOff(tick) => self.tick_off(tick),
             Operation::StageMembers { step, members } => self.stage_members(step, members),
             Operation::CommitStaged(commit) => self.commit_staged(commit),
             // Finishing a staged change needs no rights: they were checked when it was committed.

@@ -20,7 +20,7 @@
 //! | 11 | a long history is redacted in steps; a group with very many groups as members is not deleted |
 //! | 12 | settings for privacy and confirmations; the day of the last login; unused invitations are deleted |
 //! | 13 | staged changes of members; states of grants; unconfirmed second factors; marks of strangers; links end with an address; APIs and claims; passkeys instead of passwords; deadlines; deliveries; providers; imported credentials |
-//! | 14 | an app stays closed without groups; flows and PKCE of clients; unique client ids; every loss of access ends a grant; accounts are bound to their provider; confirmed login names |
+//! | 14 | an app stays closed without groups; flows and PKCE of clients; unique client ids; every loss of access ends a grant; accounts are bound to their provider; confirmed login names; evidence and checklists for receipts, options of SCIM receivers, headers of webhooks |
 //!
 //! Every new field or operation of commands needs the next level. So does every change in the effect of an existing
 //! command.
@@ -29,6 +29,7 @@ use std::fmt;
 
 use crate::{
     command::{Command, HashChange, Operation, Principal},
+    delivery::Control,
     edit::{AttributeEdit, EditAction},
     id::{RequestEpoch, RequestId},
     model::StoredHash,
@@ -156,6 +157,8 @@ impl FeatureLevel {
     pub const TAGGED_REFRESH_TOKENS: Self = Self(14);
     /// Feature level from which an invitation fails after several mails with an unknown outcome.
     pub const LIMITED_UNKNOWN_MAILS: Self = Self(14);
+    /// Feature level from which receipts need evidence, leavers have checklists, and receivers have more options.
+    pub const EVIDENCE: Self = Self(14);
     /// The highest feature level that this program version supports.
     pub const SUPPORTED: Self = Self(14);
 
@@ -247,9 +250,17 @@ impl Operation {
             Operation::AddTimedMembers(_) | Operation::Join(_) | Operation::PassDeadline => {
                 FeatureLevel::DEADLINES
             }
-            Operation::ControlReceiver(_) | Operation::ReportDeliveries(_) => {
-                FeatureLevel::DELIVERIES
-            }
+            Operation::ControlReceiver(request) => match request.control {
+                Control::SetHeader(_) => FeatureLevel::EVIDENCE,
+                Control::Pause
+                | Control::Resume
+                | Control::Compare
+                | Control::Approve(_)
+                | Control::Rewind(_)
+                | Control::SetSecret(_) => FeatureLevel::DELIVERIES,
+            },
+            Operation::ReportDeliveries(report) => report.level(),
+            Operation::AskReceivers(_) | Operation::TickOff(_) => FeatureLevel::EVIDENCE,
             Operation::Revoke(_) => FeatureLevel::REVOCATIONS,
             // Every server can decode the command that raises the feature level. A server that does not support the new
             // level stops.

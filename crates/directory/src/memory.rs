@@ -16,7 +16,7 @@ use crate::{
     deadline::Deadline,
     decide::decide,
     deleted::{ExpiringItem, Expiry, LoginNameReservation, Tombstone},
-    delivery::{Item, Receiver, ReceiverId, RemoteCopy},
+    delivery::{Checklist, Item, Receiver, ReceiverId, RemoteCopy},
     event::{CommandOutcome, CommandReply, StateChangeEvent},
     grant::SweepCursor,
     history::DirectoryHistoryReader,
@@ -44,6 +44,7 @@ pub struct MemoryState {
     verifiers: BTreeMap<ObjectId, StoredHash>,
     tokens: BTreeMap<TokenId, AccountToken>,
     last_logins: BTreeMap<ObjectId, Time>,
+    checklists: BTreeMap<ObjectId, Checklist>,
     memberships: BTreeSet<GroupMembership>,
     suspended: BTreeSet<ObjectId>,
     ends: BTreeMap<(ObjectId, ObjectId), Time>,
@@ -166,6 +167,10 @@ impl MemoryState {
             StateChangeEvent::CopySet { since, item, copy } => match copy {
                 Some(copy) => drop(self.copies.insert((*since, *item), copy.clone())),
                 None => drop(self.copies.remove(&(*since, *item))),
+            },
+            StateChangeEvent::ChecklistSet { account, checklist } => match checklist {
+                Some(checklist) => drop(self.checklists.insert(*account, checklist.clone())),
+                None => drop(self.checklists.remove(account)),
             },
             StateChangeEvent::TombstoneStored(tombstone) => self.bury(tombstone),
             StateChangeEvent::TombstoneRemoved { id } => {
@@ -622,6 +627,10 @@ impl StateView for MemoryState {
     ) -> Result<Vec<DirectoryObject>, Infallible> {
         let later = self.objects.range(id..).filter(|(other, _)| *other != id);
         Ok(later.map(|(_, it)| it.clone()).take(limit).collect())
+    }
+
+    fn checklist(&self, account: &ObjectId) -> Result<Option<Checklist>, Infallible> {
+        Ok(self.checklists.get(account).cloned())
     }
 
     fn receiver(&self, id: &ReceiverId) -> Result<Option<Receiver>, Infallible> {

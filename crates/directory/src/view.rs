@@ -7,7 +7,7 @@ use crate::assertion::Assertion;
 use crate::change_record::{ChangeRecord, GroupMemberChange};
 use crate::deadline::Deadline;
 use crate::deleted::{Expiry, LoginNameReservation, Tombstone};
-use crate::delivery::{Item, Receiver, ReceiverId, RemoteCopy};
+use crate::delivery::{Checklist, Item, Receiver, ReceiverId, RemoteCopy};
 use crate::event::CommandOutcome;
 use crate::grant::SweepCursor;
 use crate::history::DirectoryHistoryReader;
@@ -164,6 +164,9 @@ pub trait StateView: DirectoryHistoryReader {
 
     /// The first items that have a copy at that receiver, in ascending order, at most `limit`.
     fn first_copies(&self, since: Revision, limit: usize) -> Result<Vec<Item>, Self::Error>;
+
+    /// The apps in which a person may have an account; `None` if none is recorded.
+    fn checklist(&self, account: &ObjectId) -> Result<Option<Checklist>, Self::Error>;
 
     /// The password hash of an account; `None` if the account has no password.
     fn verifier(&self, id: &ObjectId) -> Result<Option<StoredHash>, Self::Error>;

@@ -1,23 +1,24 @@
 //! Test messages, by which operators check a receiver of deliveries. The web console and the API share them.
 
 use quorid_directory::{ObjectSelector, delivery::Protocol};
+use quorid_outbound::deliveries::Findings;
 use quorid_service::{Caller, deliveries::Error};
 
 use super::Frontend;
 
 impl Frontend {
-    /// Sends one request for an operator, without a retry. The inner error says why the receiver has not accepted it.
+    /// Tests a receiver for an operator, without a retry. The inner error says why the receiver has not accepted it.
     pub async fn test_receiver(
         &self,
         caller: &Caller,
         app: &ObjectSelector,
         protocol: Protocol,
-    ) -> Result<Result<(), String>, Error> {
+    ) -> Result<Result<Findings, String>, Error> {
         let target = self
             .service
             .deliveries()
             .test_target(caller, app, protocol)
             .await?;
-        Ok(quorid_outbound::deliveries::test(&self.service, &self.apps, protocol, target).await)
+        Ok(quorid_outbound::deliveries::test(&self.service, &self.apps, target).await)
     }
 }

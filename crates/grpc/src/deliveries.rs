@@ -5,15 +5,15 @@ use std::time::Duration;
 use quorid_api::proto::{
     self, ControlReceiverRequest, GetReceiptRequest, ListReceiversRequest, ListReceiversResponse,
     PreviewDeliveriesRequest, PreviewDeliveriesResponse, TestReceiverRequest, TestReceiverResponse,
-    control_receiver_request::Control as Asked, deliveries_server::Deliveries,
+    TickOffRequest, control_receiver_request::Control as Asked, deliveries_server::Deliveries,
 };
 use quorid_directory::{
     Revision,
-    delivery::{Control, Protocol},
+    delivery::{Control, Features, Protocol},
 };
 use quorid_service::{
     AtRevision,
-    deliveries::{Confirmation, FailedItem, Intention, Status},
+    deliveries::{Answer, Confirmation, FailedItem, Intention, Receipt, Status},
 };
 use zeroize::Zeroizing;
 
@@ -29,6 +29,7 @@ grpc_service!(Deliveries {
     test_receiver(TestReceiverRequest) -> TestReceiverResponse;
     preview_deliveries(PreviewDeliveriesRequest) -> PreviewDeliveriesResponse;
     get_receipt(GetReceiptRequest) -> proto::Receipt;
+    tick_off(TickOffRequest) -> proto::Receipt;
 });
 
 impl GrpcCall<'_> {
@@ -74,6 +75,13 @@ impl GrpcCall<'_> {
                     .await?
                     .map(receiver));
             }
+            Some(Asked::Header(header)) => {
+                let header = Zeroizing::new(header);
+                return Ok(deliveries
+                    .set_header(self.caller, named, &header, id)
+                    .await?
+                    .map(receiver));
+            }
             None => {
                 return Err(RequestError::Message(
                     "the request has no `control` that this server knows".to_owned(),
@@ -96,8 +104,17 @@ impl GrpcCall<'_> {
             .frontend
             .test_receiver(self.caller, &app, protocol)
             .await?;
-        let value = TestReceiverResponse {
-            error: sent.err().unwrap_or_default(),
+        let value = match sent {
+            Ok(findings) => TestReceiverResponse {
+                error: String::new(),
+                lacks: lacking(findings.lacks),
+                existing: findings.namesakes,
+                read_all: findings.is_whole,
+            },
+            Err(error) => TestReceiverResponse {
+                error,
+                ..TestReceiverResponse::default()
+            },
         };
         Ok(AtRevision {
             value,
@@ -116,7 +133,7 @@ impl GrpcCall<'_> {
         let preview = self
             .service
             .deliveries()
-            .preview(self.caller, named, &request.page_token)
+            .preview(self.caller, named, &request.page_token, request.existing)
             .await?;
         let planned = |Intention {
                            action,
@@ -138,15 +155,22 @@ impl GrpcCall<'_> {
             convert::account_name(&request.account)?,
             Duration::from_millis(request.wait_ms.into()),
         );
-        let receipt = self
-            .service
-            .deliveries()
-            .receipt(self.caller, &account, wait)
-            .await?;
-        Ok(receipt.map(|it| proto::Receipt {
-            change_revision: it.revision.0,
-            confirmations: it.confirmations.into_iter().map(confirmation).collect(),
-        }))
+        let deliveries = self.service.deliveries();
+        Ok(deliveries
+            .receipt(self.caller, &account, wait, request.ask)
+            .await?
+            .map(receipt))
+    }
+
+    async fn tick_off(self, request: TickOffRequest) -> GrpcResult<proto::Receipt> {
+        let account = convert::account_name(&request.account)?;
+        let app = convert::account_name(&request.app)?;
+        let id = convert::request_id(&request.request_id)?;
+        let deliveries = self.service.deliveries();
+        Ok(deliveries
+            .tick_off(self.caller, (&account, &app), !request.undo, id)
+            .await?
+            .map(receipt))
     }
 }
 
@@ -180,15 +204,48 @@ fn receiver(status: Status) -> proto::Receiver {
         failures: status.failed_items.into_iter().map(failure).collect(),
         held: status.progress.held,
         read_time: status.progress.read.map(timestamp),
+        held_creations: status.progress.held_creations,
+        existing: status.namesakes,
+        lacks: lacking(status.lacks),
+        header_fingerprint: status.header_fingerprint,
     }
 }
 
-fn confirmation(it: Confirmation) -> proto::Confirmation {
+fn lacking(features: Features) -> Vec<proto::LackingFeature> {
+    let lacking = features.iter().map(|feature| proto::LackingFeature {
+        name: feature.as_str().to_owned(),
+        fallback: feature.fallback().to_owned(),
+    });
+    lacking.collect()
+}
+
+fn receipt(receipt: Receipt) -> proto::Receipt {
+    proto::Receipt {
+        change_revision: receipt.revision.0,
+        confirmations: receipt
+            .confirmations
+            .into_iter()
+            .map(confirmation)
+            .collect(),
+        by_hand: receipt.by_hand.into_iter().map(confirmation).collect(),
+    }
+}
+
+fn confirmation(line: Confirmation) -> proto::Confirmation {
     proto::Confirmation {
-        app: it.app,
-        protocol: it.id.protocol.to_string(),
-        confirmed: it.obstacle.is_none(),
-        pending: it.is_pending,
-        reason: it.obstacle.unwrap_or_default(),
+        protocol: line
+            .protocol
+            .map(|protocol| protocol.to_string())
+            .unwrap_or_default(),
+        confirmed: line.answer.obstacle().is_none(),
+        pending: line.is_pending(),
+        reason: line.answer.obstacle().unwrap_or_default().to_owned(),
+        remark: match line.answer {
+            Answer::Confirmed(remark) => remark,
+            Answer::Pending(_) | Answer::Unasked | Answer::Open(_) => String::new(),
+        },
+        tick_time: line.tick.as_ref().map(|tick| timestamp(tick.time)),
+        ticked_by: line.tick.map(|tick| tick.by).unwrap_or_default(),
+        app: line.app,
     }
 }

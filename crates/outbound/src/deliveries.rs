@@ -19,7 +19,7 @@ use std::{
 
 use quorid_directory::{
     ChangeRecord, Revision,
-    delivery::{Protocol, ReceiverId},
+    delivery::{Features, Protocol, ReceiverId},
 };
 use quorid_runtime::http_client::Client;
 use quorid_service::{
@@ -67,7 +67,16 @@ struct News {
     changes: usize,
     /// Revision of the last change that overtakes others.
     last_urgent: Revision,
+    /// Revision of the last question for a receipt.
+    last_asked: Revision,
     is_burst: bool,
+}
+
+impl News {
+    /// Changes whenever somebody may begin to wait for a receipt.
+    fn pressing(self) -> (Revision, Revision) {
+        (self.last_urgent, self.last_asked)
+    }
 }
 
 /// The deliveries of one term of leadership. Dropping it stops them.
@@ -149,6 +158,7 @@ impl Dispatcher {
             seen,
             changes,
             urgent,
+            asked,
         } = deliveries.outlook(term.as_ref().map(|it| it.seen))?;
         term.take_if(|it| it.number != number);
         let term = term.get_or_insert_with(|| Term {
@@ -167,6 +177,7 @@ impl Dispatcher {
         }
         let mut news = *term.news.borrow();
         (news.changes, news.is_burst) = (news.changes + changes, term.load.add(changes));
+        news.last_asked = asked;
         for (revision, record) in urgent {
             let record = Arc::new(record);
             news.last_urgent = revision;
@@ -221,16 +232,28 @@ impl Dispatcher {
     }
 }
 
-/// Sends a request that changes nothing at a receiver. The error is a line for the operator.
+/// What a test has learnt about a receiver that works.
+#[derive(Debug, Default)]
+pub struct Findings {
+    /// The features that a SCIM receiver lacks.
+    pub lacks: Features,
+    /// Login names of persons who have an active user there that is not managed from here.
+    pub namesakes: Vec<String>,
+    /// Whether the test has read all users, so that there are no further namesakes.
+    pub is_whole: bool,
+}
+
+/// Sends requests that change nothing at a receiver. The error is a line for the operator.
 pub async fn test(
     service: &DirectoryService,
     client: &Client,
-    protocol: Protocol,
     target: Target,
-) -> Result<(), String> {
-    let sent = match protocol {
-        Protocol::Scim => scim::test(client, target).await,
-        Protocol::Webhook => webhook::test(service, client, target).await,
+) -> Result<Findings, String> {
+    let sent = match target.id.protocol {
+        Protocol::Scim => scim::examine(service, client, target).await,
+        Protocol::Webhook => webhook::test(service, client, target)
+            .await
+            .map(|()| Findings::default()),
     };
     sent.map_err(|failure| failure.text)
 }

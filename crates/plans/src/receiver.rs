@@ -1,13 +1,20 @@
 //! Adds a receiver of deliveries to an app.
 
+mod options;
+
 use quorid_api::{
     AccountName, AttributeEdit, Client, Error as ApiError, NewAccount, Read, Reason, Receiver,
-    UpdateAccount, proto::control_receiver_request::Control,
+    UpdateAccount,
+    proto::{TestReceiverResponse, control_receiver_request::Control},
 };
-use quorid_directory::{AttributeSyntax, SCIM_ADOPTS, SCIM_DELETES, delivery::Protocol};
-use quorid_service::deliveries::{State, check_secret};
+use quorid_directory::{AttributeSyntax, delivery::Protocol};
+use quorid_service::deliveries::{State, check_secret, normal_header};
 
+pub use self::options::ScimOptions;
 use crate::{Error, Result, names::Names};
+
+/// Maximum number of persons that a warning names.
+const NAMED_MAX: usize = 10;
 
 /// Requested properties of a new receiver.
 #[derive(Debug)]
@@ -18,10 +25,8 @@ pub struct ReceiverSpec {
     pub protocol: Protocol,
     /// Base URL of the SCIM server, or URL of the webhook.
     pub address: String,
-    /// Whether the app's users and groups with equal names are taken over. Only for SCIM.
-    pub adopt: bool,
-    /// Whether what is purged here is deleted there. Only for SCIM.
-    pub delete: bool,
+    /// Only for SCIM.
+    pub scim: ScimOptions,
     /// Whether nothing is sent before an operator resumes it.
     pub paused: bool,
 }
@@ -34,11 +39,14 @@ impl ReceiverSpec {
         Ok(address.to_string())
     }
 
-    /// Adds the receiver with its token or secret. Nothing is sent before that is set, which is the last step.
-    pub async fn add(&self, secret: &str, client: &Client) -> Result<Receiver> {
+    /// Adds the receiver with its token or secret, and a webhook with its `header`, which may be empty. Nothing is sent before
+    /// the secret is set, which is the last step.
+    pub async fn add(&self, secret: &str, header: &str, client: &Client) -> Result<Receiver> {
         let protocol = self.protocol;
         let address = self.checked_address("address")?;
         check_secret(protocol, secret).map_err(|why| Error::invalid(why.to_string()))?;
+        let header = normal_header(header).map_err(|why| Error::invalid(why.to_string()))?;
+        let options = self.scim.attributes()?;
         if client.sso().await?.issuer.is_empty() {
             let why = "secrets of receivers are encrypted with the keys of single sign-on, which is not set up";
             return Err(Error::invalid(why).hint("quorid sso init --help"));
@@ -52,18 +60,30 @@ impl ReceiverSpec {
             [address],
         ));
         if protocol == Protocol::Scim {
-            for (flag, is_set) in [(SCIM_ADOPTS, self.adopt), (SCIM_DELETES, self.delete)] {
-                change.edits.push(if is_set {
-                    AttributeEdit::replace(names.of(flag), ["true".to_owned()])
-                } else {
-                    AttributeEdit::clear(names.of(flag))
-                });
+            let stored = client
+                .get_account(&app, Read::Linearizable)
+                .await?
+                .attributes;
+            for (number, values) in options {
+                // Even clearing an attribute needs its feature level.
+                if !values.is_empty() {
+                    change
+                        .edits
+                        .push(AttributeEdit::replace(names.of(number), values));
+                } else if !names.values(&stored, number).is_empty() {
+                    change.edits.push(AttributeEdit::clear(names.of(number)));
+                }
             }
         }
         client.update_account(change).await?;
         if self.paused {
             client
                 .control_receiver(&app, protocol.as_str(), Control::Pause(()))
+                .await?;
+        }
+        if !header.is_empty() {
+            client
+                .control_receiver(&app, protocol.as_str(), Control::Header(header.to_string()))
                 .await?;
         }
         let secret = Control::Secret(secret.to_owned());
@@ -113,15 +133,44 @@ impl ReceiverSpec {
             );
         }
         let app = AccountName::meant_by(&self.app);
-        if self.protocol == Protocol::Scim
-            && let Err(why) = client.test_receiver(&app, self.protocol.as_str()).await?
-        {
-            warnings.push(format!(
-                "the receiver is added, but a test has failed: {why}"
-            ));
+        if self.protocol == Protocol::Scim {
+            let findings = client
+                .examine_receiver(&app, self.protocol.as_str())
+                .await?;
+            if !findings.error.is_empty() {
+                warnings.push(format!(
+                    "the receiver is added, but a test has failed: {}",
+                    findings.error
+                ));
+            }
+            warnings.extend(existing_users(&findings).filter(|_| !self.scim.adopt));
         }
         Ok(warnings)
     }
+}
+
+/// What a test has found at a receiver that works, as lines for the operator.
+#[must_use]
+pub fn describe_findings(findings: &TestReceiverResponse) -> Vec<String> {
+    let lacks = findings
+        .lacks
+        .iter()
+        .map(|feature| format!("it lacks {}: {}", feature.name, feature.fallback));
+    lacks.chain(existing_users(findings)).collect()
+}
+
+fn existing_users(findings: &TestReceiverResponse) -> Option<String> {
+    let names = &findings.existing;
+    let count = if findings.read_all {
+        names.len().to_string()
+    } else {
+        format!("at least {}", names.len())
+    };
+    let named = names[..names.len().min(NAMED_MAX)].join(", ");
+    let rest = if names.len() > NAMED_MAX { ", ..." } else { "" };
+    (!names.is_empty()).then(|| {
+        format!("persons who have an account there that is not from here: {count} ({named}{rest}); only scim_adopts takes these accounts over")
+    })
 }
 
 fn is_exposed(address: &str) -> bool {

@@ -1,14 +1,16 @@
-//! Single sign-on settings of known programs, for the command line and the web console.
+//! Settings for single sign-on and provisioning of known programs, for the command line and the web console.
 //!
 //! This crate is internal: its public items may change in any version.
 
 mod catalog;
 mod saml;
+mod scim;
 mod snippet;
 
 pub use self::{
     catalog::{PRESETS, SsoAppPreset},
     saml::{SAML_PRESETS, SamlPreset},
+    scim::{SCIM_PRESETS, ScimPreset},
     snippet::{HIDDEN_SECRET, PUBLIC_AUTHORITIES, Snippet, SnippetValues},
 };
 

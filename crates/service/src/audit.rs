@@ -364,6 +364,7 @@ fn operation_line(operation: &Operation, schema: &Schema, by: AuditLine) -> Audi
                 Control::Approve(_) => "approve_deactivations",
                 Control::Rewind(_) => "rewind_deliveries",
                 Control::SetSecret(_) => "set_receiver_secret",
+                Control::SetHeader(_) => "set_webhook_header",
             };
             (
                 action,
@@ -374,6 +375,20 @@ fn operation_line(operation: &Operation, schema: &Schema, by: AuditLine) -> Audi
             )
         }
         Operation::ReportDeliveries(_) => ("deliver", AuditLine::default()),
+        Operation::AskReceivers(question) => (
+            "ask_receivers",
+            selector_line(&ObjectSelector::AccountId(question.account)),
+        ),
+        Operation::TickOff(tick) => {
+            let mut line = selector_line(&ObjectSelector::AccountId(tick.account));
+            let app = named_first([&ObjectSelector::AccountId(tick.app)].into_iter());
+            if tick.is_done {
+                line.added = app;
+            } else {
+                line.removed = app;
+            }
+            ("tick_off", line)
+        }
         Operation::StageMembers { step, members } => {
             let mut line = selector_line(&ObjectSelector::GroupId(step.group));
             line.added = named_first(members.add.iter());

@@ -17,7 +17,7 @@ use zeroize::Zeroizing;
 
 pub use self::{
     preview::{Intention, Preview},
-    receipt::{Confirmation, Receipt},
+    receipt::{Answer, Confirmation, Receipt, TickedOff},
     sending::{Backlog, Outlook, ReceiverView, Target},
     status::{FailedItem, State, Status},
 };
@@ -26,6 +26,18 @@ use crate::{AtRevision, Caller, DirectoryService, ServiceError, SsoAvailability}
 /// Purpose under which the secrets of receivers are encrypted.
 const SECRET: &str = "receiver secret";
 const SECRET_BYTES_MAX: usize = 4_096;
+/// Headers that each webhook has, or that HTTP itself needs.
+const OWN_HEADERS: [&str; 9] = [
+    "connection",
+    "content-length",
+    "content-type",
+    "host",
+    "transfer-encoding",
+    "user-agent",
+    "webhook-id",
+    "webhook-signature",
+    "webhook-timestamp",
+];
 /// Prefix of a secret for webhooks. The key follows in Base64.
 const WEBHOOK_PREFIX: &str = "whsec_";
 
@@ -83,6 +95,29 @@ pub fn check_secret(protocol: Protocol, secret: &str) -> Result<(), Error> {
     Err(Error::Invalid(why.to_owned()))
 }
 
+/// Checks a header for webhooks, and returns it as `name: value`. An empty text is no header. The error does not contain it.
+pub fn normal_header(text: &str) -> Result<Zeroizing<String>, Error> {
+    if text.is_empty() {
+        return Ok(Zeroizing::default());
+    }
+    let (name, value) = text.split_once(':').unwrap_or_default();
+    let value = value.trim();
+    let is_value = (1..=SECRET_BYTES_MAX).contains(&value.len())
+        && value
+            .bytes()
+            .all(|byte| byte == b' ' || byte.is_ascii_graphic());
+    match name.trim().parse::<http::HeaderName>() {
+        Ok(name) if OWN_HEADERS.contains(&name.as_str()) => Err(Error::Invalid(format!(
+            "the server sets the header {name} itself"
+        ))),
+        Ok(name) if is_value => Ok(Zeroizing::new(format!("{name}: {value}"))),
+        Ok(_) | Err(_) => Err(Error::Invalid(
+            "the header must be one line of ASCII, such as `Authorization: Bearer TOKEN`"
+                .to_owned(),
+        )),
+    }
+}
+
 impl DirectoryService {
     /// Returns the operations for deliveries to apps.
     #[must_use]
@@ -112,6 +147,9 @@ impl Deliveries<'_> {
                     "only webhooks are rewound; compare a SCIM receiver instead".to_owned(),
                 ));
             }
+            (Control::SetHeader(_), Protocol::Scim) => {
+                return Err(Error::Invalid("only webhooks carry a header".to_owned()));
+            }
             (Control::Rewind(to), Protocol::Webhook) => *to = self.last_change_until(*to)?,
             _ => {}
         }
@@ -139,6 +177,36 @@ impl Deliveries<'_> {
     ) -> Result<AtRevision<Status>, Error> {
         self.find(caller, app, protocol).await?;
         check_secret(protocol, secret)?;
+        let control = Control::SetSecret(self.encrypt(secret)?);
+        self.control(caller, (app, protocol), control, request)
+            .await
+    }
+
+    /// Sets the header by which a receiver of webhooks checks the sender's login. An empty one removes it.
+    pub async fn set_header(
+        self,
+        caller: &Caller,
+        (app, protocol): (&ObjectSelector, Protocol),
+        header: &str,
+        request: Option<RequestId>,
+    ) -> Result<AtRevision<Status>, Error> {
+        self.find(caller, app, protocol).await?;
+        let header = normal_header(header)?;
+        let encrypted = if header.is_empty() {
+            Vec::new()
+        } else {
+            self.encrypt(&header)?
+        };
+        self.control(
+            caller,
+            (app, protocol),
+            Control::SetHeader(encrypted),
+            request,
+        )
+        .await
+    }
+
+    fn encrypt(self, secret: &str) -> Result<Vec<u8>, Error> {
         let issuer = match self.service.sso().availability()? {
             SsoAvailability::Ready(issuer) => issuer,
             SsoAvailability::SecretMissing => return Err(ServiceError::SecretMissing.into()),
@@ -147,16 +215,9 @@ impl Deliveries<'_> {
                 return Err(Error::Invalid(why.to_owned()));
             }
         };
-        let encrypted = issuer
+        Ok(issuer
             .secret
-            .wrap(SECRET, self.service.random_bytes(), secret.as_bytes());
-        self.control(
-            caller,
-            (app, protocol),
-            Control::SetSecret(encrypted),
-            request,
-        )
-        .await
+            .wrap(SECRET, self.service.random_bytes(), secret.as_bytes()))
     }
 
     /// Returns where and with which secrets an operator's test message goes.

@@ -107,6 +107,8 @@ stored_oneof! {
         PassDeadline => PassDeadline(proto::Nothing {}),
         ControlReceiver(request) => ControlReceiver(request),
         ReportDeliveries(report) => ReportDeliveries(report),
+        AskReceivers(question) => AskReceivers(question),
+        TickOff(tick) => TickOff(tick),
         NoteTokenUse { token } => NoteTokenUse(token),
         NoteLogin { account } => NoteLogin(account),
         DeleteUnusedInvitation { account } => DeleteUnusedInvitation(account),

@@ -6,8 +6,8 @@ use prost::Message as _;
 use quorid_directory::{
     ObjectId, Revision, Time,
     delivery::{
-        Control, ControlRequest, CopyChange, CopyState, Item, Pause, Progress, Protocol, Receiver,
-        ReceiverId, RemoteCopy, Report,
+        Control, ControlRequest, CopyChange, CopyState, Features, Item, Pause, Progress, Protocol,
+        Question, Receiver, ReceiverId, RemoteCopy, Report,
     },
 };
 use quorid_storage::{
@@ -233,21 +233,29 @@ stored_struct! { ReceiverId as ReceiverId, required as "receiver.id" { app, prot
 stored_struct! {
     Receiver as Receiver {
         id, since, version, revision, pause, secrets, secret_set as secret_set_ms, progress, accounts, failed,
+        namesakes, header, asked,
     }
 }
 stored_struct! {
     Progress as DeliveryProgress, required as "receiver.progress" {
         cursor, lost_after, lost_until, is_comparing, read as read_ms, held, allowed,
         failing_since as failing_since_ms, error, error_time as error_ms,
+        lacks, is_synchronized, held_creations, allowed_creations, restored,
     }
 }
 stored_struct! { Item as DeliveredItem, required as "copy.item" { object, group } }
-stored_struct! { RemoteCopy as RemoteCopy { is_group, id, group, state, due as due_ms, failures, error } }
+stored_struct! {
+    RemoteCopy as RemoteCopy {
+        is_group, id, group, state, due as due_ms, failures, error, checked, namesake, has_conflict, claim, unowned,
+    }
+}
+stored_struct! { Question as Question { account, apps } }
 stored_struct! { CopyChange as CopyChange { item, copy } }
 stored_struct! { Report as DeliveryReport { receiver, after, progress, is_gone, copies } }
 stored_struct! { ControlRequest as ControlReceiver { app, protocol, control } }
 
 stored! {
+    Features as u32: |features| features.0, |field| Ok(Self(field));
     Box<Report> as proto::DeliveryReport: |it| Report::store(it), |field| Ok(Self::new(load(field)?));
 }
 
@@ -267,5 +275,6 @@ stored_oneof! {
         Approve(count) => Approve(count),
         Rewind(to) => Rewind(to),
         SetSecret(secret) => SetSecret(secret),
+        SetHeader(header) => SetHeader(header),
     }
 }

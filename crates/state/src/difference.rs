@@ -6,8 +6,8 @@ use quorid_directory::{
 use quorid_storage::{Fault, StateTableReader as _};
 
 use super::{
-    ReadView, account_invitation, change, deadline, delivery, expirations, index, last_login,
-    member, redaction, staged, token, tombstone,
+    ReadView, account_invitation, change, checklist, deadline, delivery, expirations, index,
+    last_login, member, redaction, staged, token, tombstone,
 };
 
 impl ReadView {
@@ -43,6 +43,7 @@ impl ReadView {
             (&staged::MEMBERS, model.staged_member_count()),
             (&deadline::ENDS, model.ends().len()),
             (&delivery::COPIES, model.copies().len()),
+            (&checklist::TABLE, model.checklists().len()),
         ];
         for (table, expected) in row_counts {
             if self.rows().count(table)? != expected as u64 {
@@ -90,6 +91,11 @@ impl ReadView {
                 != model.tokens_at(&token.account, token.app())
             {
                 return Ok(Some("the tokens at an app differ"));
+            }
+        }
+        for (account, checklist) in model.checklists() {
+            if self.checklist(account)?.as_ref() != Some(checklist) {
+                return Ok(Some("a checklist differs"));
             }
         }
         for (account, day) in model.last_logins() {

@@ -10,6 +10,7 @@
 mod account_invitation;
 mod assertion;
 mod change;
+mod checklist;
 mod codec;
 mod command;
 mod counts;
@@ -120,6 +121,7 @@ const TABLES: StateTableDefinitions = &[
     &delivery::COPIES,
     &delivery::DUE,
     &tokens_by_app::TABLE,
+    &checklist::TABLE,
 ];
 
 /// Defines a table in the usual way: keys and values are bytes, the digest covers all rows, and a snapshot is valid if

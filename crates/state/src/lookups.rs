@@ -179,6 +179,13 @@ macro_rules! uncached_lookups {
             $crate::delivery::receiver(self.rows(), id)
         }
 
+        fn checklist(
+            &self,
+            account: &ObjectId,
+        ) -> Result<Option<quorid_directory::delivery::Checklist>, Fault> {
+            $crate::checklist::find(self.rows(), account)
+        }
+
         fn copies_of(
             &self,
             since: Revision,

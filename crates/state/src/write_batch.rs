@@ -272,6 +272,9 @@ impl<'b, 't> StateWriteBatch<'b, 't> {
             StateChangeEvent::CopySet { since, item, copy } => {
                 delivery::set_copy(self.batch, *since, item, copy.as_ref())
             }
+            StateChangeEvent::ChecklistSet { account, checklist } => {
+                crate::checklist::set(self.batch, account, checklist.as_ref())
+            }
             StateChangeEvent::MembershipsSuspended { group } => {
                 self.batch.insert(&member::SUSPENDED, group.as_bytes(), &[])
             }

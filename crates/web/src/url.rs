@@ -96,6 +96,7 @@ urls! {
         Receivers(id: ObjectId) = "deliveries/{id}",
         ReceiverSecret(id: ObjectId) = "deliveries/{id}/secret",
         ReceiverPlan(id: ObjectId) = "deliveries/{id}/plan",
+        ReceiverHeader(id: ObjectId) = "deliveries/{id}/header",
         /// The page *Temporary access*.
         Access = "access",
         Providers = "providers",
@@ -118,6 +119,8 @@ urls! {
         Elections = "elections",
         Invite = "invite",
         /// Form that ends all sessions of an account.
+        /// The receipt of an account, which may be deleted.
+        Receipt(id: ObjectId) = "accounts/{id}/receipt",
         SessionsOf(id: ObjectId) = "accounts/{id}/sessions",
         SetPassword(id: ObjectId) = "accounts/{id}/password",
         /// Form that creates a link for a new password.

@@ -208,6 +208,8 @@ impl State {
         } else if let Some(members) = value.as_array() {
             self.members
                 .extend(members.iter().map(|it| text(&it["value"])));
+        } else if let Some((outer, inner)) = path.split_once('.') {
+            resource[outer][inner] = value.clone();
         } else {
             resource[path] = value.clone();
         }

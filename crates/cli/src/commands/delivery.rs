@@ -12,7 +12,7 @@ use quorid_api::{
     proto::control_receiver_request::Control,
 };
 use quorid_directory::delivery::Protocol;
-use quorid_plans::names::Names;
+use quorid_plans::{names::Names, receiver::describe_findings};
 
 pub(crate) use self::receipt::Receipt;
 use crate::shared::{
@@ -27,6 +27,7 @@ const CREATE_EXAMPLES: &str = "\
 Examples:
   quorid delivery create wiki --scim https://wiki.example.org/scim/v2 --secret-file token
   quorid delivery create wiki --scim https://wiki.example.org/scim/v2 --secret-file token --adopt --paused
+  quorid delivery create chat --preset zulip --scim https://chat.example.org/scim/v2 --secret-file token
   quorid delivery create audit --webhook https://audit.example.org/hook  prints the secret once
 
 By SCIM, an app gets everybody who may open it, and the groups that open it. A webhook gets every change of the directory.";
@@ -43,6 +44,20 @@ Examples:
 const PLAN_EXAMPLES: &str = "\
 Examples:
   quorid delivery plan wiki                  a dry run, as before `resume` or `approve`";
+
+const EXISTING_EXAMPLES: &str = "\
+Examples:
+  quorid delivery existing wiki              as of the last comparison";
+
+const HEADER_EXAMPLES: &str = "\
+Examples:
+  quorid delivery header audit --header-file header   the file has a line such as `Authorization: Bearer TOKEN`
+  quorid delivery header audit --remove";
+
+const TICK_EXAMPLES: &str = "\
+Examples:
+  quorid delivery tick ana gitea forum       after you have deactivated the accounts there
+  quorid delivery tick ana forum --undo";
 
 const TEST_EXAMPLES: &str = "\
 Examples:
@@ -77,13 +92,14 @@ Examples:
 const RECEIPT_EXAMPLES: &str = "\
 Examples:
   quorid delivery receipt ana
-  quorid delivery receipt ana --wait         as `quorid account disable --wait` does; also after a deletion";
+  quorid delivery receipt ana --wait         as `quorid account disable --wait` does; also after a deletion
+  quorid delivery receipt ana --strict       also fails while something is left to do by hand";
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum DeliveryCommand {
     /// Begins to send changes to an app
     #[command(alias = "add", after_help = CREATE_EXAMPLES)]
-    Create(ClientArgs<add::AddArgs>),
+    Create(Box<ClientArgs<add::AddArgs>>),
     /// Lists all receivers with their state
     #[command(after_help = LIST_EXAMPLES)]
     List(ClientArgs<show::ListArgs>),
@@ -93,7 +109,10 @@ pub(crate) enum DeliveryCommand {
     /// Lists what a receiver would get next, and sends nothing
     #[command(after_help = PLAN_EXAMPLES)]
     Plan(ClientArgs<Selection>),
-    /// Sends a request that changes nothing at the receiver
+    /// Lists the persons who have an account at the app that is not managed from here
+    #[command(after_help = EXISTING_EXAMPLES)]
+    Existing(ClientArgs<AppArgs>),
+    /// Sends requests that change nothing, and says what the app lacks
     #[command(after_help = TEST_EXAMPLES)]
     Test(ClientArgs<Selection>),
     /// Stops the deliveries to an app
@@ -105,7 +124,7 @@ pub(crate) enum DeliveryCommand {
     /// Reads a SCIM receiver's users and groups, and repairs the differences
     #[command(after_help = COMPARE_EXAMPLES)]
     Compare(ClientArgs<AppArgs>),
-    /// Allows the deactivations that the brake holds
+    /// Allows the deactivations and creations that the brake holds
     #[command(after_help = APPROVE_EXAMPLES)]
     Approve(ClientArgs<ApproveArgs>),
     /// Sends webhooks again from a revision on, or skips to it
@@ -114,12 +133,18 @@ pub(crate) enum DeliveryCommand {
     /// Replaces the secret of a receiver
     #[command(after_help = SECRET_EXAMPLES)]
     Secret(ClientArgs<add::SecretArgs>),
+    /// Sets the header for a login that webhooks carry
+    #[command(after_help = HEADER_EXAMPLES)]
+    Header(ClientArgs<add::HeaderArgs>),
     /// Ends the deliveries to an app
     #[command(alias = "remove", after_help = DELETE_EXAMPLES)]
     Delete(ClientArgs<Selection>),
     /// Says which apps have confirmed the present state of an account
     #[command(after_help = RECEIPT_EXAMPLES)]
     Receipt(ClientArgs<receipt::ReceiptArgs>),
+    /// Ticks off apps on the receipt of a person who has left
+    #[command(after_help = TICK_EXAMPLES)]
+    Tick(ClientArgs<receipt::TickArgs>),
 }
 
 #[derive(Args, Debug)]
@@ -142,7 +167,7 @@ pub(crate) struct Selection {
 pub(crate) struct ApproveArgs {
     #[command(flatten)]
     app: AppArgs,
-    /// Highest number of deactivations to allow
+    /// Highest number of deactivations and creations to allow
     count: u64,
 }
 
@@ -157,7 +182,7 @@ pub(crate) struct RewindArgs {
 impl DeliveryCommand {
     pub(crate) fn run(self, outer: ConnectionOptions) -> ExitCode {
         match self {
-            Self::Create(c) => client(outer, c, add::add),
+            Self::Create(c) => client(outer, *c, add::add),
             Self::List(c) => client(outer, c, show::list),
             Self::Show(c) => client(outer, c, show::show),
             Self::Plan(c) => client(outer, c, show::plan),
@@ -183,6 +208,9 @@ impl DeliveryCommand {
             Self::Secret(c) => client(outer, c, add::replace_secret),
             Self::Delete(c) => client(outer, c, remove),
             Self::Receipt(c) => client(outer, c, receipt::show),
+            Self::Tick(c) => client(outer, c, receipt::tick),
+            Self::Header(c) => client(outer, c, add::replace_header),
+            Self::Existing(c) => client(outer, c, show::existing),
         }
     }
 }
@@ -239,37 +267,52 @@ async fn control(selection: Selection, control: Control, context: &Context) -> C
 
 async fn approve(args: ApproveArgs, context: &Context) -> CommandResult {
     let selection = args.app.of(Protocol::Scim);
-    let held = selection.receivers(context).await?[0].held;
+    let receiver = selection.receivers(context).await?.remove(0);
+    let held = receiver.held + receiver.held_creations;
     if held == 0 || held > args.count {
+        let what = if receiver.held_creations > 0 {
+            "creations and deactivations"
+        } else {
+            "deactivations"
+        };
         let hint = format!("quorid delivery plan {}", selection.app.app);
-        return Err(CommandFailure::usage(format!(
-            "{held} deactivations wait, not {}",
-            args.count
-        ))
-        .hint(hint));
+        return Err(
+            CommandFailure::usage(format!("{held} {what} wait, not {}", args.count)).hint(hint),
+        );
     }
     control(selection, Control::Approve(args.count), context).await
 }
 
 async fn test(selection: Selection, context: &Context) -> CommandResult {
     for Receiver { app, protocol, .. } in selection.receivers(context).await? {
-        if let Err(why) = context
+        let findings = context
             .client
-            .test_receiver(&selection.app.name(), &protocol)
-            .await?
-        {
+            .examine_receiver(&selection.app.name(), &protocol)
+            .await?;
+        if !findings.error.is_empty() {
             return Err(CommandFailure::check_failed(
                 Cause::NotDelivered,
-                format!("{app} ({protocol}): {why}"),
+                format!("{app} ({protocol}): {}", findings.error),
             ));
         }
-        let text = format!(
-            "{} ({protocol}): the receiver has accepted the test",
-            escape(&app)
+        let mut lines = vec![format!(
+            "{app} ({protocol}): the receiver has accepted the test"
+        )];
+        lines.extend(
+            describe_findings(&findings)
+                .iter()
+                .map(|line| format!("  {line}")),
         );
+        let json = serde_json::json!({
+            "app": app,
+            "protocol": protocol,
+            "accepted": true,
+            "lacks": Vec::from_iter(findings.lacks.iter().map(|feature| &feature.name)),
+            "existing": findings.existing,
+        });
         context.show(
-            &serde_json::json!({"app": app, "protocol": protocol, "accepted": true}),
-            text,
+            &json,
+            Vec::from_iter(lines.iter().map(|line| escape(line))).join("\n"),
         )?;
     }
     Ok(())

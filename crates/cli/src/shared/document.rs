@@ -51,6 +51,7 @@ pub(crate) fn load(document: &mut Document) -> CommandResult {
     }
     for receiver in &mut document.receiver {
         receiver.value.secret = read_secret(receiver.value.secret_file.as_ref(), &receiver.place)?;
+        receiver.value.header = read_secret(receiver.value.header_file.as_ref(), &receiver.place)?;
     }
     if let Some(sso) = &mut document.sso
         && let Some(logo) = &sso.value.logo

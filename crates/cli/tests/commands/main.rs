@@ -36,6 +36,7 @@ mod lost_servers;
 mod memory;
 mod migrate;
 mod password_hashes;
+mod receipts;
 mod recover;
 mod rights;
 mod salvage;

@@ -207,9 +207,16 @@ impl Command {
                     Control::Rewind(to) => hash.tag(5).number(to.0),
                     // A server encrypts the secret anew for a retry.
                     Control::SetSecret(_) => hash.tag(6),
+                    Control::SetHeader(_) => hash.tag(7),
                 }
             }
             Operation::ReportDeliveries(it) => hash.tag(45).number(it.after.0),
+            Operation::AskReceivers(question) => hash.tag(50).bytes(question.account.as_bytes()),
+            Operation::TickOff(tick) => hash
+                .tag(51)
+                .bytes(tick.account.as_bytes())
+                .bytes(tick.app.as_bytes())
+                .flag(tick.is_done),
             Operation::Import(import) => {
                 match &import.account {
                     ImportedAccount::New {

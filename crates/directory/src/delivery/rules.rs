@@ -3,13 +3,14 @@
 use std::collections::BTreeMap;
 
 use super::{
-    Control, ControlRequest, CopyState, Item, Pause, Progress, Protocol, Receiver, ReceiverId,
-    RemoteCopy, Report,
+    Control, ControlRequest, CopyState, Feature, Item, Pause, Progress, Protocol, Question,
+    Receiver, ReceiverId, RemoteCopy, Report, Scope, Wanted,
 };
 use crate::change_record::ChangeRecord;
 use crate::deadline::DueTask;
 use crate::event::StateChangeEvent;
 use crate::execute::{OperationExecution, RuleResult, find};
+use crate::level::FeatureLevel;
 use crate::model::{Revision, Time};
 use crate::rights::Action;
 use crate::view::StateView;
@@ -85,13 +86,33 @@ impl Receiver {
             },
             accounts: 0,
             failed: 0,
+            namesakes: 0,
+            header: Vec::new(),
+            asked: Revision(0),
         }
     }
 
-    /// Pauses a receiver of a restored cluster. The former cluster may have changed it after the backup.
-    pub fn pause_after_restore(&mut self) {
+    /// Pauses a receiver of a restored cluster. The former cluster may have changed it after the backup, which has
+    /// this revision and level.
+    pub fn pause_after_restore(&mut self, revision: Revision, level: FeatureLevel) {
         self.pause.get_or_insert(Pause::Restored);
         self.progress.read = None;
+        if level >= FeatureLevel::EVIDENCE {
+            self.progress.restored = revision;
+        }
+    }
+
+    /// Keeps the counters in step with a change of a copy.
+    fn count(&mut self, item: Item, before: Option<&RemoteCopy>, after: Option<&RemoteCopy>) {
+        let adjust = |counter: &mut u64, counts: &dyn Fn(&RemoteCopy) -> bool| {
+            *counter += u64::from(after.is_some_and(counts));
+            *counter = counter.saturating_sub(before.is_some_and(counts).into());
+        };
+        adjust(&mut self.accounts, &|copy| {
+            item.group.is_none() && !copy.is_group && matches!(copy.state, CopyState::Active(_))
+        });
+        adjust(&mut self.failed, &|copy| !copy.error.is_empty());
+        adjust(&mut self.namesakes, &|copy| !copy.namesake.is_empty());
     }
 }
 
@@ -107,10 +128,19 @@ impl<V: StateView> OperationExecution<'_, V> {
             (Control::Pause, _) => receiver.pause = Some(Pause::Operator),
             (Control::Resume, _) => receiver.pause = None,
             (Control::Compare, Protocol::Scim) => {
-                (progress.read, progress.is_comparing) = (None, true)
+                (progress.read, progress.is_comparing) = (None, true);
+                // The app may have been upgraded. Hidden members would count as lost, and reading notices if they appear.
+                let lacks = progress.lacks.iter();
+                progress.lacks = lacks
+                    .filter(|feature| *feature == Feature::MemberList)
+                    .collect();
             }
             (Control::Approve(count), Protocol::Scim) => {
-                (progress.allowed, progress.is_comparing) = (*count, true)
+                (progress.allowed, progress.is_comparing) = (*count, true);
+                if progress.held_creations > 0 {
+                    progress.allowed_creations = count.saturating_sub(progress.held);
+                    progress.allowed = progress.held.min(*count);
+                }
             }
             (Control::Rewind(to), Protocol::Webhook) => {
                 let to = self.revision.min(*to);
@@ -128,8 +158,9 @@ impl<V: StateView> OperationExecution<'_, V> {
                     .truncate(if protocol == Protocol::Webhook { 2 } else { 1 });
                 receiver.secret_set = self.stamp.time;
             }
+            (Control::SetHeader(header), Protocol::Webhook) => receiver.header.clone_from(header),
             (Control::Compare | Control::Approve(_), Protocol::Webhook)
-            | (Control::Rewind(_), Protocol::Scim) => {}
+            | (Control::Rewind(_) | Control::SetHeader(_), Protocol::Scim) => {}
         }
         (receiver.version, receiver.revision) = (self.revision, self.revision);
         Ok(self.directory_result(
@@ -147,13 +178,8 @@ impl<V: StateView> OperationExecution<'_, V> {
         let is_scim = receiver.id.protocol == Protocol::Scim;
         let copies = report.copies.iter().filter(|_| is_scim);
         for (item, copy) in BTreeMap::from_iter(copies.map(|it| (it.item, it.copy.clone()))) {
-            let mut before = self.view.copies_of(since, &item.object)?;
-            let (before, after) = (
-                counted(item, before.remove(&item).as_ref()),
-                counted(item, copy.as_ref()),
-            );
-            receiver.accounts = (receiver.accounts + after.0).saturating_sub(before.0);
-            receiver.failed = (receiver.failed + after.1).saturating_sub(before.1);
+            let before = self.view.copies_of(since, &item.object)?.remove(&item);
+            receiver.count(item, before.as_ref(), copy.as_ref());
             events.push(StateChangeEvent::CopySet { since, item, copy });
         }
         receiver.progress = report.progress.clone();
@@ -162,13 +188,48 @@ impl<V: StateView> OperationExecution<'_, V> {
         events.push(StateChangeEvent::ReceiverStored(Box::new(receiver)));
         Ok(self.directory_result(None, events))
     }
-}
 
-/// The share of a copy in a receiver's `accounts` and `failed`.
-fn counted(item: Item, copy: Option<&RemoteCopy>) -> (u64, u64) {
-    copy.map_or((0, 0), |copy| {
-        let is_account =
-            item.group.is_none() && !copy.is_group && matches!(copy.state, CopyState::Active(_));
-        (is_account.into(), (!copy.error.is_empty()).into())
-    })
+    /// Makes the copies of a person who must be out due now, and discards their evidence. The receivers keep their `revision`,
+    /// so their senders go on.
+    pub(crate) fn ask_receivers(self, question: &Question) -> RuleResult<V> {
+        let now = self.stamp.time;
+        let mut events = Vec::new();
+        for &app in &question.apps {
+            let id = ReceiverId {
+                app,
+                protocol: Protocol::Scim,
+            };
+            let (Some(mut receiver), Some(app)) =
+                (self.view.receiver(&id)?, self.view.object(&app)?)
+            else {
+                continue;
+            };
+            let plan = Scope::of(self.view, &app, &receiver, now)?.plan(&question.account)?;
+            let Some(step) = plan
+                .own()
+                .filter(|step| matches!(step.wanted, Wanted::Inactive { .. }))
+            else {
+                continue;
+            };
+            let mut copy = step.copy.clone().unwrap_or_else(RemoteCopy::absent);
+            // A due copy would pass the brake.
+            if matches!(copy.state, CopyState::Active(_)) {
+                continue;
+            }
+            // An unknown copy is repeated again, so a repetition that was pending is not lost.
+            if copy.due.is_some_and(|due| due > now) {
+                copy.state = CopyState::Unknown;
+            }
+            copy.due = Some(now);
+            copy.checked = Revision(0);
+            receiver.asked = self.revision;
+            events.push(StateChangeEvent::CopySet {
+                since: receiver.since,
+                item: step.item,
+                copy: Some(copy),
+            });
+            events.push(StateChangeEvent::ReceiverStored(Box::new(receiver)));
+        }
+        Ok(self.directory_result(None, events))
+    }
 }

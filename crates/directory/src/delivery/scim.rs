@@ -3,37 +3,27 @@
 //! The receiver gets everybody who may open the app, and the groups that open it. Groups are flat there: their members are
 //! the active persons in them at any depth.
 
-use std::collections::BTreeSet;
-
 use sha2::{Digest as _, Sha256};
 
-use super::{CopyState, Item, RemoteCopy};
+use super::{CopyState, Feature, Item, Options, Receiver, RemoteCopy, UserName};
 use crate::access::{self, Applicant, Refusal, Target};
-use crate::change_record::ChangeRecord;
-use crate::claim::Subject;
-use crate::event::ObjectChangeKind;
 use crate::id::ObjectId;
+use crate::level::FeatureLevel;
 use crate::model::{Revision, Time};
 use crate::object::{DirectoryObject, ObjectKind};
-use crate::schema::{
-    DISABLED, EXPIRES, FAMILY_NAME, GIVEN_NAME, LOCALE, MAIL, NEEDS_CONFIRMED_NAME, OPEN_TO,
-    OPENS_APP, REAL_NAME, SCIM_ADOPTS, SCIM_DELETES, SUBJECT, TITLE, VALID_FROM, ZONE,
-};
-use crate::timed_members::EndChange;
-use crate::value::AttributeValue;
+use crate::schema::{FAMILY_NAME, GIVEN_NAME, LOCALE, MAIL, REAL_NAME, TITLE, ZONE};
 use crate::view::StateView;
-
-/// Number of deactivations that never wait for an operator.
-const FEW: usize = 10;
 
 /// The persons and groups of one app, in one state of the directory.
 pub struct Scope<'v, V> {
-    view: &'v V,
-    app: &'v DirectoryObject,
-    since: Revision,
+    pub(super) view: &'v V,
+    pub(super) app: &'v DirectoryObject,
+    receiver: &'v Receiver,
+    user_name: UserName,
+    has_groups: bool,
     now: Time,
     /// The groups that open the app, in order.
-    pub groups: Vec<ObjectId>,
+    pub(super) opening_groups: Vec<ObjectId>,
 }
 
 /// The attributes of a person that a receiver gets. Missing ones are empty.
@@ -55,8 +45,13 @@ pub struct Person {
 pub enum Wanted {
     /// An active user.
     Person(Box<Person>),
-    /// A deactivated user, if there is one. The text is the person's user name, or empty.
-    Inactive(String),
+    /// No active user.
+    Inactive {
+        /// The names by which the receiver may know the person: her user name and her addresses.
+        names: Vec<String>,
+        /// Whether she would get in if she could log in. Only then may a user with her name be adopted.
+        is_admitted: bool,
+    },
     /// A group with this name.
     Group(String),
     /// A membership, by the receiver's ids of the group and the user. The user may not have one yet.
@@ -65,6 +60,8 @@ pub enum Wanted {
     NoMember,
     /// The object can no longer be restored. The receiver deletes or deactivates it, and its copy is forgotten.
     Gone,
+    /// The receiver gets no groups. The copy is forgotten without a request.
+    Unmanaged,
 }
 
 /// An item with its copy, and the state that it should have.
@@ -85,26 +82,41 @@ pub struct Plan {
     pub steps: Vec<Step>,
     /// Whether the object is a person who can log in, but not to this app. One mistake can do that to many.
     pub is_outside: bool,
+    /// Whether the object is a person who has left, and whom the receiver never got. Only her receipt needs the step.
+    pub is_for_receipt: bool,
+    /// Revision after which the receiver must have shown that a person is out; `None` if nothing has to be shown.
+    pub evidence_after: Option<Revision>,
 }
 
-/// The work that one change causes for a receiver.
-#[derive(Debug, Default, PartialEq, Eq)]
-pub struct Consequences {
-    /// Objects that may differ now.
-    pub changed: Vec<ObjectId>,
-    /// Persons who may be outside now. They are too few for the brake, or their time is over.
-    pub removed: Vec<ObjectId>,
-    /// Whether any number of other objects may differ.
-    pub needs_comparison: bool,
-    /// Whether persons may be inside again, so that the brake need no longer hold them.
-    pub admits: bool,
+impl Plan {
+    /// The step of the person or the group itself.
+    pub fn own(&self) -> Option<&Step> {
+        self.steps.first().filter(|step| step.item.group.is_none())
+    }
+
+    /// Whether the person must be out, and no answer that is new enough shows it.
+    pub fn lacks_evidence(&self) -> bool {
+        let copy = self.own().and_then(|step| step.copy.as_ref());
+        let checked = copy.map_or(Revision(0), |copy| copy.checked);
+        self.evidence_after.is_some_and(|after| checked <= after)
+    }
+
+    /// Whether the receiver would get a further active user.
+    pub fn activates(&self) -> bool {
+        self.own().is_some_and(|step| {
+            let is_out = |copy: &RemoteCopy| copy.state == CopyState::Inactive;
+            matches!(step.wanted, Wanted::Person(_)) && step.copy.as_ref().is_none_or(is_out)
+        })
+    }
 }
 
 impl Wanted {
     /// The state of the copy once the receiver has confirmed this.
     pub fn state(&self) -> CopyState {
         let texts = match self {
-            Self::Inactive(_) | Self::NoMember | Self::Gone => return CopyState::Inactive,
+            Self::Inactive { .. } | Self::NoMember | Self::Gone | Self::Unmanaged => {
+                return CopyState::Inactive;
+            }
             Self::Group(name) => vec![name],
             Self::Member(group, user) => vec![group, user],
             Self::Person(it) => vec![
@@ -137,7 +149,9 @@ impl Step {
     /// Whether there is something to send or to forget at this time.
     pub fn is_needed(&self, now: Time) -> bool {
         let due = self.copy.as_ref().and_then(|it| it.due);
-        !self.is_confirmed() || due.map_or(self.wanted == Wanted::Gone, |due| due <= now)
+        !self.is_confirmed()
+            || self.wanted == Wanted::Unmanaged
+            || due.map_or(self.wanted == Wanted::Gone, |due| due <= now)
     }
 
     /// Whether the step takes an access away that the receiver may still give.
@@ -155,87 +169,90 @@ impl Step {
     }
 }
 
-/// Whether a comparison with so many deactivations waits for an operator: more than ten, and a fifth of all accounts.
-pub fn brakes(deactivations: u64, accounts: u64) -> bool {
-    deactivations > FEW as u64 && deactivations * 5 > accounts
-}
-
-/// Whether a change may have taken access away from a few persons. Such a change overtakes other deliveries.
-pub fn is_urgent(record: &ChangeRecord) -> bool {
-    let removed = record.members.iter().filter(|it| !it.added).count();
-    let is_barred = match record.done {
-        ObjectChangeKind::Deleted => true,
-        // Only the passing of time, or the refusal of a provider, gives the change of an account a reason.
-        ObjectChangeKind::Changed => {
-            let bars = [DISABLED, EXPIRES, VALID_FROM];
-            !record.reason.is_empty() || bars.iter().any(|it| record.attributes.contains_key(it))
-        }
-        ObjectChangeKind::Created | ObjectChangeKind::Restored | ObjectChangeKind::Purged => false,
-    };
-    record.kind.is_account() && is_barred || (1..=FEW).contains(&removed)
-}
-
 impl<'v, V: StateView> Scope<'v, V> {
-    /// Reads the scope of an app whose SCIM receiver was added at the revision `since`.
+    /// Reads the scope of an app's SCIM receiver.
     pub fn of(
         view: &'v V,
         app: &'v DirectoryObject,
-        since: Revision,
+        receiver: &'v Receiver,
         now: Time,
     ) -> Result<Self, V::Error> {
-        let groups = access::open_to(view, app)?.groups().to_vec();
+        let options = Options::of(app);
+        let lacks = options.lacks.union(receiver.progress.lacks);
         Ok(Self {
             view,
             app,
-            since,
+            receiver,
+            user_name: options.user_name,
+            has_groups: !lacks.contains(Feature::Groups),
             now,
-            groups,
+            opening_groups: access::open_to(view, app)?.groups().to_vec(),
         })
+    }
+
+    /// The groups that the receiver gets, in order.
+    pub fn groups(&self) -> &[ObjectId] {
+        if self.has_groups {
+            &self.opening_groups
+        } else {
+            &[]
+        }
     }
 
     /// Compares an object with its copies.
     pub fn plan(&self, id: &ObjectId) -> Result<Plan, V::Error> {
-        let mut copies = self.view.copies_of(self.since, id)?;
-        let (own, mut plan) = (copies.remove(&Item::from(*id)), Plan::default());
+        let mut copies = self.view.copies_of(self.receiver.since, id)?;
+        let own = copies.remove(&Item::from(*id));
+        let mut plan = Plan::default();
         let mut groups = Vec::new();
         let wanted = match self.view.object(id)? {
+            _ if !self.has_groups && own.as_ref().is_some_and(|copy| copy.is_group) => {
+                Some(Wanted::Unmanaged)
+            }
             Some(person) if person.kind == ObjectKind::Person => {
-                let user_name = self.user_name(&person);
                 let applicant = Applicant::without_grants(self.view, person, self.now)?;
                 let person = &applicant.account;
                 match access::decide(self.view, &applicant, Target::Receiver(self.app), self.now)? {
                     Ok(admission) => {
-                        groups.extend(
-                            admission
-                                .paths
-                                .iter()
-                                .filter_map(|path| path.last().copied()),
-                        );
-                        Some(Wanted::Person(Box::new(Person::of(person, user_name))))
+                        let last = admission.paths.iter().filter_map(|path| path.last());
+                        groups.extend(last.filter(|_| self.has_groups));
+                        Some(Wanted::Person(Box::new(Person::of(
+                            person,
+                            self.user_name(person),
+                        ))))
                     }
                     // Somebody who is barred before the first delivery may have an account there already.
-                    Err(Refusal::Barred(_)) => Some(Wanted::Inactive(user_name)),
+                    Err(Refusal::Barred(_)) => Some(self.inactive(person, true)),
+                    Err(_) if super::has_left(person, self.now) => {
+                        plan.is_for_receipt = own.is_none();
+                        Some(self.inactive(person, false))
+                    }
                     Err(refusal) => {
                         plan.is_outside =
                             refusal != Refusal::Stranger && person.may_log_in(self.now);
-                        own.is_some().then_some(Wanted::Inactive(user_name))
+                        let was_sent = own.as_ref().is_some_and(|copy| !copy.is_only_noted());
+                        was_sent.then(|| self.inactive(person, false))
                     }
                 }
             }
-            Some(group) if own.is_some() || self.groups.binary_search(id).is_ok() => {
+            Some(group) if own.is_some() || self.groups().binary_search(id).is_ok() => {
                 Some(Wanted::Group(group.group_name().to_owned()))
             }
             Some(_) => None,
-            None if own.is_none() => None,
-            None => Some(match self.view.tombstone(id)?.map(|it| it.object) {
-                Some(group) if group.kind == ObjectKind::Group => {
-                    Wanted::Group(group.group_name().to_owned())
+            None => match self.view.tombstone(id)?.map(|tombstone| tombstone.object) {
+                Some(person) if person.kind == ObjectKind::Person => {
+                    plan.is_for_receipt = own.is_none();
+                    Some(self.inactive(&person, false))
                 }
-                Some(person) => Wanted::Inactive(self.user_name(&person)),
-                None => Wanted::Gone,
-            }),
+                _ if own.is_none() => None,
+                Some(group) => Some(Wanted::Group(group.group_name().to_owned())),
+                None => Some(Wanted::Gone),
+            },
         };
-        let user = own.as_ref().map(|it| it.id.clone()).unwrap_or_default();
+        if matches!(wanted, Some(Wanted::Inactive { .. })) {
+            plan.evidence_after = self.evidence_after(id)?;
+        }
+        let user = own.as_ref().map(|copy| copy.id.clone()).unwrap_or_default();
         let item = Item::from(*id);
         plan.steps.extend(wanted.map(|wanted| Step {
             item,
@@ -249,7 +266,7 @@ impl<'v, V: StateView> Scope<'v, V> {
             };
             let remote = self
                 .view
-                .copies_of(self.since, &group)?
+                .copies_of(self.receiver.since, &group)?
                 .into_values()
                 .next();
             // The creation of the group causes a comparison, which adds its members.
@@ -266,86 +283,42 @@ impl<'v, V: StateView> Scope<'v, V> {
         plan.steps.extend(left.map(|(item, copy)| Step {
             item,
             copy: Some(copy),
-            wanted: Wanted::NoMember,
+            wanted: if self.has_groups {
+                Wanted::NoMember
+            } else {
+                Wanted::Unmanaged
+            },
         }));
         Ok(plan)
     }
 
-    /// An app that knows people by their mail address gets it as user name too.
+    /// An answer counts if it has come after the person has left, and after the cluster was restored.
+    fn evidence_after(&self, person: &ObjectId) -> Result<Option<Revision>, V::Error> {
+        if self.view.level()? < FeatureLevel::EVIDENCE {
+            return Ok(None);
+        }
+        let departure = self.view.checklist(person)?.and_then(|list| list.departure);
+        let left = departure.map_or(Revision(0), |departure| departure.revision);
+        Ok(Some(left.max(self.receiver.progress.restored)))
+    }
+
     fn user_name(&self, person: &DirectoryObject) -> String {
-        match Subject::chosen_by(self.app) {
-            Subject::Mail => Subject::Mail.of(person).unwrap_or_default(),
-            Subject::Id | Subject::LoginName | Subject::Former => person.login_name().to_owned(),
+        match self.user_name {
+            UserName::LoginName => person.login_name().to_owned(),
+            UserName::Mail => person.text(MAIL).to_owned(),
         }
     }
 
-    /// The app's groups, and those within them at any depth.
-    pub fn groups_at_any_depth(&self) -> Result<BTreeSet<ObjectId>, V::Error> {
-        let (mut found, mut next) = (BTreeSet::new(), self.groups.clone());
-        while let Some(group) = next.pop() {
-            if found.insert(group) {
-                next.extend(self.view.nested_groups(&group)?);
-            }
-        }
-        Ok(found)
-    }
-
-    /// The work that a change causes. `groups` are the present [`groups_at_any_depth`](Self::groups_at_any_depth): the
-    /// change by which a group has left them causes a comparison, which covers the group's earlier changes.
-    pub fn consequences(&self, groups: &BTreeSet<ObjectId>, record: &ChangeRecord) -> Consequences {
-        let mut found = Consequences::default();
-        match record.kind {
-            ObjectKind::Person
-                if record
-                    .attributes
-                    .get(&MAIL)
-                    .is_some_and(|it| it.after.is_empty()) =>
-            {
-                found.removed.push(record.id);
-            }
-            ObjectKind::Person => found.changed.push(record.id),
-            ObjectKind::Service => {
-                let options = [
-                    SUBJECT,
-                    OPEN_TO,
-                    NEEDS_CONFIRMED_NAME,
-                    SCIM_ADOPTS,
-                    SCIM_DELETES,
-                ];
-                found.needs_comparison = record.id == self.app.id
-                    && options.iter().any(|it| record.attributes.contains_key(it));
-            }
-            ObjectKind::Group => {
-                found.changed.push(record.id);
-                let app = AttributeValue::Text(self.app.id.to_string());
-                let opened = record.attributes.get(&OPENS_APP);
-                found.needs_comparison = record.is_redacted()
-                    || opened.is_some_and(|it| it.before.contains(&app) != it.after.contains(&app))
-                    || record.groups.iter().any(|it| groups.contains(&it.group));
-                for member in record
-                    .members
-                    .iter()
-                    .filter(|_| groups.contains(&record.id))
-                {
-                    match member.kind {
-                        ObjectKind::Person if member.added => {
-                            found.changed.push(member.member);
-                            found.admits = true;
-                        }
-                        ObjectKind::Person => found.removed.push(member.member),
-                        ObjectKind::Group => found.needs_comparison = true,
-                        ObjectKind::Service => {}
-                    }
-                }
-                let is_over =
-                    |it: &&EndChange| it.after.is_none() && it.before <= Some(record.stamp.time);
-                if found.removed.len() > FEW + record.ends.iter().filter(is_over).count() {
-                    found.removed.clear();
-                    found.needs_comparison = true;
-                }
-            }
-        }
-        found
+    fn inactive(&self, person: &DirectoryObject, is_admitted: bool) -> Wanted {
+        let login_name = (self.user_name == UserName::LoginName).then(|| person.login_name());
+        let mut names = Vec::from_iter(
+            login_name
+                .into_iter()
+                .chain(person.texts(MAIL))
+                .map(str::to_owned),
+        );
+        names.dedup();
+        Wanted::Inactive { names, is_admitted }
     }
 }
 

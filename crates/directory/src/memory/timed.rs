@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::MemoryState;
 use crate::deadline::DueTask;
-use crate::delivery::{Item, Receiver, RemoteCopy};
+use crate::delivery::{Checklist, Item, Receiver, RemoteCopy};
 use crate::id::ObjectId;
 use crate::members::GroupMembership;
 use crate::model::{Revision, Time};
@@ -35,6 +35,11 @@ impl MemoryState {
     /// All receivers of deliveries, in the order of their ids.
     pub fn receivers(&self) -> impl Iterator<Item = &Receiver> {
         self.receivers.values()
+    }
+
+    /// The checklists of all persons.
+    pub fn checklists(&self) -> &BTreeMap<ObjectId, Checklist> {
+        &self.checklists
     }
 
     /// All copies at SCIM receivers.

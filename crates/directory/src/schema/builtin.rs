@@ -177,6 +177,18 @@ pub(crate) const PROVIDER_CONFIRMS_NAMES: AttributeNumber = AttributeNumber(79);
 pub const CONFIRMED_LOGIN_NAME: AttributeNumber = AttributeNumber(80);
 /// Number of the attribute that closes an app or an API to accounts whose self-chosen name is not confirmed.
 pub(crate) const NEEDS_CONFIRMED_NAME: AttributeNumber = AttributeNumber(81);
+/// Number of the attribute that chooses the `userName` at an app's SCIM server.
+pub const SCIM_USER_NAME: AttributeNumber = AttributeNumber(82);
+/// Number of the attribute for the features that an app's SCIM server lacks.
+pub const SCIM_LACKS: AttributeNumber = AttributeNumber(83);
+/// Number of the attribute that lets the brake hold mass creation at an app.
+pub const SCIM_BRAKES_CREATION: AttributeNumber = AttributeNumber(84);
+/// Number of the attribute for the URL at which deliveries get access tokens for an app's SCIM server.
+pub const SCIM_TOKEN_ADDRESS: AttributeNumber = AttributeNumber(85);
+/// Number of the attribute for the client id at that URL.
+pub const SCIM_CLIENT_ID: AttributeNumber = AttributeNumber(86);
+/// Number of the attribute for the scopes of those tokens.
+pub const SCIM_SCOPE: AttributeNumber = AttributeNumber(87);
 
 /// The built-in attributes, in the order of their numbers.
 pub(super) fn rows() -> Vec<SchemaAttribute> {
@@ -482,7 +494,27 @@ pub(super) fn rows() -> Vec<SchemaAttribute> {
             )
         },
         restriction(81, "needs_confirmed_name", AttributeSyntax::Flag),
+        scim_option(82, "scim_user_name", Oauth(OauthSyntax::ScimUserName), 1),
+        scim_option(83, "scim_lacks", Oauth(OauthSyntax::ScimFeature), 16),
+        scim_option(84, "scim_brakes_creation", AttributeSyntax::Flag, 1),
+        scim_option(85, "scim_token_address", AttributeSyntax::WebAddress, 1),
+        scim_option(86, "scim_client_id", Oauth(OauthSyntax::ClientId), 1),
+        scim_option(87, "scim_scope", Oauth(OauthSyntax::ClientId), 16),
     ]
+}
+
+/// An option of a SCIM receiver that needs feature level 14.
+fn scim_option(
+    number: u32,
+    name: &'static str,
+    syntax: AttributeSyntax,
+    values_max: usize,
+) -> SchemaAttribute {
+    SchemaAttribute {
+        values_max,
+        level: FeatureLevel::EVIDENCE,
+        ..of_receivers(number, name, syntax)
+    }
 }
 
 /// An attribute that restricts an app, an API or a machine.

@@ -8,6 +8,7 @@ use crate::{
     access::{EVERYBODY, GROUPS},
     claim::Subject,
     client::Flow,
+    delivery::{Feature, UserName},
     name::LoginName,
 };
 
@@ -21,6 +22,8 @@ const SAML_ATTRIBUTE: &str =
     "a name and a value with at most one claim in braces, such as mail={email}";
 const FLOW: &str =
     "authorization_code, refresh_token, device_code, client_credentials or token_exchange";
+const SCIM_FEATURE: &str = "groups, patch, put, read, external_id_filter, name_filter, mail_filter, active_path, \
+    user_paths, group_path, pathless_patch, member_filter or member_list";
 const CLIENT_ID: &str = "a client id of ASCII characters without spaces";
 const PUBLIC_KEY: &str = "a public key of RSA (2,048 to 8,192 bits) or P-256 in PEM form, \
     as `openssl pkey -in key.pem -pubout` prints it";
@@ -88,10 +91,14 @@ pub enum OauthSyntax {
     Flow,
     /// `everybody` or `groups`.
     OpenTo,
+    /// The name of a [`UserName`].
+    ScimUserName,
+    /// The name of a [`Feature`].
+    ScimFeature,
 }
 
 impl OauthSyntax {
-    pub(super) const ALL: [Self; 16] = [
+    pub(super) const ALL: [Self; 18] = [
         Self::ApiAddress,
         Self::Scope,
         Self::Grant,
@@ -108,6 +115,8 @@ impl OauthSyntax {
         Self::Link,
         Self::Flow,
         Self::OpenTo,
+        Self::ScimUserName,
+        Self::ScimFeature,
     ];
 
     pub(super) fn name(self) -> &'static str {
@@ -116,8 +125,8 @@ impl OauthSyntax {
 
     pub(super) const fn bytes_max(self) -> usize {
         match self {
-            Self::Subject | Self::ProviderPreset | Self::OpenTo => 16,
-            Self::Scope | Self::Flow => 64,
+            Self::Subject | Self::ProviderPreset | Self::OpenTo | Self::ScimUserName => 16,
+            Self::Scope | Self::Flow | Self::ScimFeature => 64,
             Self::ApiAddress
             | Self::Grant
             | Self::Claim
@@ -181,6 +190,14 @@ impl OauthSyntax {
             }
             Self::Flow => {
                 shape(Flow::ALL.map(Flow::as_str).contains(&text), FLOW)?;
+                Ok(text.to_owned())
+            }
+            Self::ScimUserName => {
+                shape(text.parse::<UserName>().is_ok(), "login_name or mail")?;
+                Ok(text.to_owned())
+            }
+            Self::ScimFeature => {
+                shape(text.parse::<Feature>().is_ok(), SCIM_FEATURE)?;
                 Ok(text.to_owned())
             }
             Self::PublicKey => public_key(text),

@@ -6,6 +6,7 @@ use crate::{
     change_record::ChangeRecord,
     claim::changeable_subject,
     command::{Principal, TokenSelector},
+    delivery::note_login,
     event::StateChangeEvent,
     execute::{Execution, ExecutionError, OperationExecution, RuleResult, find, reject},
     factor::{LoginMethod, has_second_factor},
@@ -195,6 +196,9 @@ pub(crate) fn new_token_events<V: StateView>(
     events.extend(new.grant.as_ref().and_then(|it| it.device).map(removed));
     if new.purpose == TokenPurpose::Session {
         events.extend(login_event(view, account.id, now)?);
+    }
+    if let Some(grant) = &new.grant {
+        events.extend(note_login(view, account, grant.app)?);
     }
     Ok(events)
 }

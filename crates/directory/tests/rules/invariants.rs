@@ -327,6 +327,7 @@ fn assert_told_truly(outcome: &CommandOutcome, events: &[StateChangeEvent]) {
         | StateChangeEvent::ReceiverStored(_)
         | StateChangeEvent::ReceiverRemoved(_)
         | StateChangeEvent::CopySet { .. }
+        | StateChangeEvent::ChecklistSet { .. }
         | StateChangeEvent::SsoConfigured(_)
         | StateChangeEvent::LoginEpochBegun(_)
         | StateChangeEvent::SweepCursorStored(_)

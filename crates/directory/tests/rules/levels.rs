@@ -1,5 +1,6 @@
 //! Tests of feature levels: the commands that a directory accepts at each level.
 
+use quorid_directory::delivery::{Question, Tick};
 use quorid_directory::{
     ApiAccess, Assertion, AttributeEdit, AttributeNumber, AttributeValue, Command, CommonName,
     Definition, DirectorySetting, Effect, FeatureLevel, GroupMemberEdits, HashChange, HolderName,
@@ -332,6 +333,25 @@ fn operations() -> Vec<(Operation, FeatureLevel)> {
         ),
         (Operation::CommitStaged(commit(1, 9, 1)), FeatureLevel(13)),
         (finish(1), FeatureLevel(13)),
+        (
+            Operation::TickOff(Tick {
+                account: account_id(1),
+                app: account_id(2),
+                is_done: true,
+            }),
+            FeatureLevel(14),
+        ),
+        (
+            Operation::AskReceivers(Question {
+                account: account_id(1),
+                apps: Vec::new(),
+            }),
+            FeatureLevel(14),
+        ),
+        (
+            change(by_login("gitea"), vec![set("scim_lacks", "patch")]),
+            FeatureLevel(14),
+        ),
         (raise(FeatureLevel::SUPPORTED), FeatureLevel::BASE),
         (raise(NEWER), FeatureLevel::BASE),
     ]

@@ -5,6 +5,7 @@ mod account_invitations;
 mod accounts;
 mod apis;
 mod attributes;
+mod checklists;
 mod deleted;
 mod factors;
 mod filters;

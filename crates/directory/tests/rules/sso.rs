@@ -13,14 +13,14 @@ use crate::support::{
     members, new_token, operator, request_at, revoke_tokens, set, token_id, verifier, with_token,
 };
 
-const ANA: u8 = 1;
-const GITEA: u8 = 2;
+pub(crate) const ANA: u8 = 1;
+pub(crate) const GITEA: u8 = 2;
 const SESSION: u8 = 10;
 const GRANT: u8 = 20;
 const HOUR_MS: u64 = 3_600_000;
 
 /// Creates a directory with the app `gitea`, and with the person `ana`, who has a session in a browser.
-fn log() -> CommandExecutingTestDirectory {
+pub(crate) fn log() -> CommandExecutingTestDirectory {
     let mut log = CommandExecutingTestDirectory::new();
     log.run(create_with_password(ANA, "ana", "x"))
         .expect("made");
@@ -45,7 +45,7 @@ fn log() -> CommandExecutingTestDirectory {
     log
 }
 
-fn run(
+pub(crate) fn run(
     log: &mut CommandExecutingTestDirectory,
     principal: &Principal,
     operation: Operation,
@@ -68,7 +68,7 @@ fn run_at(
     log.execute(&command).result.map(drop)
 }
 
-fn open_app(number: u8, scopes: &str) -> Operation {
+pub(crate) fn open_app(number: u8, scopes: &str) -> Operation {
     let grant = OauthAppGrant::new(
         account_id(GITEA),
         token_id(SESSION),
@@ -83,7 +83,7 @@ fn open_app(number: u8, scopes: &str) -> Operation {
     create_token(by_login("ana"), token)
 }
 
-fn in_session() -> Principal {
+pub(crate) fn in_session() -> Principal {
     with_token(SESSION, ANA)
 }
 

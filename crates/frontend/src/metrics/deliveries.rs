@@ -6,7 +6,7 @@ use quorid_service::deliveries::Status;
 /// Name, help and value of a gauge.
 type Gauge = (&'static str, &'static str, fn(&Status) -> u64);
 
-const GAUGES: [Gauge; 4] = [
+const GAUGES: [Gauge; 6] = [
     (
         "quorid_delivery_lag_seconds",
         "Age of the oldest change that a receiver lacks, or the time since its requests fail",
@@ -21,6 +21,16 @@ const GAUGES: [Gauge; 4] = [
         "quorid_delivery_held_deactivations",
         "Deactivations that wait for an operator's approval",
         |it| it.progress.held,
+    ),
+    (
+        "quorid_delivery_held_creations",
+        "Creations that wait for an operator's approval",
+        |status| status.progress.held_creations,
+    ),
+    (
+        "quorid_delivery_existing_users",
+        "Persons with an active user at a SCIM receiver that is not managed from here",
+        |status| status.namesakes,
     ),
     (
         "quorid_delivery_stopped",

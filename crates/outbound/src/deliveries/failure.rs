@@ -1,4 +1,4 @@
-//! Failed requests: their cause in one line, and whether it concerns one object or the whole receiver.
+//! Failed requests: their cause in one line, and what is known about whom it concerns.
 
 use std::time::Duration;
 
@@ -17,35 +17,55 @@ const RETRY_AFTER_MAX: Duration = Duration::from_secs(60 * 60);
 pub(super) struct Failure {
     pub(super) text: String,
     pub(super) status: Option<StatusCode>,
-    /// Whether the receiver works, but refuses this object. Other objects need not wait then.
-    pub(super) is_of_object: bool,
-    /// Whether a SCIM server has found nothing at the path of a `PATCH`.
-    pub(super) has_no_target: bool,
+    pub(super) blame: Blame,
+    /// The `scimType` of a SCIM error, or empty.
+    pub(super) scim_type: String,
     /// Value of the header `Retry-After`.
     retry_after: Option<String>,
 }
 
+/// What a failure concerns, as far as the answer tells.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Blame {
+    /// The receiver works, but refuses this object.
+    Object,
+    /// No request can succeed now.
+    Receiver,
+    /// Either. Only other requests can tell.
+    Unclear,
+    /// The sender has not waited for the answer.
+    Interrupted,
+}
+
 impl Failure {
-    pub(super) fn of_receiver(text: impl Into<String>) -> Self {
+    pub(super) fn new(blame: Blame, text: impl Into<String>) -> Self {
         Self {
             text: text.into(),
             status: None,
-            is_of_object: false,
-            has_no_target: false,
+            blame,
+            scim_type: String::new(),
             retry_after: None,
         }
     }
 
-    pub(super) fn of_object(text: impl Into<String>) -> Self {
+    pub(super) fn with_status(self, status: StatusCode) -> Self {
         Self {
-            is_of_object: true,
-            ..Self::of_receiver(text)
+            status: Some(status),
+            ..self
         }
     }
 
     /// Returns a successful answer, and converts all others. `secret` is removed from the receiver's text.
     pub(super) fn check(sent: Result<Answer, Error>, secret: &str) -> Result<Answer, Self> {
-        let answer = sent.map_err(|error| Self::of_receiver(reason(&error.to_string(), secret)))?;
+        let answer = sent.map_err(|error| {
+            let blame = match error {
+                Error::Http(_) | Error::TimedOut(_) => Blame::Unclear,
+                Error::Address | Error::Connect(_) | Error::Refused(_) | Error::TooLarge => {
+                    Blame::Receiver
+                }
+            };
+            Self::new(blame, reason(&error.to_string(), secret))
+        })?;
         let status = answer.status;
         if status.is_success() {
             return Ok(answer);
@@ -62,13 +82,25 @@ impl Failure {
             _ => detail(body, error.as_ref()),
         };
         let text = format!("it answered {status}: {detail}");
+        let retry_after = header(header::RETRY_AFTER).filter(|value| !value.is_empty());
+        let blame = match status.as_u16() {
+            400 | 409 | 412 | 413 | 422 | 501 => Blame::Object,
+            _ if retry_after.is_some() => Blame::Receiver,
+            _ => Blame::Unclear,
+        };
+        let scim_type = error.as_ref().and_then(|error| error["scimType"].as_str());
         Err(Self {
             text: reason(text.trim_end_matches([':', ' ']), secret),
             status: Some(status),
-            is_of_object: matches!(status.as_u16(), 400 | 409 | 412 | 413 | 422 | 501),
-            has_no_target: error.is_some_and(|it| it["scimType"] == "noTarget"),
-            retry_after: header(header::RETRY_AFTER),
+            blame,
+            scim_type: scim_type.unwrap_or_default().to_owned(),
+            retry_after,
         })
+    }
+
+    /// Whether the receiver has answered that it has not executed the request.
+    pub(super) fn is_refusal(&self) -> bool {
+        self.blame == Blame::Object || self.status.is_some_and(|status| status.is_client_error())
     }
 
     pub(super) fn is(&self, status: StatusCode) -> bool {
@@ -127,26 +159,28 @@ mod tests {
 
     #[test]
     fn the_cause_is_one_line_without_the_secret() {
-        for (status, body, text, is_of_object) in [
+        for (status, body, text, blame) in [
             (
                 400,
                 r#"{"detail": "no\nname"}"#,
                 "it answered 400 Bad Request: no name",
-                true,
+                Blame::Object,
             ),
             (
                 403,
                 "sesame is too weak",
                 "it answered 403 Forbidden: ... is too weak",
-                false,
+                Blame::Unclear,
             ),
-            (502, " <html>", "it answered 502 Bad Gateway", false),
+            (
+                502,
+                " <html>",
+                "it answered 502 Bad Gateway",
+                Blame::Unclear,
+            ),
         ] {
             let failure = failure(status, "", body);
-            assert_eq!(
-                (failure.text.as_str(), failure.is_of_object),
-                (text, is_of_object)
-            );
+            assert_eq!((failure.text.as_str(), failure.blame), (text, blame));
         }
     }
 

@@ -3,25 +3,29 @@
 //! Urgent changes come first. The history, the retries and a comparison take turns, so that none can starve the others.
 
 mod comparison;
+mod examination;
+mod forms;
+mod identity;
 mod lists;
+mod members;
 mod remote;
+mod resource;
 mod round;
+mod search;
 
 use std::{collections::VecDeque, convert::Infallible, sync::Arc, time::Duration};
 
-use quorid_directory::{ChangeRecord, ObjectId, Revision, delivery::Consequences};
+use quorid_directory::{ChangeRecord, ObjectId, Revision};
 use quorid_runtime::{
     http_client::Client,
     turns::{SEARCHES, turn},
 };
-use quorid_service::deliveries::{Backlog, Target};
+use quorid_service::deliveries::{Backlog, ReceiverView, Target};
 use tokio::sync::mpsc;
 
+pub(super) use self::examination::examine;
 use self::{comparison::Comparison, remote::Remote, round::Sender};
-use super::{
-    failure::Failure,
-    worker::{Stop, Worker},
-};
+use super::worker::{Stop, Worker};
 
 /// Number of changes or objects that are read at once.
 const PAGE: usize = 64;
@@ -34,8 +38,8 @@ const IDLE: Duration = Duration::from_secs(60);
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct Task {
     id: ObjectId,
-    /// Whether a person who is outside may be deactivated. Otherwise a comparison decides that, behind its brake.
-    may_leave: bool,
+    /// Whether a person may be deactivated or created although the brake would hold that. Otherwise a comparison decides.
+    is_exempt: bool,
 }
 
 type Queue = VecDeque<Task>;
@@ -44,14 +48,14 @@ impl Task {
     fn changed(id: ObjectId) -> Self {
         Self {
             id,
-            may_leave: false,
+            is_exempt: false,
         }
     }
 
-    fn leaving(id: ObjectId) -> Self {
+    fn exempt(id: ObjectId) -> Self {
         Self {
             id,
-            may_leave: true,
+            is_exempt: true,
         }
     }
 }
@@ -64,6 +68,8 @@ struct Schedule<'a> {
     /// Objects of the changes after the cursor, up to the revision `read_until`.
     changes: Queue,
     read_until: Revision,
+    /// Whether those changes may alter the number of persons whom the brake holds.
+    has_members: bool,
 }
 
 pub(super) async fn run(
@@ -73,34 +79,20 @@ pub(super) async fn run(
     overtaking: &mut mpsc::Receiver<Arc<ChangeRecord>>,
     repeat_after: Duration,
 ) -> Result<Infallible, Stop> {
-    let (remote, failed) = {
-        let view = worker.view()?;
-        (
-            Remote::new(client, target).with_options_of(&view.app),
-            view.failed_items(RETRIED_MAX)?,
-        )
-    };
+    let failed = worker.view()?.failed_items(RETRIED_MAX)?;
+    let remote = Remote::new(client, target, worker.progress.lacks);
     let mut schedule = Schedule {
         comparison: Comparison::new(&worker.progress),
         urgent: Queue::new(),
-        retries: failed.iter().map(|it| Task::leaving(it.id)).collect(),
+        retries: failed.iter().map(|it| Task::exempt(it.id)).collect(),
         changes: Queue::new(),
         read_until: worker.progress.cursor,
-        sender: Sender {
-            worker,
-            remote,
-            overtaking,
-            repeat_after,
-            has_new_group: false,
-        },
+        has_members: false,
+        sender: Sender::new(worker, remote, overtaking, repeat_after),
     };
     loop {
         schedule.step().await?;
     }
-}
-
-pub(super) async fn test(client: &Client, target: Target) -> Result<(), Failure> {
-    Remote::new(client, target).test().await
 }
 
 impl Schedule<'_> {
@@ -123,42 +115,48 @@ impl Schedule<'_> {
         Ok(())
     }
 
+    /// Puts new urgent changes before the older ones, which may be thousands.
     fn read_urgent(&mut self) -> Result<(), Stop> {
         let overtaking = &mut *self.sender.overtaking;
-        if self.urgent.is_empty() && !overtaking.is_empty() {
-            let records: Vec<_> = std::iter::from_fn(|| overtaking.try_recv().ok())
-                .take(PAGE)
-                .collect();
-            for it in self
-                .sender
-                .worker
-                .view()?
-                .consequences(records.iter().map(Arc::as_ref))?
-            {
-                self.add(it, true);
-            }
+        let records = Vec::from_iter(std::iter::from_fn(|| overtaking.try_recv().ok()));
+        if records.is_empty() {
+            return Ok(());
         }
+        let view = self.sender.worker.view()?;
+        let mut tasks = self.tasks(&view, records.iter().map(Arc::as_ref), None)?;
+        tasks.append(&mut self.urgent);
+        self.urgent = tasks;
         Ok(())
     }
 
-    fn add(&mut self, consequences: Consequences, is_urgent: bool) {
-        let queue = if is_urgent {
-            &mut self.urgent
-        } else {
-            &mut self.changes
-        };
-        queue.extend(consequences.removed.into_iter().map(Task::leaving));
-        // An urgent change may also add thousands of members, which wait for their turn.
-        let changed = consequences
-            .changed
-            .into_iter()
-            .take(if is_urgent { 1 } else { usize::MAX });
-        queue.extend(changed.map(Task::changed));
-        if consequences.needs_comparison
-            || consequences.admits && self.sender.worker.progress.held > 0
-        {
-            self.comparison.request(&mut self.sender.worker.progress);
+    /// The objects that changes concern. `after` is the revision before changes from the history, and `None` for urgent ones.
+    fn tasks<'r>(
+        &mut self,
+        view: &ReceiverView,
+        records: impl Iterator<Item = &'r ChangeRecord> + Clone,
+        after: Option<Revision>,
+    ) -> Result<Queue, Stop> {
+        let mut tasks = Queue::new();
+        for consequences in view.consequences(records, after)? {
+            tasks.extend(consequences.exempt.into_iter().map(Task::exempt));
+            for group in consequences.ended_groups {
+                tasks.extend(view.persons_in(group)?.into_iter().map(Task::exempt));
+            }
+            // An urgent change may also add thousands of members, which wait for their turn.
+            let most = after.map_or(1, |_| usize::MAX);
+            tasks.extend(
+                consequences
+                    .changed
+                    .into_iter()
+                    .take(most)
+                    .map(Task::changed),
+            );
+            self.has_members |= consequences.has_members && after.is_some();
+            if consequences.needs_comparison {
+                self.comparison.request(&mut self.sender.worker.progress);
+            }
         }
+        Ok(tasks)
     }
 
     /// Sends objects of the changes after the cursor. Returns whether there were any changes.
@@ -168,7 +166,12 @@ impl Schedule<'_> {
         }
         self.sender.send(&mut self.changes, false).await?;
         if self.changes.is_empty() {
-            self.sender.worker.progress.cursor = self.read_until;
+            let progress = &mut self.sender.worker.progress;
+            progress.cursor = self.read_until;
+            if std::mem::take(&mut self.has_members) && progress.held + progress.held_creations > 0
+            {
+                self.comparison.request(progress);
+            }
         }
         Ok(true)
     }
@@ -184,10 +187,9 @@ impl Schedule<'_> {
                 let Some((last, _)) = changes.last() else {
                     return Ok(false);
                 };
-                self.read_until = *last;
-                for it in view.consequences(changes.iter().filter_map(|(_, it)| it.object()))? {
-                    self.add(it, false);
-                }
+                let after = std::mem::replace(&mut self.read_until, *last);
+                let records = changes.iter().filter_map(|(_, record)| record.object());
+                self.changes = self.tasks(&view, records, Some(after))?;
             }
         }
         Ok(true)
@@ -200,7 +202,7 @@ impl Schedule<'_> {
             let due = view.due(PAGE)?;
             let now = due.iter().take_while(|(time, _)| *time <= view.now);
             self.retries
-                .extend(now.map(|(_, item)| Task::leaving(item.object)));
+                .extend(now.map(|(_, item)| Task::exempt(item.object)));
             if self.retries.is_empty() {
                 return Ok(due.first().map_or(IDLE, |(time, _)| {
                     IDLE.min(Duration::from_millis(time.0 - view.now.0))

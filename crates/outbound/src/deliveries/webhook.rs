@@ -22,6 +22,7 @@ use super::{
     failure::Failure,
     worker::{Stop, Worker},
 };
+use crate::reason;
 
 /// Maximum number of changes that are sent after one confirmation of the leadership.
 const PAGE: usize = 64;
@@ -120,15 +121,25 @@ async fn send(
     let signatures: Vec<_> = secrets
         .filter_map(|(secret, _)| sign(secret, &id, seconds, &message.body))
         .collect();
-    let head = Request::post(&target.address)
+    let mut head = Request::post(&target.address)
         .header(header::CONTENT_TYPE, "application/json")
         .header(header::USER_AGENT, "quorid")
         .header("webhook-id", id)
         .header("webhook-timestamp", seconds)
         .header("webhook-signature", signatures.join(" "));
+    let mut secret = target.secrets[0].0.as_str();
+    if let Some((name, value)) = target.header.split_once(": ") {
+        head = head.header(name, value);
+        // The receiver has this secret in the request, so its error may quote it.
+        secret = value.rsplit(' ').next().unwrap_or(value);
+    }
     let sent = session.send(head, message.body.clone().into()).await;
     let sent = sent.map(|answer| answer::without_path(answer, &target.address));
-    Failure::check(sent, &target.secrets[0].0).map(drop)
+    let checked = Failure::check(sent, secret).map(drop);
+    checked.map_err(|mut failure| {
+        failure.text = reason(&failure.text, &target.secrets[0].0);
+        failure
+    })
 }
 
 fn sign(secret: &str, id: &str, seconds: u64, body: &str) -> Option<String> {

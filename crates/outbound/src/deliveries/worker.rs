@@ -18,7 +18,7 @@ use tracing::{info, warn};
 
 use super::{
     News,
-    failure::{Failure, backoff},
+    failure::{Blame, Failure, backoff},
 };
 
 /// Shortest time between two reports that only move the cursor.
@@ -56,6 +56,10 @@ pub(super) struct Worker {
     news: watch::Receiver<News>,
     failures: u32,
     paused_until: Instant,
+    /// End of the part of the pause that the receiver has asked for.
+    asked_until: Instant,
+    /// The urgent changes and questions that had come when the present piece of work began.
+    seen: (Revision, Revision),
 }
 
 impl Worker {
@@ -80,6 +84,8 @@ impl Worker {
                 ),
                 failures: 0,
                 paused_until: Instant::now(),
+                asked_until: Instant::now(),
+                seen: Default::default(),
                 service,
                 id,
                 news,
@@ -89,7 +95,7 @@ impl Worker {
             let target = worker.service.deliveries().target(&worker.view()?)?;
             match target {
                 Ok(target) => return Ok((worker, target)),
-                Err(why) => worker.fail(&Failure::of_receiver(why)),
+                Err(why) => worker.fail(&Failure::new(Blame::Receiver, why)),
             }
             worker.wait_after_failure().await?;
         }
@@ -166,23 +172,39 @@ impl Worker {
         self.progress.failing_since.get_or_insert(now);
         (self.progress.error, self.progress.error_time) = (failure.text.clone(), now);
         self.failures += 1;
-        let pause =
-            backoff(FIRST_PAUSE, self.failures, LONGEST_PAUSE).max(failure.asked_pause(now));
-        self.paused_until = Instant::now() + pause;
+        self.asked_until = Instant::now() + failure.asked_pause(now);
+        self.paused_until = self
+            .asked_until
+            .max(Instant::now() + backoff(FIRST_PAUSE, self.failures, LONGEST_PAUSE));
+    }
+
+    /// Completes when a further urgent change or question has come.
+    pub(super) fn next_urgent(&self) -> impl Future<Output = ()> + use<> {
+        let (mut news, seen) = (self.news.clone(), self.seen);
+        async move {
+            if news.wait_for(|news| news.pressing() != seen).await.is_err() {
+                // The dispatcher has ended the term, and is about to stop this task.
+                std::future::pending().await
+            }
+        }
     }
 
     pub(super) fn is_paused(&self) -> bool {
         Instant::now() < self.paused_until
     }
 
-    /// Stores the last failure, and waits for the end of its pause.
+    /// Stores the last failure, and waits for the end of its pause. An urgent change ends the part that the receiver has
+    /// not asked for.
     pub(super) async fn wait_after_failure(&mut self) -> Result<(), Stop> {
         if self.is_paused() {
             if self.progress != self.stored.1 {
                 self.report(Vec::new()).await?;
             }
-            sleep_until(self.paused_until).await;
+            sleep_until(self.asked_until).await;
+            drop(timeout_at(self.paused_until, self.next_urgent()).await);
+            self.paused_until = Instant::now();
         }
+        self.seen = self.news().pressing();
         Ok(())
     }
 
@@ -190,7 +212,7 @@ impl Worker {
     pub(super) async fn yield_to_burst(&self) {
         let (mut news, known) = (self.news.clone(), self.news());
         if known.is_burst {
-            let is_over = news.wait_for(|it| !it.is_burst || it.last_urgent > known.last_urgent);
+            let is_over = news.wait_for(|it| !it.is_burst || it.pressing() != known.pressing());
             drop(timeout_at(Instant::now() + BURST_PAUSE, is_over).await);
         }
     }

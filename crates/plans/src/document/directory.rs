@@ -12,7 +12,7 @@ use quorid_directory::{AttributeNumber, AttributeSyntax, MANAGED_BY, Schema, Sch
 use crate::{Result, names::Names, schema};
 
 /// Attributes that other parts of a file or other programs set, by their usual names.
-const FOREIGN: [&str; 11] = [
+const FOREIGN: [&str; 17] = [
     "login_name",
     "group_name",
     "managed_by",
@@ -23,6 +23,12 @@ const FOREIGN: [&str; 11] = [
     "scim_address",
     "scim_adopts",
     "scim_deletes",
+    "scim_user_name",
+    "scim_lacks",
+    "scim_brakes_creation",
+    "scim_token_address",
+    "scim_client_id",
+    "scim_scope",
     "webhook_address",
 ];
 

@@ -2,7 +2,8 @@
 
 use quorid_api::{Client, Read, Setting};
 use quorid_directory::{
-    AttributeNumber, AttributeSyntax, SCIM_ADOPTS, SCIM_DELETES, delivery::Protocol,
+    AttributeNumber, AttributeSyntax, SCIM_ADOPTS, SCIM_BRAKES_CREATION, SCIM_CLIENT_ID,
+    SCIM_DELETES, SCIM_LACKS, SCIM_SCOPE, SCIM_TOKEN_ADDRESS, SCIM_USER_NAME, delivery::Protocol,
     provider::Permission,
 };
 
@@ -163,6 +164,12 @@ fn receivers(directory: &Directory, app: &Stored) -> impl Iterator<Item = Receiv
             .filter(|address| !address.is_empty())
     };
     let flag = |number| (directory.text(app, number) == "true").then_some(true);
+    let values = |number| {
+        let row = directory.schema.by_number(number);
+        row.and_then(|row| app.attributes.get(&*row.name))
+            .cloned()
+            .unwrap_or_default()
+    };
     let entry = || ReceiverEntry {
         app: app.name.clone(),
         ..ReceiverEntry::default()
@@ -171,6 +178,12 @@ fn receivers(directory: &Directory, app: &Stored) -> impl Iterator<Item = Receiv
         scim: Some(address),
         adopt: flag(SCIM_ADOPTS),
         delete: flag(SCIM_DELETES),
+        user_name: values(SCIM_USER_NAME).pop(),
+        lacks: values(SCIM_LACKS),
+        brake_creation: flag(SCIM_BRAKES_CREATION),
+        token_address: values(SCIM_TOKEN_ADDRESS).pop(),
+        client_id: values(SCIM_CLIENT_ID).pop(),
+        scopes: values(SCIM_SCOPE),
         ..entry()
     });
     scim.into_iter()

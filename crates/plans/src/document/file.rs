@@ -164,9 +164,36 @@ pub struct ReceiverEntry {
     pub adopt: Option<bool>,
     /// Whether what is purged here is deleted there.
     pub delete: Option<bool>,
+    /// A known app, such as sentry. It chooses the user name and the requests, and holds mass creation.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub preset: Option<String>,
+    /// Source of the userName at the app: login_name or mail.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub user_name: Option<String>,
+    /// Parts of SCIM that are never tried, such as groups or patch.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub lacks: Vec<String>,
+    /// Whether the brake holds mass creation too.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub brake_creation: Option<bool>,
+    /// OAuth endpoint for access tokens. The secret is then the client secret.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub token_address: Option<String>,
+    /// Client ID at the OAuth endpoint.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub client_id: Option<String>,
+    /// Scopes of the access tokens.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub scopes: Vec<String>,
+    /// File with a header for the webhook's login, as `Name: value`. Without one, the stored header stays.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub header_file: Option<PathBuf>,
     /// The content of `secret_file`.
     #[serde(skip)]
     pub secret: Option<Password>,
+    /// The content of `header_file`.
+    #[serde(skip)]
+    pub header: Option<Password>,
 }
 
 /// The entries of a file as something that has a position.
@@ -206,7 +233,14 @@ impl Document {
         let providers = self.provider.iter_mut();
         let of_providers = providers.flat_map(|provider| &mut provider.value.secret_file);
         let receivers = self.receiver.iter_mut();
-        let of_receivers = receivers.flat_map(|receiver| &mut receiver.value.secret_file);
+        let of_receivers = receivers.flat_map(|receiver| {
+            let ReceiverEntry {
+                secret_file,
+                header_file,
+                ..
+            } = &mut receiver.value;
+            secret_file.iter_mut().chain(header_file)
+        });
         let logo = self.sso.iter_mut().flat_map(|sso| &mut sso.value.logo);
         of_apps.chain(of_providers).chain(of_receivers).chain(logo)
     }

@@ -3,8 +3,11 @@
 use quorid_api::{
     AccountName, Client, Password, Receiver, proto::control_receiver_request::Control,
 };
-use quorid_directory::{SCIM_ADOPTS, SCIM_DELETES, Schema, delivery::Protocol};
-use quorid_service::{deliveries::check_secret, secret_fingerprint};
+use quorid_directory::{Schema, delivery::Protocol};
+use quorid_service::{
+    deliveries::{check_secret, normal_header},
+    secret_fingerprint,
+};
 
 use super::{
     difference::{Action, Difference},
@@ -12,7 +15,7 @@ use super::{
     file::ReceiverEntry,
     object::Object,
 };
-use crate::{Change, Error, Result};
+use crate::{Change, Error, Result, receiver::ScimOptions};
 
 /// A receiver that is added, changed or removed.
 pub(super) struct Step {
@@ -20,6 +23,7 @@ pub(super) struct Step {
     app: Object,
     protocol: Protocol,
     secret: Option<Password>,
+    header: Option<Password>,
 }
 
 impl Step {
@@ -30,8 +34,30 @@ impl Step {
         directory: &Directory,
         receivers: &[Receiver],
     ) -> Result<Option<Self>> {
+        let options = ScimOptions {
+            preset: entry.preset.clone(),
+            adopt: entry.adopt == Some(true),
+            delete: entry.delete == Some(true),
+            user_name: entry.user_name.clone(),
+            no_groups: false,
+            lacks: entry.lacks.clone(),
+            brake_creation: entry.brake_creation == Some(true),
+            token_address: entry.token_address.clone(),
+            client_id: entry.client_id.clone(),
+            scope: entry.scopes.clone(),
+        };
         let (protocol, address) = match (&entry.scim, &entry.webhook) {
+            (Some(_), None) if entry.header_file.is_some() => {
+                return Err(Error::input("header_file is for a webhook"));
+            }
             (Some(address), None) => (Protocol::Scim, address),
+            (None, Some(_))
+                if entry.adopt.or(entry.delete).is_none() && options != ScimOptions::default() =>
+            {
+                return Err(Error::input(
+                    "a webhook takes only secret_file and header_file",
+                ));
+            }
             (None, Some(address)) if entry.adopt.or(entry.delete).is_none() => {
                 (Protocol::Webhook, address)
             }
@@ -47,7 +73,7 @@ impl Step {
             place,
             protocol,
             Some(address),
-            [entry.adopt, entry.delete],
+            &options,
         )?;
         let stored = receivers.iter().find(|receiver| {
             receiver.app.eq_ignore_ascii_case(&entry.app) && receiver.protocol == protocol.as_str()
@@ -64,6 +90,15 @@ impl Step {
         }
         let secret =
             secret.filter(|secret| secret_fingerprint(secret.reveal().as_bytes()) != fingerprint);
+        let mut header = entry.header.clone();
+        if let Some(text) = &header {
+            let normal =
+                normal_header(text.reveal()).map_err(|why| Error::input(why.to_string()))?;
+            let fingerprint = secret_fingerprint(normal.as_bytes());
+            header.take_if(|_| {
+                stored.is_some_and(|receiver| receiver.header_fingerprint == fingerprint)
+            });
+        }
         // The address of a webhook often contains its secret.
         let fields = app
             .changes(&directory.schema, app.stored(directory))
@@ -71,6 +106,7 @@ impl Step {
             .map(|attribute| Change::without_values(&attribute.name));
         let fields = fields
             .chain(secret.as_ref().map(|_| Change::without_values("secret")))
+            .chain(header.as_ref().map(|_| Change::without_values("header")))
             .collect();
         let difference = Difference::new("receiver", &entry.app, stored.is_none(), fields);
         let sources = vec![Kind::Service.history(&entry.app)];
@@ -82,6 +118,7 @@ impl Step {
             app,
             protocol,
             secret,
+            header,
         }))
     }
 
@@ -93,7 +130,14 @@ impl Step {
         let name = receiver.app.clone();
         let sources = vec![Kind::Service.history(&receiver.app)];
         Ok(Self {
-            app: object(schema, &name, &name, protocol, None, [None; 2])?,
+            app: object(
+                schema,
+                &name,
+                &name,
+                protocol,
+                None,
+                &ScimOptions::default(),
+            )?,
             difference: Difference {
                 kind: "receiver",
                 name,
@@ -103,6 +147,7 @@ impl Step {
             },
             protocol,
             secret: None,
+            header: None,
         })
     }
 
@@ -121,8 +166,16 @@ impl Step {
                     self.app.changes(&directory.schema, Some(stored)),
                 )
                 .await?;
-            if let Some(secret) = &self.secret {
-                let control = Control::Secret(secret.reveal().to_owned());
+            // Nothing is sent to a new receiver before it has its secret.
+            let header = self
+                .header
+                .iter()
+                .map(|header| Control::Header(header.reveal().to_owned()));
+            let secret = self
+                .secret
+                .iter()
+                .map(|secret| Control::Secret(secret.reveal().to_owned()));
+            for control in Vec::from_iter(header.chain(secret)) {
                 client
                     .control_receiver(
                         &AccountName::meant_by(&stored.id),
@@ -145,20 +198,18 @@ fn object(
     place: &str,
     protocol: Protocol,
     address: Option<&String>,
-    flags: [Option<bool>; 2],
+    options: &ScimOptions,
 ) -> Result<Object> {
     let row = |number| schema.by_number(number).expect("the attribute is built in");
     let mut app = Object::new(Kind::Service, name, place);
     app.set(row(protocol.address()), &Vec::from_iter(address.cloned()))?;
-    for (number, flag) in [SCIM_ADOPTS, SCIM_DELETES]
-        .into_iter()
-        .zip(flags)
-        .filter(|_| protocol == Protocol::Scim)
-    {
-        app.set(
-            row(number),
-            &Vec::from_iter((flag == Some(true)).then(|| "true".to_owned())),
-        )?;
+    if protocol == Protocol::Scim {
+        for (number, values) in options
+            .attributes()
+            .map_err(|error| Error::input(error.message))?
+        {
+            app.set(row(number), &values)?;
+        }
     }
     Ok(app)
 }

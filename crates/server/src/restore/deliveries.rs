@@ -10,9 +10,11 @@ pub(super) fn pause_all(state: &DirectoryStore) -> Result<(), Fault> {
         return Ok(());
     }
     let applied = state.read()?.position()?.applied.unwrap_or_default();
+    let revision = state.read()?.revision()?;
+    let level = state.read()?.level()?;
     state.write(|batch| {
         for mut receiver in receivers {
-            receiver.pause_after_restore();
+            receiver.pause_after_restore(revision, level);
             batch.record(&StateChangeEvent::ReceiverStored(Box::new(receiver)))?;
         }
         batch.applied(applied);

@@ -108,6 +108,7 @@ const TABLE: &[(&str, &str)] = &[
     ("TestReceiver", "oO"),
     ("PreviewDeliveries", "oO"),
     ("GetReceipt", "oOm"),
+    ("TickOff", "oOm"),
     ("GetSso", "oO"),
     ("ChangeSso", "oO"),
     ("PreviewClaims", "oO"),
@@ -221,6 +222,35 @@ pub(crate) async fn fill(operator: &Channel) {
     }
 }
 
+/// Adds an app, and a person with an open line for it.
+async fn add_leaver(operator: &Channel) {
+    for (name, kind, attribute, value) in [
+        (
+            "forum",
+            "service",
+            "redirect_uri",
+            "https://forum.example.org/",
+        ),
+        ("left", "person", "disabled", "true"),
+    ] {
+        let mut request = person(name, "");
+        if let Some(account) = &mut request.account {
+            kind.clone_into(&mut account.kind);
+            account.attributes = vec![Attribute {
+                name: attribute.to_owned(),
+                values: vec![value.to_owned()],
+            }];
+            if kind == "service" {
+                account.real_name.clear();
+            }
+        }
+        accounts(operator)
+            .create_account(request)
+            .await
+            .expect("made");
+    }
+}
+
 /// Creates deleted accounts, one of which had a role, and a reserved login name, for the tests of
 /// authorization.
 async fn fill_deleted(operator: &Channel, number: usize) {
@@ -259,6 +289,7 @@ async fn every_call_is_allowed_as_in_the_table() {
         server.connect_without_certificate().await,
     );
     fill(&operator).await;
+    add_leaver(&operator).await;
     let mut audit = server.audit();
     audit.new_ones(&operator).await;
     let ways = [TestGrpcCallMode::Single, TestGrpcCallMode::Streamed].into_iter();

@@ -30,21 +30,23 @@ pub struct Preview {
 #[derive(Debug)]
 pub struct Intention {
     /// `create`, `update`, `deactivate`, `delete`, `create_group`, `update_group`, `add_member`, `remove_member`, and for
-    /// webhooks `send` or `gap`.
+    /// webhooks `send` or `gap`. In the list of namesakes, it is `exists`.
     pub action: &'static str,
     /// Name of the person or group.
     pub name: String,
-    /// Name of a membership's group, or the revision of a webhook.
+    /// Name of a membership's group, the revision of a webhook, or the receiver's id of a namesake.
     pub detail: String,
 }
 
 impl Deliveries<'_> {
-    /// Returns a page of what a receiver would get. `after` is the end of the previous page, or empty.
+    /// Returns a page of what a receiver would get. `after` is the end of the previous page, or empty. With
+    /// `lists_namesakes`, the page has the persons with an active user there that is not managed from here.
     pub async fn preview(
         self,
         caller: &Caller,
         (app, protocol): (&ObjectSelector, Protocol),
         after: &str,
+        lists_namesakes: bool,
     ) -> Result<AtRevision<Preview>, Error> {
         let (_, id) = self.find(caller, app, protocol).await?;
         let view = self.view(id)?.ok_or_else(|| no_receiver(protocol))?;
@@ -55,9 +57,11 @@ impl Deliveries<'_> {
                 view.preview_scim(
                     caller,
                     after.map(str::parse).transpose().map_err(|_| invalid())?,
+                    lists_namesakes,
                 )
                 .await?
             }
+            Protocol::Webhook if lists_namesakes => Preview::default(),
             Protocol::Webhook => {
                 view.preview_webhooks(after.map(str::parse).transpose().map_err(|_| invalid())?)?
             }
@@ -71,33 +75,57 @@ impl ReceiverView {
         &self,
         caller: &Caller,
         mut after: Option<ObjectId>,
+        lists_namesakes: bool,
     ) -> Result<Preview, Fault> {
         let mut preview = Preview::default();
         for _ in 0..STEPS_MAX {
             turn(&SEARCHES, caller.source()).await;
-            let ids = self.objects(true, after, STEP)?;
+            let ids = self.objects(!lists_namesakes, after, STEP)?;
             after = ids.last().copied();
-            for step in self.plans(&ids)?.iter().flat_map(|it| &it.steps) {
-                if let Some(action) = self.action(step) {
-                    let detail = step
-                        .item
-                        .group
-                        .map(|it| self.name(&it))
-                        .transpose()?
-                        .unwrap_or_default();
-                    preview.intentions.push(Intention {
-                        action,
-                        name: self.name(&step.item.object)?,
-                        detail,
-                    });
-                }
-            }
+            preview.intentions.extend(if lists_namesakes {
+                self.namesakes(&ids)?
+            } else {
+                self.intentions(&ids)?
+            });
             if after.is_none() || preview.intentions.len() >= PAGE {
                 break;
             }
         }
         preview.next = after.map(|it| it.to_string()).unwrap_or_default();
         Ok(preview)
+    }
+
+    fn intentions(&self, ids: &[ObjectId]) -> Result<Vec<Intention>, Fault> {
+        let mut intentions = Vec::new();
+        let plans = self
+            .plans(ids)?
+            .into_iter()
+            .filter(|plan| !plan.is_for_receipt);
+        for step in plans.flat_map(|plan| plan.steps) {
+            if let Some(action) = self.action(&step) {
+                let group = step.item.group.map(|group| self.name(&group)).transpose()?;
+                intentions.push(Intention {
+                    action,
+                    name: self.name(&step.item.object)?,
+                    detail: group.unwrap_or_default(),
+                });
+            }
+        }
+        Ok(intentions)
+    }
+
+    fn namesakes(&self, ids: &[ObjectId]) -> Result<Vec<Intention>, Fault> {
+        let mut namesakes = Vec::new();
+        for id in ids {
+            if let Some(copy) = self.copy(id)?.filter(|copy| !copy.namesake.is_empty()) {
+                namesakes.push(Intention {
+                    action: "exists",
+                    name: self.name(id)?,
+                    detail: copy.namesake,
+                });
+            }
+        }
+        Ok(namesakes)
     }
 
     fn action(&self, step: &Step) -> Option<&'static str> {
@@ -107,10 +135,11 @@ impl ReceiverView {
             Wanted::Gone => copy
                 .filter(|it| !it.is_group && it.state != CopyState::Inactive)
                 .map(|_| "deactivate")?,
+            Wanted::Unmanaged => return None,
             _ if step.is_confirmed() => return None,
             Wanted::Person(_) => copy.map_or("create", |_| "update"),
             Wanted::Group(_) => copy.map_or("create_group", |_| "update_group"),
-            Wanted::Inactive(_) => "deactivate",
+            Wanted::Inactive { .. } => "deactivate",
             Wanted::Member(..) => "add_member",
             Wanted::NoMember => "remove_member",
         })

@@ -1,147 +1,435 @@
-//! Receipts: which receivers have confirmed the present state of an account.
+//! Receipts: which apps have confirmed the present state of an account, and what is left to do by hand.
 //!
 //! A receipt follows from the replicated state alone, so a client that waits for one can go on at any server.
 
 use std::time::Duration;
 
 use quorid_directory::{
-    Action, DirectoryHistoryReader as _, DirectoryObject, ObjectKind, ObjectSelector, Revision,
-    delivery::{Protocol, ReceiverId},
+    Action, ChangeAuthor, DirectoryHistoryReader as _, DirectoryObject, FeatureLevel, LOGIN_NAME,
+    LOGOUT_NOTICE_ADDRESS, ObjectId, ObjectKind, ObjectSelector, ObjectView as _, Operation,
+    RequestId, Revision, StateView as _, Time,
+    access::{OpenTo, open_to},
+    delivery::{Checklist, CopyState, Line, Pause, Protocol, Question, Step, Tick, has_left},
+    is_app,
 };
+use quorid_node::IfNotLeader;
+use quorid_state::ReadView;
 use quorid_storage::Fault;
 use tokio::time::{Instant, sleep};
 
-use super::{Deliveries, ReceiverView, State};
-use crate::{AtRevision, Caller, ServiceError};
+use super::{Deliveries, Error, ReceiverView, State};
+use crate::{AtRevision, Caller, ReadConsistency, ServiceError};
 
 /// Longest time for which one request waits.
 const WAIT_MAX: Duration = Duration::from_secs(2);
 /// Shortest time between two readings. Each makes a busy server commit its batch.
 const PAUSE: Duration = Duration::from_millis(1);
+/// Maximum number of apps that are searched for those that are open to everybody.
+const APPS_MAX: usize = 1_000;
+const NO_ANSWER: &str = "it has not answered yet";
 
-/// The answers of all receivers that an account concerns.
+/// The state of an account in all apps that it concerns.
 #[derive(Debug)]
 pub struct Receipt {
+    /// Login name of the account.
+    pub login_name: String,
     /// Revision of the last change of the account or of its memberships.
     pub revision: Revision,
-    /// An answer for each receiver, in the order of the apps' names.
+    /// Whether the account is a person who is disabled, expired or deleted. Only then can lines be ticked off.
+    pub has_left: bool,
+    /// A line for each receiver, in the order of the apps' names.
     pub confirmations: Vec<Confirmation>,
+    /// If she has left: a line for each app without a SCIM receiver in which she may have an account, in the same order.
+    pub by_hand: Vec<Confirmation>,
 }
 
-/// The answer of one receiver.
+/// One line of a receipt.
 #[derive(Debug)]
 pub struct Confirmation {
-    /// App and protocol.
-    pub id: ReceiverId,
+    /// Id of the app.
+    pub app_id: ObjectId,
     /// Login name of the app.
     pub app: String,
-    /// Reason why it has not confirmed; `None` if it has.
-    pub obstacle: Option<String>,
-    /// Whether it may still confirm without an operator's help.
-    pub is_pending: bool,
+    /// Protocol of the receiver; `None` in [`Receipt::by_hand`].
+    pub protocol: Option<Protocol>,
+    /// What is known from the app.
+    pub answer: Answer,
+    /// Somebody's statement that the person is out, where the app has not confirmed it.
+    pub tick: Option<TickedOff>,
+}
+
+/// What is known from an app, with a text for people.
+#[derive(Debug, PartialEq, Eq)]
+pub enum Answer {
+    /// It has confirmed. The text is a remark, or empty.
+    Confirmed(String),
+    /// It has not confirmed, but may still do so without anybody's help.
+    Pending(String),
+    /// It has not been asked since the account changed. [`Deliveries::receipt`] asks it.
+    Unasked,
+    /// It does not confirm until somebody acts.
+    Open(String),
+}
+
+/// The tick of a line.
+#[derive(Debug)]
+pub struct TickedOff {
+    /// The author, for people.
+    pub by: String,
+    /// Its time.
+    pub time: Time,
+}
+
+impl Answer {
+    /// Reason why the app has not confirmed; `None` if it has.
+    #[must_use]
+    pub fn obstacle(&self) -> Option<&str> {
+        match self {
+            Self::Confirmed(_) => None,
+            Self::Pending(why) | Self::Open(why) => Some(why),
+            Self::Unasked => Some(NO_ANSWER),
+        }
+    }
+}
+
+impl Confirmation {
+    /// Whether waiting may close the line.
+    #[must_use]
+    pub fn is_pending(&self) -> bool {
+        self.tick.is_none() && matches!(self.answer, Answer::Pending(_) | Answer::Unasked)
+    }
 }
 
 impl Deliveries<'_> {
-    /// Returns the receipt of an account, which may be deleted. Waits up to `wait` while an answer is pending.
+    /// Returns the receipt of an account, which may be deleted. Waits up to `wait` while an answer is pending. With `asks_anew`,
+    /// no earlier answer counts as evidence that a person is out.
     pub async fn receipt(
         self,
         caller: &Caller,
         account: &ObjectSelector,
         wait: Duration,
+        mut asks_anew: bool,
     ) -> Result<AtRevision<Receipt>, ServiceError> {
         self.service.read_barrier_if_leader_answers(caller).await?;
         self.service
             .authorize(caller, Action::ReadHistory(None), "reading receipts")
             .await?;
         let until = Instant::now() + wait.min(WAIT_MAX);
-        loop {
-            let receipt = self.read_receipt(account)?;
+        let (account, mut receipt, checklist) = loop {
+            let (account, receipt, checklist) = self.read_receipt(account)?;
+            let lines = receipt.value.confirmations.iter();
+            let unasked = lines.filter(|line| {
+                line.protocol == Some(Protocol::Scim)
+                    && (asks_anew || line.answer == Answer::Unasked)
+            });
+            let apps = Vec::from_iter(unasked.map(|line| line.app_id));
+            let asked = self.ask(account.id, apps).await;
+            if std::mem::take(&mut asks_anew) {
+                asked?;
+                continue;
+            }
+            // Without a leader, the line stays pending.
             let left = until.saturating_duration_since(Instant::now());
-            if left.is_zero() || receipt.value.confirmations.iter().all(|it| !it.is_pending) {
-                return Ok(receipt);
+            if left.is_zero()
+                || !receipt
+                    .value
+                    .confirmations
+                    .iter()
+                    .any(Confirmation::is_pending)
+            {
+                break (account, receipt, checklist);
             }
             sleep(PAUSE).await;
             self.wait_beyond(receipt.revision, left).await?;
+        };
+        if receipt.value.has_left {
+            receipt.value.by_hand = self.by_hand(caller, &account, checklist).await?;
         }
+        Ok(receipt)
     }
 
-    fn read_receipt(self, account: &ObjectSelector) -> Result<AtRevision<Receipt>, ServiceError> {
+    /// States that a person who has left is out of an app, or takes that back.
+    pub async fn tick_off(
+        self,
+        caller: &Caller,
+        (account, app): (&ObjectSelector, &ObjectSelector),
+        is_done: bool,
+        request: Option<RequestId>,
+    ) -> Result<AtRevision<Receipt>, Error> {
+        self.service.read_barrier(caller).await?;
+        let principal = self
+            .service
+            .authorize(caller, Action::ReadHistory(None), "ticking off apps")
+            .await?;
+        let receipt = self
+            .receipt(caller, account, Duration::ZERO, false)
+            .await?
+            .value;
         let view = self.service.node.read()?;
-        let (revision, account) = match (view.find(account)?, view.find_deleted(account)?) {
-            (Ok(account), _) => (account.version, account),
-            (_, Ok(deleted)) => (deleted.revision, deleted.object),
-            (Err(missing), _) => return Err(ServiceError::rejected(missing, view.revision()?)),
+        let (person, _) = find_account(&view, account)?;
+        let app = view
+            .find(app)?
+            .map_err(|why| ServiceError::rejected(why, self.service.revision()))?;
+        drop(view);
+        if !receipt.has_left {
+            return Err(Error::Invalid(format!(
+                "{} is no person who is disabled, expired or deleted",
+                person.login_name()
+            )));
+        }
+        let mut lines = receipt.confirmations.iter().chain(&receipt.by_hand);
+        if !lines.any(|line| line.app_id == app.id) {
+            return Err(Error::Invalid(format!(
+                "the receipt of {} has no line for {}",
+                person.login_name(),
+                app.login_name()
+            )));
+        }
+        let tick = Tick {
+            account: person.id,
+            app: app.id,
+            is_done,
         };
+        self.service
+            .propose_any(caller, principal, request, Operation::TickOff(tick))
+            .await?;
+        Ok(self.receipt(caller, account, Duration::ZERO, false).await?)
+    }
+
+    /// Lets the leader ask these apps about a person.
+    async fn ask(self, account: ObjectId, apps: Vec<ObjectId>) -> Result<(), ServiceError> {
+        let service = self.service;
+        if !apps.is_empty() && service.node.read()?.level()? >= FeatureLevel::EVIDENCE {
+            let command = service.own_command(Operation::AskReceivers(Question { account, apps }));
+            service
+                .propose_command(IfNotLeader::Forward, command)
+                .await?;
+        }
+        Ok(())
+    }
+
+    fn read_receipt(
+        self,
+        account: &ObjectSelector,
+    ) -> Result<(DirectoryObject, AtRevision<Receipt>, Checklist), ServiceError> {
+        let view = self.service.node.read()?;
+        let (account, deleted) = find_account(&view, account)?;
         let of_groups = view.mentions(&account.id, None, 1)?;
-        let revision = of_groups.into_iter().fold(revision, Revision::max);
+        let revision = of_groups
+            .into_iter()
+            .fold(deleted.unwrap_or(account.version), Revision::max);
+        let has_left = account.kind == ObjectKind::Person
+            && (deleted.is_some() || has_left(&account, self.service.clock.now()));
+        let checklist = view.checklist(&account.id)?.unwrap_or_default();
         let mut confirmations = Vec::new();
         for receiver in self.views(&view)? {
-            confirmations.extend(receiver.confirmation(&account, revision)?);
+            let protocol = receiver.receiver.id.protocol;
+            let answer = match protocol {
+                Protocol::Scim => receiver.scim_answer(&account, &checklist)?,
+                Protocol::Webhook => receiver.webhook_answer(revision)?,
+            };
+            if let Some(answer) = answer {
+                let line = checklist.line(&receiver.app.id).filter(|_| has_left);
+                confirmations.push(confirmation(
+                    &view,
+                    &receiver.app,
+                    Some(protocol),
+                    answer,
+                    line,
+                )?);
+            }
         }
         confirmations.sort_by(|a, b| a.app.cmp(&b.app));
-        AtRevision::read_from(
-            &view,
-            Receipt {
-                revision,
-                confirmations,
-            },
-        )
+        let receipt = Receipt {
+            login_name: account.login_name().to_owned(),
+            revision,
+            has_left,
+            confirmations,
+            by_hand: Vec::new(),
+        };
+        Ok((account, AtRevision::read_from(&view, receipt)?, checklist))
+    }
+
+    /// The apps that no receiver speaks for: those on the person's list, and those that were open to everybody when she left.
+    async fn by_hand(
+        self,
+        caller: &Caller,
+        person: &DirectoryObject,
+        mut checklist: Checklist,
+    ) -> Result<Vec<Confirmation>, ServiceError> {
+        let reading = self.service.reading(caller, ReadConsistency::Stale).await?;
+        let apps = reading.apps(APPS_MAX).await?;
+        let view = &reading.view;
+        let now = self.service.clock.now();
+        // She may have left before there were checklists.
+        if checklist.departure.is_none() {
+            checklist.add_present(view, &person.id, now)?;
+        }
+        let left = checklist.departure.map_or(now, |departure| departure.time);
+        for listed in apps {
+            if let Some(app) = view.object(&listed.app.id)?
+                && app.created.time <= left
+                && open_to(view, &app)? == OpenTo::Everybody
+            {
+                checklist.add(app.id);
+            }
+        }
+        let mut lines = Vec::new();
+        for line in &checklist.lines {
+            let Some(app) = view.object(&line.app)? else {
+                continue;
+            };
+            if !app.text(Protocol::Scim.address()).is_empty() || !is_app(&app) {
+                continue;
+            }
+            let advice = match (line.has_login, app.text(LOGOUT_NOTICE_ADDRESS).is_empty()) {
+                (true, true) => {
+                    "the person has logged in there; deactivate the account there, and end its sessions and tokens"
+                }
+                (true, false) => {
+                    "the person has logged in there, and the app is told of the logout; deactivate the account there"
+                }
+                (false, _) => {
+                    "the person could open it, but no login is known; deactivate the account there, if there is one"
+                }
+            };
+            lines.push(confirmation(
+                view,
+                &app,
+                None,
+                Answer::Open(advice.to_owned()),
+                Some(line),
+            )?);
+        }
+        lines.sort_by(|a, b| a.app.cmp(&b.app));
+        Ok(lines)
     }
 }
 
+/// An account, and the revision of its deletion if it is deleted.
+fn find_account(
+    view: &ReadView,
+    account: &ObjectSelector,
+) -> Result<(DirectoryObject, Option<Revision>), ServiceError> {
+    match (view.find(account)?, view.find_deleted(account)?) {
+        (Ok(account), _) => Ok((account, None)),
+        (_, Ok(deleted)) => Ok((deleted.object, Some(deleted.revision))),
+        (Err(missing), _) => Err(ServiceError::rejected(missing, view.revision()?)),
+    }
+}
+
+fn confirmation(
+    view: &ReadView,
+    app: &DirectoryObject,
+    protocol: Option<Protocol>,
+    answer: Answer,
+    line: Option<&Line>,
+) -> Result<Confirmation, Fault> {
+    let mut tick = None;
+    if let Some(stamp) = line
+        .and_then(|line| line.tick.as_ref())
+        .filter(|_| answer.obstacle().is_some())
+    {
+        let name = match &stamp.actor {
+            ChangeAuthor::Account(id) => view.text_of(id, LOGIN_NAME)?,
+            ChangeAuthor::Unauthenticated | ChangeAuthor::Operator(_) => None,
+        };
+        tick = Some(TickedOff {
+            by: name.unwrap_or_else(|| stamp.author()),
+            time: stamp.time,
+        });
+    }
+    Ok(Confirmation {
+        app_id: app.id,
+        app: app.login_name().to_owned(),
+        protocol,
+        answer,
+        tick,
+    })
+}
+
 impl ReceiverView {
-    /// `None` if the receiver has nothing to do with the account, or with its change at `revision`.
-    fn confirmation(
+    /// `None` if the receiver was added after the change at `revision`.
+    fn webhook_answer(&self, revision: Revision) -> Result<Option<Answer>, Fault> {
+        let progress = &self.receiver.progress;
+        Ok(Some(if revision <= self.receiver.since {
+            return Ok(None);
+        } else if progress.lost_after < revision && revision <= progress.lost_until {
+            Answer::Open(
+                "changes of that time were skipped, or no longer in the history".to_owned(),
+            )
+        } else if revision <= progress.cursor {
+            Answer::Confirmed(String::new())
+        } else {
+            self.delay(None)?
+        }))
+    }
+
+    /// `None` if the receiver has nothing to do with the account.
+    fn scim_answer(
         &self,
         account: &DirectoryObject,
-        revision: Revision,
-    ) -> Result<Option<Confirmation>, Fault> {
-        let (id, progress) = (self.receiver.id, &self.receiver.progress);
-        let answer = |obstacle, is_pending| {
-            let app = self.app.login_name().to_owned();
-            Ok(Some(Confirmation {
-                id,
-                app,
-                obstacle,
-                is_pending,
-            }))
+        checklist: &Checklist,
+    ) -> Result<Option<Answer>, Fault> {
+        let (plan, progress) = (self.scope()?.plan(&account.id)?, &self.receiver.progress);
+        // Below the level of evidence, nobody can ask about her.
+        let Some(own) = plan
+            .own()
+            .filter(|_| !plan.is_for_receipt || plan.evidence_after.is_some())
+        else {
+            // Until its lists are read, the receiver may have anybody.
+            let is_unread = progress.read.is_none() && account.kind == ObjectKind::Person;
+            return is_unread.then(|| self.delay(None)).transpose();
         };
-        let mut error = None;
-        let is_confirmed = match id.protocol {
-            Protocol::Webhook if revision <= self.receiver.since => return Ok(None),
-            Protocol::Webhook
-                if progress.lost_after < revision && revision <= progress.lost_until =>
-            {
-                return answer(
-                    Some(
-                        "changes of that time were skipped, or no longer in the history".to_owned(),
-                    ),
-                    false,
-                );
-            }
-            Protocol::Webhook => revision <= progress.cursor,
-            Protocol::Scim => {
-                let steps = self.scope()?.plan(&account.id)?.steps;
-                // Until its lists are read, the receiver may have anybody.
-                if steps.is_empty()
-                    && (progress.read.is_some() || account.kind != ObjectKind::Person)
-                {
-                    return Ok(None);
-                }
-                let copies = steps.iter().filter_map(|it| it.copy.as_ref());
-                error = copies.map(|it| it.error.clone()).find(|it| !it.is_empty());
-                !steps.is_empty() && steps.iter().all(|it| it.is_confirmed())
-            }
-        };
-        if is_confirmed {
-            return answer(None, false);
+        // The former cluster may have sent more than the backup knows.
+        if self.receiver.pause == Some(Pause::Restored) {
+            return self.delay(None).map(Some);
         }
+        let error_of =
+            |step: &Step| Some(step.copy.as_ref()?.error.clone()).filter(|error| !error.is_empty());
+        if plan.lacks_evidence() && self.stopped().is_none() {
+            let is_idle = own.copy.as_ref().is_none_or(|copy| {
+                copy.state == CopyState::Inactive && copy.due.is_none_or(|due| due > self.now)
+            });
+            // The sender asks by itself when it comes to her departure.
+            let is_ahead = checklist
+                .departure
+                .is_some_and(|departure| departure.revision > progress.cursor);
+            if is_idle && !(is_ahead && self.status(0)?.state == State::Current) {
+                return Ok(Some(Answer::Unasked));
+            }
+        }
+        if plan.lacks_evidence() || !own.is_confirmed() {
+            return self.delay(plan.steps.iter().find_map(error_of)).map(Some);
+        }
+        let is_out = own.wanted.state() == CopyState::Inactive;
+        let mut remark = String::new();
+        for step in plan.steps.iter().filter(|step| !step.is_confirmed()) {
+            match error_of(step) {
+                // A group gives an inactive user nothing.
+                Some(error) if is_out => {
+                    remark = format!("the user is inactive, but still in a group: {error}")
+                }
+                error => return self.delay(error).map(Some),
+            }
+        }
+        if own.copy.as_ref().is_some_and(|copy| copy.due.is_some()) {
+            "an earlier request may still arrive there, so this is checked again within a minute"
+                .clone_into(&mut remark);
+        } else if is_out && own.copy.as_ref().is_some_and(|copy| copy.id.is_empty()) {
+            "it has no active user with this name or address".clone_into(&mut remark);
+        }
+        Ok(Some(Answer::Confirmed(remark)))
+    }
+
+    /// Explains why the receiver has not confirmed. `error` is that of the account itself.
+    fn delay(&self, error: Option<String>) -> Result<Answer, Fault> {
         let status = self.status(0)?;
-        let obstacle = match (status.state, error) {
-            (state, Some(error)) if !state.is_stopped() => error,
-            (State::Current | State::Comparing, _) => "it has not answered yet".to_owned(),
-            _ => status.explanation(),
-        };
-        answer(Some(obstacle), !status.state.is_stopped())
+        Ok(match (status.state, error) {
+            (state, _) if state.is_stopped() => Answer::Open(status.explanation()),
+            (_, Some(error)) => Answer::Pending(error),
+            (State::Current | State::Comparing, None) => Answer::Pending(NO_ANSWER.to_owned()),
+            (_, None) => Answer::Pending(status.explanation()),
+        })
     }
 }

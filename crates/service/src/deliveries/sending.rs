@@ -1,12 +1,13 @@
 //! Reads and writes of the leader's senders.
 
-use std::time::Duration;
+use std::{collections::BTreeSet, time::Duration};
 
 use quorid_directory::{
-    ChangeRecord, DirectoryObject, HistoryRecord, ObjectId, ObjectView as _, Operation, Revision,
-    StateView as _, Time,
+    ChangeRecord, DirectoryObject, FeatureLevel, HistoryRecord, LOGIN_NAME, MAIL, ObjectId,
+    ObjectKind, ObjectView as _, Operation, Revision, StateView as _, Time,
     delivery::{
-        Consequences, Item, Plan, Receiver, ReceiverId, RemoteCopy, Report, Scope, is_urgent,
+        Consequences, Item, Options, Plan, Receiver, ReceiverId, RemoteCopy, Report, Scope,
+        ended_members, is_urgent,
     },
 };
 use quorid_node::IfNotLeader;
@@ -22,6 +23,10 @@ use crate::{ServiceError, SsoAvailability, VisibleChange};
 const PAGE_BYTES_MAX: u64 = 256 * 1024;
 /// Maximum number of changes that one look reads.
 const LOOKED_AT_MAX: usize = 512;
+/// Maximum number of changes that are searched for memberships of groups that have ended.
+const SEARCHED_MAX: usize = 10_000;
+/// Number of members that are read at once.
+const MEMBERS_STEP: usize = 1_000;
 /// Time for which a replaced secret still signs webhooks, in ms.
 const OVERLAP_MS: u64 = 24 * 60 * 60 * 1_000;
 
@@ -38,6 +43,12 @@ pub struct ReceiverView {
 
 /// The address of a receiver, with its decrypted secrets.
 pub struct Target {
+    /// App and protocol.
+    pub id: ReceiverId,
+    /// The options of a SCIM receiver.
+    pub options: Options,
+    /// A header of each webhook, as `name: value`; empty for none.
+    pub header: Zeroizing<String>,
     /// The URL.
     pub address: String,
     /// The secret, and a replaced one with the time until which it is used.
@@ -66,6 +77,8 @@ pub struct Outlook {
     pub changes: usize,
     /// Those that overtake others.
     pub urgent: Vec<(Revision, ChangeRecord)>,
+    /// Revision of the last question for a receipt.
+    pub asked: Revision,
 }
 
 impl Deliveries<'_> {
@@ -81,6 +94,7 @@ impl Deliveries<'_> {
             seen: revision,
             changes: 0,
             urgent: Vec::new(),
+            asked: Revision(0),
         };
         for it in self
             .views(&view)?
@@ -90,6 +104,7 @@ impl Deliveries<'_> {
             outlook
                 .receivers
                 .push((it.receiver.id, it.receiver.version.max(it.app.version)));
+            outlook.asked = outlook.asked.max(it.receiver.asked);
         }
         if !outlook.receivers.is_empty() {
             // A new leader hurries with the last changes of its predecessor too.
@@ -151,6 +166,7 @@ impl Deliveries<'_> {
             id,
             secrets,
             secret_set,
+            header,
             ..
         } = &view.receiver;
         if secrets.is_empty() {
@@ -162,13 +178,29 @@ impl Deliveries<'_> {
             ));
         };
         let ends = [Time(u64::MAX), secret_set.after(OVERLAP_MS)];
-        let secrets = secrets.iter().zip(ends).map_while(|(bytes, until)| {
-            let text = std::str::from_utf8(&issuer.decrypt(SECRET, bytes)?)
-                .ok()?
-                .to_owned();
-            Some((Zeroizing::new(text), until))
-        });
+        let decrypt = |bytes| {
+            Some(Zeroizing::new(
+                std::str::from_utf8(&issuer.decrypt(SECRET, bytes)?)
+                    .ok()?
+                    .to_owned(),
+            ))
+        };
+        let secrets = secrets
+            .iter()
+            .zip(ends)
+            .map_while(|(bytes, until)| Some((decrypt(bytes)?, until)));
+        let header = if header.is_empty() {
+            Some(Zeroizing::default())
+        } else {
+            decrypt(header)
+        };
+        let Some(header) = header else {
+            return Ok(Err("the header cannot be decrypted; set it again"));
+        };
         let target = Target {
+            id: *id,
+            options: Options::of(&view.app),
+            header,
             address: view.app.text(id.protocol.address()).to_owned(),
             secrets: secrets.collect(),
             cluster: self.service.node.cluster().borrow().cluster_id.clone(),
@@ -189,8 +221,11 @@ impl Deliveries<'_> {
     }
 
     /// Stores a report. Returns the receiver's new `revision`, or `None` if somebody else has changed it first.
-    pub async fn report(self, report: Report) -> Result<Option<Revision>, ServiceError> {
+    pub async fn report(self, mut report: Report) -> Result<Option<Revision>, ServiceError> {
         let (service, id) = (self.service, report.receiver);
+        if service.node.read()?.level()? < FeatureLevel::EVIDENCE {
+            report.remove_evidence();
+        }
         let command = service.own_command(Operation::ReportDeliveries(Box::new(report)));
         let revision = service
             .propose_command(IfNotLeader::Refuse, command)
@@ -207,7 +242,17 @@ impl Deliveries<'_> {
 
 impl ReceiverView {
     pub(super) fn scope(&self) -> Result<Scope<'_, ReadView>, Fault> {
-        Scope::of(&self.view, &self.app, self.receiver.since, self.now)
+        Scope::of(&self.view, &self.app, &self.receiver, self.now)
+    }
+
+    /// Whether the feature level allows copies that only record what was read.
+    pub fn keeps_evidence(&self) -> Result<bool, Fault> {
+        Ok(self.view.level()? >= FeatureLevel::EVIDENCE)
+    }
+
+    /// Revision of this state.
+    pub fn revision(&self) -> Result<Revision, Fault> {
+        self.view.revision()
     }
 
     /// Up to `limit` changes after a revision.
@@ -234,14 +279,74 @@ impl ReceiverView {
         VisibleChange::unrestricted(&self.view, revision, record)
     }
 
-    /// The work that each of these changes causes for a SCIM receiver.
+    /// The work that each of these changes causes for a SCIM receiver. `after` is the revision before them, if they are next in
+    /// the history.
     pub fn consequences<'r>(
         &self,
-        records: impl Iterator<Item = &'r ChangeRecord>,
+        records: impl Iterator<Item = &'r ChangeRecord> + Clone,
+        after: Option<Revision>,
     ) -> Result<Vec<Consequences>, Fault> {
         let scope = self.scope()?;
-        let groups = scope.groups_at_any_depth()?;
-        Ok(records.map(|it| scope.consequences(&groups, it)).collect())
+        let has_ends = records
+            .clone()
+            .any(|record| ended_members(record).next().is_some());
+        let ended = match after.filter(|_| has_ends) {
+            Some(after) => self.ended_groups(after)?,
+            None => Vec::new(),
+        };
+        let groups = scope.groups_at_any_depth(&ended)?;
+        Ok(records
+            .map(|record| scope.consequences(&groups, record))
+            .collect())
+    }
+
+    /// The memberships of groups in groups that have ended after a revision. An inner membership may end together with them.
+    fn ended_groups(&self, after: Revision) -> Result<Vec<(ObjectId, ObjectId)>, Fault> {
+        let mut ended = Vec::new();
+        let mut searched = 0;
+        self.view.changes(after, |_, record| {
+            if let Some(record) = record.object() {
+                let groups =
+                    ended_members(record).filter(|member| member.kind == ObjectKind::Group);
+                ended.extend(groups.map(|member| (record.id, member.member)));
+            }
+            searched += 1;
+            Ok(searched < SEARCHED_MAX)
+        })?;
+        Ok(ended)
+    }
+
+    /// The persons in a group, at any depth.
+    pub fn persons_in(&self, group: ObjectId) -> Result<BTreeSet<ObjectId>, Fault> {
+        let mut persons = BTreeSet::new();
+        let mut groups = BTreeSet::from([group]);
+        let mut next = vec![(group, None)];
+        while let Some((group, after)) = next.pop() {
+            let step = self
+                .view
+                .members_step(&group, after.as_ref(), MEMBERS_STEP)?;
+            next.extend(step.next.map(|last| (group, Some(last))));
+            for membership in step.members {
+                match membership.kind {
+                    ObjectKind::Person => drop(persons.insert(membership.member)),
+                    ObjectKind::Group if groups.insert(membership.member) => {
+                        next.push((membership.member, None))
+                    }
+                    ObjectKind::Group | ObjectKind::Service => {}
+                }
+            }
+        }
+        Ok(persons)
+    }
+
+    /// The persons with this login name or mail address.
+    pub fn persons_called(&self, name: &str) -> Result<Vec<DirectoryObject>, Fault> {
+        let mut persons = Vec::new();
+        for attribute in [LOGIN_NAME, MAIL] {
+            let holder = self.view.holder_of(attribute, &name.to_lowercase())?;
+            persons.extend(holder.filter(|holder| holder.kind == ObjectKind::Person));
+        }
+        Ok(persons)
     }
 
     /// Compares objects with their copies.
@@ -250,9 +355,9 @@ impl ReceiverView {
         ids.iter().map(|id| scope.plan(id)).collect()
     }
 
-    /// The groups that open the app.
+    /// The groups that the receiver gets.
     pub fn groups(&self) -> Result<Vec<ObjectId>, Fault> {
-        Ok(self.scope()?.groups)
+        Ok(self.scope()?.groups().to_vec())
     }
 
     /// The copy of a person or a group.
@@ -270,7 +375,7 @@ impl ReceiverView {
             .view
             .object(id)?
             .or(deleted)
-            .is_some_and(|it| it.kind == quorid_directory::ObjectKind::Person))
+            .is_some_and(|it| it.kind == ObjectKind::Person))
     }
 
     /// Up to `limit` items that are sent again, the earliest first, each with its time.

@@ -1,8 +1,8 @@
 //! The state of receivers, as operators and monitors read it. It is replicated, so every server can answer.
 
 use quorid_directory::{
-    ObjectId, ObjectSelector, ObjectView as _, SCIM_ADOPTS, SCIM_DELETES, StateView as _, Time,
-    delivery::{Pause, Progress, ReceiverId},
+    ObjectId, ObjectSelector, ObjectView as _, StateView as _, Time,
+    delivery::{Features, Options, Pause, Progress, ReceiverId},
 };
 use quorid_storage::Fault;
 use strum::IntoStaticStr;
@@ -28,10 +28,12 @@ pub struct Status {
     pub address: String,
     /// Fingerprint of its secret. Only [`Deliveries::list`] sets it.
     pub secret_fingerprint: String,
-    /// The app's `scim_adopts`.
-    pub adopts: bool,
-    /// The app's `scim_deletes`.
-    pub deletes: bool,
+    /// Fingerprint of its header; empty for none. Only [`Deliveries::list`] sets it.
+    pub header_fingerprint: String,
+    /// The features that the operator has stated as lacking, and those that were found to be.
+    pub lacks: Features,
+    /// Number of persons who have an active user there that is not managed from here.
+    pub namesakes: u64,
     /// The most important fact about it.
     pub state: State,
     /// Age of the oldest change that waits, or the time since requests fail, in ms.
@@ -58,7 +60,7 @@ pub enum State {
     NoSecret,
     /// The last request has failed.
     Failing,
-    /// Deactivations wait for an operator.
+    /// Deactivations or creations wait for an operator.
     Held,
     /// All objects are being compared.
     Comparing,
@@ -112,6 +114,10 @@ impl Status {
             State::Disabled => "the app is disabled".to_owned(),
             State::NoSecret => "the receiver has no secret yet".to_owned(),
             State::Failing => self.progress.error.clone(),
+            State::Held if self.progress.held_creations > 0 => format!(
+                "{} creations and {} deactivations wait for an operator's approval",
+                self.progress.held_creations, self.progress.held
+            ),
             State::Held => format!(
                 "{} deactivations wait for an operator's approval",
                 self.progress.held
@@ -158,6 +164,11 @@ impl Deliveries<'_> {
                 secret_fingerprint: secret
                     .map(|(it, _)| crate::secret_fingerprint(it.as_bytes()))
                     .unwrap_or_default(),
+                header_fingerprint: target
+                    .as_ref()
+                    .filter(|target| !target.header.is_empty())
+                    .map(|target| crate::secret_fingerprint(target.header.as_bytes()))
+                    .unwrap_or_default(),
                 ..it.status(app.map_or(0, |_| FAILED_MAX))?
             });
         }
@@ -196,7 +207,11 @@ impl ReceiverView {
         let lag_ms = self.now.0.saturating_sub(oldest.0);
         let states = [
             (progress.failing_since.is_some(), State::Failing),
-            (progress.held > progress.allowed, State::Held),
+            (
+                progress.held > progress.allowed
+                    || progress.held_creations > progress.allowed_creations,
+                State::Held,
+            ),
             (progress.is_comparing, State::Comparing),
             (lag_ms >= BEHIND_MS, State::Behind),
         ];
@@ -208,8 +223,9 @@ impl ReceiverView {
             app: self.app.login_name().to_owned(),
             address: self.app.text(receiver.id.protocol.address()).to_owned(),
             secret_fingerprint: String::new(),
-            adopts: self.app.text(SCIM_ADOPTS) == "true",
-            deletes: self.app.text(SCIM_DELETES) == "true",
+            header_fingerprint: String::new(),
+            lacks: Options::of(&self.app).lacks.union(progress.lacks),
+            namesakes: receiver.namesakes,
             state: self.stopped().or(first).unwrap_or(State::Current),
             lag_ms,
             progress: progress.clone(),

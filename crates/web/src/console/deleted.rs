@@ -1,5 +1,6 @@
 //! Web console list of the deleted accounts and groups that can be restored.
 
+use quorid_directory::ObjectKind;
 use quorid_service::{ReadConsistency, ServiceError};
 
 use super::{
@@ -28,7 +29,11 @@ pub(super) async fn list(visit: &Visit) -> Result<Reply, ServiceError> {
             hidden: vec![("object", path(object.kind, object.id).into())],
         };
         vec![
-            HtmlTableCell::text(object.name()),
+            if object.kind == ObjectKind::Person {
+                HtmlTableCell::link(object.name(), Url::Receipt(object.id).into())
+            } else {
+                HtmlTableCell::text(object.name())
+            },
             HtmlTableCell::text(object.kind.to_string()),
             HtmlTableCell::text(visit.time(gone.deleted.time)),
             HtmlTableCell::text(visit.time(gone.until)),

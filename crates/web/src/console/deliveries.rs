@@ -4,7 +4,8 @@ pub(super) mod actions;
 pub(super) mod receipt;
 
 use quorid_directory::{ObjectId, ObjectKind, ObjectSelector, delivery::Protocol};
-use quorid_plans::receiver::ReceiverSpec;
+use quorid_plans::receiver::{ReceiverSpec, ScimOptions};
+use quorid_presets::SCIM_PRESETS;
 use quorid_service::{
     ServiceError,
     deliveries::{State, Status},
@@ -17,12 +18,19 @@ use crate::{
         forms::ACTION,
         page::{
             Badge, BoundFields, ButtonForm, FormInputType, HtmlFormField, HtmlTable, HtmlTableCell,
-            Page, PageForm, PageSection, SuggestionKind, Tone,
+            Page, PageForm, PageSection, SuggestionKind, Tone, non_empty,
         },
         problem,
     },
     url::Url,
 };
+
+/// The choices for `scim_user_name`.
+pub(super) const USER_NAMES: [(&str, &str); 3] = [
+    ("", "not set: as the preset or the app's subject says"),
+    ("login_name", "the login name"),
+    ("mail", "the mail address"),
+];
 
 /// The forms on the page of an app's receivers.
 #[derive(Clone, Copy, Display, EnumString)]
@@ -106,8 +114,10 @@ fn new_page(visit: &Visit, protocol: Protocol) -> (ReceiverSpec, Page) {
         app: visit.query.get("app").to_owned(),
         protocol,
         address: visit.query.get("address").to_owned(),
-        adopt: false,
-        delete: false,
+        scim: ScimOptions {
+            brake_creation: true,
+            ..ScimOptions::default()
+        },
         paused: false,
     };
     let (title, lead, app_help, address_help) = match protocol {
@@ -134,13 +144,15 @@ fn new_page(visit: &Visit, protocol: Protocol) -> (ReceiverSpec, Page) {
         .required();
     if protocol == Protocol::Scim {
         form.add(token_field());
-        form.flag("adopt", "Adopt existing users", &mut spec.adopt)
-            .help("Takes over the app's active users and its groups that have equal names.");
-        form.flag("delete", "Delete after a purge", &mut spec.delete)
-            .help("Otherwise, users at the app are only deactivated.");
+        bind_options(&mut form, &mut spec.scim);
+    } else {
+        form.add(header_field());
     }
     form.flag("paused", "Begin paused", &mut spec.paused)
         .help("Then you can look at the dry run first.");
+    if protocol == Protocol::Scim {
+        bind_oauth(&mut form, &mut spec.scim);
+    }
     let mut fields = form.fields;
     fields.extend(confirmation::field(visit));
     let form = PageForm {
@@ -156,10 +168,66 @@ fn new_page(visit: &Visit, protocol: Protocol) -> (ReceiverSpec, Page) {
     (spec, page)
 }
 
+fn bind_options(form: &mut BoundFields<'_>, options: &mut ScimOptions) {
+    let presets = SCIM_PRESETS
+        .iter()
+        .map(|preset| (preset.name, preset.title));
+    bind_optional(form, "preset", "Preset", &mut options.preset).input(FormInputType::choice(
+        [("", "another app")].into_iter().chain(presets),
+    ));
+    bind_optional(form, "user_name", "User name there", &mut options.user_name)
+        .input(FormInputType::choice(USER_NAMES));
+    form.flag("no_groups", "Send users only", &mut options.no_groups);
+    form.flag("adopt", "Adopt existing users", &mut options.adopt)
+        .help("Takes over the app's active users and its groups that have equal names.");
+    form.flag("delete", "Delete after a purge", &mut options.delete)
+        .help("Otherwise, users at the app are only deactivated.");
+    form.flag(
+        "brake_creation",
+        "Hold mass creation",
+        &mut options.brake_creation,
+    )
+    .help("After the first run, many new users at once wait for an approval.");
+}
+
+fn bind_oauth(form: &mut BoundFields<'_>, options: &mut ScimOptions) {
+    bind_optional(
+        form,
+        "token_address",
+        "Token endpoint",
+        &mut options.token_address,
+    )
+    .help("Only if the app gives you a client ID and a client secret instead of a token.")
+    .first_of("OAuth");
+    bind_optional(form, "client_id", "Client ID", &mut options.client_id);
+    form.words("scope", "Scopes", &mut options.scope);
+}
+
+fn bind_optional<'f>(
+    form: &'f mut BoundFields<'_>,
+    name: &str,
+    label: &str,
+    value: &mut Option<String>,
+) -> &'f mut HtmlFormField {
+    let mut text = value.take().unwrap_or_default();
+    let field = form.text(name, label, &mut text);
+    *value = non_empty(text);
+    field
+}
+
+fn header_field() -> HtmlFormField {
+    HtmlFormField {
+        help: Some("If the receiver needs a login, such as Authorization: Bearer TOKEN. It is never shown again.".to_owned()),
+        input: FormInputType::Password,
+        autocomplete: Some("off"),
+        ..HtmlFormField::new("header", "Header", "")
+    }
+}
+
 fn token_field() -> HtmlFormField {
     HtmlFormField {
         help: Some(
-            "The bearer token that the app has given you. It is never shown again.".to_owned(),
+            "The bearer token or client secret that the app has given you. It is never shown again.".to_owned(),
         ),
         input: FormInputType::Password,
         autocomplete: Some("off"),
@@ -181,10 +249,10 @@ pub(super) async fn app_page(visit: &Visit, app: ObjectId) -> Result<Page, Servi
         .await?
         .name_of(ObjectKind::Service, &app)?
         .unwrap_or_default();
-    let done = match visit.query.get("done") {
-        "saved" => "Saved.",
-        "tested" => "The receiver has accepted the test.",
-        _ => "",
+    let done = if visit.query.get("done") == "saved" {
+        "Saved."
+    } else {
+        ""
     };
     let mut page = Page::new(format!("Deliveries to {name}"))
         .with_success(done)
@@ -228,7 +296,11 @@ fn with_receiver(page: Page, visit: &Visit, status: &Status) -> Page {
         section = section
             .fact("Active accounts", status.accounts)
             .fact("Failed objects", status.failed)
+            .fact("Existing users", status.namesakes)
             .fact("Last comparison", compared);
+        for feature in status.lacks.iter() {
+            section = section.fact(&format!("Lacks {}", feature.as_str()), feature.fallback());
+        }
     } else {
         let help = "Sends the changes after this revision again, or skips those before it.";
         section = section.form(PageForm {
@@ -265,7 +337,15 @@ fn with_receiver(page: Page, visit: &Visit, status: &Status) -> Page {
 
 /// Creates a row for each action that fits the receiver's state.
 fn action_table(status: &Status) -> HtmlTable {
-    let (app, protocol, held) = (status.id.app, status.id.protocol, status.progress.held);
+    let (app, protocol) = (status.id.app, status.id.protocol);
+    let (deactivations, creations) = (status.progress.held, status.progress.held_creations);
+    let held = deactivations + creations;
+    let approval = match creations {
+        0 => format!("Deactivates {held} accounts at the app. The dry run lists them."),
+        _ => format!(
+            "Creates {creations} and deactivates {deactivations} accounts at the app. The dry run lists them."
+        ),
+    };
     let (is_paused, is_scim) = (
         matches!(status.state, State::Paused(_)),
         protocol == Protocol::Scim,
@@ -287,7 +367,7 @@ fn action_table(status: &Status) -> HtmlTable {
         (
             held > 0,
             button("Approve", Action::Approve),
-            &*format!("Deactivates {held} accounts at the app. The dry run lists them."),
+            approval.as_str(),
         ),
         (
             is_paused,
@@ -307,12 +387,29 @@ fn action_table(status: &Status) -> HtmlTable {
         (
             true,
             button("Test", Action::Test),
-            "Sends a request that changes nothing.",
+            "Sends requests that change nothing.",
         ),
         (
             true,
             link("Dry run", Url::ReceiverPlan(app)),
             "Lists what would be sent next.",
+        ),
+        (
+            status.namesakes > 0,
+            HtmlTableCell::link(
+                "Existing users",
+                format!("{}&existing", of(Url::ReceiverPlan(app), protocol)),
+            ),
+            "Lists the persons with an account there that is not managed from here.",
+        ),
+        (
+            !is_scim,
+            link("Replace the header", Url::ReceiverHeader(app)),
+            if status.header_fingerprint.is_empty() {
+                "The webhooks have no header for a login."
+            } else {
+                "The webhooks have a header for a login."
+            },
         ),
         (
             is_scim,

@@ -95,6 +95,12 @@ const SECTIONS: [(&str, &[&str]); 10] = [
             "scim_address",
             "scim_adopts",
             "scim_deletes",
+            "scim_user_name",
+            "scim_lacks",
+            "scim_brakes_creation",
+            "scim_token_address",
+            "scim_client_id",
+            "scim_scope",
             "webhook_address",
         ],
     ),
@@ -353,6 +359,9 @@ pub(super) fn field(row: &SchemaAttribute) -> HtmlFormField {
             ("mail", "the mail address"),
             ("login_name", "the login name"),
         ]),
+        AttributeSyntax::Oauth(OauthSyntax::ScimUserName) => {
+            FormInputType::choice(super::deliveries::USER_NAMES)
+        }
         AttributeSyntax::Oauth(OauthSyntax::OpenTo) => FormInputType::choice(vec![
             ("", "not set: everybody, unless a group opens it"),
             (EVERYBODY, "everybody"),

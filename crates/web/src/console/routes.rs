@@ -121,6 +121,7 @@ routes! {
         GET: account::reset_page(visit, named).await?,
         POST: factor_reset::reset(visit, named).await?,
     }
+    Receipt for Admitted { GET | POST: deliveries::receipt::page(visit, id).await? }
     SessionsOf for Admitted { POST: account::end_sessions(visit, named).await? }
     Invitation for Admitted { POST: objects::after_form(visit, named, invitations::change(visit, named).await?).await? }
     LinksOf for Admitted { POST: providers::unlink(visit, named).await? }
@@ -164,6 +165,7 @@ routes! {
         POST: deliveries::actions::control(visit, id).await?,
     }
     ReceiverSecret for Operators { GET | POST: deliveries::actions::replace_secret(visit, id).await? }
+    ReceiverHeader for Operators { GET | POST: deliveries::actions::replace_header(visit, id).await? }
     ReceiverPlan for Operators { GET: deliveries::actions::plan(visit, id).await? }
 
     Providers for Operators { GET: providers::or_refusal(providers::list(visit).await)? }

@@ -276,6 +276,7 @@ impl DirectoryModelFromCommittedLog {
             | StateChangeEvent::ReceiverStored(_)
             | StateChangeEvent::ReceiverRemoved(_)
             | StateChangeEvent::CopySet { .. }
+            | StateChangeEvent::ChecklistSet { .. }
             | StateChangeEvent::InvitationStored(_)
             | StateChangeEvent::InvitationRemoved { .. }
             | StateChangeEvent::SsoConfigured(_)

@@ -122,6 +122,8 @@ impl DirectoryModelFromCommittedLog {
             | Asks::PassDeadline
             | Asks::ControlReceiver(_)
             | Asks::ReportDeliveries(_)
+            | Asks::AskReceivers(_)
+            | Asks::TickOff(_)
             | Asks::RaiseLevel { .. } => false,
         };
         (!may).then(|| format!("account {id} made a change without the right to it: {command:?}"))

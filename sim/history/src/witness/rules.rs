@@ -77,6 +77,7 @@ impl<'e> EventForInvariantCheck<'e> {
             | StateChangeEvent::ReceiverStored(_)
             | StateChangeEvent::ReceiverRemoved(_)
             | StateChangeEvent::CopySet { .. }
+            | StateChangeEvent::ChecklistSet { .. }
             | StateChangeEvent::SettingChanged(_)
             | StateChangeEvent::Revoked(_)
             | StateChangeEvent::AttributeDefined(_)

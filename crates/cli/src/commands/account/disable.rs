@@ -2,6 +2,7 @@
 
 use clap::Args;
 use quorid_api::{Account, AccountName, AttributeEdit, UpdateAccount};
+use quorid_directory::Revision;
 use quorid_plans::logout::{connected_apps, longest_token_lifetime_ms};
 use serde_json::json;
 
@@ -18,7 +19,7 @@ use crate::{
 pub(crate) const DISABLE_EXAMPLES: &str = "\
 Examples:
   quorid account disable ana                 from the printed revision on, every server refuses ana
-  quorid account disable ana --wait          returns when every app has confirmed, or names those that have not
+  quorid account disable ana --wait          returns when every app has confirmed, and lists what is left to do by hand
   quorid account disable ana --output json | jq -r '.apps[] | select(.told | not).client_id'
 
 The output lists the apps that the account was logged in to. The account keeps its attributes and groups.
@@ -53,7 +54,9 @@ pub(crate) async fn disable(args: DisableArgs, context: &Context) -> CommandResu
     let until = time_of_ms(now_ms().saturating_add(longest_token_lifetime_ms(&apps)));
     let login_name = escape(&account.login_name);
     let receipt = async || {
-        let receipt = Receipt::read(&AccountName::meant_by(&account.id), true, context).await;
+        let has_just_left = account.etag == Revision(revision).etag();
+        let id = AccountName::meant_by(&account.id);
+        let receipt = Receipt::wait(&id, &account.login_name, has_just_left, context).await;
         receipt.map_err(|failure| failure.after(&format!("{login_name} is disabled")))
     };
     if context.out.is_json() {
@@ -67,7 +70,8 @@ pub(crate) async fn disable(args: DisableArgs, context: &Context) -> CommandResu
             return context.out.json(&json);
         }
         let receipt = receipt().await?;
-        json["receipt"] = json!(receipt);
+        json["receipt"] = json!(receipt.receipt);
+        json["by_hand"] = json!(receipt.by_hand);
         context.out.json(&json)?;
         return receipt.check();
     }

@@ -1,13 +1,13 @@
-//! Adds a receiver, and replaces its secret.
+//! Adds a receiver, and replaces its secret or its header.
 
 use std::path::{Path, PathBuf};
 
 use clap::{ArgGroup, Args};
 use quorid_api::{Receiver, proto::control_receiver_request::Control};
 use quorid_directory::delivery::Protocol;
-use quorid_plans::receiver::ReceiverSpec;
+use quorid_plans::receiver::{ReceiverSpec, ScimOptions};
 use quorid_runtime::seams::{RandomByteSource as _, ThreadRandom};
-use quorid_service::deliveries::{check_secret, webhook_secret};
+use quorid_service::deliveries::{check_secret, normal_header, webhook_secret};
 use serde_json::json;
 
 use super::{AppArgs, Selection, show};
@@ -29,15 +29,14 @@ pub(crate) struct AddArgs {
     /// URL that gets every change. A service account is created for it if there is none
     #[arg(long, value_name = "URL")]
     webhook: Option<String>,
-    /// File with the app's SCIM token, or with a secret for webhooks; without one, a secret is generated
+    /// File with the app's SCIM token or client secret, or with a secret for webhooks; without one, a secret is generated
     #[arg(long, value_name = "FILE")]
     secret_file: Option<PathBuf>,
-    /// Take over the app's active users and its groups that have equal names
-    #[arg(long, conflicts_with = "webhook")]
-    adopt: bool,
-    /// Delete a user or group at the app once it can no longer be restored here
-    #[arg(long, conflicts_with = "webhook")]
-    delete: bool,
+    /// File with a header for the webhook's login, as `Name: value`
+    #[arg(long, value_name = "FILE", conflicts_with = "scim")]
+    header_file: Option<PathBuf>,
+    #[command(flatten)]
+    options: ScimOptions,
     /// Send nothing before `quorid delivery resume`
     #[arg(long)]
     paused: bool,
@@ -50,6 +49,18 @@ pub(crate) struct SecretArgs {
     /// File with the new secret; without one, a secret for webhooks is generated
     #[arg(long, value_name = "FILE")]
     secret_file: Option<PathBuf>,
+}
+
+#[derive(Args, Debug)]
+pub(crate) struct HeaderArgs {
+    #[command(flatten)]
+    app: AppArgs,
+    /// File with the header, as `Name: value`
+    #[arg(long, value_name = "FILE", required_unless_present = "remove")]
+    header_file: Option<PathBuf>,
+    /// Send no such header
+    #[arg(long, conflicts_with = "header_file")]
+    remove: bool,
 }
 
 /// A receiver's secret, from a file or generated.
@@ -105,13 +116,13 @@ pub(super) async fn add(args: AddArgs, context: &Context) -> CommandResult {
         app: args.app.app,
         protocol,
         address,
-        adopt: args.adopt,
-        delete: args.delete,
+        scim: args.options,
         paused: args.paused,
     };
     spec.checked_address(&format!("--{protocol}"))?;
     let secret = Secret::read(protocol, args.secret_file.as_deref())?;
-    let receiver = spec.add(&secret.text, &context.client).await?;
+    let header = read_header(args.header_file.as_deref())?;
+    let receiver = spec.add(&secret.text, &header, &context.client).await?;
     secret.show(receiver, context)?;
     context.out.warn_all(spec.warnings(&context.client).await?);
     Ok(())
@@ -134,4 +145,23 @@ pub(super) async fn replace_secret(args: SecretArgs, context: &Context) -> Comma
         .client
         .control_receiver(&app, protocol.as_str(), control);
     secret.show(receiver.await?, context)
+}
+
+pub(super) async fn replace_header(args: HeaderArgs, context: &Context) -> CommandResult {
+    let header = read_header(args.header_file.as_deref())?;
+    super::control(
+        args.app.of(Protocol::Webhook),
+        Control::Header(header),
+        context,
+    )
+    .await
+}
+
+/// Without a file, the header is empty.
+fn read_header(file: Option<&Path>) -> CommandResult<String> {
+    let header = file.map(password::from_file).transpose()?;
+    let header = normal_header(header.as_ref().map_or("", |header| header.reveal()));
+    Ok(header
+        .map_err(|why| CommandFailure::usage(why.to_string()))?
+        .to_string())
 }

@@ -1,14 +1,15 @@
-//! Receipts: which apps have confirmed the present state of an account.
+//! Receipts: which apps have confirmed the present state of an account, and what is left to do by hand.
 
 use std::time::Duration;
 
 use clap::Args;
-use quorid_api::AccountName;
+use quorid_api::{AccountName, proto};
 use serde::Serialize;
 
 use crate::shared::{
     context::Context,
     errors::{Cause, CommandFailure, CommandResult},
+    record::{time, with_remark},
     terminal::escape,
 };
 
@@ -19,75 +20,140 @@ const PATIENCE: Duration = Duration::from_secs(30);
 pub(crate) struct ReceiptArgs {
     /// Login name or UUID of the account, which may be deleted
     login_name: String,
-    /// Wait until every app has confirmed, for 30 s or --timeout
+    /// Ask the apps anew, and wait until each has confirmed, for 30 s or --timeout
     #[arg(long)]
     wait: bool,
+    /// Also fail while an app without a receiver is not ticked off
+    #[arg(long)]
+    strict: bool,
 }
 
-/// The answers of the receivers.
+#[derive(Args, Debug)]
+pub(crate) struct TickArgs {
+    /// Login name or UUID of the person, who is disabled, expired or deleted
+    login_name: String,
+    /// Apps in which the person no longer has an active account or a session
+    #[arg(required = true)]
+    apps: Vec<String>,
+    /// Open these lines again
+    #[arg(long)]
+    undo: bool,
+}
+
+/// The lines of the receivers, and those of the other apps.
 #[derive(Serialize)]
-pub(crate) struct Receipt(Vec<Confirmation>);
+pub(crate) struct Receipt {
+    pub(crate) receipt: Vec<Confirmation>,
+    pub(crate) by_hand: Vec<Confirmation>,
+    #[serde(skip)]
+    login_name: String,
+}
 
 #[derive(Serialize)]
-struct Confirmation {
+pub(crate) struct Confirmation {
     app: String,
     protocol: String,
     confirmed: bool,
     reason: String,
+    remark: String,
+    ticked_by: String,
+    tick_time: String,
+}
+
+impl From<proto::Confirmation> for Confirmation {
+    fn from(line: proto::Confirmation) -> Self {
+        Self {
+            app: line.app,
+            protocol: line.protocol,
+            confirmed: line.confirmed,
+            reason: line.reason,
+            remark: line.remark,
+            ticked_by: line.ticked_by,
+            tick_time: time(line.tick_time),
+        }
+    }
+}
+
+impl Confirmation {
+    fn is_open(&self) -> bool {
+        !self.confirmed && self.ticked_by.is_empty()
+    }
+
+    fn to_text(&self) -> String {
+        let answer = if self.confirmed {
+            with_remark("has confirmed", &self.remark)
+        } else if !self.is_open() {
+            let tick = format!("ticked off by {} at {}", self.ticked_by, self.tick_time);
+            // A receiver may say otherwise by now.
+            if self.protocol.is_empty() {
+                tick
+            } else {
+                format!("{tick}, though not confirmed: {}", self.reason)
+            }
+        } else if self.protocol.is_empty() {
+            format!("to do by hand: {}", self.reason)
+        } else {
+            format!("has NOT confirmed: {}", self.reason)
+        };
+        escape(&format!(
+            "  {}: {answer}",
+            with_remark(&self.app, &self.protocol)
+        ))
+        .into_owned()
+    }
 }
 
 impl Receipt {
-    pub(crate) async fn read(
+    fn new(receipt: proto::Receipt, login_name: &str) -> Self {
+        Self {
+            receipt: receipt
+                .confirmations
+                .into_iter()
+                .map(Confirmation::from)
+                .collect(),
+            by_hand: receipt
+                .by_hand
+                .into_iter()
+                .map(Confirmation::from)
+                .collect(),
+            login_name: login_name.to_owned(),
+        }
+    }
+
+    /// Waits for the confirmations. Unless the account `has_just_left`, the apps are asked anew.
+    pub(crate) async fn wait(
         account: &AccountName,
-        waits: bool,
+        login_name: &str,
+        has_just_left: bool,
         context: &Context,
     ) -> CommandResult<Self> {
-        let wait = if waits {
-            context.timeout.unwrap_or(PATIENCE)
+        let wait = context.timeout.unwrap_or(PATIENCE);
+        let receipt = if has_just_left {
+            context.client.receipt(account, wait).await?
         } else {
-            Duration::ZERO
+            context.client.fresh_receipt(account, wait).await?
         };
-        let all = context
-            .client
-            .receipt(account, wait)
-            .await?
-            .confirmations
-            .into_iter();
-        Ok(Self(
-            all.map(|it| Confirmation {
-                app: it.app,
-                protocol: it.protocol,
-                confirmed: it.confirmed,
-                reason: it.reason,
-            })
-            .collect(),
-        ))
+        Ok(Self::new(receipt, login_name))
     }
 
     pub(crate) fn to_text(&self) -> String {
-        let line = |it: &Confirmation| {
-            let answer = if it.confirmed {
-                "has confirmed".to_owned()
-            } else {
-                format!("has NOT confirmed: {}", it.reason)
-            };
-            escape(&format!("  {} ({}): {answer}", it.app, it.protocol)).into_owned()
-        };
-        if self.0.is_empty() {
-            return "no app gets deliveries about this account".to_owned();
+        let mut lines = Vec::from_iter(self.receipt.iter().map(Confirmation::to_text));
+        if lines.is_empty() {
+            lines.push("no app gets deliveries about this account".to_owned());
         }
-        Vec::from_iter(self.0.iter().map(line)).join("\n")
+        lines.extend(self.by_hand.iter().map(Confirmation::to_text));
+        if self.by_hand.iter().any(Confirmation::is_open) {
+            lines.push(format!(
+                "when an app is done: quorid delivery tick {} APP",
+                escape(&self.login_name)
+            ));
+        }
+        lines.join("\n")
     }
 
-    /// Fails unless every app has confirmed.
+    /// Fails unless every receiver has confirmed, or is ticked off.
     pub(crate) fn check(&self) -> CommandResult {
-        let mut missing = Vec::from_iter(
-            self.0
-                .iter()
-                .filter(|it| !it.confirmed)
-                .map(|it| it.app.as_str()),
-        );
-        missing.dedup();
+        let missing = open_apps(&self.receipt);
         let Some(first) = missing.first() else {
             return Ok(());
         };
@@ -97,9 +163,48 @@ impl Receipt {
     }
 }
 
+fn open_apps(lines: &[Confirmation]) -> Vec<&str> {
+    let mut apps = Vec::from_iter(
+        lines
+            .iter()
+            .filter(|line| line.is_open())
+            .map(|line| line.app.as_str()),
+    );
+    apps.dedup();
+    apps
+}
+
 pub(super) async fn show(args: ReceiptArgs, context: &Context) -> CommandResult {
-    let receipt =
-        Receipt::read(&AccountName::meant_by(&args.login_name), args.wait, context).await?;
-    context.show(&serde_json::json!({"receipt": receipt}), receipt.to_text())?;
-    receipt.check()
+    let account = AccountName::meant_by(&args.login_name);
+    let receipt = if args.wait {
+        Receipt::wait(&account, &args.login_name, false, context).await?
+    } else {
+        Receipt::new(
+            context.client.receipt(&account, Duration::ZERO).await?,
+            &args.login_name,
+        )
+    };
+    context.show(&receipt, receipt.to_text())?;
+    receipt.check()?;
+    let left = open_apps(&receipt.by_hand);
+    if args.strict && !left.is_empty() {
+        return Err(CommandFailure::partly_done(
+            Cause::NotDelivered,
+            format!("not ticked off: {}", left.join(", ")),
+        ));
+    }
+    Ok(())
+}
+
+pub(super) async fn tick(args: TickArgs, context: &Context) -> CommandResult {
+    let account = AccountName::meant_by(&args.login_name);
+    let mut receipt = proto::Receipt::default();
+    for app in &args.apps {
+        receipt = context
+            .client
+            .tick_off(&account, &AccountName::meant_by(app), !args.undo)
+            .await?;
+    }
+    let receipt = Receipt::new(receipt, &args.login_name);
+    context.show(&receipt, receipt.to_text())
 }

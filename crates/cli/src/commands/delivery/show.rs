@@ -8,7 +8,7 @@ use quorid_api::{PlannedDelivery, Receiver, proto::FailedDelivery};
 use serde::Serialize;
 use serde_json::json;
 
-use super::Selection;
+use super::{AppArgs, Selection};
 use crate::shared::{
     context::Context,
     errors::CommandResult,
@@ -36,6 +36,10 @@ struct Output {
     failures: Vec<Failure>,
     held: u64,
     read_time: String,
+    held_creations: u64,
+    existing: u64,
+    lacks: Vec<String>,
+    has_header: bool,
 }
 
 #[derive(Serialize)]
@@ -77,6 +81,10 @@ impl From<Receiver> for Output {
             failures: it.failures.into_iter().map(failure).collect(),
             held: it.held,
             read_time: time(it.read_time),
+            held_creations: it.held_creations,
+            existing: it.existing,
+            lacks: it.lacks.into_iter().map(|feature| feature.name).collect(),
+            has_header: !it.header_fingerprint.is_empty(),
         }
     }
 }
@@ -106,7 +114,36 @@ impl Output {
         if !self.read_time.is_empty() {
             rows.push("compared", &self.read_time);
         }
-        if self.held > 0 {
+        if self.existing > 0 {
+            let advice = format!("quorid delivery existing {}", self.app);
+            rows.push(
+                "existing",
+                &format!(
+                    "{} persons have an account there that is not from here: {advice}",
+                    self.existing
+                ),
+            );
+        }
+        if !self.lacks.is_empty() {
+            rows.push("lacks", &self.lacks.join(", "));
+        }
+        if self.has_header {
+            rows.push("header", "is set");
+        }
+        if self.held_creations > 0 {
+            let advice = format!(
+                "quorid delivery approve {} {}",
+                self.app,
+                self.held + self.held_creations
+            );
+            rows.push(
+                "held",
+                &format!(
+                    "{} creations and {} deactivations; to allow them: {advice}",
+                    self.held_creations, self.held
+                ),
+            );
+        } else if self.held > 0 {
             rows.push(
                 "held",
                 &format!(
@@ -199,5 +236,17 @@ pub(super) async fn plan(selection: Selection, context: &Context) -> CommandResu
     context
         .out
         .note(&format!("dry run: {summary}; nothing was sent"));
+    Ok(())
+}
+
+pub(super) async fn existing(args: AppArgs, context: &Context) -> CommandResult {
+    let mut existing = pin!(context.client.existing_users(&args.name()));
+    while let Some(user) = existing.try_next().await? {
+        let text = with_remark(&user.name, &format!("id {} there", user.detail));
+        context.out.result(
+            &json!({"login_name": user.name, "remote_id": user.detail}),
+            escape(&text),
+        )?;
+    }
     Ok(())
 }

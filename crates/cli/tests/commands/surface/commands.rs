@@ -16,7 +16,7 @@ use quorid_test_support::{
 };
 use serde_json::{Value, json};
 
-use super::{Facts, outgoing::scim_answer, run};
+use super::{Facts, outgoing::scim_app, run};
 use crate::directory::{CliTestCluster, testbed};
 
 const PATIENCE: Duration = Duration::from_secs(120);
@@ -236,7 +236,7 @@ impl Recorder {
     }
 
     async fn deliveries(&mut self) {
-        let receiver = Receiver::listen(scim_answer).await;
+        let receiver = Receiver::listen(scim_app()).await;
         // The brake holds the removal of so many.
         let people = Vec::from_iter((0..14).map(|number| format!("p{number},P,floor\n")));
         self.directory.write_file(
@@ -246,7 +246,9 @@ impl Recorder {
         self.directory.write_file("token", "the-token-of-the-wiki");
         self.note_all(&[
             "import floor.csv",
+            "create known Known",
             "group add pilots --group floor",
+            &format!("app add forum --redirect-uri {CALLBACK} --group pilots"),
             &format!("app add wiki --redirect-uri {CALLBACK} --group pilots"),
             &format!(
                 "delivery add wiki --scim {} --secret-file token --paused",
@@ -263,6 +265,8 @@ impl Recorder {
         self.note_all(&[
             "disable leo --wait",
             "delivery receipt leo",
+            "delivery tick leo forum",
+            "delivery existing wiki",
             "enable leo",
             "group remove pilots --group floor",
         ]);
@@ -278,6 +282,7 @@ impl Recorder {
             "delivery compare wiki",
             "delivery pause wiki",
             "delivery secret audit",
+            "delivery header audit --remove",
             &format!("delivery rewind audit {}", added["revision"]),
             "delivery remove wiki",
             &format!("delivery create log --webhook {} --paused", receiver.url),

@@ -1,6 +1,9 @@
 //! Messages that servers send to other programs, and the checks that each kind has a sample.
 
-use std::collections::BTreeSet;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::{Arc, Mutex},
+};
 
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use quorid_presets::SAML_PRESETS;
@@ -133,7 +136,7 @@ async fn webhooks_stay() {
 async fn requests_to_scim_receivers_stay() {
     let directory = start().await;
     directory.set_up_sso();
-    let mut receiver = Receiver::listen(scim_answer).await;
+    let mut receiver = Receiver::listen(scim_app()).await;
     directory.write_file("token", "the-token-of-the-wiki");
     for command in [
         "create ana Ana --set given_name=Ana --set family_name=Lima --set mail=ana@example.org --set title=Cook \
@@ -152,18 +155,27 @@ async fn requests_to_scim_receivers_stay() {
     let mut facts = Facts::default();
     for (command, awaited) in [
         (add.as_str(), &["PATCH /Groups/ID: add members"][..]),
-        ("modify ana --set title=Chef", &["PUT /Users/ID"]),
+        (
+            "modify ana --set mail=lima@example.org",
+            &["PATCH /Users/ID: replace emails"],
+        ),
+        (
+            "modify ana --set title=Chef --set mail=ana@example.org",
+            &["PUT /Users/ID"],
+        ),
         (
             "group rename staff crew",
             &["PATCH /Groups/ID: replace displayName"],
         ),
         (
             "group remove crew ana",
-            &["PATCH /Groups/ID: remove", "PATCH /Users/ID"],
+            &[
+                "PATCH /Groups/ID: remove",
+                "PATCH /Users/ID: replace active",
+            ],
         ),
         ("delete ana", &[]),
         ("purge ana --yes", &["DELETE /Users/ID"]),
-        // The receiver shows no users and no members, so an earlier comparison would make the removals needless.
         (
             "delivery compare wiki",
             &["GET /Users?startIndex", "GET /Groups/ID"],
@@ -180,8 +192,14 @@ async fn requests_to_scim_receivers_stay() {
         }
         wait_for_wiki(&directory, |shown| shown["state"] == "current").await;
     }
-    let only_read = ["Resources", "false", "totalResults"];
-    facts.assert_cover("outbound/src/deliveries/scim/remote", &only_read);
+    // These are values, names in answers, and events of the log.
+    let not_sent = "00000000-0000-0000-0000-000000000000 Resources creations_held deactivations_held existing_users_found \
+        false groups invalidPath meta mutability nextCursor noTarget object_refused patch receiver_compared resources \
+        supported totalResults";
+    facts.assert_cover(
+        "outbound/src/deliveries/scim/",
+        &Vec::from_iter(not_sent.split(' ')),
+    );
     assert_kept(
         "scim-requests.txt",
         &facts.0,
@@ -189,10 +207,56 @@ async fn requests_to_scim_receivers_stay() {
     );
 }
 
-/// Accepts every request. A resource's id is its `externalId`, and searches find nothing.
-pub(super) fn scim_answer(request: &Request) -> String {
-    let body: Value = serde_json::from_str(request.body()).unwrap_or_default();
-    json!({"id": body["externalId"], "totalResults": 0}).to_string()
+/// A SCIM app that has a user `known` and a group `spare` of its own. It ignores a `PATCH` of a title, and lists all resources
+/// for any filter. The id of a new resource is its `externalId`.
+pub(super) fn scim_app() -> impl Fn(&Request) -> String + Clone + Send + Sync {
+    let resources = Arc::new(Mutex::new(BTreeMap::from([
+        (
+            "/Groups/1".to_owned(),
+            json!({"id": "1", "displayName": "spare"}),
+        ),
+        (
+            "/Users/1".to_owned(),
+            json!({"id": "1", "userName": "known"}),
+        ),
+    ])));
+    move |request| {
+        let mut resources = resources.lock().expect("no answer has panicked");
+        let path = request.uri().path();
+        let mut body: Value = serde_json::from_str(request.body()).unwrap_or_default();
+        let answer = match (request.method().as_str(), resources.get_mut(path)) {
+            ("POST", _) if ["/Users", "/Groups"].contains(&path) => {
+                body["id"] = body["externalId"].clone();
+                resources.insert(format!("{path}/{}", text(&body, "id")), body.clone());
+                body
+            }
+            ("PUT", Some(resource)) => {
+                resource.clone_from(&body);
+                body
+            }
+            ("DELETE", _) => resources.remove(path).unwrap_or(json!({})),
+            (_, Some(resource)) => {
+                for operation in body["Operations"].as_array().into_iter().flatten() {
+                    match operation["path"].as_str() {
+                        Some(name @ ("active" | "displayName" | "externalId")) => {
+                            resource[name] = operation["value"].clone()
+                        }
+                        Some(path) if path.starts_with("emails[") => {
+                            resource["emails"][0]["value"] = operation["value"].clone()
+                        }
+                        Some(_) | None => {}
+                    }
+                }
+                resource.clone()
+            }
+            (_, None) => {
+                let listed = resources.iter().filter(|(at, _)| at.starts_with(path));
+                let listed = Vec::from_iter(listed.map(|(_, resource)| resource));
+                json!({"totalResults": listed.len(), "Resources": listed})
+            }
+        };
+        answer.to_string()
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -291,7 +355,7 @@ impl Facts {
             self.walk(&format!("{name}: .emails"), addresses, true);
         }
         for operation in body["Operations"].as_array().into_iter().flatten() {
-            let path = without_quoted(text(operation, "path"));
+            let path = without_quoted(operation["path"].as_str().unwrap_or("without a path"));
             self.0
                 .insert(format!("{name}: {} {path}", text(operation, "op")));
         }

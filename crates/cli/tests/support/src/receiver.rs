@@ -20,12 +20,15 @@ pub struct Receiver {
 
 impl Receiver {
     /// Answers every request with the status 200 and the body that `answer` returns, until the test ends.
-    pub async fn listen(answer: fn(&Request) -> String) -> Self {
+    pub async fn listen(
+        answer: impl Fn(&Request) -> String + Clone + Send + Sync + 'static,
+    ) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
         let url = format!("http://{}", listener.local_addr().expect("an address"));
         let (sender, requests) = mpsc::unbounded_channel();
         let service = service_fn(move |request: http::Request<Incoming>| {
             let sender = sender.clone();
+            let answer = answer.clone();
             async move {
                 let (head, body) = request.into_parts();
                 let body = body.collect().await?.to_bytes();

@@ -1,6 +1,6 @@
 //! Comparisons of all objects with their copies, after a change that may concern any number of them.
 //!
-//! One pass finds the persons who lose access, and has the brake. Another finds everything else, and waits for the first.
+//! One pass finds the persons who lose access. Another finds everything else, and waits for the first. Each has a brake.
 //! Once a day, the receiver's own lists are read before them.
 
 use std::time::Duration;
@@ -25,6 +25,8 @@ pub(super) struct Comparison {
     /// Persons that the running pass has found outside. They wait for its end, and then for the brake.
     outside: Vec<ObjectId>,
     others: Pass,
+    /// Persons that the other pass has found new. They wait for its end if the brake holds creations.
+    arrivals: Vec<ObjectId>,
     lists: Option<Lists>,
     no_lists_before: Time,
 }
@@ -79,7 +81,7 @@ impl Comparison {
 
     /// Does a little of the work. Returns whether there was any.
     pub(super) async fn step(&mut self, sender: &mut Sender<'_>) -> Result<bool, Stop> {
-        self.others.is_requested |= std::mem::take(&mut sender.has_new_group);
+        self.others.is_requested |= std::mem::take(&mut sender.needs_comparison);
         let now = sender.worker.now();
         if self.lists.is_none()
             && self.no_lists_before <= now
@@ -89,7 +91,7 @@ impl Comparison {
                 .read
                 .is_none_or(|it| it.after(DAY_MS) <= now)
         {
-            self.lists = Some(Lists::default());
+            self.lists = Some(Lists::new());
             sender.worker.progress.is_comparing = true;
         }
         if self.leavers.has_work() {
@@ -112,6 +114,8 @@ impl Comparison {
             let (progress, app) = (&mut sender.worker.progress, &sender.worker.app);
             if std::mem::take(&mut progress.is_comparing) {
                 progress.allowed = 0;
+                progress.allowed_creations = 0;
+                progress.is_synchronized = true;
                 info!(
                     event = "receiver_compared",
                     app, "compared all persons and groups of {app}"
@@ -127,16 +131,22 @@ impl Comparison {
             if plan.is_outside && plan.steps.iter().any(Step::deactivates) {
                 self.outside.push(id);
             } else if plan.steps.iter().any(Step::revokes) {
-                self.leavers.queue.push_back(Task::leaving(id));
+                self.leavers.queue.push_back(Task::exempt(id));
             }
         }
         if self.leavers.is_running {
             return Ok(());
         }
-        let (outside, accounts) = (
-            std::mem::take(&mut self.outside),
-            sender.worker.view()?.receiver.accounts,
-        );
+        let view = sender.worker.view()?;
+        // Urgent changes have deactivated some of them meanwhile.
+        let mut outside = Vec::new();
+        for id in std::mem::take(&mut self.outside) {
+            let is_active = view
+                .copy(&id)?
+                .is_some_and(|copy| copy.state != CopyState::Inactive);
+            outside.extend(is_active.then_some(id));
+        }
+        let accounts = view.receiver.accounts;
         let (count, progress, app) = (
             outside.len() as u64,
             &mut sender.worker.progress,
@@ -157,12 +167,12 @@ impl Comparison {
             (progress.held, progress.allowed) = (0, progress.allowed.min(count));
             self.leavers
                 .queue
-                .extend(outside.into_iter().map(Task::leaving));
+                .extend(outside.into_iter().map(Task::exempt));
         }
         Ok(())
     }
 
-    fn find_others(&mut self, sender: &Sender<'_>) -> Result<(), Stop> {
+    fn find_others(&mut self, sender: &mut Sender<'_>) -> Result<(), Stop> {
         // Members need their groups.
         if !self.others.is_running {
             self.others.queue.extend(
@@ -183,11 +193,41 @@ impl Comparison {
                     .as_ref()
                     .is_none_or(|it| it.state != CopyState::Unknown)
         };
-        let found = self.others.next(sender, true)?.into_iter();
-        let found = found.filter(|(_, plan)| plan.steps.iter().any(differs));
-        self.others
-            .queue
-            .extend(found.map(|(id, _)| Task::changed(id)));
+        for (id, plan) in self.others.next(sender, true)? {
+            if plan.activates() && sender.brakes_creation() {
+                self.arrivals.push(id);
+            } else if !plan.is_for_receipt && plan.steps.iter().any(differs) {
+                self.others.queue.push_back(Task::changed(id));
+            }
+        }
+        if !self.others.is_running {
+            self.decide_on_arrivals(sender)?;
+        }
+        Ok(())
+    }
+
+    fn decide_on_arrivals(&mut self, sender: &mut Sender<'_>) -> Result<(), Stop> {
+        let arrivals = std::mem::take(&mut self.arrivals);
+        let count = arrivals.len() as u64;
+        let accounts = sender.worker.view()?.receiver.accounts;
+        let (progress, app) = (&mut sender.worker.progress, &sender.worker.app);
+        if brakes(count, accounts) && count > progress.allowed_creations {
+            if std::mem::replace(&mut progress.held_creations, count) != count {
+                warn!(
+                    event = "creations_held",
+                    app,
+                    count,
+                    "{app} has {accounts} accounts and would get {count} more; an operator must approve that"
+                );
+            }
+            progress.allowed_creations = 0;
+        } else {
+            progress.held_creations = 0;
+            progress.allowed_creations = progress.allowed_creations.min(count);
+            self.others
+                .queue
+                .extend(arrivals.into_iter().map(Task::exempt));
+        }
         Ok(())
     }
 }

@@ -1,43 +1,50 @@
-//! The daily reading of a receiver's users and groups, for what somebody has changed there.
+//! The daily reading of a receiver's users and groups, for what somebody has changed or made there.
 //!
-//! It only marks copies as different. The comparison that follows repairs them, behind its brake.
+//! It only marks copies as different, and notes namesakes. The comparison that follows repairs them, behind its brake.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use http::StatusCode;
 use quorid_directory::{
-    ObjectId,
-    delivery::{CopyChange, CopyState, Item, Plan, RemoteCopy, Wanted},
+    DirectoryObject, ObjectId, Revision,
+    delivery::{CopyChange, CopyState, Feature, Item, Plan, RemoteCopy, Wanted},
 };
+use quorid_service::{Fault, deliveries::ReceiverView};
+use tracing::warn;
 
 use super::{
     PAGE,
-    remote::{Group, User},
+    remote::Kind,
+    resource::{Attribute, Resource},
     round::Sender,
+    search::{Listing, Lookup},
 };
-use crate::deliveries::{failure::Failure, worker::Stop};
+use crate::deliveries::{
+    failure::{Blame, Failure},
+    worker::Stop,
+};
 
 /// Number of consecutive failures after which the reading is given up.
 const FAILURES_MAX: u32 = 3;
-/// Maximum number of users that are read.
-const USERS_MAX: u64 = 10_000_000;
 
 /// A running reading.
-#[derive(Default)]
 pub(super) struct Lists {
     phase: Phase,
     failures: u32,
-    /// Number of users so far, and the id of the first one on the last page.
-    listed: (u64, String),
-    /// The persons that the list of users has. `None` if the receiver has not shown all of it.
-    seen: Option<BTreeSet<ObjectId>>,
+    users: Listing,
+    /// The persons by the receiver's ids of their users. Many receivers do not show `externalId`.
+    owners: BTreeMap<String, ObjectId>,
+    /// The persons whose own user the list has.
+    seen: BTreeSet<ObjectId>,
+    /// The persons for whom it has a namesake.
+    namesakes: BTreeSet<ObjectId>,
     /// The receiver's id and the members of each group that it has shown whole.
     groups: BTreeMap<ObjectId, (String, BTreeSet<String>)>,
 }
 
-#[derive(Default)]
 enum Phase {
-    #[default]
+    Features,
+    /// The ids in the copies after this object are collected.
+    Ids(Option<ObjectId>),
     Users,
     /// The groups that are still to be read.
     Groups(Vec<ObjectId>),
@@ -45,7 +52,22 @@ enum Phase {
     Copies(Option<ObjectId>),
 }
 
+/// The copies to store after one step, unless its request has failed.
+type Outcome = Result<Result<Vec<CopyChange>, Failure>, Stop>;
+
 impl Lists {
+    pub(super) fn new() -> Self {
+        Self {
+            phase: Phase::Features,
+            failures: 0,
+            users: Listing::new(Kind::User),
+            owners: BTreeMap::new(),
+            seen: BTreeSet::new(),
+            namesakes: BTreeSet::new(),
+            groups: BTreeMap::new(),
+        }
+    }
+
     /// Sends one request, or checks one page of copies. Returns whether the reading has ended.
     pub(super) async fn step(&mut self, sender: &mut Sender<'_>) -> Result<bool, Stop> {
         if sender.must_yield(false) {
@@ -53,23 +75,30 @@ impl Lists {
         }
         sender.worker.service.deliveries().check_leader()?;
         let different = match &self.phase {
+            Phase::Features => self.read_features(sender).await,
+            Phase::Ids(after) => Ok(self.collect_ids(&sender.worker.view()?, *after)?),
             Phase::Users => self.read_users(sender).await?,
             Phase::Groups(left) => self.read_group(sender, left.clone()).await?,
             Phase::Copies(after) => {
-                let (ids, plans) = {
-                    let view = sender.worker.view()?;
-                    let ids = view.objects(false, *after, PAGE)?;
-                    let plans = view.plans(&ids)?;
-                    (ids, plans)
-                };
+                let view = sender.worker.view()?;
+                let ids = view.objects(false, *after, PAGE)?;
                 if ids.is_empty() {
                     sender.worker.progress.read = Some(sender.worker.now());
+                    self.report_namesakes(sender);
                     return Ok(true);
                 }
                 self.phase = Phase::Copies(ids.last().copied());
-                Ok(plans.iter().flat_map(|it| self.check(it)).collect())
+                let mut found = Vec::new();
+                for (id, plan) in ids.iter().zip(view.plans(&ids)?) {
+                    if let Some(copy) = view.copy(id)?.filter(|copy| !copy.is_group) {
+                        found.extend(self.check_copy(*id, copy.clone()));
+                        found.extend(self.check_memberships(*id, &copy, &plan));
+                    }
+                }
+                Ok(found)
             }
         };
+        sender.worker.progress.lacks = sender.remote.lacks;
         match different {
             Ok(copies) if copies.is_empty() => {}
             Ok(copies) => sender.worker.report(copies).await?,
@@ -83,81 +112,135 @@ impl Lists {
         Ok(false)
     }
 
-    async fn read_users(
+    async fn read_features(&mut self, sender: &mut Sender<'_>) -> Result<Vec<CopyChange>, Failure> {
+        let remote = &mut sender.remote;
+        remote.read_configuration().await?;
+        if remote.lacks.contains(Feature::Groups) && !remote.has_no_groups().await? {
+            remote.lacks.remove(Feature::Groups);
+        }
+        self.phase = Phase::Ids(None);
+        Ok(Vec::new())
+    }
+
+    fn collect_ids(
         &mut self,
-        sender: &mut Sender<'_>,
-    ) -> Result<Result<Vec<CopyChange>, Failure>, Stop> {
-        let (users, total) = match sender.remote.users(self.listed.0 + 1).await {
-            Ok(page) => page,
-            // The receiver has no list without a filter.
-            Err(failure) if failure.is_of_object => (Vec::new(), u64::MAX),
+        view: &ReceiverView,
+        after: Option<ObjectId>,
+    ) -> Result<Vec<CopyChange>, Fault> {
+        let ids = view.objects(false, after, PAGE)?;
+        for id in &ids {
+            if let Some(copy) = view
+                .copy(id)?
+                .filter(|copy| !copy.is_group && !copy.id.is_empty())
+            {
+                self.owners.insert(copy.id, *id);
+            }
+        }
+        self.phase = ids
+            .last()
+            .map_or(Phase::Users, |last| Phase::Ids(Some(*last)));
+        Ok(Vec::new())
+    }
+
+    async fn read_users(&mut self, sender: &mut Sender<'_>) -> Outcome {
+        let users = match self.users.next(&mut sender.remote).await {
+            Ok(users) => users,
             Err(failure) => return Ok(Err(failure)),
         };
         sender.worker.succeed();
         let view = sender.worker.view()?;
-        // A receiver that ignores `startIndex` repeats its first page.
-        let first = users
-            .first()
-            .map(|it| it.id.clone())
-            .filter(|it| *it != self.listed.1);
-        let mut different = Vec::new();
-        if let Some(first) = first.clone() {
-            self.listed = (self.listed.0 + users.len() as u64, first);
-            for user in &users {
-                let Ok(id) = user.external_id.parse() else {
-                    continue;
-                };
-                let plan = view.plans(&[id])?.pop().unwrap_or_default();
-                if !plan.steps.is_empty() || view.is_person(&id)? {
-                    different.extend(self.check_user(id, user, &plan));
-                }
-            }
+        // One person may have several users on a page.
+        let mut changed = BTreeMap::new();
+        for user in &users {
+            let marked = user.get(Attribute::ExternalId).parse().ok();
+            let owner = match self.owners.get(&user.id).copied().or(marked) {
+                Some(id) if view.copy(&id)?.is_some() || view.is_person(&id)? => Some(id),
+                Some(_) | None => None,
+            };
+            let id = match owner {
+                Some(id) => id,
+                None => match namesake_of(&view, user)? {
+                    Some(person) if view.keeps_evidence()? => person.id,
+                    Some(_) | None => continue,
+                },
+            };
+            let copy = changed.get(&id).cloned().or(view.copy(&id)?);
+            let checked = if owner.is_some() {
+                self.check_user(id, user, copy, &view.plans(&[id])?[0])
+            } else {
+                self.note_namesake(id, user, copy)
+            };
+            changed.extend(checked.map(|copy| (id, copy)));
         }
-        if first.is_none() || self.listed.0 >= total.min(USERS_MAX) {
-            self.seen = (self.listed.0 >= total).then(|| self.seen.take().unwrap_or_default());
+        if self.users.is_over {
             self.phase = Phase::Groups(view.groups()?);
         }
-        Ok(Ok(different))
+        Ok(Ok(changed
+            .into_iter()
+            .map(|(id, copy)| stored(id.into(), copy))
+            .collect()))
     }
 
     /// Takes over a user with a person's id, and finds changed attributes.
-    fn check_user(&mut self, id: ObjectId, user: &User, plan: &Plan) -> Option<CopyChange> {
-        let own = plan.steps.first().filter(|it| it.item.group.is_none());
-        let Some((copy, wanted)) = own
-            .and_then(|it| Some((it.copy.as_ref()?, &it.wanted)))
-            .filter(|(it, _)| !it.id.is_empty())
-        else {
-            self.seen.get_or_insert_default().insert(id);
-            let copy = own.and_then(|it| it.copy.clone()).unwrap_or_default();
-            let is_open =
-                own.is_some_and(|it| it.copy.is_some()) && copy.state == CopyState::Unknown;
-            return (user.is_active && !is_open).then(|| {
-                different(
-                    id.into(),
-                    RemoteCopy {
-                        id: user.id.clone(),
-                        ..copy
-                    },
-                )
-            });
-        };
-        if copy.id != user.id || copy.is_group {
+    fn check_user(
+        &mut self,
+        id: ObjectId,
+        user: &Resource,
+        copy: Option<RemoteCopy>,
+        plan: &Plan,
+    ) -> Option<RemoteCopy> {
+        let is_open = copy
+            .as_ref()
+            .is_some_and(|copy| copy.state == CopyState::Unknown);
+        let copy = copy.unwrap_or_default();
+        if copy.is_group || !copy.id.is_empty() && copy.id != user.id {
             return None;
         }
-        self.seen.get_or_insert_default().insert(id);
-        let differs = match (copy.state, wanted) {
-            (CopyState::Active(_), Wanted::Person(person)) => user.differs_from(person),
-            (CopyState::Inactive, _) => user.is_active,
+        self.seen.insert(id);
+        let differs = match (copy.state, plan.own().map(|step| &step.wanted)) {
+            _ if copy.id.is_empty() => user.is_active() && !is_open,
+            (CopyState::Active(_), Some(Wanted::Person(person))) => {
+                user.differs_from(person, copy.unowned)
+            }
+            (CopyState::Inactive, _) => user.is_active(),
             (CopyState::Active(_) | CopyState::Unknown, _) => false,
         };
-        differs.then(|| different(id.into(), copy.clone()))
+        differs.then(|| {
+            different(RemoteCopy {
+                id: user.id.clone(),
+                ..copy
+            })
+        })
     }
 
-    async fn read_group(
+    /// A new namesake takes the evidence from a receipt.
+    fn note_namesake(
         &mut self,
-        sender: &mut Sender<'_>,
-        mut left: Vec<ObjectId>,
-    ) -> Result<Result<Vec<CopyChange>, Failure>, Stop> {
+        id: ObjectId,
+        user: &Resource,
+        copy: Option<RemoteCopy>,
+    ) -> Option<RemoteCopy> {
+        let copy = copy.unwrap_or_else(RemoteCopy::absent);
+        (self.namesakes.insert(id) && copy.namesake != user.id).then(|| RemoteCopy {
+            namesake: user.id.clone(),
+            checked: Revision(0),
+            ..copy
+        })
+    }
+
+    fn report_namesakes(&self, sender: &Sender<'_>) {
+        let (app, count) = (&sender.worker.app, self.namesakes.len());
+        if count > 0 && !sender.worker.progress.is_synchronized {
+            warn!(
+                event = "existing_users_found",
+                app,
+                count,
+                "{count} persons have an account at {app} that it did not get from here"
+            );
+        }
+    }
+
+    async fn read_group(&mut self, sender: &mut Sender<'_>, mut left: Vec<ObjectId>) -> Outcome {
         let Some(id) = left.pop() else {
             self.phase = Phase::Copies(None);
             return Ok(Ok(Vec::new()));
@@ -167,79 +250,113 @@ impl Lists {
             .view()?
             .plans(&[id])?
             .pop()
-            .and_then(|mut it| it.steps.pop());
+            .and_then(|mut plan| plan.steps.pop());
         let mut found = Vec::new();
-        if let Some(step) = own.filter(|it| it.is_confirmed())
+        if let Some(step) = own.filter(|step| step.is_confirmed())
             && let Some(copy) = step.copy
         {
             let differs = match sender.remote.group(&copy.id).await {
-                Ok(Group { name, members }) => {
-                    self.groups.insert(id, (copy.id.clone(), members));
-                    step.wanted != Wanted::Group(name)
+                Ok(Lookup::Found(group)) => {
+                    if !sender.remote.is_lacking(Feature::MemberList) {
+                        self.groups.insert(id, (copy.id.clone(), group.members()));
+                    }
+                    let name = Attribute::DisplayName;
+                    copy.unowned & name.bit() == 0 && step.wanted != Wanted::Group(group.get(name))
                 }
-                Err(failure) if failure.is(StatusCode::NOT_FOUND) => true,
-                Err(failure) if failure.is_of_object => false,
+                Ok(Lookup::Absent) => true,
+                Ok(Lookup::Unreadable) => false,
+                Err(failure) if failure.blame == Blame::Object => false,
+                Err(failure)
+                    if failure.blame == Blame::Unclear
+                        && sender.remote.probe(Kind::Group).await.is_ok() =>
+                {
+                    false
+                }
                 Err(failure) => return Ok(Err(failure)),
             };
-            found.extend(differs.then(|| different(step.item, copy)));
+            found.extend(differs.then(|| stored(step.item, different(copy))));
         }
         self.phase = Phase::Groups(left);
         Ok(Ok(found))
     }
 
-    /// Finds a user that the receiver has lost, and memberships that it lacks or should not have.
-    fn check(&self, plan: &Plan) -> Vec<CopyChange> {
-        let own = plan.steps.first().filter(|it| it.item.group.is_none());
-        let Some((item, user)) = own.and_then(|it| Some((it.item, it.copy.as_ref()?))) else {
-            return Vec::new();
-        };
+    /// Finds a user that the receiver has lost, and a namesake that is no longer active.
+    fn check_copy(&self, id: ObjectId, before: RemoteCopy) -> Option<CopyChange> {
+        if !self.users.is_whole {
+            return None;
+        }
+        let mut copy = before.clone();
+        let was_listed = self.owners.get(&copy.id) == Some(&id);
+        if matches!(copy.state, CopyState::Active(_)) && was_listed && !self.seen.contains(&id) {
+            copy = different(copy);
+        }
+        // A failure about the namesake has its own next attempt.
+        if !self.namesakes.contains(&id) && copy.error.is_empty() {
+            copy.namesake.clear();
+        }
+        (copy != before).then(|| stored(id.into(), copy))
+    }
+
+    /// Finds the memberships that the receiver lacks or should not have.
+    fn check_memberships(&self, id: ObjectId, user: &RemoteCopy, plan: &Plan) -> Vec<CopyChange> {
         let mut found = Vec::new();
-        if user.is_group || user.id.is_empty() {
-            return found;
-        }
-        if matches!(user.state, CopyState::Active(_))
-            && self
-                .seen
-                .as_ref()
-                .is_some_and(|it| !it.contains(&item.object))
-        {
-            found.push(different(item, user.clone()));
-        }
-        for (group, (remote, members)) in &self.groups {
+        for (group, (remote, members)) in self.groups.iter().filter(|_| !user.id.is_empty()) {
             let item = Item {
+                object: id,
                 group: Some(*group),
-                ..item
             };
-            let copy = plan
-                .steps
-                .iter()
-                .find(|it| it.item == item)
-                .and_then(|it| it.copy.clone());
-            let state = copy.as_ref().map_or(CopyState::Inactive, |it| it.state);
+            let step = plan.steps.iter().find(|step| step.item == item);
+            let copy = step.and_then(|step| step.copy.clone());
+            let state = copy.as_ref().map_or(CopyState::Inactive, |copy| copy.state);
             if state != CopyState::Unknown
                 && members.contains(&user.id) == (state == CopyState::Inactive)
             {
-                let (id, group) = (user.id.clone(), remote.clone());
-                found.push(different(
-                    item,
-                    RemoteCopy {
-                        id,
-                        group,
-                        ..copy.unwrap_or_default()
-                    },
-                ));
+                let copy = RemoteCopy {
+                    id: user.id.clone(),
+                    group: remote.clone(),
+                    ..copy.unwrap_or_default()
+                };
+                found.push(stored(item, different(copy)));
             }
         }
         found
     }
 }
 
-fn different(item: Item, copy: RemoteCopy) -> CopyChange {
+/// The person whose name or address an active user has, unless the user is managed from here.
+pub(super) fn namesake_of(
+    view: &ReceiverView,
+    user: &Resource,
+) -> Result<Option<DirectoryObject>, Fault> {
+    let mut persons = Vec::new();
+    for name in [user.get(Attribute::UserName)]
+        .into_iter()
+        .chain(user.addresses())
+    {
+        persons.extend(view.persons_called(&name)?);
+    }
+    for person in &persons {
+        if user.is_of(person.id)
+            || view
+                .copy(&person.id)?
+                .is_some_and(|copy| copy.id == user.id)
+        {
+            return Ok(None);
+        }
+    }
+    Ok(persons.into_iter().next().filter(|_| user.is_active()))
+}
+
+fn different(copy: RemoteCopy) -> RemoteCopy {
+    RemoteCopy {
+        state: CopyState::DIFFERENT,
+        ..copy
+    }
+}
+
+fn stored(item: Item, copy: RemoteCopy) -> CopyChange {
     CopyChange {
         item,
-        copy: Some(RemoteCopy {
-            state: CopyState::DIFFERENT,
-            ..copy
-        }),
+        copy: Some(copy),
     }
 }

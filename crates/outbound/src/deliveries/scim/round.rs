@@ -3,23 +3,29 @@
 //! The announcement stores their copies as unknown. Whoever finds such a copy later cannot tell whether a request for it is
 //! still on its way. So the item is sent at once, and again after a while, when a late request has arrived.
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::Duration,
+};
 
-use http::StatusCode;
 use quorid_directory::{
-    ChangeRecord, ObjectId, PlantedBug, Time,
-    delivery::{CopyChange, CopyState, Item, RemoteCopy, Step, Wanted},
+    ChangeRecord, ObjectId, PlantedBug, Revision, Time,
+    delivery::{CopyChange, CopyState, Feature, Item, RemoteCopy, Step, Wanted},
     is_planted,
 };
-use tokio::sync::mpsc;
+use tokio::{sync::mpsc, time::sleep_until};
 use tracing::warn;
 
 use super::{
     Queue, Task,
+    identity::Error,
+    members::MEMBERS_MAX,
     remote::{Kind, Remote},
+    resource::FOREIGN_MEMBERS,
 };
 use crate::deliveries::{
-    failure::{Failure, backoff},
+    failure::{Blame, Failure, backoff},
     worker::{Stop, Worker},
 };
 
@@ -27,12 +33,14 @@ use crate::deliveries::{
 const OBJECTS_MAX: usize = 32;
 /// Number of items from which a round takes no further object.
 const ITEMS_MAX: usize = 256;
-/// Maximum number of members in one request. AWS accepts no more.
-const MEMBERS_MAX: usize = 100;
-/// Pause of an item after its first failure, and the longest one after a failure of the receiver and after a refusal.
+/// Pause of an item after its first failure, and the longest one after a refusal and after any other failure.
 const FIRST_PAUSE: Duration = Duration::from_secs(1);
-const LONGEST_PAUSE: Duration = Duration::from_secs(30);
 const LONGEST_REFUSAL_PAUSE: Duration = Duration::from_secs(60 * 60);
+const LONGEST_PAUSE: Duration = Duration::from_secs(30);
+/// Number of objects that must fail in a row for the receiver to count as failing, although a search works.
+const SUSPECTS_MAX: usize = 3;
+/// Time after which an urgent change no longer waits for the answer to a request about another object.
+const PATIENCE: Duration = Duration::from_secs(2);
 
 /// Sends the rounds of one receiver.
 pub(super) struct Sender<'a> {
@@ -41,8 +49,10 @@ pub(super) struct Sender<'a> {
     /// Urgent changes. They end a round early.
     pub(super) overtaking: &'a mut mpsc::Receiver<Arc<ChangeRecord>>,
     pub(super) repeat_after: Duration,
-    /// Whether a group has got a new id, so that a comparison must add its members.
-    pub(super) has_new_group: bool,
+    /// Whether a comparison must follow: a group has got a new id, or a person waits for the brake's decision.
+    pub(super) needs_comparison: bool,
+    /// The objects that have begun to fail since the last success.
+    suspects: BTreeSet<ObjectId>,
 }
 
 /// The items of a round. Each step has its copy from before the announcement.
@@ -52,9 +62,32 @@ struct Round {
     results: BTreeMap<Item, Option<RemoteCopy>>,
     /// Objects whose other items must follow.
     again: Vec<ObjectId>,
+    /// Revision from before the first request.
+    revision: Revision,
 }
 
-impl Sender<'_> {
+impl<'a> Sender<'a> {
+    pub(super) fn new(
+        worker: Worker,
+        remote: Remote,
+        overtaking: &'a mut mpsc::Receiver<Arc<ChangeRecord>>,
+        repeat_after: Duration,
+    ) -> Self {
+        Self {
+            worker,
+            remote,
+            overtaking,
+            repeat_after,
+            needs_comparison: false,
+            suspects: BTreeSet::new(),
+        }
+    }
+
+    /// Whether creations that no single change has caused wait for the brake.
+    pub(super) fn brakes_creation(&self) -> bool {
+        self.remote.options.brakes_creation && self.worker.progress.is_synchronized
+    }
+
     /// Whether the receiver must not get a request now, or more urgent work waits.
     pub(super) fn must_yield(&self, is_urgent: bool) -> bool {
         self.worker.is_paused() || !is_urgent && !self.overtaking.is_empty()
@@ -84,8 +117,11 @@ impl Sender<'_> {
         if !is_planted(PlantedBug::RequestUnannounced) {
             self.announce(&tasks, &mut round).await?;
         }
+        round.revision = self.worker.view()?.revision()?;
         self.send_objects(&mut round, is_urgent).await?;
         self.send_members(&mut round, is_urgent).await?;
+        self.postpone_members(&mut round);
+        self.worker.progress.lacks = self.remote.lacks;
         let is_open = |task: &&Task| {
             round.again.contains(&task.id) || round.open.keys().any(|it| it.object == task.id)
         };
@@ -109,15 +145,26 @@ impl Sender<'_> {
     }
 
     /// The items of each task that have something to send.
-    fn needed(&self, tasks: &[Task]) -> Result<Vec<Vec<Step>>, Stop> {
+    fn needed(&mut self, tasks: &[Task]) -> Result<Vec<Vec<Step>>, Stop> {
         let view = self.worker.view()?;
-        let plans = view.plans(&Vec::from_iter(tasks.iter().map(|it| it.id)))?;
-        let needed = plans.into_iter().zip(tasks).map(|(mut plan, task)| {
-            let is_allowed = task.may_leave || !plan.is_outside;
-            plan.steps.retain(|it| is_allowed && it.is_needed(view.now));
-            plan.steps
-        });
-        Ok(needed.collect())
+        let plans = view.plans(&Vec::from_iter(tasks.iter().map(|task| task.id)))?;
+        let mut needed = Vec::new();
+        for (mut plan, task) in plans.into_iter().zip(tasks) {
+            let is_held_back = !task.is_exempt && plan.activates() && self.brakes_creation();
+            if is_held_back && self.worker.progress.held_creations == 0 {
+                self.needs_comparison = true;
+                self.worker.progress.is_comparing = true;
+            }
+            let is_allowed =
+                task.is_exempt || !(plan.is_outside || plan.is_for_receipt || is_held_back);
+            let needs_evidence = task.is_exempt && plan.lacks_evidence();
+            plan.steps.retain(|step| {
+                is_allowed
+                    && (step.is_needed(view.now) || needs_evidence && step.item.group.is_none())
+            });
+            needed.push(plan.steps);
+        }
+        Ok(needed)
     }
 
     /// Stores the copies as unknown, and decides again. So a receipt that was read before has seen no older state than
@@ -162,17 +209,33 @@ impl Sender<'_> {
                 .cloned(),
         );
         steps.sort_by_key(|it| !it.revokes());
+        let mut left = steps.len();
         for step in steps {
+            left -= 1;
             if !self.may_send(is_urgent).await? {
                 break;
             }
             let mut copy = identified(&step);
             let known = copy.id.clone();
-            let sent = self.send_object(&step, &mut copy.id).await?;
-            self.note(&sent);
-            let is_new = sent.is_ok() && copy.id != known && !copy.id.is_empty();
+            let overtaken = self.overtaken(is_urgent && left > 0);
+            let sent = tokio::select! {
+                biased;
+                sent = self.send_object(&step, &mut copy) => sent,
+                () = overtaken => Err(Error::Failed(too_slow())),
+            };
+            let sent = match sent {
+                Ok(()) => Ok(()),
+                Err(Error::Failed(failure)) => Err(failure),
+                Err(Error::Stopped(stop)) => return Err(stop),
+            };
+            if copy.is_group && copy.id.is_empty() && sent.as_ref().is_err_and(Failure::is_refusal)
+            {
+                self.check_groups().await;
+            }
+            let sent = self.judge(&step, sent, is_urgent).await;
+            let is_new = copy.id != known && !copy.id.is_empty();
             if is_new && copy.is_group {
-                (self.has_new_group, self.worker.progress.is_comparing) = (true, true);
+                (self.needs_comparison, self.worker.progress.is_comparing) = (true, true);
             } else if is_new && !known.is_empty() {
                 // The memberships name the former id. The repetition finds them if this task ends first.
                 copy.due = Some(self.repetition());
@@ -183,57 +246,45 @@ impl Sender<'_> {
         Ok(())
     }
 
-    /// Sends a user or a group. `id` is the receiver's id of it, as far as that is known.
-    async fn send_object(
-        &mut self,
-        step: &Step,
-        id: &mut String,
-    ) -> Result<Result<(), Failure>, Stop> {
-        let (object, wanted) = (step.item.object, &step.wanted);
-        let is_group =
-            matches!(wanted, Wanted::Group(_)) || step.copy.as_ref().is_some_and(|it| it.is_group);
-        let kind = if is_group { Kind::Group } else { Kind::User };
-        let is_repetition =
-            step.is_confirmed() && step.copy.as_ref().is_some_and(|it| it.due.is_some());
-        if *wanted == Wanted::Gone
-            && !self.remote.deletes
-            && (is_group || step.is_confirmed() && !is_repetition)
-        {
-            return Ok(Ok(()));
-        }
-        if !id.is_empty() && !is_repetition {
-            match self.remote.write(kind, id, object, wanted).await {
-                Err(failure) if failure.is(StatusCode::NOT_FOUND) => {}
-                written => return Ok(written),
+    /// Completes when a request has taken long, and urgent work waits. `is_waiting` says that some does already.
+    fn overtaken(&self, is_waiting: bool) -> impl Future<Output = ()> + use<> {
+        let urgent = self.worker.next_urgent();
+        let mut last_request = self.remote.last_request.subscribe();
+        async move {
+            if !is_waiting {
+                urgent.await;
+            }
+            loop {
+                let began = *last_request.borrow_and_update();
+                sleep_until(began + PATIENCE).await;
+                if *last_request.borrow() == began {
+                    return;
+                }
             }
         }
-        let found = match self.remote.find(kind, object, wanted).await {
-            Ok(found) => found,
-            Err(failure) => return Ok(Err(failure)),
-        };
-        let is_claimed = match found
-            .namesake
-            .as_ref()
-            .and_then(|it| it.external_id.parse().ok())
+    }
+
+    /// Finds out whether a receiver that has refused a group has any.
+    async fn check_groups(&mut self) {
+        if !self.remote.proven.contains(Feature::MemberList)
+            && self.remote.has_no_groups().await.unwrap_or(false)
         {
-            Some(other) => self.worker.view()?.copy(&other)?.is_some(),
-            None => false,
-        };
-        let namesake = found.namesake.filter(|it| it.is_active && !is_claimed);
-        let mut ids = found.own;
-        match namesake.map(|it| it.id) {
-            Some(other) if self.remote.adopts => ids.push(other),
-            // A receipt must not confirm that the person is out.
-            Some(other) if other != *id && matches!(wanted, Wanted::Inactive(_)) => {
-                let why = "it has an active user of this name that it did not get from here; deactivate that one there, or set scim_adopts";
-                return Ok(Err(Failure::of_object(why)));
-            }
-            Some(_) | None => {}
+            self.remote.lacks.insert(Feature::Groups);
         }
-        // Some receivers do not keep `externalId`.
-        ids.extend((is_repetition && !id.is_empty() && !ids.contains(id)).then(|| id.clone()));
-        ids.sort_by_key(|it| it != id);
-        Ok(self.remote.converge(kind, &ids, object, wanted, id).await)
+    }
+
+    /// The memberships of a user who has failed wait with her, so that her task leaves the front of its queue.
+    fn postpone_members(&self, round: &mut Round) {
+        for step in Vec::from_iter(round.open.values().cloned()) {
+            let user = round.results.get(&Item::from(step.item.object));
+            if user
+                .and_then(Option::as_ref)
+                .is_some_and(|user| !user.error.is_empty())
+            {
+                round.open.remove(&step.item);
+                round.results.insert(step.item, step.copy);
+            }
+        }
     }
 
     async fn send_members(&mut self, round: &mut Round, is_urgent: bool) -> Result<(), Stop> {
@@ -263,7 +314,9 @@ impl Sender<'_> {
                 copy.id.clone_from(&user.id);
             }
             let is_added = step.wanted != Wanted::NoMember;
-            if !copy.id.is_empty() && !copy.group.is_empty() {
+            if step.wanted == Wanted::Unmanaged {
+                self.finish(round, &step, copy, Ok(()));
+            } else if !copy.id.is_empty() && !copy.group.is_empty() {
                 batches
                     .entry((is_added, copy.group.clone()))
                     .or_default()
@@ -279,7 +332,8 @@ impl Sender<'_> {
                     round,
                     &step,
                     copy,
-                    Err(Failure::of_object(
+                    Err(Failure::new(
+                        Blame::Object,
                         "the receiver does not have the user yet",
                     )),
                 );
@@ -292,9 +346,33 @@ impl Sender<'_> {
                     return Ok(());
                 }
                 let ids = Vec::from_iter(chunk.iter().map(|(_, copy)| copy.id.as_str()));
-                let sent = self.remote.change_members(&group, is_added, &ids).await;
-                self.note(&sent);
-                if chunk.len() > 1 && sent.as_ref().is_err_and(|it| it.is_of_object) {
+                // A removal is never interrupted: it may have to add members again.
+                let sent = if is_added {
+                    let group_copy = chunk[0]
+                        .0
+                        .item
+                        .group
+                        .map(|id| self.worker.view()?.copy(&id).map_err(Stop::from));
+                    let is_adopted = group_copy
+                        .transpose()?
+                        .flatten()
+                        .is_some_and(|copy| copy.unowned & FOREIGN_MEMBERS != 0);
+                    let overtaken = self.overtaken(false);
+                    tokio::select! {
+                        biased;
+                        sent = self.remote.add_members(&group, &ids, is_adopted) => sent,
+                        () = overtaken => Err(too_slow()),
+                    }
+                } else {
+                    self.remote.remove_members(&group, &ids).await
+                };
+                let sent = self.judge(&chunk[0].0, sent, is_urgent).await;
+                if chunk.len() > 1
+                    && sent.as_ref().is_err_and(|failure| {
+                        failure.blame != Blame::Receiver
+                            && (failure.status.is_some() || failure.is_refusal())
+                    })
+                {
                     // One member may be the cause.
                     chunks.extend(chunk.chunks(1));
                     continue;
@@ -315,11 +393,47 @@ impl Sender<'_> {
         Ok(!self.must_yield(is_urgent))
     }
 
-    fn note(&mut self, sent: &Result<(), Failure>) {
-        match sent {
-            Err(failure) if !failure.is_of_object => self.worker.fail(failure),
-            Ok(()) | Err(_) => self.worker.succeed(),
+    /// Decides whose failure it is. It is the object's until a search fails too, or several objects do.
+    async fn judge(
+        &mut self,
+        step: &Step,
+        sent: Result<(), Failure>,
+        is_urgent: bool,
+    ) -> Result<(), Failure> {
+        let mut failure = match sent {
+            Err(failure) if failure.blame == Blame::Interrupted => return Err(failure),
+            Err(failure) if failure.blame != Blame::Object => failure,
+            // The receiver has answered as it should.
+            answered => {
+                self.suspects.clear();
+                self.worker.succeed();
+                return answered;
+            }
+        };
+        if failure.blame == Blame::Unclear {
+            if self.must_yield(is_urgent) {
+                return Err(failure);
+            }
+            match self.remote.probe(Kind::User).await {
+                Ok(()) => {
+                    let is_new = step.copy.as_ref().is_none_or(|copy| copy.failures == 0)
+                        && self
+                            .suspects
+                            .insert(step.item.group.unwrap_or(step.item.object));
+                    if self.suspects.len() < SUSPECTS_MAX {
+                        self.worker.succeed();
+                    } else if is_new {
+                        self.worker.fail(&failure);
+                    }
+                    return Err(failure);
+                }
+                // It may ask for a pause.
+                Err(probed) if probed.blame == Blame::Receiver => failure = probed,
+                Err(_) => failure.blame = Blame::Receiver,
+            }
         }
+        self.worker.fail(&failure);
+        Err(failure)
     }
 
     /// Closes an item with the result of its request.
@@ -344,9 +458,12 @@ impl Sender<'_> {
                     copy.due.filter(|it| *it > now)
                 };
                 (copy.state, copy.failures, copy.error) = (step.wanted.state(), 0, String::new());
+                let is_out = matches!(step.wanted, Wanted::Inactive { .. });
+                copy.checked = if is_out { round.revision } else { Revision(0) };
             }
             Err(failure) => {
-                if failure.is_of_object && copy.error != failure.text {
+                let is_of_object = failure.blame != Blame::Receiver;
+                if is_of_object && copy.error != failure.text {
                     let (app, id, why) = (
                         &self.worker.app,
                         step.item.object.to_string(),
@@ -358,7 +475,7 @@ impl Sender<'_> {
                     );
                 }
                 copy.failures += 1;
-                let longest = if failure.is_of_object {
+                let longest = if is_of_object && failure.is_refusal() {
                     LONGEST_REFUSAL_PAUSE
                 } else {
                     LONGEST_PAUSE
@@ -367,7 +484,8 @@ impl Sender<'_> {
                 (copy.state, copy.error) = (CopyState::Unknown, failure.text);
             }
         }
-        let is_over = copy.due.is_none() && matches!(step.wanted, Wanted::NoMember | Wanted::Gone);
+        let is_over = step.wanted == Wanted::Unmanaged
+            || copy.due.is_none() && matches!(step.wanted, Wanted::NoMember | Wanted::Gone);
         round.open.remove(&step.item);
         round.results.insert(step.item, (!is_over).then_some(copy));
     }
@@ -385,6 +503,13 @@ fn identified(step: &Step) -> RemoteCopy {
         (copy.group, copy.id) = (group.clone(), user.clone());
     }
     copy
+}
+
+fn too_slow() -> Failure {
+    Failure::new(
+        Blame::Interrupted,
+        "it had not answered when a more urgent change came",
+    )
 }
 
 fn after(time: Time, pause: Duration) -> Time {

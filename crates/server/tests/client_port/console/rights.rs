@@ -78,6 +78,9 @@ const TABLE: &[(&str, &str, &str, &str)] = &[
     ),
     ("GET", "deliveries/{hook}/plan?protocol=webhook", "", "oO"),
     ("GET", "deliveries/{hook}/secret?protocol=webhook", "", "oO"),
+    ("GET", "deliveries/{hook}/header", "", "oO"),
+    ("GET", "accounts/{otto}/receipt", "", "oOm"),
+    ("POST", "accounts/{otto}/receipt", "do=ask", "oOm"),
     ("GET", "providers", "", "oO"),
     ("GET", "links", "", READERS),
     (

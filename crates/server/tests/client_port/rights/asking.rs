@@ -24,7 +24,7 @@ use quorid_api::proto::{
 use quorid_api::proto::{
     AddTimedMembersRequest, CancelInvitationsRequest, ControlReceiverRequest, GetReceiptRequest,
     ListInvitationsRequest, ListReceiversRequest, PreviewDeliveriesRequest, SendInvitationsRequest,
-    TestReceiverRequest, account_invitations_client::AccountInvitationsClient,
+    TestReceiverRequest, TickOffRequest, account_invitations_client::AccountInvitationsClient,
     control_receiver_request, deliveries_client::DeliveriesClient,
 };
 use tonic::{Request, Status, transport::Channel};
@@ -142,7 +142,7 @@ impl AuthorizationTestGrpcClient {
             }
             "Hold an invitation" | "Take an invitation" => self.invitations(what).await,
             _ if what.starts_with("AddTimedMembers") => self.add_timed_members(what).await,
-            _ if what.contains("Recei") || what.contains("Deliveries") => {
+            _ if what.contains("Recei") || what.contains("Deliveries") || what == "TickOff" => {
                 self.deliveries(what).await
             }
             _ if what.contains("Factors") => self.factors(what).await,
@@ -205,14 +205,22 @@ impl AuthorizationTestGrpcClient {
                 let request = PreviewDeliveriesRequest {
                     app,
                     protocol,
-                    page_token: String::new(),
+                    ..PreviewDeliveriesRequest::default()
                 };
                 client.preview_deliveries(self.by(request)).await.map(drop)
+            }
+            "TickOff" => {
+                let request = TickOffRequest {
+                    account: "accounts/login:left".to_owned(),
+                    app: "accounts/login:forum".to_owned(),
+                    ..TickOffRequest::default()
+                };
+                client.tick_off(self.by(request)).await.map(drop)
             }
             _ => client
                 .get_receipt(self.by(GetReceiptRequest {
                     account: app,
-                    wait_ms: 0,
+                    ..GetReceiptRequest::default()
                 }))
                 .await
                 .map(drop),

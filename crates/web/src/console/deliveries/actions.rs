@@ -6,13 +6,14 @@ use quorid_directory::{
     AttributeEdit, EditAction, ObjectId, ObjectSelector, Revision,
     delivery::{Control, Protocol},
 };
+use quorid_plans::receiver::describe_findings;
 use quorid_service::{
     ChangeRequest, ServiceError,
     deliveries::{Error, check_secret, webhook_secret},
 };
 use zeroize::Zeroizing;
 
-use super::{Action, app_page, new_page, of, protocol, token_field};
+use super::{Action, app_page, header_field, new_page, of, protocol, token_field};
 use crate::{
     console::{Reply, confirmation, not_found_page, visit::Visit},
     html::{
@@ -23,7 +24,7 @@ use crate::{
     url::Url,
 };
 
-fn refuse(page: Page, error: &Error) -> Reply {
+pub(super) fn refuse(page: Page, error: &Error) -> Reply {
     Reply::Page(match error {
         Error::Invalid(why) => page.error(StatusCode::UNPROCESSABLE_ENTITY, problem::sentence(why)),
         Error::Failed(error) => page.error(problem::status(error), problem::text(error)),
@@ -46,7 +47,10 @@ pub(in crate::console) async fn add(visit: &Visit) -> Result<Reply, ServiceError
         Err(error) => return Ok(refuse(page, &error)),
     };
     let client = visit.client(caller);
-    let receiver = match spec.add(&secret, &client).await {
+    let receiver = match spec
+        .add(&secret, visit.form.get("header").trim(), &client)
+        .await
+    {
         Ok(receiver) => receiver,
         Err(error) => {
             let (status, text) = problem::of_plan(&error)?;
@@ -127,6 +131,65 @@ pub(in crate::console) async fn replace_secret(
     Ok(replace.await.unwrap_or_else(|error| refuse(page, &error)))
 }
 
+pub(in crate::console) async fn replace_header(
+    visit: &Visit,
+    app: ObjectId,
+) -> Result<Reply, ServiceError> {
+    let form = PageForm {
+        to: Url::ReceiverHeader(app).into(),
+        fields: [header_field()]
+            .into_iter()
+            .chain(confirmation::field(visit))
+            .collect(),
+        submit: "Replace the header",
+        ..PageForm::default()
+    };
+    let page = Page::new("Replace the header")
+        .link("Cancel", Url::Receivers(app))
+        .section(
+            PageSection::default()
+                .lead("An empty header removes the present one.")
+                .form(form),
+        );
+    if !visit.is_form() {
+        return Ok(Reply::Page(page));
+    }
+    let replace = async {
+        let caller = confirmation::caller(visit)?;
+        let receiver = (&ObjectSelector::AccountId(app), Protocol::Webhook);
+        let header = visit.form.get("header").trim();
+        visit
+            .service()
+            .deliveries()
+            .set_header(&caller, receiver, header, None)
+            .await?;
+        Ok(Reply::To(Url::Receivers(app).done("saved")))
+    };
+    Ok(replace.await.unwrap_or_else(|error| refuse(page, &error)))
+}
+
+/// Tests a receiver, and shows what was found on its page.
+async fn test(visit: &Visit, app: ObjectId, protocol: Protocol) -> Result<Reply, ServiceError> {
+    let client = visit.client(visit.caller.clone());
+    let name = AccountName::meant_by(&app.to_string());
+    let tested = client.examine_receiver(&name, protocol.as_str()).await;
+    let page = app_page(visit, app).await?;
+    Ok(match tested {
+        Ok(findings) if findings.error.is_empty() => Reply::Page(
+            page.with_success("The receiver has accepted the test.")
+                .with_warnings(&describe_findings(&findings)),
+        ),
+        Ok(findings) => refuse(
+            page,
+            &Error::Invalid(format!("the test has failed: {}", findings.error)),
+        ),
+        Err(error) => {
+            let (status, text) = problem::of_plan(&error.into())?;
+            Reply::Page(page.error(status, text))
+        }
+    })
+}
+
 pub(in crate::console) async fn control(
     visit: &Visit,
     app: ObjectId,
@@ -134,6 +197,9 @@ pub(in crate::console) async fn control(
     let Some(protocol) = protocol(visit) else {
         return Ok(not_found_page(visit).into());
     };
+    if let Ok(Action::Test) = visit.form.get(ACTION).parse() {
+        return test(visit, app, protocol).await;
+    }
     match try_control(visit, &ObjectSelector::AccountId(app), protocol).await {
         Ok(done) => Ok(Reply::To(Url::Receivers(app).done(done))),
         Err(error) => Ok(refuse(app_page(visit, app).await?, &error)),
@@ -161,12 +227,6 @@ async fn try_control(
         Ok(Action::Compare) => Control::Compare,
         Ok(Action::Approve) => Control::Approve(number()?),
         Ok(Action::Rewind) => Control::Rewind(Revision(number()?)),
-        Ok(Action::Test) => {
-            let sent = visit.web.test_receiver(caller, app, protocol).await?;
-            return sent
-                .map(|()| "tested")
-                .map_err(|why| Error::Invalid(format!("the test has failed: {why}")));
-        }
         Ok(Action::Remove) => {
             let edit = AttributeEdit {
                 attribute: protocol.address(),
@@ -177,7 +237,7 @@ async fn try_control(
                 .await?;
             return Ok("saved");
         }
-        Err(_) => return Ok(""),
+        Ok(Action::Test) | Err(_) => return Ok(""),
     };
     service
         .deliveries()
@@ -190,14 +250,23 @@ pub(in crate::console) async fn plan(visit: &Visit, app: ObjectId) -> Result<Rep
     let Some(protocol) = protocol(visit) else {
         return Ok(not_found_page(visit).into());
     };
-    let page = Page::new("Dry run")
-        .lead("What the receiver would get next. Nothing was sent.")
-        .link("Back", Url::Receivers(app));
+    let lists_namesakes = visit.query.find("existing").is_some();
+    let page = if lists_namesakes {
+        Page::new("Existing users").lead("These persons have an active user there that is not managed from here, as of the last comparison.")
+    } else {
+        Page::new("Dry run").lead("What the receiver would get next. Nothing was sent.")
+    };
+    let page = page.link("Back", Url::Receivers(app));
     let receiver = (&ObjectSelector::AccountId(app), protocol);
     let preview = match visit
         .service()
         .deliveries()
-        .preview(&visit.caller, receiver, visit.query.get("after"))
+        .preview(
+            &visit.caller,
+            receiver,
+            visit.query.get("after"),
+            lists_namesakes,
+        )
         .await
     {
         Ok(preview) => preview.value,
@@ -212,18 +281,23 @@ pub(in crate::console) async fn plan(visit: &Visit, app: ObjectId) -> Result<Rep
         PageLink::new(
             "Next page",
             format!(
-                "{}&after={}",
+                "{}{}&after={}",
                 of(Url::ReceiverPlan(app), protocol),
+                if lists_namesakes { "&existing" } else { "" },
                 preview.next
             ),
         )
     });
     let empty = if more.is_some() {
         "Nothing so far."
+    } else if lists_namesakes {
+        "There are no more."
     } else {
         "There is nothing more to send."
     };
-    let detail = if protocol == Protocol::Scim {
+    let detail = if lists_namesakes {
+        "Id there"
+    } else if protocol == Protocol::Scim {
         "Group"
     } else {
         "Revision"

@@ -1,0 +1,119 @@
+//! Tests of what a receipt leaves to do by hand, in the command line and the console.
+
+use quorid_test_support::{
+    app::{App, CALLBACK, text},
+    browser::{Browser, PASSWORD},
+    http::Server,
+};
+use serde_json::Value;
+
+use crate::directory::CliTestCluster;
+
+fn run(directory: &CliTestCluster, command: &str) -> Value {
+    let words = Vec::from_iter(command.split(' ').chain(["--output", "json"]));
+    serde_json::from_str(&directory.succeed(&words)).expect("JSON")
+}
+
+fn exit_code(directory: &CliTestCluster, command: &str) -> Option<i32> {
+    let words = Vec::from_iter(command.split(' '));
+    directory
+        .operator(&words)
+        .output()
+        .expect("the command runs")
+        .status
+        .code()
+}
+
+/// Each line's app, and who has ticked it off.
+fn by_hand(receipt: &Value) -> Vec<(&str, &str)> {
+    let lines = receipt["by_hand"].as_array().expect("a list").iter();
+    lines
+        .map(|line| (text(line, "app"), text(line, "ticked_by")))
+        .collect()
+}
+
+fn tick_button(app: &str) -> String {
+    format!("Tick off<span class=\"unseen\"> <bdi>{app}</bdi></span>")
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn apps_without_a_receiver_stay_on_the_receipt_until_they_are_ticked_off() {
+    let directory = CliTestCluster::start().await;
+    directory.set_up_sso();
+    let at = Server(&directory.cluster, 0);
+    directory.write_file("password", PASSWORD);
+    for name in ["ana", "mona"] {
+        let file = directory.file("password");
+        run(
+            &directory,
+            &format!("create {name} {name} --password-file {}", file.display()),
+        );
+    }
+    run(
+        &directory,
+        "group create managers --set role=user_manager --member mona",
+    );
+    run(&directory, "group create staff --member ana");
+    run(&directory, "group create board");
+    let gitea = App(run(
+        &directory,
+        &format!("app add gitea --redirect-uri {CALLBACK} --group staff"),
+    ));
+    run(
+        &directory,
+        &format!("app add forum --redirect-uri {CALLBACK}"),
+    );
+    run(
+        &directory,
+        &format!("app add minutes --redirect-uri {CALLBACK} --group board"),
+    );
+    let mut browser = Browser::default();
+    browser.log_in(at, "ana").await;
+    gitea
+        .redeem(at, &browser.open(at, &gitea.authorization()).await)
+        .await;
+    assert_eq!(exit_code(&directory, "delivery tick ana gitea"), Some(1));
+
+    run(&directory, "group remove staff ana");
+    let receipt = run(&directory, "disable ana --wait");
+    run(
+        &directory,
+        &format!("app add later --redirect-uri {CALLBACK}"),
+    );
+
+    assert_eq!(by_hand(&receipt), [("forum", ""), ("gitea", "")]);
+    assert!(
+        text(&receipt["by_hand"][1], "reason").contains("has logged in there"),
+        "{receipt}"
+    );
+    assert_eq!(
+        exit_code(&directory, "delivery receipt ana --strict"),
+        Some(7)
+    );
+    assert_eq!(exit_code(&directory, "delivery tick ana minutes"), Some(1));
+
+    let id = text(&run(&directory, "lookup ana"), "id").to_owned();
+    let mut console = Browser::default();
+    console.log_in(at, "mona").await;
+    let page = console.open(at, &format!("/console/accounts/{id}")).await;
+    assert_eq!(page.body().matches(">to do<").count(), 2, "{page:?}");
+    let page = console.press(at, &page, &tick_button("forum"), &[]).await;
+    assert!(page.body().contains("By mona at"), "{page:?}");
+
+    run(&directory, "delete ana");
+    let receipt = run(&directory, "delivery receipt ana");
+    assert_eq!(by_hand(&receipt), [("forum", "mona"), ("gitea", "")]);
+    let page = console
+        .open(at, &format!("/console/accounts/{id}/receipt"))
+        .await;
+    console.press(at, &page, &tick_button("gitea"), &[]).await;
+    assert_eq!(
+        exit_code(&directory, "delivery receipt ana --strict"),
+        Some(0)
+    );
+    run(&directory, "delivery tick ana gitea --undo");
+    assert_eq!(
+        exit_code(&directory, "delivery receipt ana --strict"),
+        Some(7)
+    );
+}

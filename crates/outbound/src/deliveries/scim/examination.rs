@@ -1,0 +1,118 @@
+//! The test of a SCIM receiver. It sends each kind of request that can change nothing.
+
+use http::StatusCode;
+use quorid_directory::{
+    ObjectId,
+    delivery::{Feature, Features},
+};
+use quorid_runtime::http_client::Client;
+use quorid_service::{DirectoryService, deliveries::Target};
+use serde_json::Value;
+
+use super::{
+    lists::namesake_of,
+    remote::{Kind, Remote},
+    resource::{Attribute, Resource},
+    search::{Filter, Listing, NOBODY},
+};
+use crate::deliveries::{
+    Findings,
+    failure::{Blame, Failure},
+};
+
+/// Number of users from which no further page is read.
+const USERS_MAX: usize = 500;
+
+pub(in crate::deliveries) async fn examine(
+    service: &DirectoryService,
+    client: &Client,
+    target: Target,
+) -> Result<Findings, Failure> {
+    let id = target.id;
+    let mut remote = Remote::new(client, target, Features::default());
+    remote.probe(Kind::User).await?;
+    remote.read_configuration().await?;
+    let mut listing = Listing::new(Kind::User);
+    let mut users = Vec::new();
+    while !listing.is_over && users.len() < USERS_MAX {
+        match listing.next(&mut remote).await {
+            Ok(page) => users.extend(page),
+            Err(failure) if failure.is_refusal() && failure.blame != Blame::Receiver => break,
+            Err(failure) => return Err(failure),
+        }
+    }
+    try_searches(&mut remote, &users).await?;
+    if !remote.is_lacking(Feature::Groups) && remote.has_no_groups().await.unwrap_or(false) {
+        remote.lacks.insert(Feature::Groups);
+    }
+    // No user has this id. A `PUT` is not safe, because some servers create what it names.
+    let deactivation = Attribute::Active.to(false).operation(&Value::Null);
+    if !remote.is_lacking(Feature::Patch)
+        && let Err(failure) = remote
+            .patch(&Kind::User.location(NOBODY), vec![deactivation])
+            .await
+        && failure.is(StatusCode::METHOD_NOT_ALLOWED)
+    {
+        remote.lacks.insert(Feature::Patch);
+    }
+
+    let unreadable =
+        |fault: quorid_service::Fault| Failure::new(Blame::Receiver, fault.to_string());
+    let mut findings = Findings {
+        lacks: remote.lacks.union(remote.options.lacks),
+        namesakes: Vec::new(),
+        is_whole: listing.is_whole,
+    };
+    if let Some(view) = service.deliveries().view(id).map_err(unreadable)? {
+        for user in &users {
+            let person = namesake_of(&view, user).map_err(unreadable)?;
+            findings
+                .namesakes
+                .extend(person.map(|person| person.login_name().to_owned()));
+        }
+    }
+    findings.namesakes.sort();
+    findings.namesakes.dedup();
+    Ok(findings)
+}
+
+/// Searches for listed users, because some servers answer an unknown filter with an empty list.
+async fn try_searches(remote: &mut Remote, users: &[Resource]) -> Result<(), Failure> {
+    let name = users
+        .iter()
+        .map(|user| user.get(Attribute::UserName))
+        .find(|name| !name.is_empty());
+    let address = users.iter().find_map(|user| user.addresses().next());
+    let object = users
+        .iter()
+        .find_map(|user| user.get(Attribute::ExternalId).parse().ok());
+    let nobody = format!("{NOBODY}@example.org");
+    for (filter, exists) in [
+        (
+            Filter::Name(name.as_deref().unwrap_or(NOBODY)),
+            name.is_some(),
+        ),
+        (
+            Filter::Address(address.as_deref().unwrap_or(&nobody)),
+            address.is_some(),
+        ),
+        (
+            Filter::ExternalId(object.unwrap_or(ObjectId::from_bytes([0; 16]))),
+            object.is_some(),
+        ),
+    ] {
+        if remote
+            .search(Kind::User, filter)
+            .await?
+            .is_some_and(|found| found.is_empty() && exists)
+        {
+            remote.lacks.insert(filter.feature());
+        }
+    }
+    if let (Some(user), Some(name)) = (users.first(), &name) {
+        remote
+            .lookup(Kind::User, &user.id, &[Filter::Name(name)])
+            .await?;
+    }
+    Ok(())
+}

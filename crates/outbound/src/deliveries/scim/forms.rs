@@ -1,0 +1,314 @@
+//! Changes a user or a group. The forms of the request are tried in turn until the receiver shows the result.
+
+use http::{Method, StatusCode};
+use quorid_directory::delivery::Feature;
+use serde_json::{Map, Value, json};
+
+use super::{
+    members::no_put,
+    remote::{Kind, Remote},
+    resource::{Attribute, Edit, FOREIGN_MEMBERS, Resource, compose, edits},
+    search::{Filter, Lookup},
+};
+use crate::deliveries::failure::{Blame, Failure};
+
+/// A way to send edits.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Form {
+    /// A `PATCH` with an operation for each attribute.
+    Paths,
+    /// A `PATCH` with one operation, whose value has all attributes.
+    Pathless,
+    /// A `PUT` of what was read, with the edits.
+    Put,
+    /// A `PATCH` for each attribute, for a receiver that refuses all because it does not know one.
+    Singly,
+}
+
+/// The change of one resource.
+pub(super) struct Update<'a> {
+    pub(super) kind: Kind,
+    pub(super) id: &'a str,
+    /// The resource before the change; `None` if it cannot be read.
+    pub(super) current: Option<Resource>,
+    /// All values that it should have.
+    pub(super) values: &'a [Edit],
+    /// The bits of `RemoteCopy::unowned`.
+    pub(super) unowned: u32,
+    /// Searches that find it after the change.
+    pub(super) filters: &'a [Filter<'a>],
+}
+
+impl Update<'_> {
+    fn deactivates(&self) -> bool {
+        self.values == [Attribute::Active.to(false)]
+    }
+
+    /// The feature without which a form is tried last.
+    fn feature(&self, form: Form, edits: &[Edit]) -> Feature {
+        match (form, self.kind) {
+            (Form::Paths, Kind::Group) => Feature::GroupPath,
+            (Form::Paths, Kind::User)
+                if edits.iter().all(|edit| edit.attribute == Attribute::Active) =>
+            {
+                Feature::ActivePath
+            }
+            (Form::Paths, Kind::User) => Feature::UserPaths,
+            (Form::Pathless, _) => Feature::PathlessPatch,
+            (Form::Put, _) => Feature::Put,
+            (Form::Singly, _) => Feature::Patch,
+        }
+    }
+}
+
+impl Remote {
+    /// Sends the values that a resource lacks. Returns the bits of those that the receiver keeps as they were, which is an
+    /// error only for `active`.
+    pub(super) async fn update(&mut self, mut update: Update<'_>) -> Result<u32, Failure> {
+        let all = edits(update.values, update.current.as_ref(), update.unowned);
+        if all.is_empty() {
+            return Ok(0);
+        }
+        let mut left = all.clone();
+        let mut refused = Vec::new();
+        let mut first_failure = None;
+        let mut is_accepted = false;
+        for form in self.forms(&update, &all) {
+            let feature = update.feature(form, &all);
+            // Attributes by themselves help only where they were refused together.
+            if form == Form::Singly && first_failure.is_none() {
+                continue;
+            }
+            // After an accepted request, only a `PUT` is worth trying for attributes that the receiver does not show.
+            let is_settled = is_accepted
+                && update
+                    .current
+                    .as_ref()
+                    .is_some_and(|shown| !left.iter().any(|edit| shown.contradicts(edit)))
+                && left.iter().all(|edit| edit.attribute != Attribute::Active);
+            if (is_settled || refused.contains(&Feature::Patch)) && form != Form::Put {
+                continue;
+            }
+            let answer = match self.send_form(form, &update, &left).await {
+                Ok(answer) => answer,
+                // A front end answers 404 to a method that it does not route.
+                Err(failure)
+                    if self.may_lack(feature, &failure) || failure.is(StatusCode::NOT_FOUND) =>
+                {
+                    let lacks_method =
+                        failure.is(StatusCode::METHOD_NOT_ALLOWED) && form != Form::Put;
+                    refused.push(if lacks_method {
+                        Feature::Patch
+                    } else {
+                        feature
+                    });
+                    // A refusal of the content says more than a missing method.
+                    first_failure
+                        .take_if(|first: &mut Failure| first.is(StatusCode::METHOD_NOT_ALLOWED));
+                    first_failure.get_or_insert(failure);
+                    continue;
+                }
+                Err(failure) => return Err(failure),
+            };
+            is_accepted = true;
+            let shown = match self.result(&update, answer).await? {
+                Lookup::Found(shown) => shown,
+                Lookup::Unreadable if update.deactivates() => {
+                    return Err(Failure::new(
+                        Blame::Object,
+                        "it accepts the deactivation, but does not show the user",
+                    ));
+                }
+                // Some receivers delete a user instead of deactivating it.
+                Lookup::Absent | Lookup::Unreadable => {
+                    self.learn(&refused, form, feature);
+                    return Ok(0);
+                }
+            };
+            let has_effect = left.iter().any(|edit| shown.shows(edit));
+            left.retain(|edit| !shown.shows(edit));
+            // An attribute that was ignored before is worth no further request.
+            let is_open = |edit: &Edit| {
+                shown.contradicts(edit)
+                    && (edit.attribute == Attribute::Active
+                        || !has_effect
+                        || update.unowned & edit.attribute.bit() == 0)
+            };
+            if has_effect {
+                self.learn(&refused, form, feature);
+            } else if left.iter().any(is_open) {
+                refused.push(feature);
+            }
+            let is_done =
+                !left.iter().any(is_open) && (has_effect || self.proven.contains(feature));
+            update.current = Some(shown);
+            if is_done {
+                break;
+            }
+        }
+        let is_kept = |edit: &&Edit| {
+            update
+                .current
+                .as_ref()
+                .is_some_and(|shown| shown.contradicts(edit))
+        };
+        let has_wrong_state = left.iter().any(|edit| edit.attribute == Attribute::Active);
+        // Many receivers have no place for it.
+        if all
+            .iter()
+            .all(|edit| edit.attribute == Attribute::ExternalId)
+        {
+            return Ok(0);
+        }
+        match first_failure {
+            Some(failure) if !is_accepted || has_wrong_state => Err(failure),
+            // A server that has crashed at the only form that works may be well at the next attempt.
+            Some(failure) if !failure.is_refusal() && left.iter().any(|edit| is_kept(&edit)) => {
+                Err(failure)
+            }
+            _ if has_wrong_state && update.deactivates() => Err(Failure::new(
+                Blame::Object,
+                "it accepts the deactivation, but shows the user as active",
+            )),
+            _ if has_wrong_state => Err(Failure::new(
+                Blame::Object,
+                "it accepts the activation, but shows the user as inactive",
+            )),
+            _ => Ok(left
+                .iter()
+                .filter(is_kept)
+                .fold(0, |bits, edit| bits | edit.attribute.bit())),
+        }
+    }
+
+    /// The forms that may be tried, the most promising first.
+    fn forms(&self, update: &Update<'_>, edits: &[Edit]) -> Vec<Form> {
+        let needs = |form: Form| {
+            let method = if form == Form::Put {
+                Feature::Put
+            } else {
+                Feature::Patch
+            };
+            [method, update.feature(form, edits)]
+        };
+        // A `PUT` of what was not read would erase it.
+        let is_safe = |form: Form| match (form, update.kind) {
+            // The id of the directory is not worth a risk to the members.
+            (Form::Put, Kind::Group) => edits
+                .iter()
+                .any(|edit| edit.attribute != Attribute::ExternalId),
+            (Form::Put, Kind::User) => {
+                update.current.is_some()
+                    || !update.deactivates() && self.options.lacks.contains(Feature::Read)
+            }
+            (Form::Singly, _) => edits.len() > 1,
+            (Form::Paths | Form::Pathless, _) => true,
+        };
+        let mut forms = vec![Form::Paths, Form::Pathless, Form::Put, Form::Singly];
+        forms.retain(|form| {
+            is_safe(*form)
+                && !needs(*form)
+                    .iter()
+                    .any(|feature| self.options.lacks.contains(*feature))
+        });
+        forms.sort_by_key(|form| {
+            *form == Form::Singly
+                || needs(*form)
+                    .iter()
+                    .any(|feature| self.lacks.contains(*feature))
+        });
+        forms
+    }
+
+    /// Remembers that a form has worked after others had not. What has worked before was refused for its content.
+    fn learn(&mut self, refused: &[Feature], form: Form, feature: Feature) {
+        for feature in refused {
+            if !self.proven.contains(*feature) {
+                self.lacks.insert(*feature);
+            }
+        }
+        self.prove(feature);
+        if form != Form::Put {
+            self.prove(Feature::Patch);
+        }
+    }
+
+    async fn send_form(
+        &mut self,
+        form: Form,
+        update: &Update<'_>,
+        edits: &[Edit],
+    ) -> Result<Value, Failure> {
+        let path = update.kind.location(update.id);
+        let current = update
+            .current
+            .as_ref()
+            .map_or(&Value::Null, |current| &current.value);
+        let whole = || match &update.current {
+            Some(current) => current.edited(update.kind, edits),
+            None => {
+                let mut whole = compose(update.kind, update.values);
+                whole["id"] = update.id.into();
+                whole
+            }
+        };
+        match form {
+            Form::Paths => {
+                self.patch(
+                    &path,
+                    edits.iter().map(|edit| edit.operation(current)).collect(),
+                )
+                .await
+            }
+            Form::Pathless => {
+                let whole = whole();
+                let names = edits.iter().map(Edit::outer_name);
+                let value =
+                    Map::from_iter(names.map(|name| (name.to_owned(), whole[name].clone())));
+                self.patch(&path, vec![json!({"op": "replace", "value": value})])
+                    .await
+            }
+            // A search leaves the members out.
+            Form::Put if update.kind == Kind::Group => match self.group(update.id).await? {
+                Lookup::Found(group) => {
+                    self.check_put(&group, update.unowned & FOREIGN_MEMBERS != 0)?;
+                    self.request(Method::PUT, &path, Some(group.edited(Kind::Group, edits)))
+                        .await
+                }
+                Lookup::Absent | Lookup::Unreadable => Err(no_put()),
+            },
+            Form::Put => self.request(Method::PUT, &path, Some(whole())).await,
+            Form::Singly => {
+                for edit in edits {
+                    match self.patch(&path, vec![edit.operation(current)]).await {
+                        Err(failure) if !is_unknown_attribute(edit, &failure) => {
+                            return Err(failure);
+                        }
+                        Ok(_) | Err(_) => {}
+                    }
+                }
+                Ok(Value::Null)
+            }
+        }
+    }
+
+    /// The resource after a request: from its answer, or read again.
+    async fn result(&mut self, update: &Update<'_>, answer: Value) -> Result<Lookup, Failure> {
+        let is_telling = if update.deactivates() {
+            !answer["active"].is_null()
+        } else {
+            !answer[update.kind.name_attribute()].is_null()
+        };
+        match Resource::new(answer).filter(|_| is_telling) {
+            Some(shown) => Ok(Lookup::Found(shown)),
+            None => self.lookup(update.kind, update.id, update.filters).await,
+        }
+    }
+}
+
+/// Whether the receiver has refused an attribute itself, and not its value.
+fn is_unknown_attribute(edit: &Edit, failure: &Failure) -> bool {
+    failure.is(StatusCode::NOT_IMPLEMENTED)
+        || ["invalidPath", "mutability", "noTarget"].contains(&failure.scim_type.as_str())
+        || edit.attribute == Attribute::ExternalId && failure.blame == Blame::Object
+}

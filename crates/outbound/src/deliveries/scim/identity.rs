@@ -1,0 +1,624 @@
+//! Finds out which resources at a receiver are those of a person or a group, and gives them their state.
+//!
+//! A resource is an object's own if its id is stored, if it has the object's id as `externalId`, or if it has a name that
+//! was free when its creation was sent. One that only has the name is a *namesake*, and is changed only with `scim_adopts`.
+
+use http::{Method, StatusCode};
+use quorid_directory::{
+    ObjectId,
+    delivery::{CopyChange, CopyState, Feature, Person, RemoteCopy, Step, Wanted},
+};
+
+use super::{
+    forms::Update,
+    remote::{Kind, no_scim},
+    resource::{Attribute, Edit, Resource, compose, user_values},
+    round::Sender,
+    search::{Filter, Lookup},
+};
+use crate::deliveries::{
+    failure::{Blame, Failure},
+    worker::Stop,
+};
+
+/// Maximum number of resources of one object that are looked at.
+const DUPLICATES_MAX: usize = 8;
+
+/// Reason why an object was not sent.
+pub(super) enum Error {
+    Failed(Failure),
+    Stopped(Stop),
+}
+
+impl From<Failure> for Error {
+    fn from(failure: Failure) -> Self {
+        Self::Failed(failure)
+    }
+}
+
+impl From<Stop> for Error {
+    fn from(stop: Stop) -> Self {
+        Self::Stopped(stop)
+    }
+}
+
+/// A person or a group that the receiver should have.
+#[derive(Clone, Copy)]
+struct Present<'a> {
+    object: ObjectId,
+    kind: Kind,
+    name: &'a str,
+    person: Option<&'a Person>,
+}
+
+impl Present<'_> {
+    fn values(&self, current: Option<&Resource>) -> Vec<Edit> {
+        match self.person {
+            Some(person) => user_values(person, current),
+            None => vec![Attribute::DisplayName.to(self.name)],
+        }
+    }
+
+    /// The values for a second attempt after a refusal, if the person has only one name. Several receivers need two.
+    fn with_family_name<T>(&self, values: &[Edit], sent: &Result<T, Failure>) -> Option<Vec<Edit>> {
+        sent.as_ref()
+            .err()
+            .filter(|failure| failure.blame == Blame::Object)?;
+        let at = values
+            .iter()
+            .position(|edit| *edit == Attribute::FamilyName.to(""))?;
+        let mut values = values.to_vec();
+        values[at].value.clone_from(&self.person?.display_name);
+        Some(values)
+    }
+
+    /// Whether a resource is from here, although its id is not stored.
+    fn owns(&self, resource: &Resource, copy: &RemoteCopy) -> bool {
+        let shown_name = resource.get(Attribute::DisplayName);
+        let is_as_sent = self
+            .person
+            .is_none_or(|person| match resource.addresses().next() {
+                Some(_) => resource.has_address(&person.mail),
+                None => shown_name.is_empty() || shown_name == person.display_name,
+            });
+        resource.is_of(self.object) || is_claimed(self.kind, resource, copy) && is_as_sent
+    }
+
+    fn filters(&self) -> [Filter<'_>; 2] {
+        [Filter::ExternalId(self.object), Filter::Name(self.name)]
+    }
+}
+
+impl Sender<'_> {
+    /// Sends a user or a group. `copy` gets all that is learnt, also before a failure.
+    pub(super) async fn send_object(
+        &mut self,
+        step: &Step,
+        copy: &mut RemoteCopy,
+    ) -> Result<(), Error> {
+        let object = step.item.object;
+        // A late request may have made a second resource.
+        let is_repetition = step.copy.as_ref().is_some_and(|copy| copy.due.is_some());
+        let present = match &step.wanted {
+            Wanted::Person(person) if person.user_name.is_empty() => {
+                return Err(Failure::new(
+                    Blame::Object,
+                    "the account has no mail address, which is its user name there",
+                )
+                .into());
+            }
+            Wanted::Person(person) => Present {
+                object,
+                kind: Kind::User,
+                name: &person.user_name,
+                person: Some(person),
+            },
+            Wanted::Group(name) => Present {
+                object,
+                kind: Kind::Group,
+                name,
+                person: None,
+            },
+            Wanted::Inactive { names, is_admitted } => {
+                // Otherwise anybody could take down a user there by choosing its name.
+                let adopts = self.remote.options.adopts && (*is_admitted || copy.has_conflict);
+                return self
+                    .shut_out(object, names, adopts, copy, is_repetition)
+                    .await;
+            }
+            Wanted::Gone if self.remote.options.deletes => {
+                return self.delete(object, copy).await;
+            }
+            Wanted::Gone if !copy.is_group && (is_repetition || !step.is_confirmed()) => {
+                return self.shut_out(object, &[], false, copy, is_repetition).await;
+            }
+            Wanted::Gone | Wanted::Unmanaged | Wanted::Member(..) | Wanted::NoMember => {
+                return Ok(());
+            }
+        };
+        let mut own = Vec::new();
+        if !copy.id.is_empty() {
+            let id = copy.id.clone();
+            match self
+                .remote
+                .lookup(present.kind, &id, &present.filters())
+                .await?
+            {
+                Lookup::Found(resource)
+                    if self.is_reassigned(present.kind, object, &resource)? => {}
+                Lookup::Found(resource) => own.push(resource),
+                Lookup::Absent => {}
+                Lookup::Unreadable => match self.change(present, &id, None, copy).await {
+                    Err(failure) if failure.is(StatusCode::NOT_FOUND) => {
+                        self.remote.probe(present.kind).await?
+                    }
+                    changed => return Ok(changed?),
+                },
+            }
+        }
+        if own.is_empty() || is_repetition {
+            let mut marked = self.marked(present.kind, object).await?;
+            marked.retain(|resource| own.iter().all(|known| known.id != resource.id));
+            own.extend(marked);
+        }
+        let mut own = own.into_iter();
+        let Some(first) = own.next() else {
+            return self.introduce(present, step, copy).await;
+        };
+        self.change(present, &first.id.clone(), Some(first), copy)
+            .await?;
+        for duplicate in own.filter(|_| present.kind == Kind::User) {
+            self.deactivate(&duplicate.id.clone(), Some(duplicate), &present.filters())
+                .await?;
+        }
+        Ok(())
+    }
+
+    /// The resources with an object's id as `externalId`.
+    async fn marked(&mut self, kind: Kind, object: ObjectId) -> Result<Vec<Resource>, Failure> {
+        let mut marked = self
+            .remote
+            .search(kind, Filter::ExternalId(object))
+            .await?
+            .unwrap_or_default();
+        marked.truncate(DUPLICATES_MAX);
+        Ok(marked)
+    }
+
+    /// Gives a resource the object's attributes, and keeps its id.
+    async fn change(
+        &mut self,
+        present: Present<'_>,
+        id: &str,
+        current: Option<Resource>,
+        copy: &mut RemoteCopy,
+    ) -> Result<(), Failure> {
+        let mut values = present.values(current.as_ref());
+        let is_new = copy.id != id;
+        if current
+            .as_ref()
+            .is_none_or(|current| is_new && !current.is_of(present.object))
+        {
+            values.push(Attribute::ExternalId.to(present.object));
+        }
+        if is_new {
+            let is_created = current
+                .as_ref()
+                .is_some_and(|current| present.owns(current, copy));
+            take_over(copy, id, is_created);
+        }
+        let unowned = copy.unowned;
+        // Whatever the outcome, these may be there now.
+        copy.unowned &= !bits(values.iter().filter(|edit| !edit.value.is_empty()));
+        let filters = present.filters();
+        let update = |values| Update {
+            kind: present.kind,
+            id,
+            current: current.clone(),
+            values,
+            unowned,
+            filters: &filters,
+        };
+        let mut updated = self.remote.update(update(&values)).await;
+        let completed = present.with_family_name(&values, &updated);
+        if let Some(values) = &completed {
+            copy.unowned &= !Attribute::FamilyName.bit();
+            updated = self.remote.update(update(values)).await;
+        }
+        let ignored = updated?;
+        let values = completed.as_ref().unwrap_or(&values);
+        copy.unowned |= ignored | bits(values.iter().filter(|edit| edit.value.is_empty()));
+        Ok(())
+    }
+
+    /// Adopts a namesake, or creates the resource.
+    async fn introduce(
+        &mut self,
+        present: Present<'_>,
+        step: &Step,
+        copy: &mut RemoteCopy,
+    ) -> Result<(), Error> {
+        let Present {
+            object, kind, name, ..
+        } = present;
+        let is_marked = kind == Kind::User
+            && self.remote.keeps_external_id
+            && !self.remote.is_lacking(Feature::ExternalIdFilter);
+        let mut namesakes = Vec::new();
+        if !copy.claim.is_empty() && copy.claim != name {
+            namesakes = self.remote.named(kind, &copy.claim).await?;
+        }
+        if self.remote.options.adopts || !is_marked || !copy.claim.is_empty() {
+            namesakes.extend(self.remote.named(kind, name).await?);
+        }
+        let is_free = namesakes.is_empty();
+        if let Some(resource) = self.choose(present, namesakes, copy)? {
+            return Ok(self
+                .change(present, &resource.id.clone(), Some(resource), copy)
+                .await?);
+        }
+        let had_claim = copy.claim == name;
+        if !is_free || is_marked {
+            copy.claim.clear();
+        } else if copy.claim != name {
+            name.clone_into(&mut copy.claim);
+            let unknown = RemoteCopy {
+                state: CopyState::Unknown,
+                due: Some(self.worker.now()),
+                ..copy.clone()
+            };
+            self.worker
+                .report(vec![CopyChange {
+                    item: step.item,
+                    copy: Some(unknown),
+                }])
+                .await?;
+        }
+        let mut failure = match self.create(present).await {
+            Ok((created, values)) => {
+                take_over(copy, &created.id, true);
+                let is_ignored = |edit: &&Edit| edit.value.is_empty() || created.contradicts(edit);
+                copy.unowned = bits(values.iter().filter(is_ignored));
+                self.remote.keeps_external_id |= kind == Kind::User && created.is_of(object);
+                // Some receivers answer with a user whom they have blocked before.
+                if !created.is_active() {
+                    self.change(present, &created.id.clone(), Some(created), copy)
+                        .await?;
+                }
+                return Ok(());
+            }
+            Err(failure) => failure,
+        };
+        // After a conflict, an earlier creation may have arrived late.
+        if failure.is_refusal() && !(had_claim && failure.is(StatusCode::CONFLICT)) {
+            copy.claim.clear();
+        }
+        if !failure.is(StatusCode::CONFLICT) {
+            return Err(failure.into());
+        }
+        // The receiver may know people by their address.
+        copy.has_conflict = kind == Kind::User;
+        if let Some(person) = present.person.filter(|person| !person.mail.is_empty()) {
+            let found = self
+                .by_names(std::slice::from_ref(&person.mail), "", false)
+                .await?;
+            if let Some(user) = self.choose(present, found, copy)? {
+                return Ok(self
+                    .change(present, &user.id.clone(), Some(user), copy)
+                    .await?);
+            }
+        }
+        failure.text += if self.remote.options.adopts {
+            "; what is inactive there or somebody else's is not adopted, so rename or delete it there"
+        } else {
+            "; to take over what has this name there, set scim_adopts"
+        };
+        Err(failure.into())
+    }
+
+    /// The resource among namesakes that is the object's own, or that may be adopted.
+    fn choose(
+        &self,
+        present: Present<'_>,
+        namesakes: Vec<Resource>,
+        copy: &RemoteCopy,
+    ) -> Result<Option<Resource>, Stop> {
+        let mut adoptable = None;
+        for resource in namesakes {
+            if self.is_of_other(present.object, &resource)? {
+                continue;
+            }
+            if present.owns(&resource, copy) {
+                return Ok(Some(resource));
+            }
+            if self.remote.options.adopts && resource.is_active() {
+                adoptable.get_or_insert(resource);
+            }
+        }
+        Ok(adoptable)
+    }
+
+    /// Whether the receiver has given a stored id to another object, as it may after a restore of its own.
+    fn is_reassigned(
+        &self,
+        kind: Kind,
+        object: ObjectId,
+        resource: &Resource,
+    ) -> Result<bool, Stop> {
+        // Two groups with one stored id would each take it for the other's.
+        let is_marked = !resource.get(Attribute::ExternalId).is_empty();
+        Ok((kind == Kind::User || is_marked) && self.is_of_other(object, resource)?)
+    }
+
+    /// Whether a resource belongs to another person or group of the directory.
+    fn is_of_other(&self, object: ObjectId, resource: &Resource) -> Result<bool, Stop> {
+        let view = self.worker.view()?;
+        if let Ok(other) = resource.get(Attribute::ExternalId).parse::<ObjectId>()
+            && view.copy(&other)?.is_some()
+        {
+            return Ok(other != object);
+        }
+        let user_name = resource.get(Attribute::UserName);
+        let is_group = user_name.is_empty();
+        let mut others = if is_group { view.groups()? } else { Vec::new() };
+        for name in resource.addresses().chain([user_name]) {
+            others.extend(
+                view.persons_called(&name)?
+                    .into_iter()
+                    .map(|person| person.id),
+            );
+        }
+        for other in others.into_iter().filter(|other| *other != object) {
+            if view
+                .copy(&other)?
+                .is_some_and(|copy| copy.id == resource.id)
+            {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// Returns the new resource, and the values that it was sent with.
+    async fn create(&mut self, present: Present<'_>) -> Result<(Resource, Vec<Edit>), Failure> {
+        let kind = present.kind;
+        let mut values = present.values(None);
+        values.push(Attribute::ExternalId.to(present.object));
+        let mut created = self
+            .remote
+            .request(Method::POST, kind.path(), Some(compose(kind, &values)))
+            .await;
+        if let Some(completed) = present.with_family_name(&values, &created) {
+            values = completed;
+            created = self
+                .remote
+                .request(Method::POST, kind.path(), Some(compose(kind, &values)))
+                .await;
+        }
+        let created = Resource::new(created?).ok_or_else(|| no_scim("has no usable id"))?;
+        Ok((created, values))
+    }
+
+    /// Deactivates a person's users, and succeeds only if the receiver shows no active one with her id, name or address.
+    async fn shut_out(
+        &mut self,
+        object: ObjectId,
+        names: &[String],
+        adopts: bool,
+        copy: &mut RemoteCopy,
+        is_repetition: bool,
+    ) -> Result<(), Error> {
+        let mut filters = vec![Filter::ExternalId(object)];
+        filters.extend(names.iter().map(|name| Filter::Name(name)));
+        let own_name = self.deactivate_stored(object, copy, &filters).await?;
+        let mut found = Vec::new();
+        if own_name.is_none() || is_repetition {
+            found = self.marked(Kind::User, object).await?;
+        }
+        if !copy.claim.is_empty() {
+            found.extend(self.remote.named(Kind::User, &copy.claim).await?);
+        }
+        let is_deactivated = own_name.is_some();
+        let has_namesake = !copy.namesake.is_empty();
+        found.extend(
+            self.by_names(names, &own_name.unwrap_or_default(), has_namesake)
+                .await?,
+        );
+        if has_namesake
+            && let Lookup::Found(user) = self
+                .remote
+                .lookup(Kind::User, &copy.namesake, &filters)
+                .await?
+            && filters
+                .iter()
+                .any(|filter| filter.matches(Kind::User, &user))
+        {
+            found.push(user);
+        }
+        if copy.has_conflict && found.is_empty() {
+            found = self.remote.scan(Kind::User, &filters).await?;
+        }
+        found.sort_by(|one, other| one.id.cmp(&other.id));
+        found.dedup_by(|one, other| one.id == other.id);
+        found.retain(|user| user.id != copy.id || !is_deactivated);
+        let mut remaining = None;
+        for user in found {
+            if self.is_of_other(object, &user)? {
+                continue;
+            }
+            let has_her_name = names.iter().any(|name| user.has_name(Kind::User, name));
+            let is_adopted = adopts && user.is_active() && has_her_name;
+            let is_created = user.id == copy.id
+                || user.is_of(object)
+                || is_claimed(Kind::User, &user, copy)
+                    && user
+                        .addresses()
+                        .all(|shown| names.iter().any(|name| name.eq_ignore_ascii_case(&shown)));
+            if is_created || is_adopted {
+                if copy.id.is_empty() {
+                    take_over(copy, &user.id, is_created);
+                }
+                self.deactivate(&user.id.clone(), Some(user), &filters)
+                    .await?;
+            } else if user.is_active() {
+                remaining = Some((user, has_her_name));
+            }
+        }
+        let Some((user, has_her_name)) = remaining else {
+            copy.has_conflict = false;
+            copy.namesake.clear();
+            return Ok(());
+        };
+        let why = if has_her_name {
+            "it has an active user of this name that it did not get from here; deactivate that one there".to_owned()
+        } else {
+            let name = String::from_iter(
+                crate::one_line(&user.get(Attribute::UserName))
+                    .chars()
+                    .take(64),
+            );
+            format!(
+                "it has an active user `{name}` with this address that it did not get from here; deactivate that one there"
+            )
+        };
+        copy.namesake = user.id;
+        Err(Failure::new(Blame::Object, why).into())
+    }
+
+    /// Deactivates the user with the stored id. Returns its user name, which may be unknown, or `None` if there is no such user.
+    async fn deactivate_stored(
+        &mut self,
+        object: ObjectId,
+        copy: &mut RemoteCopy,
+        filters: &[Filter<'_>],
+    ) -> Result<Option<String>, Error> {
+        if copy.id.is_empty() {
+            return Ok(None);
+        }
+        let current = match self.remote.lookup(Kind::User, &copy.id, filters).await {
+            Ok(Lookup::Absent) => return Ok(None),
+            Ok(Lookup::Found(user)) if self.is_reassigned(Kind::User, object, &user)? => {
+                copy.id.clear();
+                return Ok(None);
+            }
+            Ok(Lookup::Found(user)) => Some(user),
+            Ok(Lookup::Unreadable) => None,
+            // That the user cannot be read must not keep it active.
+            Err(failure) if failure.status.is_some() && failure.blame != Blame::Receiver => None,
+            Err(failure) => return Err(failure.into()),
+        };
+        let name = current.as_ref().map(|user| user.get(Attribute::UserName));
+        match self.deactivate(&copy.id, current, filters).await {
+            // A receiver that cannot show a user by its id can only say this way that it has none.
+            Err(failure)
+                if failure.is(StatusCode::NOT_FOUND)
+                    && name.is_none()
+                    && !self.remote.proven.contains(Feature::Read) =>
+            {
+                self.remote.probe(Kind::User).await?;
+                Ok(None)
+            }
+            deactivated => Ok(deactivated.map(|()| Some(name.unwrap_or_default()))?),
+        }
+    }
+
+    /// The users with one of these names or addresses. `taken` is a user name that is known to have no other user, and
+    /// `is_expected` says that one was seen before.
+    async fn by_names(
+        &mut self,
+        names: &[String],
+        taken: &str,
+        is_expected: bool,
+    ) -> Result<Vec<Resource>, Failure> {
+        let mut found = Vec::new();
+        for name in names {
+            if !name.eq_ignore_ascii_case(taken) {
+                found.extend(self.remote.named(Kind::User, name).await?);
+            }
+            if name.contains('@') {
+                found.extend(self.remote.addressed(name, is_expected).await?);
+            }
+        }
+        Ok(found)
+    }
+
+    async fn deactivate(
+        &mut self,
+        id: &str,
+        current: Option<Resource>,
+        filters: &[Filter<'_>],
+    ) -> Result<(), Failure> {
+        let update = Update {
+            kind: Kind::User,
+            id,
+            current,
+            values: &[Attribute::Active.to(false)],
+            unowned: 0,
+            filters,
+        };
+        self.remote.update(update).await.map(drop)
+    }
+
+    /// Deletes the resources of an object that was purged.
+    async fn delete(&mut self, object: ObjectId, copy: &RemoteCopy) -> Result<(), Error> {
+        let kind = if copy.is_group {
+            Kind::Group
+        } else {
+            Kind::User
+        };
+        let mut ids = vec![copy.id.clone()];
+        if copy.id.is_empty() || copy.state == CopyState::Unknown || copy.due.is_some() {
+            ids.extend(
+                self.marked(kind, object)
+                    .await?
+                    .into_iter()
+                    .map(|resource| resource.id),
+            );
+            ids.dedup();
+        }
+        for id in ids.iter().filter(|id| !id.is_empty()) {
+            if let Lookup::Found(resource) = self.remote.lookup(kind, id, &[]).await?
+                && self.is_reassigned(kind, object, &resource)?
+            {
+                continue;
+            }
+            if let Err(failure) = self
+                .remote
+                .request(Method::DELETE, &kind.location(id), None)
+                .await
+                && (!failure.is(StatusCode::NOT_FOUND)
+                    || matches!(
+                        self.remote
+                            .lookup(kind, id, &[Filter::ExternalId(object)])
+                            .await?,
+                        Lookup::Found(_)
+                    ))
+            {
+                return Err(failure.into());
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Whether a resource has the name under which a creation with an unknown outcome was sent. Somebody else may have made it.
+fn is_claimed(kind: Kind, resource: &Resource, copy: &RemoteCopy) -> bool {
+    !copy.claim.is_empty()
+        && resource.has_name(kind, &copy.claim)
+        && resource.get(Attribute::ExternalId).is_empty()
+}
+
+/// Stores the id of a resource. Unless it was created from here, its values are the receiver's.
+fn take_over(copy: &mut RemoteCopy, id: &str, is_created: bool) {
+    if copy.namesake == id {
+        copy.namesake.clear();
+    }
+    id.clone_into(&mut copy.id);
+    copy.claim.clear();
+    copy.has_conflict = false;
+    copy.unowned = if is_created { 0 } else { u32::MAX };
+}
+
+fn bits<'a>(edits: impl Iterator<Item = &'a Edit>) -> u32 {
+    edits.fold(0, |bits, edit| bits | edit.attribute.bit())
+}

@@ -1,0 +1,277 @@
+//! Adds users to a group at a receiver, and removes them.
+
+use http::{Method, StatusCode};
+use quorid_directory::delivery::Feature;
+use serde_json::{Value, json};
+
+use super::{
+    remote::{Kind, Remote},
+    resource::{Resource, entries, text},
+    search::Lookup,
+};
+use crate::deliveries::failure::{Blame, Failure};
+
+/// Maximum number of members in one request. AWS accepts no more.
+pub(super) const MEMBERS_MAX: usize = 100;
+
+impl Remote {
+    /// Reads a group, and notes if it shows members.
+    pub(super) async fn group(&mut self, id: &str) -> Result<Lookup, Failure> {
+        let group = self.lookup(Kind::Group, id, &[]).await?;
+        if matches!(&group, Lookup::Found(group) if !group.members().is_empty()) {
+            self.prove(Feature::MemberList);
+        }
+        Ok(group)
+    }
+
+    /// It is no error if a user is a member already. `is_adopted` says that the group may have members which are not from here.
+    pub(super) async fn add_members(
+        &mut self,
+        group: &str,
+        users: &[&str],
+        is_adopted: bool,
+    ) -> Result<(), Failure> {
+        let failure = match self
+            .patch_members(group, vec![by_value("add", users)])
+            .await
+        {
+            Ok(_) => return self.note_shown_members(group).await,
+            Err(failure) if failure.is(StatusCode::CONFLICT) && users.len() == 1 => return Ok(()),
+            Err(failure) if failure.is_refusal() && failure.blame != Blame::Receiver => failure,
+            Err(failure) => return Err(failure),
+        };
+        match self.group(group).await? {
+            Lookup::Found(shown) if listed(&shown, users) == users.len() => Ok(()),
+            Lookup::Found(shown) if self.lacks_patch(&failure) => {
+                self.check_put(&shown, is_adopted)?;
+                self.put_members(shown, users, true).await
+            }
+            Lookup::Absent => Err(Failure::new(
+                Blame::Object,
+                "it no longer has the group; a comparison creates it again",
+            )),
+            Lookup::Found(_) | Lookup::Unreadable => Err(failure),
+        }
+    }
+
+    /// It is no error if a user is no member.
+    pub(super) async fn remove_members(
+        &mut self,
+        group: &str,
+        users: &[&str],
+    ) -> Result<(), Failure> {
+        let mut failure = None;
+        let is_stated = self.options.lacks.contains(Feature::MemberFilter);
+        if !is_stated {
+            match self.patch_members(group, by_filter(users)).await {
+                Ok(_) if self.proven.contains(Feature::MemberFilter) => return Ok(()),
+                Ok(_) => {}
+                Err(refusal) if refusal.scim_type == "noTarget" && users.len() == 1 => {
+                    return Ok(());
+                }
+                // One of several users may be the cause of a 400, and a crash may be chance.
+                Err(refusal)
+                    if refusal
+                        .status
+                        .is_some_and(|status| matches!(status.as_u16(), 404 | 405 | 501))
+                        || refusal.is(StatusCode::BAD_REQUEST) && users.len() == 1 =>
+                {
+                    failure = Some(refusal);
+                }
+                Err(other) => return Err(other),
+            }
+        }
+        let is_accepted = failure.is_none() && !is_stated;
+        let shown = match self.group(group).await? {
+            Lookup::Absent => return Ok(()),
+            Lookup::Found(shown) => Some(shown),
+            Lookup::Unreadable => None,
+        };
+        let is_gone = shown.as_ref().is_none_or(|shown| listed(shown, users) == 0);
+        if is_gone && is_accepted {
+            self.prove(Feature::MemberFilter);
+            return Ok(());
+        }
+        if is_gone && shown.is_some() && self.proven.contains(Feature::MemberList) {
+            return Ok(());
+        }
+        match (failure, shown) {
+            (Some(failure), Some(shown)) if self.lacks_patch(&failure) => {
+                self.check_put(&shown, false)?;
+                if is_gone {
+                    return Ok(());
+                }
+                self.put_members(shown, users, false).await
+            }
+            // The group exists, so a second 404 is about the member.
+            (Some(failure), _) if failure.is(StatusCode::NOT_FOUND) => match self
+                .patch_members(group, by_filter(users))
+                .await
+            {
+                Err(again) if again.is(StatusCode::NOT_FOUND) && is_gone && users.len() == 1 => {
+                    self.probe(Kind::Group).await
+                }
+                Err(again) => Err(again),
+                Ok(_) => Ok(()),
+            },
+            (_, shown) if is_stated => self.remove_by_value(group, shown.as_ref(), users).await,
+            (Some(failure), _) if self.proven.contains(Feature::MemberFilter) => Err(failure),
+            // Only members that are shown can be added again.
+            (_, Some(shown)) if !is_gone && !self.misreads_values => {
+                self.remove_by_value(group, Some(&shown), users).await
+            }
+            (Some(mut failure), _) if is_gone => {
+                failure.text += "; if it takes the members to remove as values, add member_filter to scim_lacks";
+                Err(failure)
+            }
+            (failure, _) => Err(failure.unwrap_or_else(stays_member)),
+        }
+    }
+
+    /// A server that follows the RFC ignores the values, and removes all members. Those that it had shown are added again.
+    async fn remove_by_value(
+        &mut self,
+        group: &str,
+        before: Option<&Resource>,
+        users: &[&str],
+    ) -> Result<(), Failure> {
+        self.patch_members(group, vec![by_value("remove", users)])
+            .await?;
+        let (Some(before), Lookup::Found(after)) = (before, self.group(group).await?) else {
+            return Ok(());
+        };
+        let (had, has) = (before.members(), after.members());
+        let lost = had.difference(&has).map(String::as_str);
+        let lost = Vec::from_iter(lost.filter(|member| !users.contains(member)));
+        if !lost.is_empty() {
+            self.misreads_values = true;
+            for members in lost.chunks(MEMBERS_MAX) {
+                self.patch_members(group, vec![by_value("add", members)])
+                    .await?;
+            }
+            return Ok(());
+        }
+        if listed(&after, users) > 0 {
+            return Err(stays_member());
+        }
+        self.lacks.insert(Feature::MemberFilter);
+        Ok(())
+    }
+
+    /// Refuses a `PUT` of a group whose members may be hidden, because it would remove them.
+    pub(super) fn check_put(
+        &self,
+        group: &Resource,
+        may_have_members: bool,
+    ) -> Result<(), Failure> {
+        let may_hide = may_have_members
+            && group.members().is_empty()
+            && !self.proven.contains(Feature::MemberList);
+        if may_hide
+            || self.is_lacking(Feature::MemberList)
+            || self.options.lacks.contains(Feature::Put)
+        {
+            return Err(no_put());
+        }
+        Ok(())
+    }
+
+    /// Sends the group back with other members.
+    async fn put_members(
+        &mut self,
+        group: Resource,
+        users: &[&str],
+        is_added: bool,
+    ) -> Result<(), Failure> {
+        let mut body = group.edited(Kind::Group, &[]);
+        let mut members = entries(&body["members"]).to_vec();
+        members.retain(|member| !users.contains(&text(&member["value"]).as_str()));
+        members.extend(
+            users
+                .iter()
+                .filter(|_| is_added)
+                .map(|id| json!({"value": id})),
+        );
+        body["members"] = members.into();
+        self.request(Method::PUT, &Kind::Group.location(&group.id), Some(body))
+            .await?;
+        if !self.proven.contains(Feature::Patch) {
+            self.lacks.insert(Feature::Patch);
+        }
+        match self.group(&group.id).await? {
+            Lookup::Found(after) if is_added && listed(&after, users) < users.len() => {
+                if after.members().is_empty() {
+                    self.lacks.insert(Feature::MemberList);
+                }
+                Err(Failure::new(
+                    Blame::Object,
+                    "it accepts the member, but does not show it",
+                ))
+            }
+            Lookup::Found(after) if !is_added && listed(&after, users) > 0 => Err(stays_member()),
+            Lookup::Found(_) | Lookup::Absent | Lookup::Unreadable => Ok(()),
+        }
+    }
+
+    /// Finds out, after the first addition, whether the receiver shows members.
+    async fn note_shown_members(&mut self, group: &str) -> Result<(), Failure> {
+        if !self.proven.contains(Feature::MemberList)
+            && !self.is_lacking(Feature::MemberList)
+            && matches!(self.group(group).await?, Lookup::Found(shown) if shown.members().is_empty())
+        {
+            self.lacks.insert(Feature::MemberList);
+        }
+        Ok(())
+    }
+
+    async fn patch_members(
+        &mut self,
+        group: &str,
+        operations: Vec<Value>,
+    ) -> Result<Value, Failure> {
+        if self.options.lacks.contains(Feature::Patch) {
+            return Err(Failure::new(
+                Blame::Object,
+                "scim_lacks has patch, and the group cannot be read",
+            )
+            .with_status(StatusCode::METHOD_NOT_ALLOWED));
+        }
+        let answer = self.patch(&Kind::Group.location(group), operations).await?;
+        self.prove(Feature::Patch);
+        Ok(answer)
+    }
+
+    /// Whether a refused `PATCH` of a group that exists means that there is no such method.
+    fn lacks_patch(&self, failure: &Failure) -> bool {
+        self.is_lacking(Feature::Patch)
+            || failure.is(StatusCode::METHOD_NOT_ALLOWED) && !self.proven.contains(Feature::Patch)
+    }
+}
+
+/// Number of the users that a group shows as members.
+fn listed(group: &Resource, users: &[&str]) -> usize {
+    let members = group.members();
+    users.iter().filter(|user| members.contains(**user)).count()
+}
+
+fn by_value(op: &str, users: &[&str]) -> Value {
+    let members = Vec::from_iter(users.iter().map(|id| json!({"value": id})));
+    json!({"op": op, "path": "members", "value": members})
+}
+
+fn by_filter(users: &[&str]) -> Vec<Value> {
+    let removal = |id| json!({"op": "remove", "path": format!("members[value eq {}]", json!(id))});
+    users.iter().map(removal).collect()
+}
+
+fn stays_member() -> Failure {
+    Failure::new(
+        Blame::Object,
+        "it accepts the removal, but shows the user as a member",
+    )
+}
+
+pub(super) fn no_put() -> Failure {
+    let why = "it takes no PATCH for this, and a PUT of the group could remove members that it does not show";
+    Failure::new(Blame::Object, why).with_status(StatusCode::METHOD_NOT_ALLOWED)
+}

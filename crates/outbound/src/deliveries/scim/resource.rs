@@ -1,0 +1,451 @@
+//! Users and groups as a receiver shows them, and the edits that give them the attributes which the directory owns.
+
+use std::collections::BTreeSet;
+
+use quorid_directory::{ObjectId, delivery::Person};
+use serde_json::{Value, json};
+
+use super::remote::Kind;
+
+/// Maximum length of an id of the receiver, in bytes. Ids are stored.
+const ID_BYTES_MAX: usize = 256;
+
+/// The bit of a group's `RemoteCopy::unowned` that says that it may have members which are not from here.
+pub(super) const FOREIGN_MEMBERS: u32 = 1 << 11;
+
+/// A user or a group at the receiver.
+#[derive(Debug, Clone)]
+pub(super) struct Resource {
+    pub(super) id: String,
+    pub(super) value: Value,
+}
+
+/// An attribute that deliveries set. The numbers are those of the bits in `RemoteCopy::unowned`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Attribute {
+    UserName = 0,
+    DisplayName = 1,
+    FormattedName = 2,
+    GivenName = 3,
+    FamilyName = 4,
+    Mail = 5,
+    Title = 6,
+    Language = 7,
+    Zone = 8,
+    ExternalId = 9,
+    Active = 10,
+}
+
+/// A new value of an attribute. An empty one removes it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) struct Edit {
+    pub(super) attribute: Attribute,
+    pub(super) value: String,
+}
+
+impl Resource {
+    /// `None` if the value has no usable id.
+    pub(super) fn new(value: Value) -> Option<Self> {
+        let id = Some(text(&value["id"])).filter(|id| (1..=ID_BYTES_MAX).contains(&id.len()))?;
+        Some(Self { id, value })
+    }
+
+    /// The value of an attribute; empty if it is not shown.
+    pub(super) fn get(&self, attribute: Attribute) -> String {
+        match (attribute, attribute.path().split_once('.')) {
+            (Attribute::Mail, _) => own_address(&self.value)
+                .map_or_else(String::new, |at| text(&self.value["emails"][at]["value"])),
+            (_, Some((outer, inner))) => text(&self.value[outer][inner]),
+            (_, None) => text(&self.value[attribute.path()]),
+        }
+    }
+
+    /// A user counts as active unless it says otherwise.
+    pub(super) fn is_active(&self) -> bool {
+        !self.get(Attribute::Active).eq_ignore_ascii_case("false")
+    }
+
+    /// Whether it is marked as this object. GitLab takes the `externalId` as id, and hides it.
+    pub(super) fn is_of(&self, object: ObjectId) -> bool {
+        [&self.get(Attribute::ExternalId), &self.id].contains(&&object.to_string())
+    }
+
+    pub(super) fn addresses(&self) -> impl Iterator<Item = String> {
+        entries(&self.value["emails"])
+            .iter()
+            .map(|entry| text(&entry["value"]))
+    }
+
+    pub(super) fn has_name(&self, kind: Kind, name: &str) -> bool {
+        is_same(&text(&self.value[kind.name_attribute()]), name)
+    }
+
+    pub(super) fn has_address(&self, address: &str) -> bool {
+        self.addresses().any(|shown| is_same(&shown, address))
+    }
+
+    /// Ids of a group's members. Some servers never show them.
+    pub(super) fn members(&self) -> BTreeSet<String> {
+        entries(&self.value["members"])
+            .iter()
+            .map(|member| text(&member["value"]))
+            .collect()
+    }
+
+    /// Whether it shows the result of an edit.
+    pub(super) fn shows(&self, edit: &Edit) -> bool {
+        if edit.attribute == Attribute::Mail && !edit.value.is_empty() {
+            self.has_address(&edit.value)
+        } else if edit.attribute == Attribute::Active {
+            self.is_active().to_string() == edit.value
+        } else {
+            is_same(&self.get(edit.attribute), &edit.value)
+        }
+    }
+
+    /// Whether it shows another value than an edit has set. An attribute that is not shown may not be kept at all.
+    pub(super) fn contradicts(&self, edit: &Edit) -> bool {
+        !self.shows(edit) && !self.get(edit.attribute).is_empty()
+    }
+
+    /// Whether somebody at the receiver has changed a value that is from here.
+    pub(super) fn differs_from(&self, person: &Person, unowned: u32) -> bool {
+        // Receivers make these their own way.
+        let mut unowned = unowned
+            | Attribute::FormattedName.bit()
+            | Attribute::Language.bit()
+            | Attribute::Zone.bit();
+        if self.has_name(Kind::User, &person.mail) {
+            unowned |= Attribute::UserName.bit();
+        }
+        let differs = |edit: &Edit| {
+            !edit.value.is_empty() && unowned & edit.attribute.bit() == 0 && self.contradicts(edit)
+        };
+        !self.is_active() || stated_values(person).iter().any(differs)
+    }
+
+    /// The body of a `PUT`: all that was read, with the edits.
+    pub(super) fn edited(&self, kind: Kind, edits: &[Edit]) -> Value {
+        let mut body = self.value.clone();
+        if let Some(fields) = body.as_object_mut() {
+            // Some servers refuse what is read-only.
+            fields.retain(|name, value| {
+                !value.is_null() && !["meta", "groups"].contains(&name.as_str())
+            });
+            fields
+                .entry("schemas")
+                .or_insert_with(|| json!([kind.schema()]));
+        }
+        edits.iter().for_each(|edit| edit.apply(&mut body));
+        body
+    }
+}
+
+impl Attribute {
+    fn path(self) -> &'static str {
+        match self {
+            Self::UserName => "userName",
+            Self::DisplayName => "displayName",
+            Self::FormattedName => "name.formatted",
+            Self::GivenName => "name.givenName",
+            Self::FamilyName => "name.familyName",
+            Self::Mail => "emails",
+            Self::Title => "title",
+            Self::Language => "preferredLanguage",
+            Self::Zone => "timezone",
+            Self::ExternalId => "externalId",
+            Self::Active => "active",
+        }
+    }
+
+    pub(super) fn bit(self) -> u32 {
+        1 << self as u32
+    }
+
+    pub(super) fn to(self, value: impl ToString) -> Edit {
+        Edit {
+            attribute: self,
+            value: value.to_string(),
+        }
+    }
+}
+
+impl Edit {
+    /// The operation of a `PATCH` with a path. `current` is the resource as it was read.
+    pub(super) fn operation(&self, current: &Value) -> Value {
+        let mut path = self.attribute.path();
+        let mut value = self.json();
+        if self.attribute == Attribute::Mail {
+            let addresses = entries(&current["emails"]);
+            let work = addresses.iter().filter(|entry| entry["type"] == "work");
+            if work.count() == 1 && !self.value.is_empty() {
+                path = r#"emails[type eq "work"].value"#;
+            } else {
+                let mut edited = json!({"emails": addresses});
+                self.apply(&mut edited);
+                value = edited["emails"].take();
+            }
+        }
+        if value.is_null() {
+            json!({"op": "remove", "path": path})
+        } else {
+            json!({"op": "replace", "path": path, "value": value})
+        }
+    }
+
+    /// The attribute at the top of a resource that the edit changes.
+    pub(super) fn outer_name(&self) -> &'static str {
+        let path = self.attribute.path();
+        path.split_once('.').map_or(path, |(outer, _)| outer)
+    }
+
+    fn json(&self) -> Value {
+        if self.attribute == Attribute::Active {
+            (self.value == "true").into()
+        } else if self.value.is_empty() {
+            Value::Null
+        } else {
+            self.value.as_str().into()
+        }
+    }
+
+    pub(super) fn apply(&self, resource: &mut Value) {
+        if self.attribute == Attribute::Mail {
+            let addresses = self.addresses(resource);
+            return set(resource, "emails", addresses);
+        }
+        match self.attribute.path().split_once('.') {
+            Some((outer, inner)) => set(&mut resource[outer], inner, self.json()),
+            None => set(resource, self.attribute.path(), self.json()),
+        }
+    }
+
+    /// The addresses of a user after an edit of `Mail`. The receiver's own ones stay.
+    fn addresses(&self, user: &Value) -> Value {
+        let mut addresses = entries(&user["emails"]).to_vec();
+        match own_address(user) {
+            Some(at) if self.value.is_empty() => drop(addresses.remove(at)),
+            Some(at) => addresses[at]["value"] = self.json(),
+            None if self.value.is_empty() => {}
+            None => {
+                let is_primary = !addresses.iter().any(|entry| entry["primary"] == true);
+                addresses.push(json!({"value": self.value, "type": "work", "primary": is_primary}));
+            }
+        }
+        if addresses.is_empty() {
+            Value::Null
+        } else {
+            addresses.into()
+        }
+    }
+}
+
+/// The values that the directory has for a person. Those that it lacks are empty.
+fn stated_values(person: &Person) -> [Edit; 9] {
+    [
+        Attribute::UserName.to(&person.user_name),
+        Attribute::DisplayName.to(&person.display_name),
+        Attribute::FormattedName.to(&person.display_name),
+        Attribute::GivenName.to(&person.given_name),
+        Attribute::FamilyName.to(&person.family_name),
+        Attribute::Mail.to(&person.mail),
+        Attribute::Title.to(&person.title),
+        Attribute::Language.to(&person.language),
+        Attribute::Zone.to(&person.zone),
+    ]
+}
+
+/// The values of a user. Missing parts of the name come from the real name, unless the receiver has parts that make it up.
+pub(super) fn user_values(person: &Person, current: Option<&Resource>) -> Vec<Edit> {
+    let (given, family) = current
+        .map(|user| {
+            (
+                user.get(Attribute::GivenName),
+                user.get(Attribute::FamilyName),
+            )
+        })
+        .filter(|(given, family)| {
+            let whole = [format!("{given} {family}"), format!("{family} {given}")];
+            let is_repeated = *given == person.display_name && given == family;
+            is_repeated || whole.contains(&person.display_name)
+        })
+        .unwrap_or_else(|| name_parts(person));
+    let mut values = stated_values(person).to_vec();
+    for part in [
+        Attribute::GivenName.to(given),
+        Attribute::FamilyName.to(family),
+    ] {
+        if let Some(missing) = values
+            .iter_mut()
+            .find(|edit| **edit == part.attribute.to(""))
+        {
+            *missing = part;
+        }
+    }
+    values.push(Attribute::Active.to(true));
+    values
+}
+
+/// Splits the real name into a given and a family name: at a part that is stated, at a comma, or before the last word.
+fn name_parts(person: &Person) -> (String, String) {
+    let whole = person.display_name.as_str();
+    let (given, family) = (person.given_name.as_str(), person.family_name.as_str());
+    let after_given = whole
+        .strip_prefix(given)
+        .and_then(|rest| rest.strip_prefix(' '));
+    let before_family = whole
+        .strip_suffix(family)
+        .and_then(|rest| rest.strip_suffix(' '));
+    let (given, family) = after_given
+        .map(|family| (given, family))
+        .or(before_family.map(|given| (given, family)))
+        .or(whole
+            .split_once(", ")
+            .map(|(family, given)| (given, family)))
+        .or(whole.rsplit_once(' '))
+        .unwrap_or((whole, ""));
+    (given.to_owned(), family.to_owned())
+}
+
+/// The values that a resource does not have yet. One that is empty here is removed only if it was sent from here.
+pub(super) fn edits(values: &[Edit], current: Option<&Resource>, unowned: u32) -> Vec<Edit> {
+    let is_needed = |edit: &&Edit| {
+        if edit.value.is_empty() && unowned & edit.attribute.bit() != 0 {
+            return false;
+        }
+        // A change of case is sent too, except in an address.
+        let is_exact = ![Attribute::Active, Attribute::Mail].contains(&edit.attribute);
+        current.is_none_or(|current| {
+            !current.shows(edit) || is_exact && current.get(edit.attribute) != edit.value
+        })
+    };
+    values.iter().filter(is_needed).cloned().collect()
+}
+
+/// A resource with these values alone.
+pub(super) fn compose(kind: Kind, values: &[Edit]) -> Value {
+    let mut resource = json!({"schemas": [kind.schema()]});
+    let present = values.iter().filter(|edit| !edit.value.is_empty());
+    present.for_each(|edit| edit.apply(&mut resource));
+    resource
+}
+
+/// Position of the address that is from here: the one for work, or one without a type.
+fn own_address(user: &Value) -> Option<usize> {
+    let addresses = entries(&user["emails"]);
+    let is_plain = |entry: &Value| entry.is_object() && text(&entry["type"]).is_empty();
+    let work = addresses.iter().position(|entry| entry["type"] == "work");
+    work.or_else(|| {
+        addresses
+            .iter()
+            .position(|entry| is_plain(entry) && entry["primary"] == true)
+    })
+    .or_else(|| addresses.iter().position(is_plain))
+}
+
+fn set(object: &mut Value, name: &str, value: Value) {
+    if !object.is_object() {
+        *object = json!({});
+    }
+    if !value.is_null() {
+        object[name] = value;
+    } else if let Some(fields) = object.as_object_mut() {
+        fields.remove(name);
+    }
+}
+
+pub(super) fn entries(list: &Value) -> &[Value] {
+    list.as_array().map_or(&[], Vec::as_slice)
+}
+
+pub(super) fn text(value: &Value) -> String {
+    match value {
+        Value::String(text) => text.clone(),
+        Value::Bool(_) | Value::Number(_) => value.to_string(),
+        Value::Null | Value::Array(_) | Value::Object(_) => String::new(),
+    }
+}
+
+fn is_same(one: &str, other: &str) -> bool {
+    one.to_lowercase() == other.to_lowercase()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn person(real_name: &str, given_name: &str, family_name: &str) -> Person {
+        Person {
+            user_name: "ana".to_owned(),
+            display_name: real_name.to_owned(),
+            given_name: given_name.to_owned(),
+            family_name: family_name.to_owned(),
+            ..Person::default()
+        }
+    }
+
+    #[test]
+    fn missing_parts_of_the_name_come_from_the_real_name() {
+        for (stated, given, family) in [
+            (person("Ana Lima", "", ""), "Ana", json!("Lima")),
+            (person("Ana Maria Lima", "", ""), "Ana Maria", json!("Lima")),
+            (person("Lima, Ana", "", ""), "Ana", json!("Lima")),
+            (person("Ana de Souza", "Ana", ""), "Ana", json!("de Souza")),
+            (
+                person("Ana de Souza", "", "de Souza"),
+                "Ana",
+                json!("de Souza"),
+            ),
+            (
+                person("Ana Lima", "Anabela", "Costa"),
+                "Anabela",
+                json!("Costa"),
+            ),
+            (person("Ana", "", ""), "Ana", Value::Null),
+        ] {
+            let user = compose(Kind::User, &user_values(&stated, None));
+            assert_eq!(
+                (&user["name"]["givenName"], &user["name"]["familyName"]),
+                (&json!(given), &family),
+                "{stated:?}"
+            );
+        }
+    }
+
+    #[test]
+    fn only_what_differs_and_is_owned_is_edited() {
+        let shown = Resource::new(json!({
+            "id": "1", "userName": "ana", "displayName": "Ana de Souza", "title": "Cook", "timezone": "UTC",
+            "name": {"formatted": "Ana de Souza", "givenName": "Ana", "familyName": "de Souza"},
+            "emails": [{"value": "ana@home.example", "type": "home", "primary": true}],
+            "roles": [{"value": "admin"}], "meta": {},
+        }))
+        .unwrap();
+        let stated = Person {
+            mail: "ana@example.org".to_owned(),
+            ..person("Ana de Souza", "", "")
+        };
+
+        let edits = edits(
+            &user_values(&stated, Some(&shown)),
+            Some(&shown),
+            Attribute::Title.bit(),
+        );
+
+        assert_eq!(
+            edits,
+            [
+                Attribute::Mail.to("ana@example.org"),
+                Attribute::Zone.to("")
+            ]
+        );
+        let body = shown.edited(Kind::User, &edits);
+        assert_eq!(
+            (&body["title"], &body["roles"]),
+            (&shown.value["title"], &shown.value["roles"])
+        );
+        assert_eq!((body.get("timezone"), body.get("meta")), (None, None));
+        let work = json!({"value": "ana@example.org", "type": "work", "primary": false});
+        assert_eq!(body["emails"], json!([shown.value["emails"][0], work]));
+    }
+}

@@ -1,0 +1,386 @@
+//! Reads users and groups: by id, by a filter, or from the whole list.
+
+use http::StatusCode;
+use quorid_directory::{ObjectId, delivery::Feature};
+use serde_json::json;
+
+use super::{
+    remote::{Kind, Remote, encode, no_scim},
+    resource::{Resource, entries, text},
+};
+use crate::deliveries::failure::{Blame, Failure};
+
+/// Number of resources that are asked for at once.
+const PAGE: usize = 100;
+/// Maximum number of resources that are read from a list.
+const LISTED_MAX: u64 = 10_000_000;
+/// Number of users that are read in place of a search by address.
+const GLANCED_MAX: u64 = 500;
+/// A value that no resource has.
+pub(super) const NOBODY: &str = "00000000-0000-0000-0000-000000000000";
+
+/// The result of reading a resource by its id.
+pub(super) enum Lookup {
+    Found(Resource),
+    /// The receiver works, and does not have it.
+    Absent,
+    /// The receiver cannot show it.
+    Unreadable,
+}
+
+/// A search for one value.
+#[derive(Clone, Copy)]
+pub(super) enum Filter<'a> {
+    ExternalId(ObjectId),
+    Name(&'a str),
+    Address(&'a str),
+}
+
+/// A reading of all users or groups, page by page.
+pub(super) struct Listing {
+    kind: Kind,
+    count: u64,
+    /// Id of the first resource on the last page.
+    first: String,
+    /// Position for a server that pages by cursors (RFC 9865).
+    cursor: Option<String>,
+    pub(super) is_over: bool,
+    /// Whether all resources were shown.
+    pub(super) is_whole: bool,
+}
+
+/// A list response.
+struct Page {
+    resources: Vec<Resource>,
+    total: Option<u64>,
+    next_cursor: String,
+}
+
+impl Filter<'_> {
+    pub(super) fn feature(self) -> Feature {
+        match self {
+            Self::ExternalId(_) => Feature::ExternalIdFilter,
+            Self::Name(_) => Feature::NameFilter,
+            Self::Address(_) => Feature::MailFilter,
+        }
+    }
+
+    fn query(self, kind: Kind) -> String {
+        let (attribute, value) = match self {
+            Self::ExternalId(id) => ("externalId", id.to_string()),
+            Self::Name(name) => (kind.name_attribute(), name.to_owned()),
+            Self::Address(address) => ("emails.value", address.to_owned()),
+        };
+        format!(
+            "{}?filter={}",
+            kind.path(),
+            encode(&format!("{attribute} eq {}", json!(value)))
+        )
+    }
+
+    /// Some servers find a user by her address when they are asked for that name.
+    pub(super) fn matches(self, kind: Kind, resource: &Resource) -> bool {
+        match self {
+            Self::ExternalId(id) => resource.is_of(id),
+            Self::Name(name) => resource.has_name(kind, name) || resource.has_address(name),
+            Self::Address(address) => resource.has_address(address),
+        }
+    }
+}
+
+impl Remote {
+    /// Checks that the receiver works, by a search that finds nothing.
+    pub(super) async fn probe(&mut self, kind: Kind) -> Result<(), Failure> {
+        match self.page(&Filter::Name(NOBODY).query(kind)).await {
+            Err(failure) if self.may_lack(Feature::NameFilter, &failure) => {
+                let listed = self
+                    .page(&format!("{}?startIndex=1&count=1", kind.path()))
+                    .await;
+                listed.map(drop).map_err(|_| failure)
+            }
+            searched => searched.map(drop),
+        }
+    }
+
+    /// Whether the receiver has users, but answers as if groups did not exist.
+    pub(super) async fn has_no_groups(&mut self) -> Result<bool, Failure> {
+        let is_unknown = |failure: &Failure| {
+            failure
+                .status
+                .is_some_and(|status| matches!(status.as_u16(), 400 | 404 | 405 | 501))
+        };
+        // A proxy answers 404 too while the app restarts.
+        for _ in 0..2 {
+            match self.probe(Kind::Group).await {
+                Ok(()) => return Ok(false),
+                Err(failure) if is_unknown(&failure) => self.probe(Kind::User).await?,
+                Err(failure) => return Err(failure),
+            }
+        }
+        Ok(true)
+    }
+
+    /// Reads a resource. `filters` find it where `GET` does not. A 404 counts only if it comes again after a search has worked.
+    pub(super) async fn lookup(
+        &mut self,
+        kind: Kind,
+        id: &str,
+        filters: &[Filter<'_>],
+    ) -> Result<Lookup, Failure> {
+        let path = kind.location(id);
+        let mut is_missing = false;
+        if !self.options.lacks.contains(Feature::Read) {
+            match self.get(&path).await.map(Resource::new) {
+                Ok(Some(resource)) => {
+                    self.prove(Feature::Read);
+                    return Ok(Lookup::Found(resource));
+                }
+                Ok(None) => return Ok(Lookup::Unreadable),
+                Err(failure) if failure.is(StatusCode::NOT_FOUND) => is_missing = true,
+                Err(failure) if failure.is_refusal() && self.may_lack(Feature::Read, &failure) => {}
+                Err(failure) => return Err(failure),
+            }
+        }
+        let mut found = None;
+        for filter in filters {
+            let resources = self.search(kind, *filter).await?.unwrap_or_default();
+            found = resources.into_iter().find(|resource| resource.id == id);
+            if found.is_some() {
+                break;
+            }
+        }
+        if let Some(resource) = found {
+            if !self.proven.contains(Feature::Read) {
+                self.lacks.insert(Feature::Read);
+            }
+            return Ok(Lookup::Found(resource));
+        }
+        if !is_missing {
+            return Ok(Lookup::Unreadable);
+        }
+        self.probe(kind).await?;
+        match self.get(&path).await.map(Resource::new) {
+            Ok(resource) => Ok(resource.map_or(Lookup::Unreadable, Lookup::Found)),
+            Err(failure) if !failure.is(StatusCode::NOT_FOUND) => Err(failure),
+            Err(_) if self.is_lacking(Feature::Read) => Ok(Lookup::Unreadable),
+            Err(_) => Ok(Lookup::Absent),
+        }
+    }
+
+    /// The resources with a value; `None` if the receiver refuses the filter or ignores it.
+    pub(super) async fn search(
+        &mut self,
+        kind: Kind,
+        filter: Filter<'_>,
+    ) -> Result<Option<Vec<Resource>>, Failure> {
+        let feature = filter.feature();
+        // Groups often have fewer filters than users, so only those of users are remembered.
+        let is_user = kind == Kind::User;
+        // A search by name follows this one, so a wrong memory costs nothing.
+        let is_skipped =
+            is_user && feature == Feature::ExternalIdFilter && self.is_lacking(feature);
+        if is_skipped || self.options.lacks.contains(feature) {
+            return Ok(None);
+        }
+        let query = filter.query(kind);
+        let mut searched = if is_user {
+            self.page(&query).await
+        } else {
+            self.page(&format!("{query}&excludedAttributes=members"))
+                .await
+        };
+        let may_lack = |remote: &Self, failure: &Failure| {
+            remote.may_lack(feature, failure)
+                || !is_user && failure.is(StatusCode::INTERNAL_SERVER_ERROR)
+        };
+        // The cause may have been chance, or the parameter for groups.
+        if searched
+            .as_ref()
+            .is_err_and(|failure| may_lack(self, failure) && !(is_user && self.is_lacking(feature)))
+        {
+            searched = self.page(&query).await;
+        }
+        match searched {
+            Ok(mut page) => {
+                let shown = page.resources.len();
+                page.resources
+                    .retain(|resource| filter.matches(kind, resource));
+                let is_ignored = page.resources.len() < shown
+                    && page
+                        .total
+                        .is_none_or(|total| total > shown as u64 || shown >= PAGE);
+                if !is_ignored {
+                    if is_user {
+                        self.prove(feature);
+                    }
+                    return Ok(Some(page.resources));
+                }
+            }
+            // No evidence may rest on a refusal of what has worked before.
+            Err(failure)
+                if is_user
+                    && self.proven.contains(feature)
+                    && feature != Feature::ExternalIdFilter =>
+            {
+                return Err(failure);
+            }
+            Err(failure) if !may_lack(self, &failure) => return Err(failure),
+            Err(_) if is_user && self.is_lacking(feature) => {}
+            Err(_) => self.probe(kind).await?,
+        }
+        if is_user {
+            self.lacks.insert(feature);
+        }
+        Ok(None)
+    }
+
+    /// The resources with a name, from the whole list if there is no filter.
+    pub(super) async fn named(&mut self, kind: Kind, name: &str) -> Result<Vec<Resource>, Failure> {
+        match self.search(kind, Filter::Name(name)).await? {
+            Some(found) => Ok(found),
+            None => self.scan(kind, &[Filter::Name(name)]).await,
+        }
+    }
+
+    /// The resources of the whole list that match one of the filters.
+    pub(super) async fn scan(
+        &mut self,
+        kind: Kind,
+        filters: &[Filter<'_>],
+    ) -> Result<Vec<Resource>, Failure> {
+        let mut listing = Listing::new(kind);
+        let found = listing.matching(self, filters, LISTED_MAX).await?;
+        if !listing.is_whole {
+            return Err(Failure::new(
+                Blame::Object,
+                "no search tells whether it has this name, and it does not show its whole list",
+            ));
+        }
+        Ok(found)
+    }
+
+    /// The users with an address. Without a filter, the whole list is read if one `is_expected`. Otherwise only its
+    /// beginning is, because the refusal may have come by chance, or nothing if the operator has stated the lack.
+    pub(super) async fn addressed(
+        &mut self,
+        address: &str,
+        is_expected: bool,
+    ) -> Result<Vec<Resource>, Failure> {
+        let filter = Filter::Address(address);
+        match self.search(Kind::User, filter).await? {
+            Some(found) => Ok(found),
+            None if is_expected => {
+                Listing::new(Kind::User)
+                    .matching(self, &[filter], LISTED_MAX)
+                    .await
+            }
+            None if self.options.lacks.contains(Feature::MailFilter) => Ok(Vec::new()),
+            None => {
+                Listing::new(Kind::User)
+                    .matching(self, &[filter], GLANCED_MAX)
+                    .await
+            }
+        }
+    }
+
+    async fn page(&mut self, path: &str) -> Result<Page, Failure> {
+        let list = self.get(path).await?;
+        let total = list["totalResults"].as_u64();
+        // Names of attributes have no case (RFC 7643, section 2.1), and Google's manual makes use of that.
+        let listed = list.get("Resources").unwrap_or(&list["resources"]);
+        if total.is_none() && !listed.is_array() {
+            return Err(no_scim("has no totalResults"));
+        }
+        let resources = Vec::from_iter(entries(listed).iter().cloned().filter_map(Resource::new));
+        if resources.is_empty() && total > Some(0) && path.contains("?filter=") {
+            return Err(no_scim("counts resources, but shows none with an id"));
+        }
+        Ok(Page {
+            resources,
+            total,
+            next_cursor: text(&list["nextCursor"]),
+        })
+    }
+}
+
+impl Listing {
+    pub(super) fn new(kind: Kind) -> Self {
+        Self {
+            kind,
+            count: 0,
+            first: String::new(),
+            cursor: None,
+            is_over: false,
+            is_whole: false,
+        }
+    }
+
+    /// The resources that match one of the filters, among the first `most`.
+    async fn matching(
+        &mut self,
+        remote: &mut Remote,
+        filters: &[Filter<'_>],
+        most: u64,
+    ) -> Result<Vec<Resource>, Failure> {
+        let mut found = Vec::new();
+        while !self.is_over && self.count < most {
+            let page = self.next(remote).await?.into_iter();
+            found.extend(page.filter(|resource| {
+                filters
+                    .iter()
+                    .any(|filter| filter.matches(self.kind, resource))
+            }));
+        }
+        Ok(found)
+    }
+
+    /// Reads the next page. A resource may come twice.
+    pub(super) async fn next(&mut self, remote: &mut Remote) -> Result<Vec<Resource>, Failure> {
+        let position = match &self.cursor {
+            Some(cursor) => format!("cursor={}", encode(cursor)),
+            None => format!("startIndex={}", self.count + 1),
+        };
+        let page = match remote
+            .page(&format!("{}?{position}&count={PAGE}", self.kind.path()))
+            .await
+        {
+            Ok(page) => page,
+            // The receiver has no list without a filter.
+            Err(failure) if failure.blame == Blame::Object => {
+                self.is_over = true;
+                return Ok(Vec::new());
+            }
+            Err(failure) => return Err(failure),
+        };
+        let first = page
+            .resources
+            .first()
+            .map(|resource| resource.id.clone())
+            .unwrap_or_default();
+        // A server that ignores the position repeats its first page.
+        if !first.is_empty() && first == self.first {
+            let is_over = self.cursor.is_some();
+            *self = Self {
+                cursor: Some(String::new()),
+                is_over,
+                ..Self::new(self.kind)
+            };
+            return Ok(Vec::new());
+        }
+        self.first = first;
+        self.count += page.resources.len() as u64;
+        let has_all = page.total.is_none_or(|total| self.count >= total);
+        // Some servers give the size of a full page as the total.
+        let may_go_on = page.resources.len() == PAGE || page.total.is_none();
+        if !page.next_cursor.is_empty() {
+            // A server that gives nothing but cursors would be asked for ever.
+            self.is_over = page.resources.is_empty();
+            self.cursor = Some(page.next_cursor);
+        } else if self.cursor.is_some() || page.resources.is_empty() || has_all && !may_go_on {
+            self.is_over = true;
+            self.is_whole = has_all;
+        }
+        self.is_over |= self.count >= LISTED_MAX;
+        Ok(page.resources)
+    }
+}

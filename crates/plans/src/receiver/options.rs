@@ -1,0 +1,119 @@
+//! The options of a SCIM receiver, as command line, files and console take them.
+
+use clap::{Args, builder::PossibleValuesParser};
+use quorid_directory::{
+    AttributeNumber, SCIM_ADOPTS, SCIM_BRAKES_CREATION, SCIM_CLIENT_ID, SCIM_DELETES, SCIM_LACKS,
+    SCIM_SCOPE, SCIM_TOKEN_ADDRESS, SCIM_USER_NAME, Schema,
+    delivery::{Feature, UserName},
+};
+use quorid_presets::SCIM_PRESETS;
+
+use crate::{Error, Result};
+
+/// Options of a SCIM receiver. Each is an attribute of its app.
+#[derive(Args, Debug, Default, PartialEq, Eq)]
+#[group(id = "scim_options", conflicts_with = "webhook")]
+pub struct ScimOptions {
+    /// Choose the user name and the requests for a known app, and hold mass creation
+    #[arg(long, value_name = "NAME", value_parser = PossibleValuesParser::new(SCIM_PRESETS.map(|preset| preset.name)))]
+    pub preset: Option<String>,
+    /// Take over the app's active users and its groups that have equal names
+    #[arg(long)]
+    pub adopt: bool,
+    /// Delete a user or group at the app once it can no longer be restored here
+    #[arg(long)]
+    pub delete: bool,
+    /// Source of the userName at the app [default: mail if the app has subject=mail, else login_name]
+    #[arg(long, value_name = "ATTRIBUTE", value_parser = ["login_name", "mail"])]
+    pub user_name: Option<String>,
+    /// Send users only
+    #[arg(long)]
+    pub no_groups: bool,
+    /// Never try this part of SCIM, such as patch or member_filter; may be repeated
+    #[arg(long, value_name = "FEATURE")]
+    pub lacks: Vec<String>,
+    /// Let the brake hold mass creation too
+    #[arg(long)]
+    pub brake_creation: bool,
+    /// Get access tokens from this OAuth endpoint; the secret is then the client secret
+    #[arg(long, value_name = "URL")]
+    pub token_address: Option<String>,
+    /// Client ID at the OAuth endpoint
+    #[arg(long, value_name = "ID")]
+    pub client_id: Option<String>,
+    /// Scope of the access tokens; may be repeated
+    #[arg(long, value_name = "NAME")]
+    pub scope: Vec<String>,
+}
+
+impl ScimOptions {
+    /// Checks the options, and returns the values of each of their attributes.
+    pub(crate) fn attributes(&self) -> Result<Vec<(AttributeNumber, Vec<String>)>> {
+        let preset = self.preset.as_deref().map(|name| {
+            let known = SCIM_PRESETS.iter().find(|preset| preset.name == name);
+            let names = SCIM_PRESETS.map(|preset| preset.name).join(", ");
+            known.ok_or_else(|| {
+                Error::invalid(format!("there is no such preset; choose one of {names}"))
+            })
+        });
+        let preset = preset.transpose()?;
+        if self.token_address.is_some() != self.client_id.is_some()
+            || self.client_id.is_none() && !self.scope.is_empty()
+        {
+            return Err(Error::invalid(
+                "OAuth needs both a token address and a client ID",
+            ));
+        }
+        let needs_address = preset.is_some_and(|preset| preset.needs_address);
+        let user_name = self
+            .user_name
+            .as_deref()
+            .or(needs_address.then(|| UserName::Mail.into()));
+        let lacks = preset
+            .into_iter()
+            .flat_map(|preset| preset.lacks.iter().copied());
+        let lacks = lacks.chain(self.no_groups.then(|| Feature::Groups.as_str()));
+        let flag = |is_set: bool| Vec::from_iter(is_set.then_some("true"));
+        let attributes = [
+            (SCIM_ADOPTS, flag(self.adopt)),
+            (SCIM_DELETES, flag(self.delete)),
+            (SCIM_USER_NAME, Vec::from_iter(user_name)),
+            (
+                SCIM_LACKS,
+                lacks.chain(self.lacks.iter().map(String::as_str)).collect(),
+            ),
+            (
+                SCIM_BRAKES_CREATION,
+                flag(self.brake_creation || preset.is_some()),
+            ),
+            (
+                SCIM_TOKEN_ADDRESS,
+                Vec::from_iter(self.token_address.as_deref()),
+            ),
+            (SCIM_CLIENT_ID, Vec::from_iter(self.client_id.as_deref())),
+            (SCIM_SCOPE, self.scope.iter().map(String::as_str).collect()),
+        ];
+        attributes
+            .into_iter()
+            .map(|(number, texts)| Ok((number, checked(number, &texts)?)))
+            .collect()
+    }
+}
+
+/// The values of an attribute in their normal form, each once.
+fn checked(number: AttributeNumber, texts: &[&str]) -> Result<Vec<String>> {
+    let row = Schema::builtin()
+        .by_number(number)
+        .expect("the attribute is built in");
+    let mut values = Vec::new();
+    for text in texts {
+        let value = row
+            .syntax
+            .parse(text)
+            .map_err(|why| Error::invalid(format!("{}: {why}", row.name)))?;
+        values.push(value.to_string());
+    }
+    values.sort();
+    values.dedup();
+    Ok(values)
+}

@@ -1,0 +1,95 @@
+//! What known apps need of the SCIM requests that they get. Each entry follows the app's manual or source.
+
+/// Options of a SCIM receiver for one app.
+#[derive(Debug)]
+pub struct ScimPreset {
+    /// Name on the command line and in files.
+    pub name: &'static str,
+    /// Name of the app, for people.
+    pub title: &'static str,
+    /// Whether the app needs the mail address as `userName`.
+    pub needs_address: bool,
+    /// Values of `scim_lacks`: requests that the app refuses, ignores or misreads.
+    pub lacks: &'static [&'static str],
+}
+
+/// All presets, by name.
+pub const SCIM_PRESETS: [ScimPreset; 10] = [
+    // A group's name cannot change.
+    preset(
+        "atlassian",
+        "Atlassian",
+        false,
+        &["group_path", "pathless_patch", "put", "mail_filter"],
+    ),
+    preset(
+        "aws",
+        "AWS IAM Identity Center",
+        false,
+        &["mail_filter", "member_list"],
+    ),
+    preset(
+        "bitwarden",
+        "Bitwarden",
+        true,
+        &["mail_filter", "member_list"],
+    ),
+    preset("github", "GitHub organisation", false, &["groups"]),
+    // It accepts a removal by filter and ignores it, and a group's name cannot change.
+    preset(
+        "gitlab",
+        "GitLab",
+        false,
+        &[
+            "put",
+            "mail_filter",
+            "member_filter",
+            "group_path",
+            "pathless_patch",
+        ],
+    ),
+    preset("grafana", "Grafana", false, &[]),
+    // Nobody could leave a group there.
+    preset("nextcloud", "Nextcloud", false, &["patch", "groups"]),
+    preset(
+        "sentry",
+        "Sentry",
+        true,
+        &["external_id_filter", "mail_filter"],
+    ),
+    preset("slack", "Slack", false, &["external_id_filter"]),
+    preset(
+        "zulip",
+        "Zulip",
+        true,
+        &["external_id_filter", "mail_filter"],
+    ),
+];
+
+const fn preset(
+    name: &'static str,
+    title: &'static str,
+    needs_address: bool,
+    lacks: &'static [&'static str],
+) -> ScimPreset {
+    ScimPreset {
+        name,
+        title,
+        needs_address,
+        lacks,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use quorid_directory::delivery::Feature;
+
+    use super::*;
+
+    #[test]
+    fn presets_name_only_known_features() {
+        for name in SCIM_PRESETS.iter().flat_map(|preset| preset.lacks) {
+            assert!(name.parse::<Feature>().is_ok(), "{name}");
+        }
+    }
+}
