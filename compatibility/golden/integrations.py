@@ -16,7 +16,7 @@ from answers import Json, compare, digest
 from authenticators import Passkey
 from browser import Browser, Fields
 from client import AGENT, Client
-from cluster import Cluster
+from cluster import Cluster, Failed
 from jose import encoded
 from logins import DAY_S, verify
 from peers import Peers
@@ -229,6 +229,8 @@ def deliveries(cluster: Cluster, peers: Peers, at: str) -> None:
 
     # After a restore, an app confirms nothing until its lists are read.
     note(f"{at}receipt for eve", settled, "the receipt", receipt, lambda apps: all(apps.values()))
+    if needless := peers.needless_changes():
+        raise Failed(f"the directory has no change for {needless}")
 
 
 def invitations(cluster: Cluster, peers: Peers, at: str) -> None:

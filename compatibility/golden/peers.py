@@ -25,6 +25,9 @@ STORED_HOST = "127.67.11.9"
 STORED_URL = f"http://{STORED_HOST}:27967"
 STORED_MAIL_SERVER = f"{STORED_HOST}:27968"
 
+# What the changes in the archive concern.
+CHANGED_ATTRIBUTES = ("userName", "title", "active")
+
 Response = tuple[int, Json]
 
 
@@ -33,6 +36,8 @@ class Peers:
 
     def __init__(self, cluster: Cluster, *down: str) -> None:
         self.cluster = cluster
+        # Each user that a request has changed, by app and id, as it was before.
+        self._written: dict[tuple[str, str], Json] = {}
         # Receivers that answer 503, and `mail` while mails are deferred.
         self.down = set(down)
         # The first link that each recipient has got.
@@ -74,6 +79,15 @@ class Peers:
                 ),
             }
 
+    def needless_changes(self) -> list[str]:
+        """The users that have got a change, although they have the name, title and state that they had."""
+        with self._lock:
+            return [
+                f"{before['userName']} at {app}"
+                for (app, key), before in self._written.items()
+                if all(before.get(name) == self._apps[app]["Users"][key].get(name) for name in CHANGED_ATTRIBUTES)
+            ]
+
     def answer(self, method: str, target: str, headers: Message, text: str) -> tuple[int, bytes]:
         """Routes a request for /KIND/NAME/PATH."""
         url = urlsplit(target)
@@ -106,6 +120,8 @@ class Peers:
             key = f"{kind}-{len(stored) + 1}"
         elif key not in stored:
             return 404, {}
+        if method in ("PUT", "PATCH") and kind == "Users":
+            self._written.setdefault((app, key), dict(stored[key]))
         if method in ("POST", "PUT"):
             stored[key] = body | {"id": key}
         for operation in body.get("Operations", []):

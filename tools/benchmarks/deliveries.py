@@ -132,6 +132,7 @@ def wait_until_current(cluster: Cluster, count: int) -> None:
 async def receive(listener: socket.socket) -> None:
     """Accepts every request, and keeps only the users that were created, for the benchmark to disable."""
     users: list[bytes] = []
+    by_path: dict[bytes, dict[str, object]] = {}
 
     async def serve(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         with contextlib.suppress(asyncio.IncompleteReadError, ConnectionError):
@@ -147,7 +148,13 @@ async def receive(listener: socket.socket) -> None:
                     answer = users.pop()
                 elif method == b"POST" and path.endswith(b"/Users"):
                     users.append(body)
-                    answer = b'{"id": "%d"}' % time.monotonic_ns()
+                    user = json.loads(body) | {"id": str(len(by_path))}
+                    by_path[b"%s/%d" % (path, len(by_path))] = user
+                    answer = json.dumps(user).encode()
+                elif path in by_path:
+                    # The only change is the deactivation.
+                    by_path[path]["active"] = method == b"GET" and by_path[path]["active"]
+                    answer = json.dumps(by_path[path]).encode()
                 writer.write(b"HTTP/1.1 200 OK\r\nContent-Length: %d\r\n\r\n%s" % (len(answer), answer))
 
     await (await asyncio.start_server(serve, sock=listener)).serve_forever()

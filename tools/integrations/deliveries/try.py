@@ -1,8 +1,10 @@
 #!/usr/bin/env python3
 """Follows docs/operations/deliveries.md with real receivers: scim2-server, a second Quorid, and standardwebhooks.
 
-    try.py                                  runs the default trials
-    try.py page faults                      runs these: page, quorid, faults, kills, products
+    try.py                                  runs all trials
+    try.py page faults                      runs these; the others are quorid, kills, products, chance, isolation,
+                                            options and traps
+    try.py chance --seed 7                  draws other receivers, changes and failures
     try.py products --only zulip            delivers to one product's server or mock, instead of all in products/
     try.py kills --kills 20 --changes 10000 kills so many leaders during so many changes, instead of 2 during 300
     try.py --can                            only installs the libraries; exit code 77 if the trials cannot run here
@@ -18,6 +20,7 @@ import os
 import signal
 import sys
 import tempfile
+from collections.abc import Callable
 from pathlib import Path
 
 from testkit import Cluster, Processes, environment, find_program
@@ -27,23 +30,26 @@ HERE = Path(__file__).resolve().parent
 # The other modules need its libraries.
 environment.enter(environment.target() / "deliveries/venv", HERE / "requirements.txt", (3, 11))
 
+import chance  # noqa: E402
 import faults  # noqa: E402
+import isolation  # noqa: E402
 import kills  # noqa: E402
+import options  # noqa: E402
 import page  # noqa: E402
 import second_quorid  # noqa: E402
+import traps  # noqa: E402
 from products import trial as products  # noqa: E402
 from sender import Sender  # noqa: E402
 
-TRIALS = ["page", "quorid", "faults", "kills", "products"]
-DEFAULT_TRIALS = ["page", "quorid", "faults", "kills"]
+TRIALS = ["page", "quorid", "faults", "kills", "products", "chance", "isolation", "options", "traps"]
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("trials", nargs="*", metavar="TRIAL", help=f"trials to run ({', '.join(DEFAULT_TRIALS)})")
+    parser.add_argument("trials", nargs="*", metavar="TRIAL", help="trials to run (all)")
     parser.add_argument("--kills", type=int, default=2, help="number of leaders to kill (2)")
     parser.add_argument("--changes", type=int, default=300, help="number of random changes meanwhile (300)")
-    parser.add_argument("--seed", type=int, default=1, help="seed of those changes (1)")
+    parser.add_argument("--seed", type=int, default=1, help="seed of those changes, and of the trial chance (1)")
     parser.add_argument("--only", choices=products.NAMES, metavar="NAME", help="the one product to deliver to (all)")
     parser.add_argument("--can", action="store_true", help="only check whether the trials can run")
     arguments = parser.parse_args()
@@ -64,13 +70,21 @@ def main() -> None:
 
 
 def test(program: Path, processes: Processes, arguments: argparse.Namespace) -> None:
-    trials = arguments.trials or DEFAULT_TRIALS
-    if "products" in trials:
-        # A cluster of its own, because a receipt waits for all apps.
-        with Cluster(program, processes, "--timing", "busy", "--servers", "1") as cluster:
-            products.test(Sender(cluster), arguments.only)
-        if set(trials) == {"products"}:
-            return
+    trials = arguments.trials or TRIALS
+    # Each has a cluster of its own, because a receipt waits for all apps.
+    separate: dict[str, Callable[[Sender], None]] = {
+        "products": lambda sender: products.test(sender, arguments.only),
+        "chance": lambda sender: chance.test(sender, arguments.seed),
+        "isolation": isolation.test,
+        "options": options.test,
+        "traps": traps.test,
+    }
+    for trial, run in separate.items():
+        if trial in trials:
+            with Cluster(program, processes, "--timing", "busy", "--servers", "1") as cluster:
+                run(Sender(cluster))
+    if set(trials) <= set(separate):
+        return
     with Cluster(program, processes, "--timing", "busy", "--servers", "1") as second:
         os.environ["SSL_CERT_FILE"] = str(second.authority)
         with Cluster(program, processes, "--timing", "busy") as cluster:

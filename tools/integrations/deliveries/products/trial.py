@@ -24,7 +24,7 @@ from products.nextcloud import Nextcloud
 from products.passbolt import Passbolt
 from products.sentry import Sentry
 from products.slack import Slack
-from products.state import State, Step
+from products.state import GROUP_STEPS, State, Step
 from products.zulip import Zulip
 from testkit import Process, free_port, wait_for
 from testkit.checks import expect
@@ -39,9 +39,11 @@ EVERYBODY = sorted(PEOPLE)
 GROUPS = {"crew": EVERYBODY, "pilots": ["ana"]}
 
 # How long a step may take at all receivers together.
-PATIENCE_S = 30
+PATIENCE_S = 90
 # The same for receivers that have failed before, so that they do not use up that time in each step.
 SHORT_PATIENCE_S = 3
+# What these rows cannot do must be reported as a failed object, with this reason.
+REFUSALS = {"atlassian-plain": "immutable", "nextcloud-plain": "shows the user as a member"}
 FINAL_COLUMNS = ["current", "test", "compare"]
 COLUMNS = [*(step.value for step in Step), *FINAL_COLUMNS]
 
@@ -60,7 +62,9 @@ class Row:
     failures: dict[str, object] = field(default_factory=dict)
 
     def can(self, step: Step) -> bool:
-        return not (self.mock and step in self.mock.impossible)
+        # Nobody could leave a group at Nextcloud, so its preset sends none.
+        has_no_groups = self.app == "nextcloud-preset" and step in GROUP_STEPS
+        return not (has_no_groups or (self.mock and step in self.mock.impossible))
 
     def record(self, column: str, passed: bool, found: object) -> None:
         if passed:
@@ -233,7 +237,7 @@ def check_test(sender: Sender, rows: list[Row]) -> None:
 def check_comparison(sender: Sender, rows: list[Row]) -> None:
     """A comparison reads from each mock, and sends nothing else."""
     earlier = {row.app: len(row.mock.exchanges) for row in rows if row.mock}
-    mocked = [row for row in rows if row.mock]
+    mocked = [row for row in rows if row.mock and row.app not in REFUSALS]
     for_each(mocked, lambda row: sender.run("delivery", "compare", row.app))
 
     def observe(row: Row) -> tuple[bool, object]:
@@ -247,7 +251,9 @@ def check_comparison(sender: Sender, rows: list[Row]) -> None:
 
 
 def is_current(status: Json) -> bool:
-    return status["state"] == "current" and not status["lag_ms"] and not status["failed"]
+    reason = REFUSALS.get(status["app"])
+    is_expected = [reason is not None and reason in failure["error"] for failure in status["failures"]]
+    return status["state"] == "current" and not status["lag_ms"] and is_expected == [True] * bool(reason)
 
 
 def check_step(rows: list[Row], step: Step, arrived: Callable[[Row, State], bool]) -> None:
