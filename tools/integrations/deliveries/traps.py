@@ -25,6 +25,7 @@ def test(sender: Sender) -> None:
         a_user_that_appears_during_a_creation,
         two_users_with_her_address,
         a_deactivation_that_hangs,
+        a_membership_whose_result_was_lost,
         a_list_without_end,
     )
     for number, trap in enumerate(traps):
@@ -184,6 +185,45 @@ def a_deactivation_that_hangs(case: Case) -> None:
         "the next one does not wait for its time-out", errors, ["it had not answered when a more urgent change came"]
     )
     may_end.set()
+
+
+def a_membership_whose_result_was_lost(case: Case) -> None:
+    joiner, other = case.people[:2]
+    case.run("group", "remove", case.app, joiner)
+    app = Mock(case.sender.token)
+    case.connect(app)
+    has_stopped, has_overtaken = threading.Event(), threading.Event()
+
+    def stop_the_sender(request: Request) -> bool:
+        if request.command != "PATCH":
+            return False
+        app.fault = None
+        case.run("delivery", "pause", case.app)
+        try:
+            app.accept(request)
+        finally:
+            has_stopped.set()
+        return True
+
+    def overtake(request: Request) -> bool:
+        if request.command == "PATCH":
+            app.fault = None
+            case.run("disable", other)
+            has_overtaken.set()
+        return False
+
+    # Her user and her membership arrive, but neither result is stored.
+    app.fault = stop_the_sender
+    case.run("group", "add", case.app, joiner)
+    has_stopped.wait()
+    case.run("disable", joiner)
+    # The next round finds her user, and ends before her membership.
+    app.fault = overtake
+    case.run("delivery", "resume", case.app)
+    has_overtaken.wait()
+    for person in (other, joiner):
+        case.run("delivery", "receipt", person, "--wait")
+    expect("a later round removes it", app.state().members(case.app), case.people[2:])
 
 
 def a_list_without_end(case: Case) -> None:

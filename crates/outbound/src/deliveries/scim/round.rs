@@ -300,12 +300,12 @@ impl<'a> Sender<'a> {
             if round.open.contains_key(&own) {
                 continue;
             }
-            let user = round
-                .results
-                .get(&own)
-                .cloned()
-                .flatten()
-                .unwrap_or_default();
+            // An earlier round may have found the user of a membership that was announced without an id.
+            let user = match round.results.get(&own) {
+                Some(user) => user.clone(),
+                None => self.worker.view()?.copy(&own.object)?,
+            };
+            let user = user.unwrap_or_default();
             if let (Wanted::Member(_, id), false) = (&mut step.wanted, user.id.is_empty()) {
                 id.clone_from(&user.id);
             }
