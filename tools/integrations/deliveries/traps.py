@@ -7,7 +7,7 @@ import threading
 from products.mock import Kind, Mock, Query, Response
 from products.protocol import Filter, Operation, RefusalError
 from products.state import member_ids
-from receivers import Request
+from receivers import Hook, Request
 from scim_client import Json
 from sender import Sender
 
@@ -192,13 +192,16 @@ def a_membership_whose_result_was_lost(case: Case) -> None:
     case.run("group", "remove", case.app, joiner)
     app = Mock(case.sender.token)
     case.connect(app)
+    # With a second receiver, the leader sees changes during the pause, so they are not urgent afterwards.
+    hook = Hook()
+    hook.secret = case.run("delivery", "add", case.app, "--webhook", hook.url).strip()
     has_stopped, has_overtaken = threading.Event(), threading.Event()
 
     def stop_the_sender(request: Request) -> bool:
         if request.command != "PATCH":
             return False
         app.fault = None
-        case.run("delivery", "pause", case.app)
+        case.run("delivery", "pause", case.app, "--protocol", "scim")
         try:
             app.accept(request)
         finally:
@@ -219,7 +222,7 @@ def a_membership_whose_result_was_lost(case: Case) -> None:
     case.run("disable", joiner)
     # The next round finds her user, and ends before her membership.
     app.fault = overtake
-    case.run("delivery", "resume", case.app)
+    case.run("delivery", "resume", case.app, "--protocol", "scim")
     has_overtaken.wait()
     for person in (other, joiner):
         case.run("delivery", "receipt", person, "--wait")
