@@ -202,6 +202,7 @@ impl ExpectedDirectoryState {
             + directory.revoked().len()
             + 2 * directory.tokens().len()
             + directory.last_logins().len()
+            + directory.checklists().len()
             + usize::from(sso.is_some())
             + directory.assertions().count()
             + directory.logout_notices().count();
