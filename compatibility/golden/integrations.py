@@ -209,8 +209,12 @@ def deliveries(cluster: Cluster, peers: Peers, at: str) -> None:
     note(
         f"{at}receivers that are back", lambda: wait_for_receivers(cluster, wiki="current", hr="held", audit="current")
     )
-    failures = settled("a failure at wiki", lambda: cluster.json("delivery", "show", "wiki")[0]["failures"], bool)
-    cluster.items[f"{at}failures of wiki"] = sorted({failure["name"] for failure in failures})
+
+    def failures() -> list[str]:
+        return sorted({failure["name"] for failure in cluster.json("delivery", "show", "wiki")[0]["failures"]})
+
+    # Whoever has failed while the app was down stays listed until the next attempt.
+    note(f"{at}failures of wiki", failures)
     note(f"{at}at wiki", peers.at_app, "wiki")
     note(f"{at}at hr while held", peers.at_app, "hr")
     note(f"{at}at idle while paused", peers.at_app, "idle")
