@@ -232,7 +232,7 @@ impl Dispatcher {
     }
 }
 
-/// What a test has learnt about a receiver that works.
+/// The result of a test of a receiver that works.
 #[derive(Debug, Default)]
 pub struct Findings {
     /// The features that a SCIM receiver lacks.

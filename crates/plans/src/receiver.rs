@@ -149,7 +149,7 @@ impl ReceiverSpec {
     }
 }
 
-/// What a test has found at a receiver that works, as lines for the operator.
+/// The findings at a receiver that works, as lines for the operator.
 #[must_use]
 pub fn describe_findings(findings: &TestReceiverResponse) -> Vec<String> {
     let lacks = findings

@@ -1,4 +1,4 @@
-//! What known apps need of the SCIM requests that they get. Each entry follows the app's manual or source.
+//! SCIM presets for known apps. Each entry follows the app's manual or source.
 
 /// Options of a SCIM receiver for one app.
 #[derive(Debug)]

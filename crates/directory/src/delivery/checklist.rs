@@ -46,7 +46,7 @@ pub struct Line {
     pub app: ObjectId,
     /// Whether a login of the person to the app is known.
     pub has_login: bool,
-    /// Who has stated that she is out there, and when.
+    /// Author and time of the statement that she is out there.
     pub tick: Option<ChangeMetadata>,
 }
 
@@ -182,7 +182,7 @@ pub(crate) fn follow_departure<V: StateView>(
 }
 
 impl<V: StateView> OperationExecution<'_, V> {
-    /// Whoever may delete or restore a person may tick off her lines.
+    /// Sets or removes a tick. It needs the right to delete or restore the person.
     pub(crate) fn tick_off(self, tick: &Tick) -> RuleResult<V> {
         let is_out = match self.view.tombstone(&tick.account)? {
             Some(tombstone) => {

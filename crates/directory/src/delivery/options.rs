@@ -1,4 +1,4 @@
-//! What an operator states about a SCIM receiver, and the features that one may lack.
+//! The options of a SCIM receiver, and the features that one may lack.
 
 use strum::{EnumString, IntoStaticStr, VariantArray};
 
@@ -22,7 +22,7 @@ pub struct Options {
     pub user_name: UserName,
     /// Features that are never tried.
     pub lacks: Features,
-    /// Where the secret is exchanged for access tokens. Without one, the secret is the token.
+    /// The client that exchanges the secret for access tokens. Without one, the secret is the token.
     pub oauth: Option<OauthClient>,
 }
 
@@ -129,7 +129,7 @@ impl Feature {
         self.into()
     }
 
-    /// What is done without the feature, for operators.
+    /// The fallback for the feature, as text for operators.
     pub fn fallback(self) -> &'static str {
         match self {
             Self::Groups => "only users are sent",

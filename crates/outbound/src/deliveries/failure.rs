@@ -24,7 +24,7 @@ pub(super) struct Failure {
     retry_after: Option<String>,
 }
 
-/// What a failure concerns, as far as the answer tells.
+/// The subject of a failure, as far as the answer tells.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Blame {
     /// The receiver works, but refuses this object.

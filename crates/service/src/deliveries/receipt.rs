@@ -52,13 +52,13 @@ pub struct Confirmation {
     pub app: String,
     /// Protocol of the receiver; `None` in [`Receipt::by_hand`].
     pub protocol: Option<Protocol>,
-    /// What is known from the app.
+    /// The app's answer.
     pub answer: Answer,
     /// Somebody's statement that the person is out, where the app has not confirmed it.
     pub tick: Option<TickedOff>,
 }
 
-/// What is known from an app, with a text for people.
+/// An app's answer, with a text for people.
 #[derive(Debug, PartialEq, Eq)]
 pub enum Answer {
     /// It has confirmed. The text is a remark, or empty.
