@@ -8,6 +8,7 @@ mod forms;
 mod identity;
 mod lists;
 mod members;
+mod offboarding;
 mod remote;
 mod resource;
 mod round;

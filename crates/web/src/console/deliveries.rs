@@ -18,7 +18,7 @@ use crate::{
         forms::ACTION,
         page::{
             Badge, BoundFields, ButtonForm, FormInputType, HtmlFormField, HtmlTable, HtmlTableCell,
-            Page, PageForm, PageSection, SuggestionKind, Tone, non_empty,
+            Page, PageForm, PageSection, SuggestionKind, Tone,
         },
         problem,
     },
@@ -172,10 +172,11 @@ fn bind_options(form: &mut BoundFields<'_>, options: &mut ScimOptions) {
     let presets = SCIM_PRESETS
         .iter()
         .map(|preset| (preset.name, preset.title));
-    bind_optional(form, "preset", "Preset", &mut options.preset).input(FormInputType::choice(
-        [("", "another app")].into_iter().chain(presets),
-    ));
-    bind_optional(form, "user_name", "User name there", &mut options.user_name)
+    form.optional("preset", "Preset", &mut options.preset)
+        .input(FormInputType::choice(
+            [("", "another app")].into_iter().chain(presets),
+        ));
+    form.optional("user_name", "User name there", &mut options.user_name)
         .input(FormInputType::choice(USER_NAMES));
     form.flag("no_groups", "Send users only", &mut options.no_groups);
     form.flag("adopt", "Adopt existing users", &mut options.adopt)
@@ -191,28 +192,15 @@ fn bind_options(form: &mut BoundFields<'_>, options: &mut ScimOptions) {
 }
 
 fn bind_oauth(form: &mut BoundFields<'_>, options: &mut ScimOptions) {
-    bind_optional(
-        form,
+    form.optional(
         "token_address",
         "Token endpoint",
         &mut options.token_address,
     )
     .help("Only if the app gives you a client ID and a client secret instead of a token.")
     .first_of("OAuth");
-    bind_optional(form, "client_id", "Client ID", &mut options.client_id);
+    form.optional("client_id", "Client ID", &mut options.client_id);
     form.words("scope", "Scopes", &mut options.scope);
-}
-
-fn bind_optional<'f>(
-    form: &'f mut BoundFields<'_>,
-    name: &str,
-    label: &str,
-    value: &mut Option<String>,
-) -> &'f mut HtmlFormField {
-    let mut text = value.take().unwrap_or_default();
-    let field = form.text(name, label, &mut text);
-    *value = non_empty(text);
-    field
 }
 
 fn header_field() -> HtmlFormField {

@@ -175,7 +175,11 @@ impl Sender<'_> {
     }
 
     /// The resources with an object's id as `externalId`.
-    async fn marked(&mut self, kind: Kind, object: ObjectId) -> Result<Vec<Resource>, Failure> {
+    pub(super) async fn marked(
+        &mut self,
+        kind: Kind,
+        object: ObjectId,
+    ) -> Result<Vec<Resource>, Failure> {
         let mut marked = self
             .remote
             .search(kind, Filter::ExternalId(object))
@@ -339,7 +343,7 @@ impl Sender<'_> {
     }
 
     /// Whether the receiver has given a stored id to another object, as it may after a restore of its own.
-    fn is_reassigned(
+    pub(super) fn is_reassigned(
         &self,
         kind: Kind,
         object: ObjectId,
@@ -351,7 +355,7 @@ impl Sender<'_> {
     }
 
     /// Whether a resource belongs to another person or group of the directory.
-    fn is_of_other(&self, object: ObjectId, resource: &Resource) -> Result<bool, Stop> {
+    pub(super) fn is_of_other(&self, object: ObjectId, resource: &Resource) -> Result<bool, Stop> {
         let view = self.worker.view()?;
         if let Ok(other) = resource.get(Attribute::ExternalId).parse::<ObjectId>()
             && view.copy(&other)?.is_some()
@@ -399,132 +403,9 @@ impl Sender<'_> {
         Ok((created, values))
     }
 
-    /// Deactivates a person's users, and succeeds only if the receiver shows no active one with her id, name or address.
-    async fn shut_out(
-        &mut self,
-        object: ObjectId,
-        names: &[String],
-        adopts: bool,
-        copy: &mut RemoteCopy,
-        is_repetition: bool,
-    ) -> Result<(), Error> {
-        let mut filters = vec![Filter::ExternalId(object)];
-        filters.extend(names.iter().map(|name| Filter::Name(name)));
-        let own_name = self.deactivate_stored(object, copy, &filters).await?;
-        let mut found = Vec::new();
-        if own_name.is_none() || is_repetition {
-            found = self.marked(Kind::User, object).await?;
-        }
-        if !copy.claim.is_empty() {
-            found.extend(self.remote.named(Kind::User, &copy.claim).await?);
-        }
-        let is_deactivated = own_name.is_some();
-        let has_namesake = !copy.namesake.is_empty();
-        found.extend(
-            self.by_names(names, &own_name.unwrap_or_default(), has_namesake)
-                .await?,
-        );
-        if has_namesake
-            && let Lookup::Found(user) = self
-                .remote
-                .lookup(Kind::User, &copy.namesake, &filters)
-                .await?
-            && filters
-                .iter()
-                .any(|filter| filter.matches(Kind::User, &user))
-        {
-            found.push(user);
-        }
-        if copy.has_conflict && found.is_empty() {
-            found = self.remote.scan(Kind::User, &filters).await?;
-        }
-        found.sort_by(|one, other| one.id.cmp(&other.id));
-        found.dedup_by(|one, other| one.id == other.id);
-        found.retain(|user| user.id != copy.id || !is_deactivated);
-        let mut remaining = None;
-        for user in found {
-            if self.is_of_other(object, &user)? {
-                continue;
-            }
-            let has_her_name = names.iter().any(|name| user.has_name(Kind::User, name));
-            let is_adopted = adopts && user.is_active() && has_her_name;
-            let is_created = user.id == copy.id
-                || user.is_of(object)
-                || is_claimed(Kind::User, &user, copy)
-                    && user
-                        .addresses()
-                        .all(|shown| names.iter().any(|name| name.eq_ignore_ascii_case(&shown)));
-            if is_created || is_adopted {
-                if copy.id.is_empty() {
-                    take_over(copy, &user.id, is_created);
-                }
-                self.deactivate(&user.id.clone(), Some(user), &filters)
-                    .await?;
-            } else if user.is_active() {
-                remaining = Some((user, has_her_name));
-            }
-        }
-        let Some((user, has_her_name)) = remaining else {
-            copy.has_conflict = false;
-            copy.namesake.clear();
-            return Ok(());
-        };
-        let why = if has_her_name {
-            "it has an active user of this name that it did not get from here; deactivate that one there".to_owned()
-        } else {
-            let name = String::from_iter(
-                crate::one_line(&user.get(Attribute::UserName))
-                    .chars()
-                    .take(64),
-            );
-            format!(
-                "it has an active user `{name}` with this address that it did not get from here; deactivate that one there"
-            )
-        };
-        copy.namesake = user.id;
-        Err(Failure::new(Blame::Object, why).into())
-    }
-
-    /// Deactivates the user with the stored id. Returns its user name, which may be unknown, or `None` if there is no such user.
-    async fn deactivate_stored(
-        &mut self,
-        object: ObjectId,
-        copy: &mut RemoteCopy,
-        filters: &[Filter<'_>],
-    ) -> Result<Option<String>, Error> {
-        if copy.id.is_empty() {
-            return Ok(None);
-        }
-        let current = match self.remote.lookup(Kind::User, &copy.id, filters).await {
-            Ok(Lookup::Absent) => return Ok(None),
-            Ok(Lookup::Found(user)) if self.is_reassigned(Kind::User, object, &user)? => {
-                copy.id.clear();
-                return Ok(None);
-            }
-            Ok(Lookup::Found(user)) => Some(user),
-            Ok(Lookup::Unreadable) => None,
-            // That the user cannot be read must not keep it active.
-            Err(failure) if failure.status.is_some() && failure.blame != Blame::Receiver => None,
-            Err(failure) => return Err(failure.into()),
-        };
-        let name = current.as_ref().map(|user| user.get(Attribute::UserName));
-        match self.deactivate(&copy.id, current, filters).await {
-            // A receiver that cannot show a user by its id can only say this way that it has none.
-            Err(failure)
-                if failure.is(StatusCode::NOT_FOUND)
-                    && name.is_none()
-                    && !self.remote.proven.contains(Feature::Read) =>
-            {
-                self.remote.probe(Kind::User).await?;
-                Ok(None)
-            }
-            deactivated => Ok(deactivated.map(|()| Some(name.unwrap_or_default()))?),
-        }
-    }
-
     /// The users with one of these names or addresses. `taken` is a user name that is known to have no other user, and
     /// `is_expected` says that one was seen before.
-    async fn by_names(
+    pub(super) async fn by_names(
         &mut self,
         names: &[String],
         taken: &str,
@@ -541,75 +422,17 @@ impl Sender<'_> {
         }
         Ok(found)
     }
-
-    async fn deactivate(
-        &mut self,
-        id: &str,
-        current: Option<Resource>,
-        filters: &[Filter<'_>],
-    ) -> Result<(), Failure> {
-        let update = Update {
-            kind: Kind::User,
-            id,
-            current,
-            values: &[Attribute::Active.to(false)],
-            unowned: 0,
-            filters,
-        };
-        self.remote.update(update).await.map(drop)
-    }
-
-    /// Deletes the resources of an object that was purged.
-    async fn delete(&mut self, object: ObjectId, copy: &RemoteCopy) -> Result<(), Error> {
-        let kind = if copy.is_group {
-            Kind::Group
-        } else {
-            Kind::User
-        };
-        let mut ids = vec![copy.id.clone()];
-        if copy.id.is_empty() || copy.state == CopyState::Unknown || copy.due.is_some() {
-            ids.extend(
-                self.marked(kind, object)
-                    .await?
-                    .into_iter()
-                    .map(|resource| resource.id),
-            );
-            ids.dedup();
-        }
-        for id in ids.iter().filter(|id| !id.is_empty()) {
-            if let Lookup::Found(resource) = self.remote.lookup(kind, id, &[]).await?
-                && self.is_reassigned(kind, object, &resource)?
-            {
-                continue;
-            }
-            if let Err(failure) = self
-                .remote
-                .request(Method::DELETE, &kind.location(id), None)
-                .await
-                && (!failure.is(StatusCode::NOT_FOUND)
-                    || matches!(
-                        self.remote
-                            .lookup(kind, id, &[Filter::ExternalId(object)])
-                            .await?,
-                        Lookup::Found(_)
-                    ))
-            {
-                return Err(failure.into());
-            }
-        }
-        Ok(())
-    }
 }
 
 /// Whether a resource has the name under which a creation with an unknown outcome was sent. Somebody else may have made it.
-fn is_claimed(kind: Kind, resource: &Resource, copy: &RemoteCopy) -> bool {
+pub(super) fn is_claimed(kind: Kind, resource: &Resource, copy: &RemoteCopy) -> bool {
     !copy.claim.is_empty()
         && resource.has_name(kind, &copy.claim)
         && resource.get(Attribute::ExternalId).is_empty()
 }
 
 /// Stores the id of a resource. Unless it was created from here, its values are the receiver's.
-fn take_over(copy: &mut RemoteCopy, id: &str, is_created: bool) {
+pub(super) fn take_over(copy: &mut RemoteCopy, id: &str, is_created: bool) {
     if copy.namesake == id {
         copy.namesake.clear();
     }

@@ -1,6 +1,6 @@
 //! Forms whose fields are declared once: each shows a value, and puts into it what the visitor has sent.
 
-use super::{FormInputType, HtmlFormField};
+use super::{FormInputType, HtmlFormField, non_empty};
 use crate::html::forms::FormValues;
 
 /// Collects the fields of a form, and reads them if the form was sent.
@@ -31,6 +31,19 @@ impl<'a> BoundFields<'a> {
             autocomplete: Some("off"),
             ..HtmlFormField::new(name, label, value.as_str())
         })
+    }
+
+    /// A text that may be left empty.
+    pub(crate) fn optional(
+        &mut self,
+        name: &str,
+        label: &str,
+        value: &mut Option<String>,
+    ) -> &mut HtmlFormField {
+        let mut text = value.take().unwrap_or_default();
+        let field = self.text(name, label, &mut text);
+        *value = non_empty(text);
+        field
     }
 
     /// Values that are separated by spaces.
