@@ -4,6 +4,37 @@ use std::{env, error::Error, fs, path::PathBuf};
 
 use prost::Message as _;
 
+/// Messages that the command line prints as they are, with the feature `json`.
+const PRINTED: [&str; 13] = [
+    "AccountInvitation",
+    "AttributeChange",
+    "AttributeDefinition",
+    "Confirmation",
+    "EndChange",
+    "FailedDelivery",
+    "LackingFeature",
+    "Provider",
+    "ProviderLink",
+    "ProviderSettings",
+    "Receiver",
+    "SsoSigningKey",
+    "TokenChange",
+];
+
+/// Fields of these messages whose JSON differs, with their options of `serde`.
+const EXCEPTIONS: [(&str, &str); 7] = [
+    ("AttributeDefinition.kinds", r#"rename = "of""#),
+    ("Confirmation.pending", "skip"),
+    ("LackingFeature.fallback", "skip"),
+    ("Provider.secret_fingerprint", "skip"),
+    ("Provider.settings", "flatten"),
+    ("Receiver.secret_fingerprint", "skip"),
+    (
+        "Receiver.header_fingerprint",
+        r#"rename = "has_header", serialize_with = "crate::json::is_set""#,
+    ),
+];
+
 fn main() -> Result<(), Box<dyn Error>> {
     println!("cargo:rerun-if-changed=proto");
     let files = protox::compile(
@@ -30,7 +61,25 @@ fn main() -> Result<(), Box<dyn Error>> {
     )?;
     let out = PathBuf::from(env::var("OUT_DIR")?);
     fs::write(out.join("descriptors.bin"), files.encode_to_vec())?;
-    tonic_prost_build::configure()
+    let json = |attribute: &str| format!(r#"#[cfg_attr(feature = "json", {attribute})]"#);
+    let mut builder = tonic_prost_build::configure();
+    let messages = files.file.iter().flat_map(|file| &file.message_type);
+    for message in messages.filter(|message| PRINTED.contains(&message.name())) {
+        let path = format!(".quorid.v1.{}", message.name());
+        builder = builder.message_attribute(&path, json("derive(serde::Serialize)"));
+        for field in &message.field {
+            if field.type_name() == ".google.protobuf.Timestamp" {
+                let time = json(r#"serde(serialize_with = "crate::json::time")"#);
+                builder = builder.field_attribute(format!("{path}.{}", field.name()), time);
+            }
+        }
+    }
+    for (field, options) in EXCEPTIONS {
+        let attribute = json(&format!("serde({options})"));
+        builder = builder.field_attribute(format!(".quorid.v1.{field}"), attribute);
+    }
+    builder
+        .message_attribute(".quorid.v1.LackingFeature", json("serde(transparent)"))
         .bytes(".quorid.v1.BackupRows")
         // The protobuf messages in this list contain secrets, so they get no `Debug`
         // implementation, which would print them.

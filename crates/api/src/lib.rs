@@ -62,6 +62,8 @@ pub mod fuzzing;
 mod group;
 mod import;
 mod invitation;
+#[cfg(feature = "json")]
+mod json;
 mod leader;
 mod login;
 mod password_link;

@@ -10,7 +10,7 @@ use futures_util::StreamExt as _;
 use quorid_api::{
     AccountName, AttributeChange, Change, Error, GroupName, HistoryOf, Read, Reason, Since,
     proto::{
-        TokenChange,
+        EndChange, TokenChange,
         change::{Done, Password},
     },
 };
@@ -186,33 +186,18 @@ struct DirectoryChangeJson<'a> {
     kind: &'static str,
     id: &'a str,
     display_name: &'a str,
-    attributes: Vec<AttributeChangeJson<'a>>,
+    attributes: &'a [AttributeChange],
     password: &'static str,
     members: Vec<GroupMemberChangeJson<'a>>,
     groups_left: Vec<&'a str>,
     groups_joined: Vec<&'a str>,
-    tokens: Vec<AccessTokenChangeJson<'a>>,
+    tokens: &'a [TokenChange],
     #[serde(skip_serializing_if = "Option::is_none")]
     reverts: Option<u64>,
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    ends: Vec<EndChangeJson<'a>>,
+    #[serde(skip_serializing_if = "<[_]>::is_empty")]
+    ends: &'a [EndChange],
     #[serde(skip_serializing_if = "str::is_empty")]
     reason: &'a str,
-}
-
-#[derive(Debug, Serialize)]
-struct EndChangeJson<'a> {
-    id: &'a str,
-    display_name: &'a str,
-    before: String,
-    after: String,
-}
-
-#[derive(Debug, Serialize)]
-struct AttributeChangeJson<'a> {
-    attribute: &'a str,
-    before: &'a [String],
-    after: &'a [String],
 }
 
 #[derive(Debug, Serialize)]
@@ -221,14 +206,6 @@ struct GroupMemberChangeJson<'a> {
     id: &'a str,
     display_name: &'a str,
     added: bool,
-}
-
-#[derive(Debug, Serialize)]
-struct AccessTokenChangeJson<'a> {
-    id: &'a str,
-    label: &'a str,
-    created: bool,
-    purpose: &'a str,
 }
 
 impl<'a> DirectoryChangeJson<'a> {
@@ -243,15 +220,7 @@ impl<'a> DirectoryChangeJson<'a> {
             kind: kind(&change.name),
             id: &change.id,
             display_name: &change.display_name,
-            attributes: change
-                .attributes
-                .iter()
-                .map(|it| AttributeChangeJson {
-                    attribute: &it.attribute,
-                    before: &it.before,
-                    after: &it.after,
-                })
-                .collect(),
+            attributes: &change.attributes,
             password: match change.password() {
                 Password::Unspecified | Password::Kept => "kept",
                 Password::Set => "set",
@@ -269,27 +238,9 @@ impl<'a> DirectoryChangeJson<'a> {
                 .collect(),
             groups_left: group_ids(&change.groups_left),
             groups_joined: group_ids(&change.groups_joined),
-            tokens: change
-                .tokens
-                .iter()
-                .map(|it| AccessTokenChangeJson {
-                    id: &it.id,
-                    label: &it.label,
-                    created: it.created,
-                    purpose: &it.purpose,
-                })
-                .collect(),
+            tokens: &change.tokens,
             reverts: (change.reverts != 0).then_some(change.reverts),
-            ends: change
-                .ends
-                .iter()
-                .map(|it| EndChangeJson {
-                    id: &it.id,
-                    display_name: &it.display_name,
-                    before: time(it.before),
-                    after: time(it.after),
-                })
-                .collect(),
+            ends: &change.ends,
             reason: &change.reason,
         }
     }

@@ -7,9 +7,6 @@ mod selection;
 use std::process::ExitCode;
 
 use clap::{Args, Subcommand};
-use futures_util::TryStreamExt as _;
-use quorid_api::AccountInvitation;
-use serde::Serialize;
 
 use crate::shared::{
     consistency::ConsistencyOptions,
@@ -94,34 +91,6 @@ pub(crate) struct CancelArgs {
     dry_run: bool,
 }
 
-/// An invitation as the command line prints it.
-#[derive(Serialize)]
-struct InvitationOutput {
-    login_name: String,
-    account_id: String,
-    mail_address: String,
-    state: String,
-    reason: String,
-    create_time: String,
-    update_time: String,
-    expire_time: String,
-}
-
-impl From<AccountInvitation> for InvitationOutput {
-    fn from(it: AccountInvitation) -> Self {
-        Self {
-            login_name: it.login_name,
-            account_id: it.account_id,
-            mail_address: it.mail_address,
-            state: it.state,
-            reason: it.reason,
-            create_time: time(it.create_time),
-            update_time: time(it.update_time),
-            expire_time: time(it.expire_time),
-        }
-    }
-}
-
 impl InvitationCommand {
     pub(crate) fn run(self, outer: ConnectionOptions) -> ExitCode {
         match self {
@@ -150,13 +119,13 @@ async fn list(args: ListArgs, context: &Context) -> CommandResult {
     let (client, read) = (&context.client, args.read.read(context)?);
     let invitations = client.invitations(&args.state.unwrap_or_default(), read);
     let printed = context.out.table(
-        invitations.map_ok(InvitationOutput::from),
+        invitations,
         &[
             ("login name", |it| it.login_name.clone()),
             ("mail", |it| it.mail_address.clone()),
             ("state", |it| it.state.clone()),
-            ("since", |it| it.update_time.clone()),
-            ("expires", |it| it.expire_time.clone()),
+            ("since", |it| time(it.update_time)),
+            ("expires", |it| time(it.expire_time)),
             ("reason", |it| it.reason.clone()),
         ],
     );

@@ -7,7 +7,6 @@ use quorid_api::{AttributeDefinition, NewAttribute, Read};
 use quorid_directory::Schema;
 use quorid_lab::table::{TextColumn, TextTable};
 use quorid_plans::{names::Names, schema::AttributeSpec};
-use serde::Serialize;
 
 use crate::shared::{
     consistency::ConsistencyOptions,
@@ -67,7 +66,7 @@ async fn add(args: AttributeSpec, context: &Context) -> CommandResult {
         }
     }
     let text = format!("added {} as number {}", added.name, added.number);
-    context.show(&SchemaAttributeJson::of(&added), text)
+    context.show(&added, text)
 }
 
 /// Columns of `quorid schema list`.
@@ -92,46 +91,12 @@ async fn list(read: ConsistencyOptions, context: &Context) -> CommandResult {
     let attributes = context.client.list_attributes(read).await?;
     if context.out.is_json() {
         for attribute in &attributes {
-            context.out.json(&SchemaAttributeJson::of(attribute))?;
+            context.out.json(attribute)?;
         }
         return context.out.flush();
     }
     let table = TextTable::of(&attributes, COLUMNS);
     context.out.line(table.to_string())
-}
-
-/// JSON output for one attribute of the schema. The fields have the same names as in the API.
-#[derive(Serialize)]
-struct SchemaAttributeJson<'a> {
-    name: &'a str,
-    number: u32,
-    of: &'a [String],
-    syntax: &'a str,
-    bytes_max: u32,
-    values_max: u32,
-    required: bool,
-    unique: bool,
-    indexed: bool,
-    changed_by: &'a str,
-    read_by: &'a str,
-}
-
-impl<'a> SchemaAttributeJson<'a> {
-    fn of(row: &'a AttributeDefinition) -> Self {
-        Self {
-            name: &row.name,
-            number: row.number,
-            of: &row.kinds,
-            syntax: &row.syntax,
-            bytes_max: row.bytes_max,
-            values_max: row.values_max,
-            required: row.required,
-            unique: row.unique,
-            indexed: row.indexed,
-            changed_by: &row.changed_by,
-            read_by: &row.read_by,
-        }
-    }
 }
 
 /// Requests the schema of the directory, which commands need to read and write files of accounts.

@@ -218,8 +218,8 @@ fn show(sso: &SsoConfiguration, context: &Context) -> CommandResult {
             name: &sso.name,
             color: &sso.color,
             logo_bytes: sso.logo.len(),
-            keys: sso.keys.iter().map(SigningKeyJson::of).collect(),
-            saml_keys: sso.saml_keys.iter().map(SigningKeyJson::of).collect(),
+            keys: &sso.keys,
+            saml_keys: &sso.saml_keys,
             ready: sso.ready,
             revision: context.client.session_revision(),
         });
@@ -242,12 +242,12 @@ fn show(sso: &SsoConfiguration, context: &Context) -> CommandResult {
         rows.push("logo", &format!("{} bytes", sso.logo.len()));
     }
     for key in &sso.keys {
-        rows.push("signing key", &describe(&SigningKeyJson::of(key)));
+        rows.push("signing key", &describe(key));
     }
-    for key in sso.saml_keys.iter().map(SigningKeyJson::of) {
+    for key in &sso.saml_keys {
         rows.push(
             "SAML key",
-            &format!("{}, made {}", key.id, day(&key.publish_time)),
+            &format!("{}, made {}", key.id, day(&time(key.publish_time))),
         );
     }
     let waiting = &format!("no: the leader lacks the cluster secret; {ADVICE}");
@@ -256,9 +256,12 @@ fn show(sso: &SsoConfiguration, context: &Context) -> CommandResult {
 }
 
 /// Describes a signing key of single sign-on in one line.
-fn describe(key: &SigningKeyJson<'_>) -> String {
-    let state = match (key.sign_time.as_str(), key.replace_time.as_str()) {
-        ("", _) => format!("published {}, signs later", day(&key.publish_time)),
+fn describe(key: &SsoSigningKey) -> String {
+    let state = match (
+        time(key.sign_time).as_str(),
+        time(key.replace_time).as_str(),
+    ) {
+        ("", _) => format!("published {}, signs later", day(&time(key.publish_time))),
         (since, "") => format!("signs since {}", day(since)),
         (_, replaced) => format!("replaced {}", day(replaced)),
     };
@@ -273,33 +276,9 @@ struct SsoConfigurationJson<'a> {
     name: &'a str,
     color: &'a str,
     logo_bytes: usize,
-    keys: Vec<SigningKeyJson<'a>>,
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    saml_keys: Vec<SigningKeyJson<'a>>,
+    keys: &'a [SsoSigningKey],
+    #[serde(skip_serializing_if = "<[_]>::is_empty")]
+    saml_keys: &'a [SsoSigningKey],
     ready: bool,
     revision: u64,
-}
-
-/// JSON output for a signing key of single sign-on. The fields have the same names as in the API.
-#[derive(Serialize)]
-struct SigningKeyJson<'a> {
-    id: &'a str,
-    algorithm: &'a str,
-    publish_time: String,
-    /// Time since which the servers sign tokens with this key. Empty if they do not use it yet.
-    sign_time: String,
-    /// Time at which a newer signing key replaced this one. Empty if it has not been replaced.
-    replace_time: String,
-}
-
-impl<'a> SigningKeyJson<'a> {
-    fn of(key: &'a SsoSigningKey) -> Self {
-        Self {
-            id: &key.id,
-            algorithm: &key.algorithm,
-            publish_time: time(key.publish_time),
-            sign_time: time(key.sign_time),
-            replace_time: time(key.replace_time),
-        }
-    }
 }

@@ -3,7 +3,10 @@
 use std::time::Duration;
 
 use clap::Args;
-use quorid_api::{AccountName, proto};
+use quorid_api::{
+    AccountName,
+    proto::{self, Confirmation},
+};
 use serde::Serialize;
 
 use crate::shared::{
@@ -49,73 +52,42 @@ pub(crate) struct Receipt {
     login_name: String,
 }
 
-#[derive(Serialize)]
-pub(crate) struct Confirmation {
-    app: String,
-    protocol: String,
-    confirmed: bool,
-    reason: String,
-    remark: String,
-    ticked_by: String,
-    tick_time: String,
+fn is_open(line: &Confirmation) -> bool {
+    !line.confirmed && line.ticked_by.is_empty()
 }
 
-impl From<proto::Confirmation> for Confirmation {
-    fn from(line: proto::Confirmation) -> Self {
-        Self {
-            app: line.app,
-            protocol: line.protocol,
-            confirmed: line.confirmed,
-            reason: line.reason,
-            remark: line.remark,
-            ticked_by: line.ticked_by,
-            tick_time: time(line.tick_time),
-        }
-    }
-}
-
-impl Confirmation {
-    fn is_open(&self) -> bool {
-        !self.confirmed && self.ticked_by.is_empty()
-    }
-
-    fn to_text(&self) -> String {
-        let answer = if self.confirmed {
-            with_remark("has confirmed", &self.remark)
-        } else if !self.is_open() {
-            let tick = format!("ticked off by {} at {}", self.ticked_by, self.tick_time);
-            // A receiver may say otherwise by now.
-            if self.protocol.is_empty() {
-                tick
-            } else {
-                format!("{tick}, though not confirmed: {}", self.reason)
-            }
-        } else if self.protocol.is_empty() {
-            format!("to do by hand: {}", self.reason)
+fn describe(line: &Confirmation) -> String {
+    let answer = if line.confirmed {
+        with_remark("has confirmed", &line.remark)
+    } else if !is_open(line) {
+        let tick = format!(
+            "ticked off by {} at {}",
+            line.ticked_by,
+            time(line.tick_time)
+        );
+        // A receiver may say otherwise by now.
+        if line.protocol.is_empty() {
+            tick
         } else {
-            format!("has NOT confirmed: {}", self.reason)
-        };
-        escape(&format!(
-            "  {}: {answer}",
-            with_remark(&self.app, &self.protocol)
-        ))
-        .into_owned()
-    }
+            format!("{tick}, though not confirmed: {}", line.reason)
+        }
+    } else if line.protocol.is_empty() {
+        format!("to do by hand: {}", line.reason)
+    } else {
+        format!("has NOT confirmed: {}", line.reason)
+    };
+    escape(&format!(
+        "  {}: {answer}",
+        with_remark(&line.app, &line.protocol)
+    ))
+    .into_owned()
 }
 
 impl Receipt {
     fn new(receipt: proto::Receipt, login_name: &str) -> Self {
         Self {
-            receipt: receipt
-                .confirmations
-                .into_iter()
-                .map(Confirmation::from)
-                .collect(),
-            by_hand: receipt
-                .by_hand
-                .into_iter()
-                .map(Confirmation::from)
-                .collect(),
+            receipt: receipt.confirmations,
+            by_hand: receipt.by_hand,
             login_name: login_name.to_owned(),
         }
     }
@@ -137,12 +109,12 @@ impl Receipt {
     }
 
     pub(crate) fn to_text(&self) -> String {
-        let mut lines = Vec::from_iter(self.receipt.iter().map(Confirmation::to_text));
+        let mut lines = Vec::from_iter(self.receipt.iter().map(describe));
         if lines.is_empty() {
             lines.push("no app gets deliveries about this account".to_owned());
         }
-        lines.extend(self.by_hand.iter().map(Confirmation::to_text));
-        if self.by_hand.iter().any(Confirmation::is_open) {
+        lines.extend(self.by_hand.iter().map(describe));
+        if self.by_hand.iter().any(is_open) {
             lines.push(format!(
                 "when an app is done: quorid delivery tick {} APP",
                 escape(&self.login_name)
@@ -167,7 +139,7 @@ fn open_apps(lines: &[Confirmation]) -> Vec<&str> {
     let mut apps = Vec::from_iter(
         lines
             .iter()
-            .filter(|line| line.is_open())
+            .filter(|line| is_open(line))
             .map(|line| line.app.as_str()),
     );
     apps.dedup();

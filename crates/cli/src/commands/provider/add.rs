@@ -243,7 +243,7 @@ pub(super) async fn add(
     let output = Output::read(saved, &names, context).await?;
     if let Some(before) = before
         .as_ref()
-        .filter(|it| it.links > 0 && former_issuer != output.issuer)
+        .filter(|it| it.links > 0 && former_issuer != output.settings().issuer)
     {
         context.out.warn(&format!(
             "{} links work only with the former issuer, {}",
@@ -256,7 +256,7 @@ pub(super) async fn add(
         &output,
         format!(
             "{done} the provider {}\n\n{}",
-            escape(&output.name),
+            escape(&output.settings().name),
             output.to_text()
         ),
     )

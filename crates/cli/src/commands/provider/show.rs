@@ -4,7 +4,7 @@ use std::pin::pin;
 
 use clap::Args;
 use futures_util::{TryStreamExt as _, stream};
-use quorid_api::{AccountName, Provider, Read};
+use quorid_api::{AccountName, Provider, ProviderSettings, Read};
 use quorid_directory::{CONFIRMED_LOGIN_NAME, SSH_PUBLIC_KEY, provider::Permission};
 use quorid_plans::{names::Names, provider::find};
 use serde::Serialize;
@@ -22,22 +22,8 @@ pub(crate) struct ListArgs {}
 /// A provider, with the names of the API.
 #[derive(Serialize)]
 pub(super) struct Output {
-    pub(super) name: String,
-    id: String,
-    label: String,
-    preset: String,
-    pub(super) issuer: String,
-    client_id: String,
-    redirect_uri: String,
-    scopes: Vec<String>,
-    admits: Vec<String>,
-    creates: bool,
-    links_by: String,
-    trusted_amr: Vec<String>,
-    keys: String,
-    state: String,
-    explanation: String,
-    links: u64,
+    #[serde(flatten)]
+    pub(super) provider: Provider,
     #[serde(flatten)]
     permissions: Permissions,
     #[serde(flatten)]
@@ -84,15 +70,6 @@ impl Exceptions {
     }
 }
 
-/// A link, with the names of the API.
-#[derive(Serialize)]
-struct Link {
-    provider: String,
-    provider_id: String,
-    label: String,
-    usable: bool,
-}
-
 impl Output {
     /// Completes a provider with the flags of its service account.
     pub(super) async fn read(
@@ -107,24 +84,8 @@ impl Output {
         let has = |permission: Permission| {
             names.values(&account.attributes, permission.attribute()) == ["true"]
         };
-        let settings = provider.settings.unwrap_or_default();
         Ok(Self {
-            name: settings.name,
-            id: provider.id,
-            label: settings.label,
-            preset: settings.preset,
-            issuer: settings.issuer,
-            client_id: settings.client_id,
-            redirect_uri: provider.redirect_uri,
-            scopes: settings.scopes,
-            admits: settings.admits,
-            creates: settings.creates,
-            links_by: settings.links_by,
-            trusted_amr: settings.trusted_amr,
-            keys: settings.keys,
-            state: provider.state,
-            explanation: provider.explanation,
-            links: provider.links,
+            provider,
             permissions: Permissions {
                 allows_local_logins: has(Permission::LocalLogins),
                 allows_guests: has(Permission::Guests),
@@ -134,31 +95,40 @@ impl Output {
         })
     }
 
+    pub(super) fn settings(&self) -> ProviderSettings {
+        self.provider.settings.clone().unwrap_or_default()
+    }
+
     pub(super) fn to_text(&self) -> String {
+        let provider = &self.provider;
+        let settings = self.settings();
         let mut rows = Fields::default();
-        rows.push("name", &self.name);
-        rows.push("state", &format!("{}: {}", self.state, self.explanation));
-        rows.push("preset", &self.preset);
-        rows.push("issuer", &self.issuer);
+        rows.push("name", &settings.name);
+        rows.push(
+            "state",
+            &format!("{}: {}", provider.state, provider.explanation),
+        );
+        rows.push("preset", &settings.preset);
+        rows.push("issuer", &settings.issuer);
         rows.push(
             "keys",
-            if self.keys.is_empty() {
+            if settings.keys.is_empty() {
                 ""
             } else {
                 "stored, not fetched"
             },
         );
-        if self.client_id.is_empty() {
+        if settings.client_id.is_empty() {
             return rows.to_text();
         }
-        rows.push("display name", &self.label);
-        rows.push("client id", &self.client_id);
-        rows.push("redirect URI", &self.redirect_uri);
-        rows.all("scope", &self.scopes);
-        rows.all("admits", &self.admits);
+        rows.push("display name", &settings.label);
+        rows.push("client id", &settings.client_id);
+        rows.push("redirect URI", &provider.redirect_uri);
+        rows.all("scope", &settings.scopes);
+        rows.all("admits", &settings.admits);
         rows.push(
             "new people",
-            if self.creates {
+            if settings.creates {
                 "get an account"
             } else {
                 "link their account in My account, or by an invitation"
@@ -177,9 +147,9 @@ impl Output {
                 rows.push(label, text);
             }
         }
-        rows.push("links by", &self.links_by);
-        rows.all("trusted amr", &self.trusted_amr);
-        rows.push("linked accounts", &self.links.to_string());
+        rows.push("links by", &settings.links_by);
+        rows.all("trusted amr", &settings.trusted_amr);
+        rows.push("linked accounts", &provider.links.to_string());
         if let Some(exceptions) = &self.exceptions {
             rows.all("has a password", &exceptions.accounts_with_password);
             rows.all(
@@ -201,10 +171,10 @@ pub(super) async fn list(_: ListArgs, context: &Context) -> CommandResult {
     let printed = context.out.table(
         stream::iter(outputs.into_iter().map(Ok)),
         &[
-            ("name", |it| it.name.clone()),
-            ("state", |it| it.state.clone()),
-            ("links", |it| it.links.to_string()),
-            ("issuer", |it| it.issuer.clone()),
+            ("name", |row| row.settings().name),
+            ("state", |row| row.provider.state.clone()),
+            ("links", |row| row.provider.links.to_string()),
+            ("issuer", |row| row.settings().issuer),
         ],
     );
     printed.await
@@ -214,8 +184,8 @@ pub(super) async fn show(args: NameArgs, context: &Context) -> CommandResult {
     let provider = find(&args.name, &context.client).await?;
     let names = Names::read(&context.client, Read::Linearizable).await?;
     let mut output = Output::read(provider, &names, context).await?;
-    if !output.client_id.is_empty() {
-        output.exceptions = Some(Exceptions::read(&output.id, &names, context).await?);
+    if !output.settings().client_id.is_empty() {
+        output.exceptions = Some(Exceptions::read(&output.provider.id, &names, context).await?);
     }
     context.show(&output, output.to_text())
 }
@@ -225,16 +195,8 @@ pub(super) async fn links(args: PersonArgs, context: &Context) -> CommandResult 
         .client
         .provider_links(&AccountName::meant_by(&args.login_name), Read::Linearizable)
         .await?;
-    let links = links.into_iter().map(|it| {
-        Ok(Link {
-            provider: it.provider,
-            provider_id: it.provider_id,
-            label: it.label,
-            usable: it.usable,
-        })
-    });
     let printed = context.out.table(
-        stream::iter(links),
+        stream::iter(links.into_iter().map(Ok)),
         &[
             ("provider", |it| {
                 if_empty(&it.provider, &it.provider_id).to_owned()
