@@ -6,6 +6,7 @@ use std::{process::Output, time::Duration};
 use quorid_test_support::{
     browser::{Browser, PASSWORD, between},
     http::{Fields, Response, Server},
+    receiver::Receiver,
 };
 use serde_json::Value;
 use tokio::time::{sleep, timeout};
@@ -259,6 +260,125 @@ async fn options_files_and_forms_make_the_same_apps_apis_and_providers() {
     }
     assert_eq!(file, options);
     assert_eq!(form, options);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn options_files_and_forms_make_the_same_scim_receiver() {
+    let (by_options, by_file, by_form) = tokio::join!(start(), start(), start());
+    let answer = r#"{"access_token": "t", "token_type": "Bearer", "totalResults": 0}"#;
+    let app = Receiver::listen(|_| answer.to_owned()).await;
+    let url = &app.url;
+    let endpoint = format!("{url}/token");
+
+    let secret = by_options.file("secret").display().to_string();
+    by_options.succeed(&words(&format!(
+        "delivery create notes --scim {url} --secret-file {secret} --preset nextcloud --user-name mail --adopt \
+         --token-address {endpoint} --client-id quorid --scope read --scope write"
+    )));
+    let file = format!(
+        "receiver = [{{ app = 'notes', scim = '{url}', secret_file = 'secret', preset = 'nextcloud', user_name = 'mail', \
+         adopt = true, token_address = '{endpoint}', client_id = 'quorid', scopes = ['read', 'write'] }}]"
+    );
+    by_file.succeed(&["apply", &by_file.write_file("site.toml", &file)]);
+    let at = Server(&by_form.cluster, 0);
+    let mut browser = Browser::default();
+    browser.log_in(at, "olga").await;
+    let form = browser
+        .open(at, "/console/deliveries/new?protocol=scim")
+        .await;
+    let fields = [
+        ("app", "notes"),
+        ("address", url),
+        ("token", "s3cret"),
+        ("preset", "nextcloud"),
+        ("user_name", "mail"),
+        ("adopt", "yes"),
+        ("token_address", &endpoint),
+        ("client_id", "quorid"),
+        ("scope", "read write"),
+        ("password", PASSWORD),
+    ];
+    browser.press(at, &form, "Add", &fields).await;
+
+    let export = words("export --format toml");
+    let exported = by_options.succeed(&export);
+    for line in [
+        r#"user_name = "mail""#,
+        r#""groups""#,
+        "brake_creation = true",
+        r#"client_id = "quorid""#,
+        r#"scopes = ["read", "write"]"#,
+    ] {
+        assert!(exported.contains(line), "{line}: {exported}");
+    }
+    assert_eq!(by_file.succeed(&export), exported);
+    assert_eq!(by_form.succeed(&export), exported);
+    // The export has `lacks` and `brake_creation` in place of the preset.
+    by_file.succeed(&[
+        "apply",
+        "--check",
+        &by_file.write_file("again.toml", &exported),
+    ]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_webhook_carries_the_header_of_a_form_or_a_file() {
+    let site = start().await;
+    let mut hook = Receiver::listen(|_| String::new()).await;
+    let url = hook.url.clone();
+    let mut header_of_test = async || {
+        site.succeed(&words("delivery test notes"));
+        loop {
+            let request = hook.next().await.expect("a webhook");
+            if request.body().contains("test") {
+                return request.headers().get("x-key").cloned();
+            }
+        }
+    };
+    let at = Server(&site.cluster, 0);
+    let mut browser = Browser::default();
+    browser.log_in(at, "olga").await;
+    let form = browser
+        .open(at, "/console/deliveries/new?protocol=webhook")
+        .await;
+    let fields = [
+        ("app", "notes"),
+        ("address", &url),
+        ("header", "X-Key: first"),
+        ("paused", "yes"),
+        ("password", PASSWORD),
+    ];
+    browser.press(at, &form, "Add", &fields).await;
+    assert_eq!(header_of_test().await.expect("a header"), "first");
+
+    let app = site.lookup("notes");
+    let path = format!(
+        "/console/deliveries/{}/header",
+        app["id"].as_str().expect("an id")
+    );
+    for (typed, sent) in [
+        ("X-Key: second", Some("second")),
+        ("Host: other", Some("second")),
+        ("", None),
+    ] {
+        let form = browser.open(at, &path).await;
+        let fields = [("header", typed), ("password", PASSWORD)];
+        let page = browser
+            .press(at, &form, "Replace the header", &fields)
+            .await;
+        assert_eq!(page.status().is_success(), typed != "Host: other");
+        assert!(!page.body().contains("second"), "{page:?}");
+        let header = header_of_test().await;
+        assert_eq!(header.as_ref().and_then(|value| value.to_str().ok()), sent);
+    }
+
+    site.write_file("header", "X-Key: third\n");
+    let file =
+        format!("receiver = [{{ app = 'notes', webhook = '{url}', header_file = 'header' }}]");
+    let file = site.write_file("site.toml", &file);
+    site.succeed(&["apply", &file]);
+    assert_eq!(header_of_test().await.expect("a header"), "third");
+    site.succeed(&["apply", "--check", &file]);
 }
 
 async fn finish_import(browser: &mut Browser, at: Server<'_>, preview: &Response) -> Response {

@@ -117,3 +117,34 @@ async fn apps_without_a_receiver_stay_on_the_receipt_until_they_are_ticked_off()
         Some(7)
     );
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn ticks_outlive_a_rename_but_not_the_undoing_of_the_departure() {
+    let directory = CliTestCluster::start().await;
+    directory.set_up_sso();
+    run(&directory, "create ana Ana");
+    run(
+        &directory,
+        &format!("app add forum --redirect-uri {CALLBACK}"),
+    );
+    let departure = run(&directory, "disable ana")["revision"].clone();
+    run(&directory, "delivery tick ana forum");
+    let is_done =
+        |name: &str| exit_code(&directory, &format!("delivery receipt {name} --strict")) == Some(0);
+
+    run(&directory, "account modify ana --set login_name=anna");
+    run(&directory, "account modify forum --set login_name=board");
+    assert_eq!(
+        by_hand(&run(&directory, "delivery receipt anna"))[0].0,
+        "board"
+    );
+    assert!(is_done("anna"));
+
+    let undoing = run(&directory, &format!("revert {departure}"))["revision"].clone();
+    run(&directory, &format!("revert {undoing}"));
+    assert_eq!(
+        by_hand(&run(&directory, "delivery receipt anna")),
+        [("board", "")]
+    );
+    assert!(!is_done("anna"));
+}

@@ -1,0 +1,120 @@
+//! Deliveries while a cluster is being upgraded.
+
+use std::{convert::Infallible, future::ready, time::Duration};
+
+use http::{Request, Response};
+use hyper::{body::Incoming, server::conn::http1, service::service_fn};
+use hyper_util::rt::TokioIo;
+use quorid_api::proto::{
+    Attribute, ControlReceiverRequest, GetReceiptRequest, ListReceiversRequest, RaiseLevelRequest,
+    Receiver, control_receiver_request::Control, deliveries_client::DeliveriesClient,
+    groups_client::GroupsClient,
+};
+use quorid_directory::FeatureLevel;
+use serde_json::json;
+use tokio::{
+    net::TcpListener,
+    time::{sleep, timeout},
+};
+
+use super::testbed::SsoTestbed;
+use crate::{
+    rights::group,
+    support::{TestServer, cluster},
+};
+
+/// Sends a control to the SCIM receiver of `gitea`, and waits for a status.
+async fn control(testbed: &SsoTestbed, control: Control, is_done: fn(&Receiver) -> bool) {
+    let mut client = DeliveriesClient::new(testbed.operator.clone());
+    let request = ControlReceiverRequest {
+        app: "accounts/login:gitea".to_owned(),
+        protocol: "scim".to_owned(),
+        control: Some(control),
+        ..ControlReceiverRequest::default()
+    };
+    client.control_receiver(request).await.expect("accepted");
+    let waiting = async {
+        loop {
+            let list = client.list_receivers(ListReceiversRequest::default()).await;
+            if list
+                .expect("a list")
+                .get_ref()
+                .receivers
+                .iter()
+                .any(is_done)
+            {
+                return;
+            }
+            sleep(Duration::from_millis(20)).await;
+        }
+    };
+    let waited = timeout(Duration::from_secs(60), waiting).await;
+    waited.expect("the status is reached");
+}
+
+/// Whether each line of ana's receipt is confirmed.
+async fn receipt(testbed: &SsoTestbed) -> Vec<bool> {
+    let request = GetReceiptRequest {
+        account: "accounts/login:ana".to_owned(),
+        ..GetReceiptRequest::default()
+    };
+    let mut client = DeliveriesClient::new(testbed.operator.clone());
+    let receipt = client.get_receipt(request).await.expect("a receipt");
+    let lines = receipt.into_inner().confirmations;
+    lines.iter().map(|line| line.confirmed).collect()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_active_namesake_is_confirmed_at_no_level_and_reported_from_level_14() {
+    let user = json!({"id": "7", "userName": "ana", "active": true});
+    let list = json!({"totalResults": 1, "Resources": [user]}).to_string();
+    let app = service_fn(move |request: Request<Incoming>| {
+        let is_users = request.uri().path() == "/Users";
+        let body = if is_users {
+            &list
+        } else {
+            r#"{"totalResults": 0}"#
+        };
+        ready(Ok::<_, Infallible>(Response::new(body.to_owned())))
+    });
+    let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
+    let address = format!("http://{}", listener.local_addr().expect("an address"));
+    tokio::spawn(async move {
+        while let Ok((stream, _)) = listener.accept().await {
+            tokio::spawn(http1::Builder::new().serve_connection(TokioIo::new(stream), app.clone()));
+        }
+    });
+
+    let server = TestServer::start_at_level(FeatureLevel(13)).await;
+    let mut testbed = SsoTestbed::with(vec![server]).await;
+    let mut staff = group("staff", None);
+    staff
+        .group
+        .get_or_insert_default()
+        .attributes
+        .push(Attribute {
+            name: "opens_app".to_owned(),
+            values: vec!["gitea".to_owned()],
+        });
+    let created = GroupsClient::new(testbed.operator.clone())
+        .create_group(staff)
+        .await;
+    created.expect("created");
+    testbed.set("gitea", "scim_address", &address).await;
+    let secret = Control::Secret("token".to_owned());
+    control(&testbed, secret, |status| status.read_time.is_some()).await;
+    testbed.set("ana", "disabled", "true").await;
+    assert!(!receipt(&testbed).await.contains(&true));
+
+    let server = testbed.servers.remove(0).upgraded().await;
+    testbed.operator = server.connect_as_operator().await;
+    testbed.servers.push(server);
+    let raise = RaiseLevelRequest { level: 14 };
+    let raised = cluster(&testbed.operator).raise_level(raise).await;
+    raised.expect("raised");
+    control(&testbed, Control::Compare(()), |status| {
+        status.existing == 1
+    })
+    .await;
+    assert_eq!(receipt(&testbed).await, [false]);
+}
