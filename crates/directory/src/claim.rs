@@ -114,6 +114,19 @@ pub fn attribute_claims<'a>(
     })
 }
 
+/// Fills in a template with at most one claim in braces, once for each value that `values` returns for that claim.
+pub fn fill_template(template: &str, values: impl FnOnce(&str) -> Vec<String>) -> Vec<String> {
+    match Vec::from_iter(template.split(['{', '}']))[..] {
+        [before, claim, after] => {
+            let values = values(claim).into_iter();
+            values
+                .map(|value| format!("{before}{value}{after}"))
+                .collect()
+        }
+        _ => vec![template.to_owned()],
+    }
+}
+
 /// Removes the names of the groups that an app or an API does not learn.
 pub fn filter_groups(service: &DirectoryObject, names: &mut Vec<String>) {
     let patterns: Vec<_> = service.texts(GROUP_FILTER).map(pattern).collect();

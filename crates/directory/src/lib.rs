@@ -77,7 +77,7 @@ pub use change_record::{
     AttributeValuesChange, ChangeRecord, ClosedApp, GroupMemberChange, GroupWithChangedMembers,
     ObjectStamps, PasswordEffect,
 };
-pub use claim::{Subject, attribute_claims, filter_groups};
+pub use claim::{Subject, attribute_claims, fill_template, filter_groups};
 pub use command::{
     Command, GroupMemberEditOperation, GroupMemberEdits, HashChange, ObjectSelector, Operation,
     Principal, RequestFingerprint, TokenSelector,
@@ -149,7 +149,8 @@ pub use schema::{
     MAY_JOIN, MIGRATED_STATE, NEEDS_PKCE, OPEN_TO, OPENS_APP, PHONE, POSIX_NUMBER, PROVIDER_ADMITS,
     PROVIDER_CLIENT_ID, PROVIDER_CREATES, PROVIDER_ISSUER, PROVIDER_KEYS, PROVIDER_LINK,
     PROVIDER_LINKS_BY, PROVIDER_PRESET, PROVIDER_SCOPE, PROVIDER_TRUSTED_AMR, PUBLIC_CLIENT,
-    REAL_NAME, REDIRECT_URI, ROLE, ReadAccess, SAML_ATTRIBUTE, SAML_ENTITY, SAML_KEY, SCIM_ADDRESS,
+    REAL_NAME, REDIRECT_URI, ROLE, ReadAccess, SAML_ATTRIBUTE, SAML_CONSUMER_INDEX, SAML_ENTITY,
+    SAML_KEY, SAML_RELAY_STATE, SAML_REQUESTED_ATTRIBUTE, SAML_SCOPE, SAML_STRICT, SCIM_ADDRESS,
     SCIM_ADOPTS, SCIM_BRAKES_CREATION, SCIM_CLIENT_ID, SCIM_DELETES, SCIM_LACKS, SCIM_SCOPE,
     SCIM_TOKEN_ADDRESS, SCIM_USER_NAME, SECOND_FACTORS, SIGNING_ALGORITHM, SSH_PUBLIC_KEY,
     STAFF_CLAIM, SUBJECT, Schema, SchemaAttribute, UnknownAttributeError, WEBHOOK_ADDRESS,

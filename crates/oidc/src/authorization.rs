@@ -117,6 +117,11 @@ pub struct SamlLogin {
     pub request_id: Option<String>,
     /// Authentication contexts that the app accepts.
     pub contexts: Vec<String>,
+    /// Whether the app gets a random name.
+    #[serde(default)]
+    pub is_transient: bool,
+    /// Name of the person whom the app expects.
+    pub subject: Option<String>,
 }
 
 impl AuthorizationRequest {
@@ -136,7 +141,7 @@ impl AuthorizationRequest {
             nonce: None,
             prompt: Vec::new(),
             max_age_s: None,
-            login_hint: None,
+            login_hint: saml.subject.clone(),
             id_token_hint: None,
             ui_locales: Vec::new(),
             acr_values: Vec::new(),

@@ -70,6 +70,15 @@ pub struct OidcUserClaims {
 }
 
 impl OidcUserClaims {
+    /// The names of the groups that the [`claims`](Self::claims) have.
+    pub fn claimed_groups(&self, scopes: OauthScopeSet) -> &[String] {
+        if scopes.contains(OauthScope::Groups) {
+            &self.groups
+        } else {
+            &[]
+        }
+    }
+
     /// The claim `sub` and those of the granted scopes, for the ID token and the userinfo endpoint.
     pub fn claims(&self, scopes: &OauthScopeSet) -> Map<String, Value> {
         let text = |text: &Option<String>| json!(text);

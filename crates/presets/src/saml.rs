@@ -24,7 +24,7 @@ pub const SAML_PRESETS: &[SamlPreset] = &[
     SamlPreset {
         name: "aws",
         title: "AWS",
-        tenant: "the number of the AWS account",
+        tenant: "the number of the AWS account, which has 12 digits",
         entity_id: "urn:amazon:webservices",
         consumer: "https://signin.aws.amazon.com/saml",
         attributes: &[
@@ -60,6 +60,13 @@ pub const SAML_PRESETS: &[SamlPreset] = &[
 ];
 
 impl SamlPreset {
+    /// Whether a text can be a tenant of this service.
+    #[must_use]
+    pub fn is_tenant(&self, text: &str) -> bool {
+        let is_number = text.len() == 12 && text.bytes().all(|byte| byte.is_ascii_digit());
+        crate::is_plain_name(text) && (self.name != "aws" || is_number)
+    }
+
     /// Finds a preset by its name.
     #[must_use]
     pub fn named(name: &str) -> Option<&'static Self> {

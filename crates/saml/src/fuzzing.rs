@@ -11,7 +11,9 @@ pub(crate) const REQUEST: &str = r#"<p:AuthnRequest xmlns:p="urn:oasis:names:tc:
   AssertionConsumerServiceURL="https://wiki.example.org/acs?a=1&amp;b=2"
   ProtocolBinding="urn:oasis:names:tc:SAML:2.0:bindings:HTTP-POST">
   <Issuer> urn:wiki </Issuer>
-  <p:RequestedAuthnContext>
+  <Subject><NameID>ana</NameID></Subject>
+  <p:NameIDPolicy Format="urn:oasis:names:tc:SAML:2.0:nameid-format:transient"/>
+  <p:RequestedAuthnContext Comparison="exact">
     <AuthnContextClassRef>urn:unknown</AuthnContextClassRef>
     <AuthnContextClassRef>https://refeds.org/profile/mfa</AuthnContextClassRef>
   </p:RequestedAuthnContext>
@@ -24,7 +26,10 @@ pub(crate) const SERVICE_PROVIDER: &str = r#"<?xml version="1.0" encoding="UTF-8
     <AssertionConsumerService Binding="urn:oasis:names:tc:SAML:2.0:bindings:HTTP-Artifact" Location="https://wiki.example.org/a"/>
     <AssertionConsumerService Binding="urn:oasis:names:tc:SAML:2.0:bindings:HTTP-POST" Location="https://wiki.example.org/old"/>
     <AssertionConsumerService Binding="urn:oasis:names:tc:SAML:2.0:bindings:HTTP-POST" Location="https://wiki.example.org/acs"
-      isDefault="true"/>
+      isDefault="true" index="2"/>
+    <AttributeConsumingService>
+      <RequestedAttribute Name="urn:oid:2.5.4.4" FriendlyName="sn" isRequired="true"/>
+    </AttributeConsumingService>
   </SPSSODescriptor>
 </EntityDescriptor>"#;
 

@@ -5,21 +5,27 @@
 //!
 //! This crate is internal: its public items may change in any version.
 
+mod attributes;
 mod certificate;
+mod context;
 #[cfg(any(test, feature = "fuzzing"))]
 pub mod fuzzing;
 mod metadata;
 mod reader;
+mod registration;
 mod request;
 mod response;
 mod writer;
 
 pub use self::{
+    attributes::{SCOPED_ATTRIBUTES, usual_value},
     certificate::Certificate,
-    metadata::{ServiceProvider, identity_provider},
+    context::{authn_context, wants_second_factor},
+    metadata::{RequestedAttribute, ServiceProvider, identity_provider},
     reader::Error,
+    registration::{Demands, Registration, UnknownIndex, Unmet},
     request::AuthnRequest,
-    response::{Assertion, NameFormat, authn_context, wants_second_factor},
+    response::{Assertion, NameFormat, Refusal, Status},
     writer::ForbiddenCharacter,
 };
 

@@ -4,11 +4,11 @@ use crate::{
     Certificate, ForbiddenCharacter, LOGIN_PATH, METADATA, METADATA_PATH, NameFormat, POST_BINDING,
     PROTOCOL, REDIRECT_BINDING,
     reader::{Error, children, flag, parse, text},
-    writer::{Element, MD},
+    writer::{Element, MD, SHIBMD},
 };
 
-const BYTES_MAX: usize = 256 * 1024;
-const PARTS_MAX: u16 = 1024;
+/// The metadata of AD FS has 80 KiB.
+const KIB_MAX: usize = 1024;
 
 /// The parts of an app's metadata that an identity provider needs.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -19,12 +19,27 @@ pub struct ServiceProvider {
     pub consumers: Vec<String>,
     /// Whether the only format of names that the app lists is that of mail addresses.
     pub needs_mail: bool,
+    /// The consumers by their indexes.
+    pub indexes: Vec<(u16, String)>,
+    /// The attributes of its default service.
+    pub attributes: Vec<RequestedAttribute>,
+}
+
+/// An attribute that an app asks for.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct RequestedAttribute {
+    /// Its name in assertions.
+    pub name: String,
+    /// Its name for people; may be empty.
+    pub friendly_name: String,
+    /// Whether the app needs it.
+    pub is_required: bool,
 }
 
 impl ServiceProvider {
     /// Reads metadata with exactly one service provider. Its signature and its keys are ignored.
     pub fn parse(xml: &str) -> Result<Self, Error> {
-        let document = parse(xml, BYTES_MAX, PARTS_MAX)?;
+        let document = parse(xml, KIB_MAX)?;
         let all = Vec::from_iter(
             document
                 .descendants()
@@ -44,6 +59,25 @@ impl ServiceProvider {
         let mut consumers =
             Vec::from_iter(consumers.filter(|it| it.attribute("Binding") == Some(POST_BINDING)));
         consumers.sort_by_key(|it| (!flag(*it, "isDefault"), it.has_attribute("isDefault")));
+        let indexes = Vec::from_iter(consumers.iter().filter_map(|consumer| {
+            let index = consumer.attribute("index")?.trim().parse().ok()?;
+            Some((index, consumer.attribute("Location")?.trim().to_owned()))
+        }));
+        let service = children(provider, (METADATA, "AttributeConsumingService"))
+            .min_by_key(|service| !flag(*service, "isDefault"));
+        let attributes = service
+            .into_iter()
+            .flat_map(|service| children(service, (METADATA, "RequestedAttribute")))
+            .filter_map(|attribute| {
+                Some(RequestedAttribute {
+                    name: attribute.attribute("Name")?.trim().to_owned(),
+                    friendly_name: attribute
+                        .attribute("FriendlyName")
+                        .unwrap_or_default()
+                        .to_owned(),
+                    is_required: flag(attribute, "isRequired"),
+                })
+            });
         let consumers = Vec::from_iter(
             consumers
                 .iter()
@@ -60,6 +94,8 @@ impl ServiceProvider {
                 .trim()
                 .to_owned(),
             consumers,
+            indexes,
+            attributes: attributes.collect(),
             needs_mail: children(provider, (METADATA, "NameIDFormat"))
                 .map(text)
                 .eq([NameFormat::Mail.uri()]),
@@ -67,10 +103,11 @@ impl ServiceProvider {
     }
 }
 
-/// Writes the metadata of the identity provider whose paths are below the URL `origin`.
+/// Writes the metadata of the identity provider whose paths are below the URL `origin`. `scope` may be empty.
 pub fn identity_provider(
     origin: &str,
     certificates: &[&Certificate],
+    scope: &str,
 ) -> Result<String, ForbiddenCharacter> {
     let md = |name| Element::new(MD, name);
     let key = |it: &&Certificate| {
@@ -83,9 +120,16 @@ pub fn identity_provider(
             .attribute("Binding", binding)
             .attribute("Location", &format!("{origin}{LOGIN_PATH}"))
     };
+    let extensions = (!scope.is_empty()).then(|| {
+        let scope = Element::new(SHIBMD, "Scope")
+            .attribute("regexp", "false")
+            .text(scope);
+        md("Extensions").child(scope)
+    });
     let provider = md("IDPSSODescriptor")
         .attribute("WantAuthnRequestsSigned", "false")
         .attribute("protocolSupportEnumeration", PROTOCOL)
+        .children(extensions)
         .children(certificates.iter().map(key))
         .children(NameFormat::ALL.map(|it| md("NameIDFormat").text(it.uri())))
         .children([REDIRECT_BINDING, POST_BINDING].map(service));
@@ -111,6 +155,14 @@ mod tests {
             ]
         );
         assert_eq!((&*app.entity_id, app.needs_mail), ("urn:wiki", true));
+        assert_eq!(
+            app.indexes,
+            [(2, "https://wiki.example.org/acs".to_owned())]
+        );
+        assert_eq!(
+            (&*app.attributes[0].name, app.attributes[0].is_required),
+            ("urn:oid:2.5.4.4", true)
+        );
     }
 
     #[test]
@@ -118,13 +170,13 @@ mod tests {
         let app = SERVICE_PROVIDER.split_once("?>").unwrap().1;
         for (xml, cause) in [
             (
-                identity_provider("https://id.example.org", &[]).unwrap(),
+                identity_provider("https://id.example.org", &[], "").unwrap(),
                 "no service provider",
             ),
             (format!("<all>{app}{app}</all>"), "several"),
             (app.replace("HTTP-POST", "PAOS"), "HTTP-POST"),
             (app.replace("entityID", "id"), "entityID"),
-            ("<a>".repeat(10_000), "too many"),
+            ("<a>".repeat(10_000), "32 levels"),
             ("<!DOCTYPE html><html>".to_owned(), "DTD"),
         ] {
             let error = ServiceProvider::parse(&xml).unwrap_err().to_string();

@@ -8,9 +8,9 @@ pub enum Error {
     /// The parameter is no Base64, or cannot be inflated.
     #[error("it is not XML in Base64, deflated or not")]
     Encoding,
-    /// The XML exceeds this number of bytes, or has too many parts.
-    #[error("it has more than {} KiB, or too many elements or attributes", .0 / 1024)]
-    TooLarge(usize),
+    /// The XML exceeds a limit, which has this number and unit.
+    #[error("it has more than {0} {1}")]
+    TooLarge(usize, &'static str),
     /// The XML is not well-formed, or has a DTD.
     #[error("it is not acceptable XML: {0}")]
     Xml(String),
@@ -19,23 +19,68 @@ pub enum Error {
     Content(&'static str),
 }
 
-/// Parses XML without a DTD. `parts_max` limits nodes and attributes, and so the parser's recursion and time.
-pub(crate) fn parse(text: &str, bytes_max: usize, parts_max: u16) -> Result<Document<'_>, Error> {
-    let attributes = text.bytes().filter(|it| *it == b'=');
-    if text.len() > bytes_max || attributes.count() > usize::from(parts_max) {
-        return Err(Error::TooLarge(bytes_max));
+/// Maximum number of nested elements. The parser recurses.
+const DEPTH_MAX: usize = 32;
+/// Maximum number of attributes of one element. The parser compares each with all others.
+const ATTRIBUTES_MAX: usize = 128;
+
+/// Parses XML without a DTD. Its size bounds the number of nodes.
+pub(crate) fn parse(text: &str, kib_max: usize) -> Result<Document<'_>, Error> {
+    if text.len() > kib_max * 1024 {
+        return Err(Error::TooLarge(kib_max, "KiB"));
     }
+    check_shape(text)?;
     let options = ParsingOptions {
         allow_dtd: false,
-        nodes_limit: parts_max.into(),
         ..ParsingOptions::default()
     };
-    let parsed =
-        Document::parse_with_options(text.trim_start_matches('\u{feff}').trim_start(), options);
-    if matches!(parsed, Err(roxmltree::Error::NodesLimitReached)) {
-        return Err(Error::TooLarge(bytes_max));
+    Document::parse_with_options(text.trim_start_matches('\u{feff}').trim_start(), options)
+        .map_err(|error| Error::Xml(error.to_string()))
+}
+
+/// Checks the depth and the attributes of all tags. The parser stops at or before the first one that is malformed.
+fn check_shape(mut text: &str) -> Result<(), Error> {
+    const SKIPPED: [(&str, &str); 3] = [("!--", "-->"), ("![CDATA[", "]]>"), ("?", "?>")];
+    let mut depth = 0_usize;
+    while let Some((_, tag)) = text.split_once('<') {
+        let skipped = SKIPPED.iter().find(|(start, _)| tag.starts_with(start));
+        if let Some((start, end)) = skipped {
+            text = tag[start.len()..].split_once(end).unwrap_or_default().1;
+            continue;
+        }
+        let (attributes, length) = scan_tag(tag);
+        if attributes > ATTRIBUTES_MAX {
+            return Err(Error::TooLarge(ATTRIBUTES_MAX, "attributes in one element"));
+        }
+        if tag.starts_with('/') {
+            depth = depth.saturating_sub(1);
+        } else if !tag[..length].ends_with('/') {
+            depth += 1;
+        }
+        if depth > DEPTH_MAX {
+            return Err(Error::TooLarge(DEPTH_MAX, "levels of elements"));
+        }
+        text = &tag[length..];
     }
-    parsed.map_err(|error| Error::Xml(error.to_string()))
+    Ok(())
+}
+
+/// Returns the number of a tag's attributes, and its length up to the `>`.
+fn scan_tag(tag: &str) -> (usize, usize) {
+    let mut attributes = 0;
+    let mut quote = None;
+    for (at, byte) in tag.bytes().enumerate() {
+        match (quote, byte) {
+            (Some(open), _) if open == byte => quote = None,
+            (None, b'"' | b'\'') => {
+                quote = Some(byte);
+                attributes += 1;
+            }
+            (None, b'>') => return (attributes, at),
+            _ => {}
+        }
+    }
+    (attributes, tag.len())
 }
 
 pub(crate) fn children<'a, 'i>(
@@ -59,4 +104,37 @@ pub(crate) fn flag(element: Node<'_, '_>, attribute: &str) -> bool {
         element.attribute(attribute).map(str::trim),
         Some("true" | "1")
     )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn nothing_hides_the_depth_of_a_document() {
+        for level in [
+            "<a>",
+            r#"<a b="/>">"#,
+            r#"<a b='"/>'>"#,
+            "<a><!--</a>-->",
+            "<a><!--></a>-->",
+            "<a><![CDATA[</a>]]>",
+            "<a><?b </a>?>",
+        ] {
+            let nested = |depth| format!("{}{}", level.repeat(depth), "</a>".repeat(depth));
+            assert!(parse(&nested(DEPTH_MAX), 32).is_ok(), "{level}");
+            let error = parse(&nested(DEPTH_MAX + 1), 32).unwrap_err().to_string();
+            assert_eq!(error, "it has more than 32 levels of elements", "{level}");
+        }
+    }
+
+    #[test]
+    fn only_the_size_limits_the_number_of_elements() {
+        let flat = |count| format!("<a>{}</a>", "<b c='d'/>\n".repeat(count));
+        assert!(parse(&flat(2_900), 32).is_ok());
+        assert_eq!(
+            parse(&flat(3_000), 32).unwrap_err(),
+            Error::TooLarge(32, "KiB")
+        );
+    }
 }

@@ -2,15 +2,18 @@
 
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use miniz_oxide::inflate::{TINFLStatus, decompress_to_vec_with_limit};
+use roxmltree::Node;
 
 use crate::{
     ASSERTION, POST_BINDING, PROTOCOL,
     reader::{Error, children, flag, parse, text},
 };
 
-const BYTES_MAX: usize = 32 * 1024;
-const PARTS_MAX: u16 = 256;
-const ID_BYTES_MAX: usize = 256;
+const KIB_MAX: usize = 32;
+/// Salesforce's ids have 296 characters.
+const ID_BYTES_MAX: usize = 1024;
+/// The browser carries the subject during the login.
+const SUBJECT_BYTES_MAX: usize = 1024;
 
 /// An `AuthnRequest`. Anybody can have written it.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -21,12 +24,22 @@ pub struct AuthnRequest {
     pub issuer: String,
     /// Address for the response, if the request names one.
     pub consumer: Option<String>,
+    /// Index of that address in the app's metadata, if the request names one.
+    pub consumer_index: Option<String>,
     /// Whether the person must log in again.
     pub forces_login: bool,
     /// Whether the person must not be asked anything.
     pub is_passive: bool,
-    /// Acceptable authentication contexts, in the order of preference.
+    /// Authentication contexts, in the order of preference.
     pub contexts: Vec<String>,
+    /// Whether the login must be stronger than one of the `contexts`.
+    pub wants_better_context: bool,
+    /// URI of the format that the `NameID` must have.
+    pub name_format: Option<String>,
+    /// Entity in whose namespace the `NameID` must be.
+    pub name_qualifier: Option<String>,
+    /// The `NameID` of the person who must log in.
+    pub subject: Option<String>,
 }
 
 impl AuthnRequest {
@@ -37,10 +50,10 @@ impl AuthnRequest {
         let bytes = BASE64_STANDARD
             .decode(base64)
             .map_err(|_| Error::Encoding)?;
-        let bytes = match decompress_to_vec_with_limit(&bytes, BYTES_MAX) {
+        let bytes = match decompress_to_vec_with_limit(&bytes, KIB_MAX * 1024) {
             Ok(inflated) => inflated,
             Err(error) if error.status == TINFLStatus::HasMoreOutput => {
-                return Err(Error::TooLarge(BYTES_MAX));
+                return Err(Error::TooLarge(KIB_MAX, "KiB"));
             }
             Err(_) => bytes,
         };
@@ -48,7 +61,7 @@ impl AuthnRequest {
     }
 
     pub(crate) fn parse(xml: &str) -> Result<Self, Error> {
-        let document = parse(xml, BYTES_MAX, PARTS_MAX)?;
+        let document = parse(xml, KIB_MAX)?;
         let request = document.root_element();
         if !request.has_tag_name((PROTOCOL, "AuthnRequest"))
             || request.attribute("Version") != Some("2.0")
@@ -64,7 +77,7 @@ impl AuthnRequest {
             ));
         }
         let is_id = |id: &&str| {
-            (1..=ID_BYTES_MAX).contains(&id.len())
+            !id.is_empty()
                 && id
                     .bytes()
                     .all(|it| it.is_ascii_alphanumeric() || b"_-.".contains(&it))
@@ -73,11 +86,31 @@ impl AuthnRequest {
             .attribute("ID")
             .filter(is_id)
             .ok_or(Error::Content("it has no valid ID"))?;
+        if id.len() > ID_BYTES_MAX {
+            return Err(Error::TooLarge(ID_BYTES_MAX, "bytes in its ID"));
+        }
         let issuer = children(request, (ASSERTION, "Issuer"))
             .next()
             .ok_or(Error::Content("it has no Issuer"))?;
-        let contexts = children(request, (PROTOCOL, "RequestedAuthnContext"));
-        let contexts = contexts.flat_map(|it| children(it, (ASSERTION, "AuthnContextClassRef")));
+        let child = |name| children(request, name).next();
+        let subject = child((ASSERTION, "Subject"))
+            .and_then(|subject| children(subject, (ASSERTION, "NameID")).next())
+            .map(text);
+        if subject
+            .as_ref()
+            .is_some_and(|name| name.len() > SUBJECT_BYTES_MAX)
+        {
+            return Err(Error::TooLarge(SUBJECT_BYTES_MAX, "bytes in its Subject"));
+        }
+        let context = child((PROTOCOL, "RequestedAuthnContext"));
+        let contexts = context
+            .iter()
+            .flat_map(Node::children)
+            .filter(Node::is_element);
+        let policy = |name| {
+            let value = child((PROTOCOL, "NameIDPolicy"))?.attribute(name)?.trim();
+            (!value.is_empty()).then(|| value.to_owned())
+        };
         Ok(Self {
             id: id.to_owned(),
             issuer: text(issuer),
@@ -86,11 +119,15 @@ impl AuthnRequest {
                 .map(str::to_owned),
             forces_login: flag(request, "ForceAuthn"),
             is_passive: flag(request, "IsPassive"),
-            contexts: contexts
-                .map(text)
-                .filter(|it| crate::response::is_known(it))
-                .take(4)
-                .collect(),
+            consumer_index: request
+                .attribute("AssertionConsumerServiceIndex")
+                .map(|index| index.trim().to_owned()),
+            contexts: contexts.map(text).filter(|name| !name.is_empty()).collect(),
+            wants_better_context: context.and_then(|context| context.attribute("Comparison"))
+                == Some("better"),
+            name_format: policy("Format"),
+            name_qualifier: policy("SPNameQualifier"),
+            subject: subject.filter(|name| !name.is_empty()),
         })
     }
 }
@@ -128,7 +165,7 @@ mod tests {
                     request.is_passive,
                     request.contexts.len()
                 ),
-                (true, false, 1)
+                (true, false, 2)
             );
         }
     }
@@ -147,8 +184,8 @@ mod tests {
                 format!("<!DOCTYPE a [<!ENTITY b SYSTEM 'c'>]>{REQUEST}"),
                 "DTD",
             ),
-            ("<a>".repeat(10_000), "too many"),
-            (format!("<a{attributes}/>"), "too many"),
+            ("<a>".repeat(10_000), "32 levels"),
+            (format!("<a{attributes}/>"), "128 attributes"),
             (REQUEST.replace("urn:wiki", &" ".repeat(4 << 20)), "32 KiB"),
             (REQUEST[..100].to_owned(), "not acceptable XML"),
             (
@@ -158,6 +195,10 @@ mod tests {
             (REQUEST.replace(":protocol", ":other"), "no AuthnRequest"),
             (REQUEST.replace("HTTP-POST", "HTTP-Artifact"), "HTTP-POST"),
             (REQUEST.replace("_1", "&lt;"), "no valid ID"),
+            (
+                REQUEST.replace("_1", &"a".repeat(1_025)),
+                "1024 bytes in its ID",
+            ),
             (REQUEST.replace("Issuer", "Other"), "no Issuer"),
         ] {
             let error = AuthnRequest::decode(&deflated(&xml))

@@ -17,44 +17,6 @@ const LIFETIME_MS: u64 = 5 * 60 * 1_000;
 const SKEW_MS: u64 = 60 * 1_000;
 const CANONICAL: &str = "http://www.w3.org/2001/10/xml-exc-c14n#";
 
-/// Authentication contexts that every login meets, and those of a login with a second factor. The first are the defaults.
-const ONE_FACTOR: [&str; 3] = [
-    "urn:oasis:names:tc:SAML:2.0:ac:classes:PasswordProtectedTransport",
-    "urn:oasis:names:tc:SAML:2.0:ac:classes:Password",
-    "urn:oasis:names:tc:SAML:2.0:ac:classes:unspecified",
-];
-const TWO_FACTORS: [&str; 2] = [
-    "https://refeds.org/profile/mfa",
-    "http://schemas.microsoft.com/claims/multipleauthn",
-];
-
-pub(crate) fn is_known(context: &str) -> bool {
-    ONE_FACTOR.contains(&context) || TWO_FACTORS.contains(&context)
-}
-
-/// Whether a request accepts only contexts with a second factor.
-pub fn wants_second_factor(requested: &[String]) -> bool {
-    !requested.is_empty()
-        && requested
-            .iter()
-            .all(|it| TWO_FACTORS.contains(&it.as_str()))
-}
-
-/// The first requested context that a login meets, or else the one that describes it.
-pub fn authn_context(requested: &[String], has_second_factor: bool) -> &'static str {
-    let met = ONE_FACTOR
-        .iter()
-        .chain(TWO_FACTORS.iter().filter(|_| has_second_factor));
-    let first = requested
-        .iter()
-        .find_map(|it| met.clone().find(|context| *context == it));
-    first.unwrap_or(if has_second_factor {
-        &TWO_FACTORS[0]
-    } else {
-        &ONE_FACTOR[0]
-    })
-}
-
 /// Format of a `NameID`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum NameFormat {
@@ -62,17 +24,21 @@ pub enum NameFormat {
     Persistent,
     /// A mail address.
     Mail,
+    /// A random name that holds for one login.
+    Transient,
     /// Any other name.
     Unspecified,
 }
 
 impl NameFormat {
+    /// The formats that an operator can choose.
     pub(crate) const ALL: [Self; 3] = [Self::Persistent, Self::Mail, Self::Unspecified];
 
     pub(crate) const fn uri(self) -> &'static str {
         match self {
             Self::Persistent => "urn:oasis:names:tc:SAML:2.0:nameid-format:persistent",
             Self::Mail => "urn:oasis:names:tc:SAML:1.1:nameid-format:emailAddress",
+            Self::Transient => "urn:oasis:names:tc:SAML:2.0:nameid-format:transient",
             Self::Unspecified => "urn:oasis:names:tc:SAML:1.1:nameid-format:unspecified",
         }
     }
@@ -95,7 +61,7 @@ pub struct Assertion<'a> {
     pub name: (NameFormat, &'a str),
     /// Values by the names of their attributes.
     pub attributes: &'a BTreeMap<String, Vec<String>>,
-    /// Result of [`authn_context`].
+    /// Result of [`authn_context`](crate::authn_context).
     pub context: &'a str,
     /// Id of the session at the identity provider.
     pub session: &'a str,
@@ -184,6 +150,66 @@ impl Assertion<'_> {
     }
 }
 
+/// The second-level status of a response without an assertion (SAML Core, section 3.2.2.2).
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Status {
+    /// The person would have to be asked something.
+    NoPassive,
+    /// The app cannot get the `NameID` that it asks for.
+    InvalidNameIdPolicy,
+    /// No login has an authentication context that it asks for.
+    NoAuthnContext,
+}
+
+/// A response that logs nobody in. It is not signed: a signed one could be reused against apps that check too little.
+#[derive(Debug, Clone)]
+pub struct Refusal<'a> {
+    /// Random letters and digits, from which the id of the message is made.
+    pub id: &'a str,
+    /// Entity id of the identity provider.
+    pub issuer: &'a str,
+    /// Address to which the browser posts the response.
+    pub consumer: &'a str,
+    /// Id of the app's request.
+    pub request: Option<&'a str>,
+    /// The cause, for programs.
+    pub status: Status,
+    /// The cause, for people.
+    pub message: &'a str,
+    /// The present time, in ms since 1970.
+    pub issued_at_ms: u64,
+}
+
+impl Refusal<'_> {
+    /// Writes the response.
+    pub fn response(&self) -> Result<String, ForbiddenCharacter> {
+        let samlp = |name| Element::new(SAMLP, name);
+        let code = |name| {
+            samlp("StatusCode").attribute(
+                "Value",
+                &format!("urn:oasis:names:tc:SAML:2.0:status:{name}"),
+            )
+        };
+        let (party, cause) = match self.status {
+            Status::NoPassive => ("Responder", "NoPassive"),
+            Status::InvalidNameIdPolicy => ("Requester", "InvalidNameIDPolicy"),
+            Status::NoAuthnContext => ("Responder", "NoAuthnContext"),
+        };
+        let status = samlp("Status").children([
+            code(party).child(code(cause)),
+            samlp("StatusMessage").text(self.message),
+        ]);
+        samlp("Response")
+            .attribute("ID", &format!("_r{}", self.id))
+            .attribute("Version", "2.0")
+            .attribute("IssueInstant", &time(self.issued_at_ms))
+            .attribute("Destination", self.consumer)
+            .optional("InResponseTo", self.request)
+            .children([Element::new(SAML, "Issuer").text(self.issuer), status])
+            .canonical()
+    }
+}
+
 /// Adds an enveloped signature after the first child, which is the `Issuer`.
 fn signed(
     mut element: Element,
@@ -225,27 +251,4 @@ fn signed(
 
 fn time(ms: u64) -> String {
     timestamp(ms).to_string()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn no_context_claims_a_second_factor_that_was_not_used() {
-        let [password, mfa] = [ONE_FACTOR[0], TWO_FACTORS[0]];
-        for (requested, wants, with_password, with_factor) in [
-            (vec![], false, password, mfa),
-            (vec![password], false, password, password),
-            (vec![mfa, password], false, password, mfa),
-            (vec![TWO_FACTORS[1]], true, password, TWO_FACTORS[1]),
-        ] {
-            let requested = Vec::from_iter(requested.into_iter().map(str::to_owned));
-            let answers = [false, true].map(|it| authn_context(&requested, it));
-            assert_eq!(
-                (wants_second_factor(&requested), answers),
-                (wants, [with_password, with_factor])
-            );
-        }
-    }
 }

@@ -11,6 +11,7 @@ pub(crate) type Namespace = (&'static str, &'static str);
 pub(crate) const DS: Namespace = ("ds", SIGNATURE);
 pub(crate) const MD: Namespace = ("md", METADATA);
 pub(crate) const SAML: Namespace = ("saml", ASSERTION);
+pub(crate) const SHIBMD: Namespace = ("shibmd", "urn:mace:shibboleth:metadata:1.0");
 pub(crate) const SAMLP: Namespace = ("samlp", PROTOCOL);
 
 /// A character that XML 1.0 cannot express.

@@ -476,7 +476,10 @@ async fn respond(
         SsoEndpoint::DevicePage => Box::pin(devices::page(&request)).await,
         SsoEndpoint::ForwardAuth => return forward_auth::answer(&request).await,
         SsoEndpoint::Authorize => Box::pin(authorize::begin(&request)).await,
-        SsoEndpoint::SamlMetadata => return saml::metadata(&request),
+        SsoEndpoint::SamlMetadata => match Box::pin(saml::metadata(&request)).await {
+            Ok(response) => return response,
+            Err(error) => Err(error),
+        },
         SsoEndpoint::SamlCertificate => return saml::certificate(&request),
         SsoEndpoint::SamlLogin => Box::pin(saml::begin(&request)).await,
         SsoEndpoint::SamlStart => Box::pin(saml::start(&request)).await,

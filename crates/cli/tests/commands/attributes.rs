@@ -74,6 +74,8 @@ fn samples(attribute: &SchemaAttribute) -> Vec<String> {
             OauthSyntax::Claim => ["dept=department", "https://example.org/title=title"],
             OauthSyntax::Flow => ["device_code", "refresh_token"],
             OauthSyntax::OpenTo => ["groups", "everybody"],
+            OauthSyntax::SamlConsumer => ["0=https://a.example/acs", "1=https://b.example/acs"],
+            OauthSyntax::SamlScope => ["example.org", "example.net"],
             OauthSyntax::ScimFeature => ["groups", "member_filter"],
             OauthSyntax::Subject | OauthSyntax::ScimUserName => ["mail", "login_name"],
             OauthSyntax::ClientId => ["CloudDesktop", "https://a.example.org/client.json"],

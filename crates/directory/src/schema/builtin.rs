@@ -189,6 +189,16 @@ pub const SCIM_TOKEN_ADDRESS: AttributeNumber = AttributeNumber(85);
 pub const SCIM_CLIENT_ID: AttributeNumber = AttributeNumber(86);
 /// Number of the attribute for the scopes of those tokens.
 pub const SCIM_SCOPE: AttributeNumber = AttributeNumber(87);
+/// Number of the attribute that refuses the requests of a SAML app that cannot be met.
+pub const SAML_STRICT: AttributeNumber = AttributeNumber(88);
+/// Number of the attribute for the indexes of a SAML app's consumers.
+pub const SAML_CONSUMER_INDEX: AttributeNumber = AttributeNumber(89);
+/// Number of the attribute for the well-known attributes that a SAML app gets beside its others.
+pub const SAML_REQUESTED_ATTRIBUTE: AttributeNumber = AttributeNumber(90);
+/// Number of the attribute for the domain of a SAML app's scoped attributes.
+pub const SAML_SCOPE: AttributeNumber = AttributeNumber(91);
+/// Number of the attribute for the `RelayState` of a login that a SAML app has not asked for.
+pub const SAML_RELAY_STATE: AttributeNumber = AttributeNumber(92);
 
 /// The built-in attributes, in the order of their numbers.
 pub(super) fn rows() -> Vec<SchemaAttribute> {
@@ -500,7 +510,41 @@ pub(super) fn rows() -> Vec<SchemaAttribute> {
         scim_option(85, "scim_token_address", AttributeSyntax::WebAddress, 1),
         scim_option(86, "scim_client_id", Oauth(OauthSyntax::ClientId), 1),
         scim_option(87, "scim_scope", Oauth(OauthSyntax::ClientId), 16),
+        app_option(88, "saml_strict", AttributeSyntax::Flag, 1),
+        app_option(
+            89,
+            "saml_consumer_index",
+            Oauth(OauthSyntax::SamlConsumer),
+            32,
+        ),
+        app_option(
+            90,
+            "saml_requested_attribute",
+            Oauth(OauthSyntax::ClientId),
+            64,
+        ),
+        app_option(91, "saml_scope", Oauth(OauthSyntax::SamlScope), 1),
+        app_option(
+            92,
+            "saml_relay_state",
+            AttributeSyntax::Line { bytes_max: 2048 },
+            1,
+        ),
     ]
+}
+
+/// An option of apps, APIs and machines that needs feature level 14.
+fn app_option(
+    number: u32,
+    name: &'static str,
+    syntax: AttributeSyntax,
+    values_max: usize,
+) -> SchemaAttribute {
+    SchemaAttribute {
+        values_max,
+        level: FeatureLevel::APP_OPTIONS,
+        ..of_apps(number, name, syntax)
+    }
 }
 
 /// An option of a SCIM receiver that needs feature level 14.

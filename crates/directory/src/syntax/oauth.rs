@@ -3,7 +3,7 @@
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use strum::IntoStaticStr;
 
-use super::{ValueError, all, provider, shape, uri, within};
+use super::{AttributeSyntax, ValueError, all, provider, shape, uri, within};
 use crate::{
     access::{EVERYBODY, GROUPS},
     claim::Subject,
@@ -95,10 +95,14 @@ pub enum OauthSyntax {
     ScimUserName,
     /// The name of a [`Feature`].
     ScimFeature,
+    /// An index, `=`, and a redirect URI.
+    SamlConsumer,
+    /// A domain, in small letters.
+    SamlScope,
 }
 
 impl OauthSyntax {
-    pub(super) const ALL: [Self; 18] = [
+    pub(super) const ALL: [Self; 20] = [
         Self::ApiAddress,
         Self::Scope,
         Self::Grant,
@@ -117,6 +121,8 @@ impl OauthSyntax {
         Self::OpenTo,
         Self::ScimUserName,
         Self::ScimFeature,
+        Self::SamlConsumer,
+        Self::SamlScope,
     ];
 
     pub(super) fn name(self) -> &'static str {
@@ -137,7 +143,8 @@ impl OauthSyntax {
             | Self::ProviderClaim
             | Self::Workload
             | Self::Link => 512,
-            Self::PublicKey => 2048,
+            Self::SamlScope => 127,
+            Self::PublicKey | Self::SamlConsumer => 2048,
         }
     }
 
@@ -199,6 +206,23 @@ impl OauthSyntax {
             Self::ScimFeature => {
                 shape(text.parse::<Feature>().is_ok(), SCIM_FEATURE)?;
                 Ok(text.to_owned())
+            }
+            Self::SamlConsumer => {
+                let (index, address) = text.split_once('=').unwrap_or_default();
+                let expected = "an index and a consumer, such as 1=https://wiki.example.org/acs";
+                let index: u16 = index.parse().or(Err(ValueError::Shape { expected }))?;
+                Ok(format!(
+                    "{index}={}",
+                    AttributeSyntax::RedirectUri.normal(address)?
+                ))
+            }
+            Self::SamlScope => {
+                let is_domain = text.starts_with(|c: char| c.is_ascii_alphanumeric())
+                    && text
+                        .bytes()
+                        .all(|byte| byte.is_ascii_alphanumeric() || b".-".contains(&byte));
+                shape(is_domain, "a domain, such as example.org")?;
+                Ok(text.to_ascii_lowercase())
             }
             Self::PublicKey => public_key(text),
             Self::ProviderPreset => provider::preset(text),

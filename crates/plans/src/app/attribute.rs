@@ -29,6 +29,11 @@ pub(crate) const NEEDS_PKCE: &str = "needs_pkce";
 pub const SAML_ENTITY: &str = "saml_entity";
 pub const SAML_ATTRIBUTE: &str = "saml_attribute";
 pub const SAML_KEY: &str = "saml_key";
+pub const SAML_STRICT: &str = "saml_strict";
+pub(crate) const SAML_CONSUMER_INDEX: &str = "saml_consumer_index";
+pub const SAML_REQUESTED_ATTRIBUTE: &str = "saml_requested_attribute";
+pub const SAML_SCOPE: &str = "saml_scope";
+pub const SAML_RELAY_STATE: &str = "saml_relay_state";
 /// Name of the group attribute that lists the apps to which the group's members may log in.
 pub const OPENS_APP: &str = "opens_app";
 /// Name of the group attribute that lists the scopes and roles of the group's members.
@@ -38,7 +43,7 @@ pub const GRANTS: &str = "grants";
 pub const ENABLING: [&str; 3] = [REDIRECT_URI, API_ADDRESS, CALLS_API];
 
 /// The attributes for which a spec has keys of its own.
-pub const KEYED_ATTRIBUTES: [&str; 24] = [
+pub const KEYED_ATTRIBUTES: &[&str] = &[
     ALLOWS_REGISTRATION,
     API_ADDRESS,
     API_SCOPE,
@@ -59,6 +64,9 @@ pub const KEYED_ATTRIBUTES: [&str; 24] = [
     SAML_ATTRIBUTE,
     SAML_ENTITY,
     SAML_KEY,
+    SAML_RELAY_STATE,
+    SAML_SCOPE,
+    SAML_STRICT,
     SIGNING_ALGORITHM,
     STAFF_CLAIM,
     SUBJECT,

@@ -9,7 +9,8 @@ use super::{
         ALLOWS_REGISTRATION, API_ADDRESS, APP_ADDRESS, APP_NAME, ASKS_CONSENT, CALLS_API, CLAIM,
         CLIENT_ALIAS, CLIENT_FLOW, GROUP_FILTER, ID_TOKEN_LIFETIME, LOGOUT_NOTICE_ADDRESS,
         LOGOUT_URI, NEEDS_PKCE, PUBLIC_CLIENT, REDIRECT_URI, SAML_ATTRIBUTE, SAML_ENTITY,
-        SIGNING_ALGORITHM, STAFF_CLAIM, SUBJECT, WORKLOAD,
+        SAML_RELAY_STATE, SAML_SCOPE, SAML_STRICT, SIGNING_ALGORITHM, STAFF_CLAIM, SUBJECT,
+        WORKLOAD,
     },
     groups::{AppGroups, Grants},
     spec::{AppSpec, address},
@@ -83,6 +84,10 @@ impl Exporter {
             registration: flag(ALLOWS_REGISTRATION),
             saml_entity: one(SAML_ENTITY),
             saml_attributes: list(SAML_ATTRIBUTE),
+            saml_scope: one(SAML_SCOPE),
+            saml_relay_state: one(SAML_RELAY_STATE),
+            // Otherwise the app would be strict in another cluster.
+            saml_strict: one(SAML_ENTITY).map(|_| flag(SAML_STRICT).is_some()),
             ..AppSpec::default()
         };
         let has_address = spec.url.is_some();

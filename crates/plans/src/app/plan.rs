@@ -6,6 +6,7 @@
 mod attributes;
 mod client_ids;
 mod groups;
+mod saml;
 
 use std::{collections::BTreeSet, pin::pin};
 
@@ -184,6 +185,7 @@ impl Plan {
         stored.load(&mut spec, files).await?;
         stored.add_defaults(&mut spec);
         stored.check(&spec)?;
+        let mut warnings = saml::complete(&mut spec, stored, &names, client).await?;
         if let [key] = spec.values(SAML_KEY) {
             check_saml_key(key, client).await?;
         }
@@ -207,8 +209,8 @@ impl Plan {
         };
         let hosts = spec.document.as_ref();
         let group_changes = GroupChanges::new(&spec, stored, access, planned, client).await?;
-        let mut warnings =
-            warnings::of_request(&spec, account, &redirect_uris, &names, client).await?;
+        warnings
+            .extend(warnings::of_request(&spec, account, &redirect_uris, &names, client).await?);
         warnings.extend_from_slice(&group_changes.warnings);
         let edits = stored.edits(&spec);
         let mut changes = stored.changes(&edits);

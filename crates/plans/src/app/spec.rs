@@ -181,6 +181,15 @@ pub struct AppSpec {
     /// Id of the key that signs for this app [default: the oldest]
     #[arg(long, value_name = "ID", help_heading = SAML)]
     pub saml_key: Option<String>,
+    /// Your domain, which the app's metadata address publishes; the app then gets eduPersonPrincipalName and subject-id
+    #[arg(long, value_name = "DOMAIN", help_heading = SAML)]
+    pub saml_scope: Option<String>,
+    /// RelayState for logins that begin on the page Apps
+    #[arg(long, value_name = "TEXT", help_heading = SAML)]
+    pub saml_relay_state: Option<String>,
+    /// Refuse requests that cannot be met, and take indexes and attributes from metadata [default: true for a new app]
+    #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true", help_heading = SAML)]
+    pub saml_strict: Option<bool>,
     /// Your account at the service of a preset for SAML, such as the number of an AWS account
     #[arg(long, value_name = "NAME", help_heading = SAML)]
     pub tenant: Option<String>,
@@ -346,7 +355,7 @@ impl AppSpec {
             (NEEDS_PKCE, self.pkce),
         ] {
             if let Some(flag) = flag {
-                attributes.push((attribute, Vec::from_iter(flag.then(|| "true".to_owned()))));
+                attributes.push((attribute, flag_values(flag)));
             }
         }
         Ok(CheckedSpec {
@@ -472,6 +481,11 @@ pub fn display_name(text: &str) -> Result<String> {
         text,
         "display name",
     )
+}
+
+/// The values of an attribute that is a flag.
+fn flag_values(is_set: bool) -> Vec<String> {
+    Vec::from_iter(is_set.then(|| "true".to_owned()))
 }
 
 /// Removes repeated values, and keeps the order.

@@ -150,6 +150,18 @@ impl Access {
         user.claims(&self.scopes)
     }
 
+    /// The first end of a membership in the groups that the token names.
+    pub(super) fn claimed_until(&self) -> Time {
+        let has_groups = |scoped: &&ScopedApi| !scoped.api.values(GROUP_FILTER).is_empty();
+        let Some(scoped) = self.api.as_ref().filter(has_groups) else {
+            return Time::NEVER;
+        };
+        let user = self
+            .profile
+            .for_api(&scoped.api, self.actors.iter().chain([&*self.app]));
+        self.profile.claimed_until(user.claimed_groups(self.scopes))
+    }
+
     /// All that a token with these claims has. Only one for an API has data of its account.
     pub(super) fn signed_claims(
         &self,

@@ -167,6 +167,7 @@ fn claims(issuer: &OidcIssuerUrl, client: &AuthenticatedClient, access: &Access)
         let assertion = Some(saml::preview(
             &access.app,
             &access.profile.for_app(&access.app, &access.roles),
+            &access.profile.account().id,
         ));
         return Preview {
             assertion,

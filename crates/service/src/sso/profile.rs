@@ -42,18 +42,10 @@ impl Profile {
         &self.applicant.account
     }
 
-    /// The first end of a membership in the groups that a token's claims name.
-    pub(super) fn claimed_until(&self, claims: impl FnOnce() -> Map<String, Value>) -> Time {
-        if self.applicant.first_end() == Time::NEVER {
-            return Time::NEVER;
-        }
-        let claims = claims();
-        let claimed = claims.get("groups").and_then(Value::as_array);
-        let is_claimed = |name: &String| {
-            claimed.is_some_and(|names| names.iter().any(|claimed| claimed == name))
-        };
+    /// The first end of a membership in the groups that a token names.
+    pub(super) fn claimed_until(&self, claimed: &[String]) -> Time {
         let groups = self.applicant.group_names().iter();
-        let ends = groups.filter(|(name, until)| *until < Time::NEVER && is_claimed(name));
+        let ends = groups.filter(|(name, until)| *until < Time::NEVER && claimed.contains(name));
         ends.map(|(_, until)| *until).fold(Time::NEVER, Time::min)
     }
 

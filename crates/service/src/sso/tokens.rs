@@ -58,7 +58,9 @@ impl Sso<'_> {
         };
         let (claims, response) = self.sign_access_token(sso, client, &access);
         let id_token = scopes.contains(OauthScope::Openid).then(|| {
-            let claimed_until = active.profile.claimed_until(|| active.user.claims(&scopes));
+            let claimed_until = active
+                .profile
+                .claimed_until(active.user.claimed_groups(scopes));
             let Time(until_ms) = claimed_until.min(active.valid.admission.until);
             let id_token = IdTokenClaims {
                 client_id: &claims.client_id,
@@ -101,9 +103,7 @@ impl Sso<'_> {
             expires_at_ms: access.end().0.min(now_ms + ACCESS_TOKEN_MS),
             ..access.token_claims(client)
         };
-        let claimed_until = access
-            .profile
-            .claimed_until(|| access.signed_claims(&sso.issuer, &claims));
+        let claimed_until = access.claimed_until();
         claims.expires_at_ms = claims.expires_at_ms.min(claimed_until.0);
         let key = sso.signing_key(signing_algorithm(access.receiver()));
         let token = key.sign(

@@ -178,14 +178,14 @@ fn failure(
     report(request, pending, &OauthError::new(code, text))
 }
 
-/// Sends an error to the app. With SAML, the person gets it instead.
+/// Sends an error to the app. With SAML, the person gets it instead, unless the request was passive.
 fn report(
     request: &SsoHttpRequest,
     pending: &PendingAuthorization,
     error: &OauthError,
 ) -> BrowserReply {
     match pending.request.saml {
-        Some(_) => saml::denied(request, error.description()),
+        Some(_) => saml::denied(request, &pending.request, error.description()),
         None => BrowserReply::response(pending.request.target.failure(&request.sso.issuer, error)),
     }
 }

@@ -36,6 +36,8 @@ pub(super) enum BrowserReply {
         action: String,
         fields: Vec<(&'static str, String)>,
     },
+    /// Page with a form that the person can post to an app.
+    PageWithAppForm(Page),
     /// Sets the cookie of a new session, and sends the browser on to a URL.
     LoggedIn {
         session: NewBrowserSession,
@@ -77,6 +79,7 @@ impl BrowserReply {
         let moving = |address| moving(request.language(None), address);
         match self {
             Self::Page(page) => shown(page, web, OWN_FORMS),
+            Self::PageWithAppForm(page) => shown(page, web, ""),
             Self::To(address) => redirect(&address),
             Self::Next(address) => shown(moving(address), web, OWN_FORMS),
             Self::AppForm { action, fields } => {

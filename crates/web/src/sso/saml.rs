@@ -1,6 +1,8 @@
 //! The endpoints of the SAML identity provider. A login begins and ends here, and takes the steps of `authorize` between.
 //!
-//! A refusal is always a page. A signed response with an error could be reused against apps that check too little.
+//! A refusal is a page for the person. If it is the request that cannot be met, the app gets an unsigned response too.
+
+use std::fmt::Display;
 
 use axum::response::{IntoResponse as _, Response};
 use base64::{Engine as _, prelude::BASE64_STANDARD};
@@ -10,22 +12,48 @@ use quorid_oidc::{
     AuthorizationRequest, NonRedirectableError, OidcPromptParameter, PendingAuthorization,
     STATE_BYTES_MAX, SamlLogin, closest_redirect_uri,
 };
-use quorid_saml::{AuthnRequest, Certificate, identity_provider, wants_second_factor};
+use quorid_saml::{
+    AuthnRequest, Certificate, Status, Unmet, identity_provider, wants_second_factor,
+};
 use quorid_service::{GrantError, SamlError, ServiceError, SessionUser, SsoApp};
 
 use super::{SsoHttpRequest, apps, authorize, pages::BrowserReply};
-use crate::html::{page::Page, problem};
+use crate::html::{
+    page::{Page, PageForm, PageSection, non_empty},
+    problem,
+};
 
 /// Maximum number of characters of an unknown entity id that a page repeats.
 const SHOWN_MAX: usize = 200;
 
-/// The metadata, with all certificates or with the one that `key` names.
-pub(super) fn metadata(request: &SsoHttpRequest) -> Response {
-    let xml = identity_provider(request.sso.issuer.as_str(), &certificates(request)).ok();
-    document(
+/// The metadata, with all certificates or with the one that `key` names. For an `app`, it has its scope, and its certificate
+/// before the newer ones.
+pub(super) async fn metadata(request: &SsoHttpRequest) -> Result<Response, ServiceError> {
+    let name = request.parameter("app");
+    let mut app = find_app(request, &name)?;
+    if app.is_none() && !name.is_empty() {
+        request.barrier().await?;
+        app = find_app(request, &name)?;
+        if app.is_none() {
+            return Ok(
+                (StatusCode::NOT_FOUND, "No enabled SAML app has this id.\n").into_response(),
+            );
+        }
+    }
+    let settings = app.as_ref().map(SsoApp::saml);
+    let mut certificates = certificates(request);
+    let own = settings.as_ref().and_then(|app| {
+        certificates
+            .iter()
+            .position(|certificate| certificate.id() == app.key)
+    });
+    certificates.drain(..own.unwrap_or(0));
+    let scope = settings.map_or("", |app| app.scope);
+    let xml = identity_provider(request.sso.issuer.as_str(), &certificates, scope).ok();
+    Ok(document(
         "application/samlmetadata+xml",
-        xml.filter(|_| !certificates(request).is_empty()),
-    )
+        xml.filter(|_| !certificates.is_empty()),
+    ))
 }
 
 /// The oldest certificate, or the one that `key` names.
@@ -75,22 +103,52 @@ pub(super) async fn begin(request: &SsoHttpRequest) -> Result<BrowserReply, Serv
         );
         return Ok(refused(request, &why));
     };
-    let (id, registered) = (Some(asked.id.clone()), &app.registration.redirect_uris);
-    match asked.consumer.clone().filter(|it| !registered.contains(it)) {
-        Some(sent) => {
-            let closest = closest_redirect_uri(registered, &sent).map(str::to_owned);
-            let fault = NonRedirectableError::UnregisteredRedirectUri { sent, closest };
-            authorize::refused_with_advice(request, &app, &fault).await
+    let consumer = match app.saml().consumer(&asked) {
+        Ok(consumer) => consumer.to_owned(),
+        Err(why) => {
+            let name = &app.login_name;
+            audit(request, &app, &why);
+            let why = format!(
+                "{why}; an operator stores the indexes by `quorid app modify {name} --metadata FILE`"
+            );
+            return Ok(refused(request, &why));
         }
-        None => log_in(request, &app, id, asked).await,
+    };
+    let registered = &app.registration.redirect_uris;
+    if !registered.contains(&consumer) {
+        let closest = closest_redirect_uri(registered, &consumer).map(str::to_owned);
+        let fault = NonRedirectableError::UnregisteredRedirectUri {
+            sent: consumer,
+            closest,
+        };
+        return authorize::refused_with_advice(request, &app, &fault).await;
     }
+    let relay_state = request.parameter("RelayState");
+    if relay_state.len() > STATE_BYTES_MAX {
+        let why = format!("the RelayState has more than {STATE_BYTES_MAX} bytes");
+        return Ok(refused(request, &why));
+    }
+    log_in(request, &app, &asked, consumer, relay_state).await
 }
 
 /// Begins a login that the app has not asked for, as from the page *Apps*.
 pub(super) async fn start(request: &SsoHttpRequest) -> Result<BrowserReply, ServiceError> {
     request.barrier().await?;
     match find_app(request, &request.parameter("app"))? {
-        Some(app) => log_in(request, &app, None, AuthnRequest::default()).await,
+        // A state from the link could be written by anybody, and many apps redirect to it.
+        Some(app) => {
+            let settings = app.saml();
+            let consumer = settings.consumers.first().cloned().unwrap_or_default();
+            let relay_state = settings.relay_state.to_owned();
+            log_in(
+                request,
+                &app,
+                &AuthnRequest::default(),
+                consumer,
+                relay_state,
+            )
+            .await
+        }
         None => Ok(refused(
             request,
             request.language(None).text("refusal-unknown-app-text"),
@@ -115,41 +173,30 @@ pub(super) fn find_app(
 async fn log_in(
     request: &SsoHttpRequest,
     app: &SsoApp,
-    request_id: Option<String>,
-    asked: AuthnRequest,
+    asked: &AuthnRequest,
+    consumer: String,
+    relay_state: String,
 ) -> Result<BrowserReply, ServiceError> {
-    // Without a request, the state would come from a link that anybody can write, and many apps redirect to it.
-    let relay_state =
-        Some(request.parameter("RelayState")).filter(|it| !it.is_empty() && request_id.is_some());
-    if relay_state
-        .as_ref()
-        .is_some_and(|it| it.len() > STATE_BYTES_MAX)
-    {
-        return Ok(refused(
-            request,
-            &format!("the RelayState has more than {STATE_BYTES_MAX} bytes"),
-        ));
-    }
-    let consumer = asked
-        .consumer
-        .or_else(|| app.registration.redirect_uris.first().cloned());
-    let needs_factor = wants_second_factor(&asked.contexts);
+    let met = app.saml().meet(asked);
+    let demands = met.clone().unwrap_or_default();
+    let needs_factor = wants_second_factor(&demands.contexts);
     let saml = SamlLogin {
-        request_id,
-        contexts: asked.contexts,
+        request_id: non_empty(asked.id.clone()),
+        contexts: demands.contexts,
+        is_transient: demands.is_transient,
+        subject: demands.subject,
     };
-    let mut valid = AuthorizationRequest::of_saml(
-        app.id.to_string(),
-        consumer.unwrap_or_default(),
-        relay_state,
-        saml,
-    );
+    let mut valid =
+        AuthorizationRequest::of_saml(app.id.to_string(), consumer, non_empty(relay_state), saml);
     valid
         .prompt
         .extend(asked.forces_login.then_some(OidcPromptParameter::Login));
     valid
         .prompt
         .extend(asked.is_passive.then_some(OidcPromptParameter::None));
+    if let Err(why) = met {
+        return Ok(unmet(request, app, &valid, &why));
+    }
     if needs_factor {
         valid.require_second_factor();
     }
@@ -178,31 +225,111 @@ pub(super) async fn respond(
         Err(SamlError::Grant(GrantError::Failed(error))) => return Err(error),
         Err(SamlError::Grant(error)) => {
             apps::audit(request, "issue_token", &app.login_name, &error);
-            return Ok(denied(request, &error.to_string()));
+            return Ok(denied(request, asked, &error.to_string()));
         }
-        Err(error @ (SamlError::NoKey | SamlError::Value(_))) => {
-            return Ok(denied(request, &error.to_string()));
+        Err(error @ (SamlError::NoKey | SamlError::OtherSubject | SamlError::Value(_))) => {
+            return Ok(denied(request, asked, &error.to_string()));
         }
     };
     request
         .service()
         .logins()
         .app_visited(&request.caller, user.account.id, app, None);
-    let mut fields = vec![("SAMLResponse", BASE64_STANDARD.encode(xml))];
-    fields.extend(asked.target.state.clone().map(|it| ("RelayState", it)));
-    Ok(BrowserReply::AppForm {
-        action: asked.target.redirect_uri.clone(),
-        fields,
-    })
+    Ok(post(asked, &xml))
 }
 
-/// The page for a valid request that logs nobody in.
-pub(super) fn denied(request: &SsoHttpRequest, why: &str) -> BrowserReply {
+fn post(asked: &AuthorizationRequest, xml: &str) -> BrowserReply {
+    BrowserReply::AppForm {
+        action: asked.target.redirect_uri.clone(),
+        fields: fields(asked, xml),
+    }
+}
+
+fn fields(asked: &AuthorizationRequest, xml: &str) -> Vec<(&'static str, String)> {
+    let mut fields = vec![("SAMLResponse", BASE64_STANDARD.encode(xml))];
+    fields.extend(
+        asked
+            .target
+            .state
+            .clone()
+            .map(|state| ("RelayState", state)),
+    );
+    fields
+}
+
+fn is_passive(asked: &AuthorizationRequest) -> bool {
+    asked.prompt.contains(&OidcPromptParameter::None)
+}
+
+/// The answer to a valid request that logs nobody in. If it was passive, the person returns to the app as a visitor.
+pub(super) fn denied(
+    request: &SsoHttpRequest,
+    asked: &AuthorizationRequest,
+    why: &str,
+) -> BrowserReply {
+    let text = "Nobody can be logged in without a question.";
+    if is_passive(asked)
+        && let Ok(xml) =
+            request
+                .service()
+                .sso()
+                .refuse_saml(&request.sso, asked, Status::NoPassive, text)
+    {
+        return post(asked, &xml);
+    }
     let page = Page::translated(request.language(None), "refusal-title");
     BrowserReply::Page(page.error(
         StatusCode::FORBIDDEN,
         problem::sentence(why.trim_end_matches('.')),
     ))
+}
+
+/// The answer to a request that cannot be met. Few apps show the cause, so a page does, with a button that tells the app.
+fn unmet(
+    request: &SsoHttpRequest,
+    app: &SsoApp,
+    asked: &AuthorizationRequest,
+    why: &Unmet,
+) -> BrowserReply {
+    audit(request, app, why);
+    let text = problem::sentence(&why.to_string());
+    let Ok(xml) = request
+        .service()
+        .sso()
+        .refuse_saml(&request.sso, asked, why.status(), &text)
+    else {
+        return refused(request, &text);
+    };
+    if is_passive(asked) {
+        return post(asked, &xml);
+    }
+    let name = &app.login_name;
+    let mut advice = PageSection::new("For operators");
+    if matches!(why, Unmet::NameFormat { .. }) {
+        let command = format!("quorid app modify {name} --subject id|mail");
+        advice = advice.setting("To give it another NameID", command);
+    }
+    let command = format!("quorid app modify {name} --saml-strict=false");
+    advice = advice.setting("To ignore this part of its requests", command);
+    let language = request.language(None);
+    let form = PageForm {
+        to: asked.target.redirect_uri.clone(),
+        hidden: fields(asked, &xml),
+        submit: language.text("login-continue"),
+        ..PageForm::default()
+    };
+    let page =
+        Page::translated(language, "refusal-invalid-request").error(StatusCode::BAD_REQUEST, text);
+    BrowserReply::PageWithAppForm(
+        page.section(advice)
+            .section(PageSection::default().form(form)),
+    )
+}
+
+fn audit(request: &SsoHttpRequest, app: &SsoApp, why: &dyn Display) {
+    request
+        .service()
+        .client_refused(&request.caller, "issue_token", &app.login_name, why);
 }
 
 fn refused(request: &SsoHttpRequest, why: &str) -> BrowserReply {

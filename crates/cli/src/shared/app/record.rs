@@ -12,8 +12,9 @@ use quorid_plans::app::{
     attribute::{
         ALLOWS_REGISTRATION, API_ADDRESS, APP_ADDRESS, APP_NAME, ASKS_CONSENT, CLAIM, CLIENT_ALIAS,
         CLIENT_KEY, GROUP_FILTER, ID_TOKEN_LIFETIME, LOGOUT_NOTICE_ADDRESS, LOGOUT_URI,
-        PUBLIC_CLIENT, REDIRECT_URI, SAML_ATTRIBUTE, SAML_ENTITY, SAML_KEY, SIGNING_ALGORITHM,
-        STAFF_CLAIM, SUBJECT, WORKLOAD,
+        PUBLIC_CLIENT, REDIRECT_URI, SAML_ATTRIBUTE, SAML_ENTITY, SAML_KEY, SAML_RELAY_STATE,
+        SAML_REQUESTED_ATTRIBUTE, SAML_SCOPE, SAML_STRICT, SIGNING_ALGORITHM, STAFF_CLAIM, SUBJECT,
+        WORKLOAD,
     },
     groups::{AppGroups, Grant, Grants},
     keys::fingerprint,
@@ -78,6 +79,10 @@ pub(crate) struct SsoAppCliOutput {
     saml_entity: String,
     saml_attributes: Vec<String>,
     saml_key: String,
+    saml_requested_attributes: Vec<String>,
+    saml_scope: String,
+    saml_relay_state: String,
+    saml_strict: bool,
 }
 
 impl SsoAppCliOutput {
@@ -113,7 +118,11 @@ impl SsoAppCliOutput {
             registration: first(ALLOWS_REGISTRATION) == "true",
             saml_entity: first(SAML_ENTITY),
             saml_key: first(SAML_KEY),
+            saml_scope: first(SAML_SCOPE),
+            saml_relay_state: first(SAML_RELAY_STATE),
+            saml_strict: first(SAML_STRICT) == "true",
             saml_attributes: all(SAML_ATTRIBUTE),
+            saml_requested_attributes: all(SAML_REQUESTED_ATTRIBUTE),
             client_ids: all(CLIENT_ALIAS),
             group_filter: all(GROUP_FILTER),
             key_fingerprints: all(CLIENT_KEY).iter().map(|key| fingerprint(key)).collect(),
@@ -149,6 +158,10 @@ impl SsoAppCliOutput {
         rows.all("client id", &self.client_ids);
         rows.push("SAML entity id", &self.saml_entity);
         rows.all("SAML attribute", &self.saml_attributes);
+        rows.all("SAML attribute", &self.saml_requested_attributes);
+        rows.push("SAML scope", &self.saml_scope);
+        rows.push("SAML RelayState", &self.saml_relay_state);
+        rows.push("SAML strict", yes(self.saml_strict));
         rows.push("SAML key", &self.saml_key);
         rows.push("display name", &self.display_name);
         rows.push("address", &self.address);

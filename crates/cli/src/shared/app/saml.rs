@@ -27,7 +27,7 @@ impl Settings {
         let (key, issuer) = (&chosen.or(sso.saml_keys.first())?.id, &sso.issuer);
         Some(Self {
             entity_id: format!("{issuer}{METADATA_PATH}"),
-            metadata_url: format!("{issuer}{METADATA_PATH}?key={key}"),
+            metadata_url: format!("{issuer}{METADATA_PATH}?app={}", app.id),
             login_url: format!("{issuer}{LOGIN_PATH}"),
             certificate_url: format!("{issuer}{CERTIFICATE_PATH}?key={key}"),
             start_url: format!("{issuer}{START_PATH}?app={}", app.id),

@@ -15,8 +15,8 @@ use crate::{
         attribute::{
             ALLOWS_REGISTRATION, API_ADDRESS, API_SCOPE, APP_ADDRESS, APP_NAME, CALLS_API, CLAIM,
             CLIENT_ALIAS, CLIENT_FLOW, CLIENT_KEY, GROUP_FILTER, LOGOUT_URI, NEEDS_PKCE, OPEN_TO,
-            PUBLIC_CLIENT, REDIRECT_URI, SAML_ATTRIBUTE, SAML_ENTITY, SAML_KEY, SIGNING_ALGORITHM,
-            STAFF_CLAIM, SUBJECT, WORKLOAD,
+            PUBLIC_CLIENT, REDIRECT_URI, SAML_ATTRIBUTE, SAML_ENTITY, SAML_KEY, SAML_RELAY_STATE,
+            SAML_SCOPE, SAML_STRICT, SIGNING_ALGORITHM, STAFF_CLAIM, SUBJECT, WORKLOAD,
         },
         keys,
         spec::{CheckedSpec, claim_name, display_name, distinct},
@@ -39,8 +39,9 @@ const LISTS: [&str; 10] = [
 ];
 
 /// The claims that every SAML app can get.
-const SAML_CLAIMS: [&str; 12] = [
+pub(super) const SAML_CLAIMS: [&str; 13] = [
     "sub",
+    "account_id",
     "preferred_username",
     "name",
     "given_name",
@@ -144,7 +145,13 @@ impl Stored<'_> {
             spec.set_default(OPEN_TO, Some(GROUPS));
         }
         // An app that is in use knows its people by their present names.
-        if spec.saml.needs_mail && !self.has(REDIRECT_URI) {
+        if spec
+            .saml
+            .metadata
+            .as_ref()
+            .is_some_and(|app| app.needs_mail)
+            && !self.has(REDIRECT_URI)
+        {
             spec.set_default(SUBJECT, Some("mail"));
         }
         // The algorithm also signs an app's ID tokens, and some programs verify only RS256.
@@ -236,7 +243,16 @@ impl Stored<'_> {
         let asks = |attribute: &&str| !spec.values(attribute).is_empty();
         let refuse = |why: String, hint: &str| Err(Error::invalid(why).hint(hint));
         let Some(entity) = self.after(spec, SAML_ENTITY).pop() else {
-            if [SAML_ATTRIBUTE, SAML_KEY].iter().any(asks) {
+            if [
+                SAML_ATTRIBUTE,
+                SAML_KEY,
+                SAML_RELAY_STATE,
+                SAML_SCOPE,
+                SAML_STRICT,
+            ]
+            .iter()
+            .any(asks)
+            {
                 return refuse(
                     format!("`{name}` does not use SAML"),
                     "--metadata FILE, or --saml-entity ID",

@@ -3,13 +3,15 @@
 use std::path::Path;
 
 use quorid_directory::{AttributeSyntax, OauthSyntax};
-use quorid_presets::{SamlPreset, is_plain_name};
+use quorid_presets::SamlPreset;
 use quorid_saml::ServiceProvider;
 
-use super::{AppSpec, distinct, valid};
+use super::{AppSpec, distinct, flag_values, valid};
 use crate::{
     Error, Files, Result,
-    app::attribute::{SAML_ATTRIBUTE, SAML_ENTITY, SAML_KEY},
+    app::attribute::{
+        SAML_ATTRIBUTE, SAML_ENTITY, SAML_KEY, SAML_RELAY_STATE, SAML_SCOPE, SAML_STRICT,
+    },
 };
 
 /// Properties that only SAML apps have.
@@ -19,8 +21,8 @@ pub struct SamlSpec {
     pub attributes: Vec<(&'static str, Vec<String>)>,
     /// The known program whose settings are used.
     pub preset: Option<&'static SamlPreset>,
-    /// Whether the app's metadata accepts only mail addresses as names.
-    pub needs_mail: bool,
+    /// The app's metadata.
+    pub metadata: Option<ServiceProvider>,
 }
 
 impl AppSpec {
@@ -34,7 +36,7 @@ impl AppSpec {
         let mut attributes = self.saml_attributes.take();
         if let Some(preset) = spec.preset {
             let why = format!("the preset {} needs {}", preset.name, preset.tenant);
-            let tenant = self.tenant.take().filter(|tenant| is_plain_name(tenant));
+            let tenant = self.tenant.take().filter(|tenant| preset.is_tenant(tenant));
             let tenant = tenant.ok_or_else(|| Error::invalid(why).hint("--tenant NAME"))?;
             let fill = |text: &str| text.replace("{tenant}", &tenant);
             entity.get_or_insert(fill(preset.entity_id));
@@ -51,9 +53,9 @@ impl AppSpec {
         }
         if let Some(file) = self.metadata.take() {
             let app = read_metadata(&file, files)?;
-            entity.get_or_insert(app.entity_id);
-            self.redirect_uris.extend(app.consumers);
-            spec.needs_mail = app.needs_mail;
+            entity.get_or_insert(app.entity_id.clone());
+            self.redirect_uris.extend_from_slice(&app.consumers);
+            spec.metadata = Some(app);
         }
         let wanted = [
             (
@@ -70,6 +72,21 @@ impl AppSpec {
                 SAML_KEY,
                 AttributeSyntax::Line { bytes_max: 16 },
                 self.saml_key.take().map(|key| vec![key]),
+            ),
+            (
+                SAML_SCOPE,
+                AttributeSyntax::Oauth(OauthSyntax::SamlScope),
+                self.saml_scope.take().map(|scope| vec![scope]),
+            ),
+            (
+                SAML_RELAY_STATE,
+                AttributeSyntax::Line { bytes_max: 2048 },
+                self.saml_relay_state.take().map(|state| vec![state]),
+            ),
+            (
+                SAML_STRICT,
+                AttributeSyntax::Flag,
+                self.saml_strict.map(flag_values),
             ),
         ];
         for (attribute, syntax, texts) in wanted {

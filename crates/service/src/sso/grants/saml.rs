@@ -1,23 +1,25 @@
 //! Logins to apps by SAML. Each stores a grant, as a login by OpenID Connect does, so the same rules admit the person.
 
-use std::collections::BTreeMap;
+mod attributes;
 
 use quorid_directory::{
-    DirectoryObject, ID_TOKEN_LIFETIME, OauthAppGrant, ObjectSelector, Principal, SAML_ATTRIBUTE,
-    SAML_ENTITY, SAML_KEY, Subject, is_app,
+    DirectoryObject, ID_TOKEN_LIFETIME, OauthAppGrant, ObjectSelector, Principal,
+    SAML_CONSUMER_INDEX, SAML_ENTITY, SAML_KEY, SAML_RELAY_STATE, SAML_SCOPE, SAML_STRICT, Subject,
+    is_app,
 };
-use quorid_oidc::{AuthorizationRequest, OauthScopeSet, OidcUserClaims, SamlLogin};
-use quorid_saml::{Assertion, ForbiddenCharacter, METADATA_PATH, NameFormat, authn_context};
-use serde_json::{Map, Value};
+use quorid_oidc::{AuthorizationRequest, SamlLogin};
+use quorid_saml::{
+    Assertion, ForbiddenCharacter, METADATA_PATH, NameFormat, Refusal, Registration, Status,
+    authn_context,
+};
 
+use self::attributes::Attributes;
+pub(in crate::sso) use self::attributes::preview;
 use super::{create_grant, error::GrantError};
 use crate::{
     Caller, ServiceError, SessionUser,
-    sso::{CurrentIssuer, Sso, SsoApp, apps::to_sso_app},
+    sso::{CurrentIssuer, Issuer, Sso, SsoApp, apps::to_sso_app},
 };
-
-/// Claims that an app gets only if it names them.
-const UNUSUAL_CLAIMS: [&str; 2] = ["email_verified", "updated_at"];
 
 /// Reason why a person gets no assertion.
 #[derive(Debug, thiserror::Error)]
@@ -25,6 +27,9 @@ pub enum SamlError {
     /// No operator has made a key yet.
     #[error("there is no key for SAML yet; an operator adds one by `quorid sso saml-key add`")]
     NoKey,
+    /// The request names another person.
+    #[error("the app has asked for another person than the one who is logged in")]
+    OtherSubject,
     /// A value of the account cannot be sent.
     #[error("{0}; change it in the account or the group")]
     Value(#[from] ForbiddenCharacter),
@@ -36,6 +41,31 @@ pub enum SamlError {
 impl From<ServiceError> for SamlError {
     fn from(error: ServiceError) -> Self {
         Self::Grant(error.into())
+    }
+}
+
+impl SsoApp {
+    /// The settings of an app that uses SAML.
+    #[must_use]
+    pub fn saml(&self) -> Registration<'_> {
+        let app = &*self.account;
+        Registration {
+            entity_id: app.text(SAML_ENTITY),
+            consumers: &self.registration.redirect_uris,
+            indexes: app
+                .texts(SAML_CONSUMER_INDEX)
+                .filter_map(|pair| pair.split_once('='))
+                .collect(),
+            format: match Subject::chosen_by(app) {
+                Subject::Id | Subject::Former => NameFormat::Persistent,
+                Subject::Mail => NameFormat::Mail,
+                Subject::LoginName => NameFormat::Unspecified,
+            },
+            is_strict: app.text(SAML_STRICT) == "true",
+            relay_state: app.text(SAML_RELAY_STATE),
+            scope: app.text(SAML_SCOPE),
+            key: app.text(SAML_KEY),
+        }
     }
 }
 
@@ -62,6 +92,29 @@ impl Sso<'_> {
         app.filter(|it| it.saml_entity().is_some())
     }
 
+    /// Returns the unsigned response that tells an app why nobody is logged in.
+    pub fn refuse_saml(
+        self,
+        sso: &Issuer,
+        request: &AuthorizationRequest,
+        status: Status,
+        message: &str,
+    ) -> Result<String, ForbiddenCharacter> {
+        let refusal = Refusal {
+            id: &self.new_token_id(),
+            issuer: &sso.issuer.url(METADATA_PATH),
+            consumer: &request.target.redirect_uri,
+            request: request
+                .saml
+                .as_ref()
+                .and_then(|login| login.request_id.as_deref()),
+            status,
+            message,
+            issued_at_ms: self.service.clock.now().0,
+        };
+        refusal.response()
+    }
+
     /// Stores the login, and returns the signed response for the app.
     pub async fn issue_assertion(
         self,
@@ -74,6 +127,14 @@ impl Sso<'_> {
         let (certificate, key) = sso
             .saml_signing_key(app.account.text(SAML_KEY))
             .ok_or(SamlError::NoKey)?;
+        let name = app.subject(&user.account).unwrap_or_default();
+        if saml
+            .subject
+            .as_ref()
+            .is_some_and(|expected| !expected.eq_ignore_ascii_case(&name))
+        {
+            return Err(SamlError::OtherSubject);
+        }
         let (account, seed) = (user.account.id, self.service.random_bytes::<16>());
         let id = sso.derive_id("grant id", &seed);
         let grant = OauthAppGrant::new(
@@ -106,17 +167,17 @@ impl Sso<'_> {
             .map_err(|invalid| GrantError::Code(invalid.into()))?;
 
         let (app_account, now_ms) = (&*active.app, self.service.clock.now().0);
-        let claims = sent_claims(app_account, &active.user, request.scopes);
-        let claimed_until = active.profile.claimed_until(|| claims.clone());
+        let attributes = Attributes::new(app_account, &active.user, &account);
+        let claimed_until = active.profile.claimed_until(attributes.groups);
         let relied_until_ms = claimed_until.min(active.valid.admission.until).0;
         let limit_ms = app_account
             .texts(ID_TOKEN_LIFETIME)
             .next()
             .map(|_| now_ms + app.id_token_lifetime_ms);
-        let format = match Subject::chosen_by(app_account) {
-            Subject::Id | Subject::Former => NameFormat::Persistent,
-            Subject::Mail => NameFormat::Mail,
-            Subject::LoginName => NameFormat::Unspecified,
+        let (format, name) = if saml.is_transient {
+            (NameFormat::Transient, format!("_{}", self.new_token_id()))
+        } else {
+            (app.saml().format, active.user.sub.clone())
         };
         let assertion = Assertion {
             id: &format!("{}{}", self.new_token_id(), id),
@@ -124,8 +185,8 @@ impl Sso<'_> {
             audience: app.saml_entity().unwrap_or_default(),
             consumer: &request.target.redirect_uri,
             request: saml.request_id.as_deref(),
-            name: (format, &active.user.sub),
-            attributes: &attributes(app_account, &claims),
+            name: (format, &name),
+            attributes: &attributes.values,
             context: authn_context(
                 &saml.contexts,
                 self.authentication_methods(app, &active).contains(&"mfa"),
@@ -140,81 +201,5 @@ impl Sso<'_> {
                 .filter(|it| *it < u64::MAX),
         };
         Ok(assertion.response(certificate, |message| key.signature(message))?)
-    }
-}
-
-/// The `NameID` and the attributes that an app would get.
-pub(in crate::sso) fn preview(app: &DirectoryObject, user: &OidcUserClaims) -> Map<String, Value> {
-    let claims = sent_claims(
-        app,
-        user,
-        OauthScopeSet::parse("openid profile email groups"),
-    );
-    let attributes = attributes(app, &claims)
-        .into_iter()
-        .map(|(name, values)| (name, values.into()));
-    attributes
-        .chain([("NameID".to_owned(), user.sub.as_str().into())])
-        .collect()
-}
-
-/// The claims that the app's attributes name, or the usual ones if it has none.
-fn sent_claims(
-    app: &DirectoryObject,
-    user: &OidcUserClaims,
-    scopes: OauthScopeSet,
-) -> Map<String, Value> {
-    let (mut claims, templates) = (
-        user.claims(&scopes),
-        Vec::from_iter(app.texts(SAML_ATTRIBUTE)),
-    );
-    claims.retain(|name, _| match templates[..] {
-        [] => !UNUSUAL_CLAIMS.contains(&name.as_str()),
-        _ => templates
-            .iter()
-            .any(|it| it.contains(&format!("{{{name}}}"))),
-    });
-    claims
-}
-
-/// An attribute gets a value for each value of its claim, and is left out if there is none.
-fn attributes(app: &DirectoryObject, claims: &Map<String, Value>) -> BTreeMap<String, Vec<String>> {
-    let mut attributes = BTreeMap::<_, Vec<_>>::new();
-    if app.values(SAML_ATTRIBUTE).is_empty() {
-        attributes.extend(
-            claims
-                .iter()
-                .map(|(name, value)| (name.clone(), texts(value))),
-        );
-    }
-    for (name, template) in app
-        .texts(SAML_ATTRIBUTE)
-        .filter_map(|it| it.split_once('='))
-    {
-        let values = attributes.entry(name.to_owned()).or_default();
-        match Vec::from_iter(template.split(['{', '}']))[..] {
-            [before, claim, after] => {
-                values.extend(
-                    claims
-                        .get(claim)
-                        .into_iter()
-                        .flat_map(texts)
-                        .map(|it| format!("{before}{it}{after}")),
-                );
-            }
-            _ => values.push(template.to_owned()),
-        }
-    }
-    attributes.retain(|_, values| !values.is_empty());
-    attributes
-}
-
-fn texts(claim: &Value) -> Vec<String> {
-    match claim {
-        Value::Array(values) => values.iter().flat_map(texts).collect(),
-        Value::String(text) => vec![text.clone()],
-        Value::Null | Value::Bool(_) | Value::Number(_) | Value::Object(_) => {
-            vec![claim.to_string()]
-        }
     }
 }

@@ -142,6 +142,36 @@ const SAML: &[Field] = &[
         "One on each line, such as mail={email}. Without any, the app gets the usual claims by their names.",
     ),
     text(
+        "saml_requested_attribute",
+        APPS,
+        "Well-known attributes",
+        "Names that it gets too, such as urn:oid:2.5.4.42. One on each line.",
+    ),
+    text(
+        "saml_scope",
+        APPS,
+        "Scope",
+        "Your domain. With one, the app gets eduPersonPrincipalName and subject-id.",
+    ),
+    text(
+        "saml_consumer_index",
+        APPS,
+        "Indexes of the consumers",
+        "One on each line, such as 1=https://wiki.example.org/acs.",
+    ),
+    text(
+        "saml_relay_state",
+        APPS,
+        "RelayState",
+        "For logins that begin on the page Apps.",
+    ),
+    flag(
+        "saml_strict",
+        APPS,
+        "Parts of a request that cannot be met",
+        ["are ignored", "refuse the login"],
+    ),
+    text(
         "saml_key",
         APPS,
         "Signing key",

@@ -9,9 +9,8 @@ use crate::{
     html::page::{FormInputType, HtmlFormField, PageSection},
 };
 
-/// Attributes that only apps with SAML have, and those that mean nothing for them.
-const ONLY_SAML: [&str; 3] = ["saml_entity", "saml_attribute", "saml_key"];
-const ONLY_OAUTH: [&str; 11] = [
+/// Attributes that mean nothing for an app with SAML.
+const ONLY_OAUTH: &[&str] = &[
     "client_flow",
     "needs_pkce",
     "workload",
@@ -40,12 +39,11 @@ pub(super) fn is_chosen(visit: &Visit) -> bool {
 
 /// Whether an app's form has a field for this attribute.
 pub(super) fn shows(app: &DirectoryObject, attribute: &str) -> bool {
-    let hidden: &[&str] = if is_used_by(app) {
-        &ONLY_OAUTH
+    if is_used_by(app) {
+        !ONLY_OAUTH.contains(&attribute)
     } else {
-        &ONLY_SAML
-    };
-    !hidden.contains(&attribute)
+        !attribute.starts_with("saml_")
+    }
 }
 
 pub(super) fn metadata_field(visit: &Visit) -> HtmlFormField {
@@ -66,7 +64,7 @@ pub(super) fn settings(section: PageSection, sso: &Issuer, app: &DirectoryObject
     };
     let metadata = sso.issuer.url(METADATA_PATH);
     section
-        .setting("Metadata", format!("{metadata}?key={}", certificate.id()))
+        .setting("Metadata", format!("{metadata}?app={}", app.id))
         .setting("Entity ID", metadata)
         .setting("Login address", sso.issuer.url(LOGIN_PATH))
         .setting("Certificate", certificate.to_pem())

@@ -1,0 +1,147 @@
+//! The parts of a SAML app that need feature level 14: strictness, and the indexes and attributes of its metadata.
+
+use quorid_api::{Attribute, Client, Error as ApiError, NewAccount, Reason};
+use quorid_directory::{AttributeSyntax, OauthSyntax};
+use quorid_saml::{RequestedAttribute, SCOPED_ATTRIBUTES, ServiceProvider, usual_value};
+
+use super::attributes::{SAML_CLAIMS, Stored};
+use crate::{
+    Result,
+    app::{
+        attribute::{
+            SAML_ATTRIBUTE, SAML_CONSUMER_INDEX, SAML_ENTITY, SAML_REQUESTED_ATTRIBUTE, SAML_SCOPE,
+            SAML_STRICT,
+        },
+        spec::{CheckedSpec, claim_name, distinct, valid},
+        stored::values,
+    },
+    names::Names,
+};
+
+/// Adds these parts to a spec. Returns the warnings of what the app will not get.
+pub(super) async fn complete(
+    spec: &mut CheckedSpec,
+    stored: Stored<'_>,
+    names: &Names,
+    client: &Client,
+) -> Result<Vec<String>> {
+    // An app that is in use may rely on what it has got so far.
+    let is_new = spec.requested(SAML_ENTITY).is_some() && stored.account.id.is_empty();
+    if is_new
+        && spec.requested(SAML_STRICT).is_none()
+        && can_be_strict(&spec.name, names, client).await?
+    {
+        spec.set_default(SAML_STRICT, Some("true"));
+    }
+    let mut warnings = Vec::from_iter(replaced_by_preset(spec, stored));
+    let Some(app) = spec.saml.metadata.take() else {
+        return Ok(warnings);
+    };
+    if stored.after(spec, SAML_STRICT) == ["true"] {
+        let syntax = AttributeSyntax::Oauth(OauthSyntax::SamlConsumer);
+        let indexes = app
+            .indexes
+            .iter()
+            .map(|(index, address)| valid(syntax, &format!("{index}={address}"), "consumer"));
+        spec.set(
+            SAML_CONSUMER_INDEX,
+            distinct(indexes.collect::<Result<_>>()?),
+        );
+        let is_known = |attribute: &&RequestedAttribute| {
+            attribute.is_required && usual_value(&attribute.name, "any").is_some()
+        };
+        let mut names = stored.after(spec, SAML_REQUESTED_ATTRIBUTE);
+        names.extend(
+            app.attributes
+                .iter()
+                .filter(is_known)
+                .map(|attribute| attribute.name.clone()),
+        );
+        spec.set(SAML_REQUESTED_ATTRIBUTE, distinct(names));
+    }
+    warnings.extend(missing_attributes(&app, spec, stored));
+    Ok(warnings)
+}
+
+/// Whether the directory has the feature level. Only a dry run tells every operator.
+async fn can_be_strict(name: &str, names: &Names, client: &Client) -> Result<bool> {
+    let strict = NewAccount {
+        login_name: name.to_owned(),
+        service: true,
+        attributes: vec![Attribute {
+            name: names.actual(SAML_STRICT).to_owned(),
+            values: vec!["true".to_owned()],
+        }],
+        ..NewAccount::default()
+    };
+    match client.dry_run().create_account(strict).await {
+        // The plan meets other refusals again, and explains them.
+        Err(ApiError::Rejected(why)) => {
+            Ok(![Reason::FeatureLevel, Reason::UnknownAttribute].contains(&why.reason))
+        }
+        created => Ok(created.map(|_| true)?),
+    }
+}
+
+fn missing_attributes(
+    app: &ServiceProvider,
+    spec: &CheckedSpec,
+    stored: Stored<'_>,
+) -> Vec<String> {
+    let written = stored.after(spec, SAML_ATTRIBUTE);
+    let requested = stored.after(spec, SAML_REQUESTED_ATTRIBUTE);
+    let scope = stored.after(spec, SAML_SCOPE).concat();
+    let is_sent = |name: &str| {
+        let is_chosen =
+            SCOPED_ATTRIBUTES.contains(&name) || requested.iter().any(|chosen| chosen == name);
+        written.iter().any(|pair| claim_name(pair) == name)
+            || written.is_empty() && SAML_CLAIMS.contains(&name)
+            || is_chosen && usual_value(name, &scope).is_some()
+    };
+    let missing = app
+        .attributes
+        .iter()
+        .filter(|attribute| !is_sent(&attribute.name));
+    let warnings = missing.map(
+        |RequestedAttribute {
+             name,
+             friendly_name,
+             is_required,
+         }| {
+            let verb = if *is_required {
+                "requires"
+            } else {
+                "would like"
+            };
+            let shown = if friendly_name.is_empty() || friendly_name == name {
+                name.clone()
+            } else {
+                format!("{name} ({friendly_name})")
+            };
+            let advice = if usual_value(name, "any").is_none() {
+                "--saml-attribute".to_owned()
+            } else if usual_value(name, &scope).is_none() {
+                "--saml-scope DOMAIN".to_owned()
+            } else {
+                format!(
+                    "`quorid account modify {} --add {SAML_REQUESTED_ATTRIBUTE}={name}`",
+                    spec.name
+                )
+            };
+            format!("the app {verb} the attribute {shown}, and will not get it without {advice}")
+        },
+    );
+    distinct(warnings.collect())
+}
+
+/// A preset with another tenant replaces the attributes for the former one.
+fn replaced_by_preset(spec: &CheckedSpec, stored: Stored<'_>) -> Option<String> {
+    spec.saml.preset?;
+    let kept = stored.after(spec, SAML_ATTRIBUTE);
+    let former = values(stored.account, SAML_ATTRIBUTE)
+        .iter()
+        .find(|pair| !kept.contains(pair))?;
+    Some(format!(
+        "this replaces the attribute {former}; to keep it too, give it as --saml-attribute"
+    ))
+}

@@ -1,0 +1,52 @@
+//! Well-known names of attributes: those of LDAP, eduPerson and AD FS.
+
+/// The attributes that every app with a scope gets: `eduPersonPrincipalName` and `subject-id`.
+pub const SCOPED_ATTRIBUTES: [&str; 2] = [
+    "urn:oid:1.3.6.1.4.1.5923.1.1.1.6",
+    "urn:oasis:names:tc:SAML:attribute:subject-id",
+];
+
+/// Beginnings of names that say nothing about the attribute.
+const PREFIXES: [&str; 5] = [
+    "urn:oid:",
+    "urn:mace:dir:attribute-def:",
+    "urn:mace:terena.org:attribute-def:",
+    "urn:oasis:names:tc:SAML:attribute:",
+    "http://schemas.xmlsoap.org/ws/2005/05/identity/claims/",
+];
+
+/// Each value with its names, which are separated by spaces. `SCOPE` stands for the app's scope.
+const VALUES: [(&str, &str); 10] = [
+    (
+        "{email}",
+        "0.9.2342.19200300.100.1.3 1.2.840.113549.1.9.1 mail email emailAddress",
+    ),
+    ("{given_name}", "2.5.4.42 givenName first_name firstName"),
+    ("{family_name}", "2.5.4.4 sn surname last_name lastName"),
+    (
+        "{name}",
+        "2.5.4.3 cn commonName 2.16.840.1.113730.3.1.241 displayName",
+    ),
+    (
+        "{preferred_username}",
+        "0.9.2342.19200300.100.1.1 uid username",
+    ),
+    ("{locale}", "2.16.840.1.113730.3.1.39 preferredLanguage"),
+    ("{groups}", "1.3.6.1.4.1.5923.1.5.1.1 isMemberOf"),
+    (
+        "{preferred_username}@SCOPE",
+        "1.3.6.1.4.1.5923.1.1.1.6 eduPersonPrincipalName eppn",
+    ),
+    ("{account_id}@SCOPE", "subject-id"),
+    ("SCOPE", "1.3.6.1.4.1.25178.1.2.9 schacHomeOrganization"),
+];
+
+/// The value of a well-known attribute, with its claim in braces. `None` also if it needs a `scope`, and that is empty.
+pub fn usual_value(name: &str, scope: &str) -> Option<String> {
+    let short = PREFIXES.iter().find_map(|prefix| name.strip_prefix(prefix));
+    let is_named = |known: &str| known.eq_ignore_ascii_case(short.unwrap_or(name));
+    let (value, _) = VALUES
+        .iter()
+        .find(|(_, names)| names.split(' ').any(is_named))?;
+    (!scope.is_empty() || !value.contains("SCOPE")).then(|| value.replace("SCOPE", scope))
+}

@@ -1,0 +1,219 @@
+//! Compares a request with the registration of its app: it is met, or refused with the cause.
+
+use crate::{AuthnRequest, NameFormat, Status, context};
+
+/// Maximum number of characters of a request that a message repeats.
+const QUOTED_MAX: usize = 200;
+
+/// The settings of an app that uses SAML.
+#[derive(Debug, Clone)]
+pub struct Registration<'a> {
+    /// The app's entity id.
+    pub entity_id: &'a str,
+    /// Addresses that accept responses, the default first.
+    pub consumers: &'a [String],
+    /// Addresses by their indexes in the app's metadata.
+    pub indexes: Vec<(&'a str, &'a str)>,
+    /// Format of the `NameID` that it gets.
+    pub format: NameFormat,
+    /// Whether a request is refused if it cannot be met. Otherwise the parts that cannot be met are ignored.
+    pub is_strict: bool,
+    /// The `RelayState` of a login that the app has not asked for; may be empty.
+    pub relay_state: &'a str,
+    /// The domain of its scoped attributes; may be empty.
+    pub scope: &'a str,
+    /// Id of the key that signs for it; empty for the oldest.
+    pub key: &'a str,
+}
+
+/// The properties of the login that meets a request.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Demands {
+    /// Acceptable authentication contexts, in the order of preference.
+    pub contexts: Vec<String>,
+    /// Whether the `NameID` is a random one.
+    pub is_transient: bool,
+    /// The `NameID` of the person who must log in.
+    pub subject: Option<String>,
+}
+
+/// Reason why a request cannot be met.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum Unmet {
+    /// The app is set up for another format.
+    #[error("the app asks for a NameID in the format {asked}, but its subject gives {}", given.uri())]
+    NameFormat {
+        /// The format in the request.
+        asked: String,
+        /// The format of the app's subject.
+        given: NameFormat,
+    },
+    /// The app asks for the name that another entity gets.
+    #[error("the app asks for the NameID of another entity, {0}")]
+    NameQualifier(String),
+    /// No login has one of the contexts.
+    #[error("no login here meets the authentication context that the app asks for: {0}")]
+    Context(String),
+}
+
+impl Unmet {
+    /// The status for the app.
+    pub fn status(&self) -> Status {
+        match self {
+            Self::NameFormat { .. } | Self::NameQualifier(_) => Status::InvalidNameIdPolicy,
+            Self::Context(_) => Status::NoAuthnContext,
+        }
+    }
+}
+
+/// A request names its consumer by an index that is not registered.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error("the app has no consumer for HTTP-POST with the index {0}")]
+pub struct UnknownIndex(String);
+
+impl<'a> Registration<'a> {
+    /// The address for the response. The caller checks that it is registered.
+    pub fn consumer(&self, request: &'a AuthnRequest) -> Result<&'a str, UnknownIndex> {
+        let default = self.consumers.first().map_or("", String::as_str);
+        let (None, Some(index)) = (&request.consumer, &request.consumer_index) else {
+            return Ok(request.consumer.as_deref().unwrap_or(default));
+        };
+        let is_only = self.indexes.is_empty() && self.consumers.len() == 1;
+        match self.indexes.iter().find(|(known, _)| known == index) {
+            Some((_, address)) => Ok(address),
+            None if is_only || !self.is_strict => Ok(default),
+            None => Err(UnknownIndex(quoted(index))),
+        }
+    }
+
+    /// Finds the login that meets a request.
+    ///
+    /// Anybody can change a request, so it never chooses another lasting name than the app's subject.
+    pub fn meet(&self, request: &AuthnRequest) -> Result<Demands, Unmet> {
+        let is_better = self.is_strict && request.wants_better_context;
+        let contexts = context::possible(&request.contexts, is_better);
+        if !self.is_strict {
+            return Ok(Demands {
+                contexts,
+                ..Demands::default()
+            });
+        }
+        if contexts.is_empty() && !request.contexts.is_empty() {
+            return Err(Unmet::Context(quoted(&request.contexts.join(", "))));
+        }
+        if let Some(other) = &request.name_qualifier
+            && other != self.entity_id
+        {
+            return Err(Unmet::NameQualifier(quoted(other)));
+        }
+        let asked = request.name_format.as_deref().unwrap_or(self.format.uri());
+        // Several libraries write the version 2.0 into the formats of SAML 1.1.
+        let is = |format: NameFormat| {
+            asked == format.uri() || asked == format.uri().replace("1.1", "2.0")
+        };
+        if !is(self.format) && !is(NameFormat::Unspecified) && !is(NameFormat::Transient) {
+            return Err(Unmet::NameFormat {
+                asked: quoted(asked),
+                given: self.format,
+            });
+        }
+        Ok(Demands {
+            contexts,
+            is_transient: is(NameFormat::Transient),
+            subject: request.subject.clone(),
+        })
+    }
+}
+
+fn quoted(text: &str) -> String {
+    text.chars().take(QUOTED_MAX).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const PASSWORD: &str = "urn:oasis:names:tc:SAML:2.0:ac:classes:Password";
+    const TRANSPORT: &str = "urn:oasis:names:tc:SAML:2.0:ac:classes:PasswordProtectedTransport";
+    const CARD: &str = "urn:oasis:names:tc:SAML:2.0:ac:classes:SmartcardPKI";
+    const MFA: &str = "https://refeds.org/profile/mfa";
+
+    fn app(is_strict: bool, consumers: &[String]) -> Registration<'_> {
+        Registration {
+            entity_id: "urn:wiki",
+            consumers,
+            indexes: Vec::new(),
+            format: NameFormat::Persistent,
+            is_strict,
+            relay_state: "",
+            scope: "",
+            key: "",
+        }
+    }
+
+    #[test]
+    fn a_strict_app_gets_a_requested_context_or_a_refusal() {
+        for (asked, is_better, met) in [
+            (&[][..], false, Some(&[][..])),
+            (&[CARD, TRANSPORT, TRANSPORT], false, Some(&[TRANSPORT])),
+            (&[CARD, MFA], false, Some(&[MFA])),
+            (&[CARD], false, None),
+            (&[PASSWORD], true, Some(&[TRANSPORT])),
+            (&[TRANSPORT], true, Some(&[MFA])),
+            (&[MFA], true, None),
+        ] {
+            let request = AuthnRequest {
+                contexts: asked.iter().map(ToString::to_string).collect(),
+                wants_better_context: is_better,
+                ..AuthnRequest::default()
+            };
+            let contexts = app(true, &[])
+                .meet(&request)
+                .map(|demands| demands.contexts.join(" "));
+            assert_eq!(contexts.ok(), met.map(|met| met.join(" ")), "{asked:?}");
+            assert!(app(false, &[]).meet(&request).is_ok());
+        }
+    }
+
+    #[test]
+    fn a_request_chooses_no_other_lasting_name() {
+        for (format, is_transient) in [
+            (NameFormat::Persistent.uri(), Some(false)),
+            (NameFormat::Unspecified.uri(), Some(false)),
+            (
+                "urn:oasis:names:tc:SAML:2.0:nameid-format:unspecified",
+                Some(false),
+            ),
+            (NameFormat::Transient.uri(), Some(true)),
+            (NameFormat::Mail.uri(), None),
+            ("urn:oasis:names:tc:SAML:2.0:nameid-format:encrypted", None),
+        ] {
+            let request = AuthnRequest {
+                name_format: Some(format.to_owned()),
+                ..AuthnRequest::default()
+            };
+            let met = app(true, &[]).meet(&request);
+            assert_eq!(
+                met.ok().map(|demands| demands.is_transient),
+                is_transient,
+                "{format}"
+            );
+            assert_eq!(app(false, &[]).meet(&request), Ok(Demands::default()));
+        }
+    }
+
+    #[test]
+    fn an_unknown_index_leads_to_the_default_only_without_doubt_or_strictness() {
+        let consumers = ["first", "second"].map(str::to_owned);
+        let request = AuthnRequest {
+            consumer_index: Some("7".to_owned()),
+            ..AuthnRequest::default()
+        };
+        assert_eq!(app(true, &consumers[..1]).consumer(&request), Ok("first"));
+        assert_eq!(app(false, &consumers).consumer(&request), Ok("first"));
+        let mut strict = app(true, &consumers);
+        assert!(strict.consumer(&request).is_err());
+        strict.indexes = vec![("7", "second")];
+        assert_eq!(strict.consumer(&request), Ok("second"));
+    }
+}
