@@ -11,7 +11,7 @@ use quorid_api::{
 use quorid_frontend::provider_settings;
 use quorid_service::{
     AtRevision, ReadConsistency,
-    providers::{Error, Preset, Settings, ShownLink, Status},
+    providers::{Error, Preset, Quirk, Settings, ShownLink, Status},
 };
 use zeroize::Zeroizing;
 
@@ -52,7 +52,7 @@ impl GrpcCall<'_> {
             label: it.label,
             preset: preset.ok_or_else(|| {
                 RequestError::Message(
-                    "`preset` is none of google, entra, gitlab, github and oidc".to_owned(),
+                    "`preset` is none of google, entra, gitlab, github, adfs, okta, keycloak and oidc".to_owned(),
                 )
             })?,
             issuer: it.issuer,
@@ -63,6 +63,7 @@ impl GrpcCall<'_> {
             links_by: it.links_by,
             trusted_amr: it.trusted_amr,
             keys: it.keys,
+            quirks: Quirk::parse_all(&it.quirks).map_err(|why| RequestError::Message(why.to_string()))?,
         };
         Ok(self
             .service

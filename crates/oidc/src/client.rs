@@ -107,7 +107,7 @@ impl OauthClientCredentials {
             }
             (Some(id), None) if id != subject => {
                 return Err(invalid_client(
-                    "The client_id is not the sub of the client_assertion.",
+                    "The client_id is not the sub of the client_assertion. The token of a workload needs an iss that is a URL.",
                 ));
             }
             (_, None) => subject,

@@ -12,6 +12,7 @@ mod identity;
 mod keys;
 mod login;
 mod metadata;
+mod quirk;
 mod settings;
 #[cfg(test)]
 mod tests;
@@ -27,6 +28,7 @@ pub use self::{
     keys::KeySet,
     login::{Login, Tokens},
     metadata::Metadata,
+    quirk::Quirk,
     settings::{Preset, Settings},
     token::WorkloadToken,
 };

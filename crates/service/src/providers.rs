@@ -17,7 +17,7 @@ use quorid_directory::{
     PROVIDER_ISSUER, Principal, Rejection, StateView as _, TokenPurpose,
     provider::{Refusal, Step, is_provider},
 };
-pub use quorid_oidc::provider::{Error as ProtocolError, Preset, Settings};
+pub use quorid_oidc::provider::{Error as ProtocolError, Preset, Quirk, Settings};
 use quorid_state::ReadView;
 use quorid_storage::Fault;
 

@@ -158,7 +158,10 @@ const ROUTES: HttpRouteTable<SsoEndpoint> = HttpRouteTable(&[
     ),
     (
         "login/callback/{name}",
-        &[("GET", SsoEndpoint::ProviderCallback)],
+        &[
+            ("GET", SsoEndpoint::ProviderCallback),
+            ("POST", SsoEndpoint::ProviderCallback),
+        ],
     ),
     ("saml/metadata", &[("GET", SsoEndpoint::SamlMetadata)]),
     ("saml/certificate", &[("GET", SsoEndpoint::SamlCertificate)]),

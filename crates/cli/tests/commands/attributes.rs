@@ -76,6 +76,7 @@ fn samples(attribute: &SchemaAttribute) -> Vec<String> {
             OauthSyntax::OpenTo => ["groups", "everybody"],
             OauthSyntax::SamlConsumer => ["0=https://a.example/acs", "1=https://b.example/acs"],
             OauthSyntax::SamlScope => ["example.org", "example.net"],
+            OauthSyntax::ProviderQuirk => ["form_post", "no_userinfo"],
             OauthSyntax::ScimFeature => ["groups", "member_filter"],
             OauthSyntax::Subject | OauthSyntax::ScimUserName => ["mail", "login_name"],
             OauthSyntax::ClientId => ["CloudDesktop", "https://a.example.org/client.json"],

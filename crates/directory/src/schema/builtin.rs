@@ -199,6 +199,8 @@ pub const SAML_REQUESTED_ATTRIBUTE: AttributeNumber = AttributeNumber(90);
 pub const SAML_SCOPE: AttributeNumber = AttributeNumber(91);
 /// Number of the attribute for the `RelayState` of a login that a SAML app has not asked for.
 pub const SAML_RELAY_STATE: AttributeNumber = AttributeNumber(92);
+/// Number of the attribute for the ways in which a provider differs from others.
+pub const PROVIDER_QUIRK: AttributeNumber = AttributeNumber(93);
 
 /// The built-in attributes, in the order of their numbers.
 pub(super) fn rows() -> Vec<SchemaAttribute> {
@@ -530,6 +532,10 @@ pub(super) fn rows() -> Vec<SchemaAttribute> {
             AttributeSyntax::Line { bytes_max: 2048 },
             1,
         ),
+        SchemaAttribute {
+            level: FeatureLevel::APP_OPTIONS,
+            ..of_providers(93, "provider_quirk", Oauth(OauthSyntax::ProviderQuirk), 8)
+        },
     ]
 }
 

@@ -99,10 +99,12 @@ pub enum OauthSyntax {
     SamlConsumer,
     /// A domain, in small letters.
     SamlScope,
+    /// A way in which a provider differs from others.
+    ProviderQuirk,
 }
 
 impl OauthSyntax {
-    pub(super) const ALL: [Self; 20] = [
+    pub(super) const ALL: [Self; 21] = [
         Self::ApiAddress,
         Self::Scope,
         Self::Grant,
@@ -123,6 +125,7 @@ impl OauthSyntax {
         Self::ScimFeature,
         Self::SamlConsumer,
         Self::SamlScope,
+        Self::ProviderQuirk,
     ];
 
     pub(super) fn name(self) -> &'static str {
@@ -132,7 +135,7 @@ impl OauthSyntax {
     pub(super) const fn bytes_max(self) -> usize {
         match self {
             Self::Subject | Self::ProviderPreset | Self::OpenTo | Self::ScimUserName => 16,
-            Self::Scope | Self::Flow | Self::ScimFeature => 64,
+            Self::Scope | Self::Flow | Self::ScimFeature | Self::ProviderQuirk => 64,
             Self::ApiAddress
             | Self::Grant
             | Self::Claim
@@ -226,6 +229,7 @@ impl OauthSyntax {
             }
             Self::PublicKey => public_key(text),
             Self::ProviderPreset => provider::preset(text),
+            Self::ProviderQuirk => provider::quirk(text),
             Self::ClaimValue => provider::claim_value(text),
             Self::LinkingClaim => provider::linking_claim(text),
             Self::ProviderClaim => provider::provider_claim(text),

@@ -5,6 +5,13 @@ use crate::name::LoginName;
 use crate::provider::Link;
 
 const PRESETS: [&str; 4] = ["google", "entra", "gitlab", "github"];
+const QUIRKS: [&str; 5] = [
+    "no_userinfo",
+    "no_auth_time",
+    "no_profile_scope",
+    "no_email_scope",
+    "form_post",
+];
 const CLAIM_VALUE: &str = "a claim and its value, such as email_domain=example.org";
 const LINKING_CLAIM: &str = "a claim and a SCIM client, such as oid=entra-scim";
 const LASTING_CLAIM: &str =
@@ -30,6 +37,14 @@ const CHANGEABLE_CLAIMS: [&str; 11] = [
 
 pub(super) fn preset(text: &str) -> Result<String, ValueError> {
     shape(PRESETS.contains(&text), "google, entra, gitlab or github")?;
+    Ok(text.to_owned())
+}
+
+pub(super) fn quirk(text: &str) -> Result<String, ValueError> {
+    shape(
+        QUIRKS.contains(&text),
+        "no_userinfo, no_auth_time, no_profile_scope, no_email_scope or form_post",
+    )?;
     Ok(text.to_owned())
 }
 

@@ -7,7 +7,7 @@ use serde_json::Value;
 use super::{Claims, Error, invalid, object, quoted, text};
 use crate::jwt::Jwt;
 
-/// Most keys that are read. A token without a `kid` is tried with each.
+/// Most keys with which one token is tried. A token without a `kid` fits each.
 const KEYS_MAX: usize = 32;
 /// Without `none` and HMAC, whose key would be the client secret or a public key.
 const ALGORITHMS: [&str; 10] = [
@@ -50,7 +50,7 @@ impl KeySet {
                 "the provider's key set has a private key; it may have only public ones",
             );
         }
-        let keys: Vec<_> = listed.filter_map(Key::parse).take(KEYS_MAX).collect();
+        let keys: Vec<_> = listed.filter_map(Key::parse).collect();
         if keys.is_empty() {
             return invalid(
                 "the provider's key set has no signing key of RSA, P-256, P-384 or Ed25519",
@@ -72,6 +72,11 @@ impl KeySet {
             .0
             .iter()
             .filter(|key| key.id.is_empty() || jwt.key_id().is_none_or(|id| id == key.id));
+        if named.clone().count() > KEYS_MAX {
+            return invalid(format!(
+                "the token names no kid that tells more than {KEYS_MAX} keys apart"
+            ));
+        }
         if !named
             .any(|key| jwt.passes(|message, signature| key.verifies(algorithm, message, signature)))
         {
@@ -99,7 +104,8 @@ impl Key {
             Some([vec![4], zeros(&x)?, x, zeros(&y)?, y].concat())
         };
         let material = match (text(key, "kty"), text(key, "crv")) {
-            _ if !["", "sig"].contains(&text(key, "use")) => return None,
+            // The last is the use of the keys in a bundle of SPIFFE.
+            _ if !["", "sig", "jwt-svid"].contains(&text(key, "use")) => return None,
             ("RSA", _) => Material::Rsa(RsaPublicKeyComponents {
                 n: number("n")?,
                 e: number("e")?,

@@ -6,8 +6,8 @@ use sha2::{Digest as _, Sha256};
 use zeroize::Zeroizing;
 
 use super::{
-    AuthMethod, Claims, Error, Identity, KeySet, Metadata, Preset, Request, Settings, invalid,
-    object, quoted, text, token,
+    AuthMethod, Claims, Error, Identity, KeySet, Metadata, Preset, Quirk, Request, Settings,
+    invalid, object, quoted, text, token,
 };
 use crate::jwt::{Jwt, audiences};
 
@@ -19,6 +19,9 @@ pub struct Login {
     began_ms: u64,
     /// Whether the provider must ask for the person's credentials again.
     pub is_fresh: bool,
+    /// Whether the person wants another account than the one that is logged in there.
+    #[serde(default)]
+    pub chooses_account: bool,
 }
 
 /// The tokens for a code. They are discarded after the login.
@@ -34,6 +37,7 @@ impl Login {
             seed: BASE64_URL_SAFE_NO_PAD.encode(random),
             began_ms: now_ms,
             is_fresh,
+            chooses_account: false,
         }
     }
 
@@ -79,6 +83,23 @@ impl Login {
             query.extend_pairs([("prompt", "login"), ("max_age", "60")]);
         } else if self.is_fresh {
             query.append_pair("prompt", "select_account");
+        } else if self.chooses_account {
+            // Other providers ignore `select_account`, or refuse it.
+            let has_chooser = matches!(
+                settings.preset,
+                Preset::Google | Preset::Entra | Preset::Github
+            );
+            query.append_pair(
+                "prompt",
+                if has_chooser {
+                    "select_account"
+                } else {
+                    "login"
+                },
+            );
+        }
+        if settings.has(Quirk::FormPost) {
+            query.append_pair("response_mode", "form_post");
         }
         let separator = if metadata.authorization.contains('?') {
             '&'
@@ -190,12 +211,15 @@ impl Login {
     }
 
     /// Whether the person has proved their identity since this attempt began. Having asked for that must suffice where it
-    /// cannot be known: at Google and GitHub, and with the `auth_time` 0 of Glewlwyd.
+    /// cannot be known: at Google and GitHub, with the `auth_time` 0 of Glewlwyd, and where an operator says so.
     pub fn was_fresh(&self, settings: &Settings, identity: &Identity) -> bool {
         let time = identity.text("auth_time");
         let is_recent =
             |time_s: f64| time_s + token::CLOCK_SKEW_S >= self.began_ms as f64 / 1_000.0;
-        self.is_fresh && (!asks_again(settings) || time == "0") || time.parse().is_ok_and(is_recent)
+        let is_unknown = !asks_again(settings)
+            || time == "0"
+            || time.is_empty() && settings.has(Quirk::NoAuthTime);
+        self.is_fresh && is_unknown || time.parse().is_ok_and(is_recent)
     }
 }
 

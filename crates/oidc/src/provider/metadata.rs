@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 use super::{
-    Error, Preset, Request, Settings, invalid, object, quoted, settings::is_protected, text,
+    Error, Preset, Quirk, Request, Settings, invalid, object, quoted, settings::is_protected, text,
 };
 
 /// The endpoints of a provider. Those that it lacks are empty.
@@ -68,7 +68,7 @@ impl Metadata {
             authorization: for_logins("authorization_endpoint", true)?,
             token: for_logins("token_endpoint", true)?,
             // Google and Entra ID have all claims in the ID token.
-            userinfo: if is_plain {
+            userinfo: if is_plain && !settings.has(Quirk::NoUserinfo) {
                 for_logins("userinfo_endpoint", false)?
             } else {
                 String::new()

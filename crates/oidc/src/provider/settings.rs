@@ -4,7 +4,7 @@ use core::net::IpAddr;
 
 use strum::IntoStaticStr;
 
-use super::{Error, KeySet, invalid};
+use super::{Error, KeySet, Quirk, invalid};
 
 /// Tenant of all personal Microsoft accounts.
 pub(super) const CONSUMER_TENANT: &str = "9188040d-6c67-4c5b-b112-36a304b66dad";
@@ -32,15 +32,24 @@ pub enum Preset {
     Gitlab,
     /// GitHub and GitHub Enterprise Server.
     Github,
+    /// Active Directory Federation Services. Like the next two, it only fills in the settings of a plain provider.
+    Adfs,
+    /// The authorization server of an organisation at Okta.
+    Okta,
+    /// A realm of Keycloak.
+    Keycloak,
 }
 
 impl Preset {
     /// All presets.
-    pub const ALL: [Self; 5] = [
+    pub const ALL: [Self; 8] = [
         Self::Google,
         Self::Entra,
         Self::Gitlab,
         Self::Github,
+        Self::Adfs,
+        Self::Okta,
+        Self::Keycloak,
         Self::Oidc,
     ];
 
@@ -52,6 +61,16 @@ impl Preset {
     /// The preset with this name.
     pub fn parse(name: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|it| it.as_str() == name)
+    }
+
+    /// The preset that a provider gets by its name alone.
+    pub fn for_name(name: &str) -> Option<Self> {
+        Self::parse(name).filter(|preset| !preset.is_plain())
+    }
+
+    /// Whether a provider with this preset is stored as one of plain OpenID Connect.
+    pub const fn is_plain(self) -> bool {
+        matches!(self, Self::Oidc | Self::Adfs | Self::Okta | Self::Keycloak)
     }
 
     /// The preset of a well-known issuer. Other issuers may be self-managed servers of any kind.
@@ -70,6 +89,9 @@ impl Preset {
     pub const fn label(self) -> &'static str {
         match self {
             Self::Oidc => "",
+            Self::Adfs => "AD FS",
+            Self::Okta => "Okta",
+            Self::Keycloak => "Keycloak",
             Self::Google => "Google",
             Self::Entra => "Microsoft",
             Self::Gitlab => "GitLab",
@@ -80,7 +102,7 @@ impl Preset {
     /// The usual issuer; empty if there is none.
     pub const fn issuer(self) -> &'static str {
         match self {
-            Self::Oidc | Self::Entra => "",
+            Self::Oidc | Self::Entra | Self::Adfs | Self::Okta | Self::Keycloak => "",
             Self::Google => "https://accounts.google.com",
             Self::Gitlab => "https://gitlab.com",
             Self::Github => "https://github.com",
@@ -105,6 +127,18 @@ impl Preset {
             }
             Self::Github => {
                 "In the developer settings of your GitHub organisation, register an OAuth app."
+            }
+            Self::Adfs => {
+                "In AD FS, add an application group with a server application and a web API that has the client id as its identifier. \
+                 Permit the scopes openid, profile, email and allatclaims. The issuer ends with /adfs."
+            }
+            Self::Okta => {
+                "In the Okta admin console, create an OIDC web application, and give it a filter for the claim groups. The issuer is \
+                 the address of your organisation, without a path."
+            }
+            Self::Keycloak => {
+                "In the realm, create a client with client authentication and the standard flow. For groups, add a mapper Group \
+                 Membership without full paths. The issuer ends with /realms/NAME."
             }
         }
     }
@@ -166,6 +200,8 @@ pub struct Settings {
     pub trusted_amr: Vec<String>,
     /// JSON Web Key Set that replaces discovery; empty to fetch the keys.
     pub keys: String,
+    /// The ways in which the provider differs from others.
+    pub quirks: Vec<Quirk>,
 }
 
 impl Settings {
@@ -177,6 +213,7 @@ impl Settings {
         if self.label.is_empty() {
             self.preset.label().clone_into(&mut self.label);
         }
+        self.expand_plain_preset();
         self.correct_preset();
         if let Some(tenant) = self
             .tenant()
@@ -186,6 +223,36 @@ impl Settings {
             self.admits.retain(|it| !it.starts_with("tid="));
             self.admits.push(format!("tid={tenant}"));
         }
+    }
+
+    fn expand_plain_preset(&mut self) {
+        let scope = match self.preset {
+            Preset::Adfs => {
+                self.quirks.push(Quirk::NoUserinfo);
+                // Otherwise the claim rules of the web API do not reach the ID token.
+                Some("allatclaims")
+            }
+            Preset::Okta => Some("groups"),
+            Preset::Oidc
+            | Preset::Google
+            | Preset::Entra
+            | Preset::Gitlab
+            | Preset::Github
+            | Preset::Keycloak => None,
+        };
+        let scope = scope
+            .map(str::to_owned)
+            .filter(|scope| !self.scopes.contains(scope));
+        self.scopes.extend(scope);
+        self.quirks = Vec::from_iter(Quirk::ALL.into_iter().filter(|quirk| self.has(*quirk)));
+        if self.preset.is_plain() {
+            self.preset = Preset::Oidc;
+        }
+    }
+
+    /// Whether the provider has a quirk.
+    pub fn has(&self, quirk: Quirk) -> bool {
+        self.quirks.contains(&quirk)
     }
 
     /// Replaces a preset that contradicts the issuer. Entra ID keeps a plain preset, because its links have other subjects.
@@ -273,7 +340,12 @@ impl Settings {
                     .split_once("://")
                     .is_some_and(|(_, host)| host == claimed),
                 Preset::Github => claimed.strip_suffix("/login/oauth") == Some(self.base()),
-                Preset::Oidc | Preset::Entra | Preset::Gitlab => false,
+                Preset::Oidc
+                | Preset::Entra
+                | Preset::Gitlab
+                | Preset::Adfs
+                | Preset::Okta
+                | Preset::Keycloak => false,
             }
     }
 
@@ -284,7 +356,9 @@ impl Settings {
 
     /// All scopes that a login asks for.
     pub(super) fn all_scopes(&self) -> Vec<&str> {
-        let mut scopes = vec!["openid", "profile", "email"];
+        let mut scopes = vec!["openid"];
+        scopes.extend((!self.has(Quirk::NoProfileScope)).then_some("profile"));
+        scopes.extend((!self.has(Quirk::NoEmailScope)).then_some("email"));
         if self.preset == Preset::Github {
             scopes = vec!["user:email"];
             let names_organisation = self.admits.iter().any(|it| it.starts_with("organisation="));

@@ -137,6 +137,8 @@ pub struct ProviderEntry {
     pub link_by: Option<String>,
     /// Values of the claim amr that count as a second factor.
     pub trusted_amr: Option<Vec<String>>,
+    /// Ways in which it differs: no_userinfo, no_auth_time, no_profile_scope, no_email_scope, form_post.
+    pub quirks: Option<Vec<String>>,
     /// JSON Web Key Set as text, for workloads whose issuer the servers cannot reach.
     pub keys: Option<String>,
     /// Further attributes, such as disabled.

@@ -3,7 +3,7 @@
 use quorid_api::{Client, Password, Provider, ProviderSettings};
 use quorid_directory::{Schema, provider::Permission};
 use quorid_service::{
-    providers::{Preset, Settings},
+    providers::{Preset, Quirk, Settings},
     secret_fingerprint,
 };
 
@@ -62,7 +62,7 @@ impl Saving {
 }
 
 /// The settings as the values of their attributes, without the keys.
-fn attributes(settings: &ProviderSettings) -> [(&'static str, Vec<String>); 9] {
+fn attributes(settings: &ProviderSettings) -> [(&'static str, Vec<String>); 10] {
     let one = |text: &str| Vec::from_iter((!text.is_empty()).then(|| text.to_owned()));
     [
         ("app_name", one(&settings.label)),
@@ -74,6 +74,7 @@ fn attributes(settings: &ProviderSettings) -> [(&'static str, Vec<String>); 9] {
         ("provider_creates", one(&settings.creates.to_string())),
         ("provider_links_by", one(&settings.links_by)),
         ("provider_trusted_amr", settings.trusted_amr.clone()),
+        ("provider_quirk", settings.quirks.clone()),
     ]
 }
 
@@ -105,15 +106,16 @@ fn settings(entry: &ProviderEntry, stored: &ProviderSettings) -> Result<Provider
         .as_deref()
         .map_or_else(|| text(&entry.issuer), Preset::tenant_issuer);
     let preset = match &entry.preset {
-        Some(name) => Preset::parse(name)
-            .ok_or_else(|| Error::input("preset is google, entra, gitlab, github or oidc"))?,
+        Some(name) => Preset::parse(name).ok_or_else(|| {
+            Error::input("preset is google, entra, gitlab, github, adfs, okta, keycloak or oidc")
+        })?,
         None => match Preset::for_issuer(&issuer) {
             // The provider's links depend on its stored preset.
             Some(known) if issuer == stored.issuer => {
                 Preset::parse(&stored.preset).unwrap_or(known)
             }
             Some(known) => known,
-            None => Preset::parse(&entry.name).unwrap_or_default(),
+            None => Preset::for_name(&entry.name).unwrap_or_default(),
         },
     };
     if entry.tenant.is_some() && (preset != Preset::Entra || entry.issuer.is_some()) {
@@ -143,6 +145,8 @@ fn settings(entry: &ProviderEntry, stored: &ProviderSettings) -> Result<Provider
         links_by: text(&entry.link_by),
         trusted_amr: list(&entry.trusted_amr),
         keys: text(&entry.keys),
+        quirks: Quirk::parse_all(&list(&entry.quirks))
+            .map_err(|why| Error::input(why.to_string()))?,
     };
     settings.complete();
     quorid_service::providers::check_settings(&settings)
@@ -166,6 +170,7 @@ impl From<ProviderSettings> for ProviderEntry {
             link_by: text(settings.links_by),
             trusted_amr: list(settings.trusted_amr),
             keys: text(settings.keys),
+            quirks: list(settings.quirks),
             ..Self::default()
         }
     }

@@ -1,11 +1,13 @@
 //! A login at a provider: the way there, and the way back. The browser carries the attempt, so any server continues it.
 
+use data_encoding::BASE64URL_NOPAD;
 use quorid_directory::{
     ObjectId, Principal, ProviderLogin, TokenId,
     provider::{Link, Step},
 };
 use quorid_oidc::provider::{Identity, Login, Tokens, github};
 use serde::{Deserialize, Serialize};
+use sha2::{Digest as _, Sha256};
 
 use super::{Error, Preset, ProtocolError, Provider, Providers, SECRET, State, invalid};
 use crate::{
@@ -15,6 +17,8 @@ use crate::{
 
 /// Purpose under which attempts are encrypted.
 const ATTEMPT: &str = "provider login";
+/// Longest URL path within an attempt. Encryption would add a third to a longer one, and proxies limit cookies.
+const NEXT_BYTES_MAX: usize = 1_900;
 
 /// The reason why a person goes to a provider.
 #[derive(Clone, Copy)]
@@ -23,6 +27,8 @@ pub enum Intent<'a> {
     LogIn {
         /// Whether an earlier login must not count.
         is_fresh: bool,
+        /// Whether the person wants another account than the one that is logged in there.
+        chooses_account: bool,
     },
     /// The person links the account of this session.
     Link(&'a SessionUser),
@@ -41,6 +47,9 @@ pub struct Attempt {
     is_repeated: bool,
     /// URL path at which the browser continues.
     pub next: String,
+    /// SHA-256 of a long `next`, while the browser carries that beside the attempt.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    next_digest: Option<String>,
 }
 
 impl Attempt {
@@ -52,6 +61,12 @@ impl Attempt {
     pub fn is_fresh(&self) -> bool {
         self.login.is_fresh
     }
+
+    /// Whether the attempt only logs in, and makes no link.
+    #[must_use]
+    pub fn is_plain_login(&self) -> bool {
+        self.linker.is_none()
+    }
 }
 
 /// The way to a provider.
@@ -62,6 +77,8 @@ pub struct Departure {
     pub state: String,
     /// The encrypted [`Attempt`], which the browser keeps.
     pub attempt: String,
+    /// A URL path that is too long for the attempt, and that the browser keeps beside it; otherwise empty.
+    pub long_next: String,
 }
 
 /// The result of a return from a provider.
@@ -85,26 +102,45 @@ impl Providers<'_> {
     ) -> Result<Departure, Error> {
         let provider = self.active(caller, name).await?;
         let (linker, is_fresh) = match intent {
-            Intent::LogIn { is_fresh } => (None, is_fresh),
+            Intent::LogIn { is_fresh, .. } => (None, is_fresh),
             // People choose the account to link, instead of linking whichever one the browser has open.
             Intent::Link(user) => (Some((user.session, user.account.id)), true),
             Intent::Accept(link) => (Some((link.id, link.account.id)), false),
         };
+        let mut login = self.new_login(is_fresh);
+        login.chooses_account = matches!(
+            intent,
+            Intent::LogIn {
+                chooses_account: true,
+                ..
+            }
+        );
         let attempt = Attempt {
             provider: *provider.account.id.as_bytes(),
-            login: self.new_login(is_fresh),
+            login,
             linker: linker.map(|(token, account)| (*token.as_bytes(), *account.as_bytes())),
             logs_in: !matches!(intent, Intent::Link(_)),
             is_repeated: false,
             next: next.to_owned(),
+            next_digest: None,
         };
-        self.depart(&provider, &attempt).await
+        self.depart(&provider, attempt).await
     }
 
-    /// Decrypts the attempt with this `state`; `None` if the text is another one, or too old.
+    /// Decrypts the attempt with this `state`; `None` if the text is another one, or too old, or if `long_next` is not its own.
     #[must_use]
-    pub fn attempt(self, sso: &CurrentIssuer, sealed: &str, state: &str) -> Option<Attempt> {
-        let attempt: Attempt = serde_json::from_slice(&sso.secret.open(ATTEMPT, sealed)?).ok()?;
+    pub fn attempt(
+        self,
+        sso: &CurrentIssuer,
+        sealed: &str,
+        long_next: String,
+        state: &str,
+    ) -> Option<Attempt> {
+        let mut attempt: Attempt =
+            serde_json::from_slice(&sso.secret.open(ATTEMPT, sealed)?).ok()?;
+        if let Some(expected) = attempt.next_digest.take() {
+            attempt.next = Some(long_next).filter(|next| digest(next) == expected)?;
+        }
         let is_recent = self.service.clock.now().0
             < attempt
                 .login
@@ -132,7 +168,7 @@ impl Providers<'_> {
                     is_repeated: true,
                     ..attempt.clone()
                 };
-                return self.depart(&provider, &again).await.map(Outcome::Repeat);
+                return self.depart(&provider, again).await.map(Outcome::Repeat);
             }
             identity => identity?,
         };
@@ -143,9 +179,11 @@ impl Providers<'_> {
             is_trusted: identity.is_trusted(&provider.settings),
         };
         if attempt.logs_in && attempt.is_fresh() && !login.is_fresh {
-            return invalid(
-                "a new login was needed, and the provider has ignored prompt=login, or sent no auth_time; log out there first",
-            );
+            return invalid(if identity.values("auth_time").is_some() {
+                "a new login was needed, and the provider has ignored prompt=login; log out there first"
+            } else {
+                "a new login was needed, and the provider has sent no auth_time; an operator accepts that by the quirk no_auth_time"
+            });
         }
         if let Some((token, account)) = attempt.linker {
             let (id, account) = (TokenId::from_bytes(token), ObjectId::from_bytes(account));
@@ -194,9 +232,14 @@ impl Providers<'_> {
         )
     }
 
-    async fn depart(self, provider: &Provider, attempt: &Attempt) -> Result<Departure, Error> {
+    async fn depart(self, provider: &Provider, mut attempt: Attempt) -> Result<Departure, Error> {
+        let mut long_next = String::new();
+        if attempt.next.len() > NEXT_BYTES_MAX {
+            long_next = std::mem::take(&mut attempt.next);
+            attempt.next_digest = Some(digest(&long_next));
+        }
         let (settings, documents) = (&provider.settings, self.documents(provider).await?);
-        let json = serde_json::to_vec(attempt).expect("an attempt has texts as names");
+        let json = serde_json::to_vec(&attempt).expect("an attempt has texts as names");
         Ok(Departure {
             url: attempt.login.authorization_url(
                 settings,
@@ -204,6 +247,7 @@ impl Providers<'_> {
                 &self.redirect_uri(&settings.name)?,
             ),
             state: attempt.login.state(),
+            long_next,
             attempt: self
                 .issuer()?
                 .secret
@@ -252,8 +296,18 @@ impl Providers<'_> {
             .await?
         };
         if let Some(request) = tokens.userinfo_request(metadata) {
-            Tokens::add_userinfo(&mut claims, &remote.get(request).await?)?;
+            // Going on without these claims could take the person out of groups.
+            let answer = remote.get(request).await.map_err(|why| {
+                Error::Unreachable(format!(
+                    "{why}; if the ID token has all claims, an operator sets the quirk no_userinfo"
+                ))
+            })?;
+            Tokens::add_userinfo(&mut claims, &answer)?;
         }
         Ok(Identity::new(settings, &claims)?)
     }
+}
+
+fn digest(text: &str) -> String {
+    BASE64URL_NOPAD.encode(&Sha256::digest(text))
 }

@@ -4,7 +4,7 @@ use quorid_directory::{
     APP_NAME, AttributeEdit, AttributeNumber, DirectoryObject, EditAction, LOGIN_NAME, ObjectId,
     ObjectKind, ObjectSelector, PROVIDER_ADMITS, PROVIDER_CLIENT_ID, PROVIDER_CREATES,
     PROVIDER_ISSUER, PROVIDER_KEYS, PROVIDER_LINK, PROVIDER_LINKS_BY, PROVIDER_PRESET,
-    PROVIDER_SCOPE, PROVIDER_TRUSTED_AMR, Schema,
+    PROVIDER_QUIRK, PROVIDER_SCOPE, PROVIDER_TRUSTED_AMR, Schema,
     provider::{Link, Permission, Step},
 };
 use strum::IntoStaticStr;
@@ -115,6 +115,20 @@ impl Providers<'_> {
         let stored = Provider::find(&service.node.read()?, &settings.name)?;
         if let Some(permissions) = permissions {
             edits.extend(permission_edits(stored.as_ref(), permissions)?);
+        }
+        // Even clearing the attribute needs its feature level.
+        if settings.quirks
+            != stored
+                .as_ref()
+                .map_or(&[][..], |provider| &provider.settings.quirks)
+        {
+            let names = Vec::from_iter(
+                settings
+                    .quirks
+                    .iter()
+                    .map(|quirk| quirk.as_str().to_owned()),
+            );
+            edits.push(edit(PROVIDER_QUIRK, &names)?);
         }
         // Another issuer must not get the secret of the former one.
         let has_secret = stored
@@ -266,6 +280,10 @@ pub(super) fn of(account: &DirectoryObject) -> Settings {
         links_by: text(PROVIDER_LINKS_BY),
         trusted_amr: list(PROVIDER_TRUSTED_AMR),
         keys: text(PROVIDER_KEYS),
+        quirks: account
+            .texts(PROVIDER_QUIRK)
+            .filter_map(|name| name.parse().ok())
+            .collect(),
     };
     settings.correct_preset();
     settings

@@ -116,6 +116,7 @@ const SECTIONS: [(&str, &[&str]); 10] = [
             "provider_links_by",
             "provider_trusted_amr",
             "provider_keys",
+            "provider_quirk",
             "provider_allows_local_logins",
             "provider_allows_guests",
             "provider_confirms_names",

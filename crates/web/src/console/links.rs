@@ -176,6 +176,10 @@ pub(super) async fn follow(
         None if query.find(PROVIDER).is_some() && is_same_origin(headers, &parts.uri) => Ok(link
             .go_to_provider(&caller, headers, query.get(PROVIDER))
             .await),
+        // The button of the page at another host has led here.
+        None if query.find(PROVIDER).is_some() && !has_credential(&link.holder.account) => {
+            Ok(Reply::Page(link.with_providers(link.heading())))
+        }
         None => link.page(&FormValues::default()).map(Reply::Page),
         Some(form) if has_passkey(form) => link.add_passkey(&caller, headers, form).await,
         Some(form) => link.set_password(caller, given, headers, form).await,
@@ -371,10 +375,7 @@ impl OpenLink<'_> {
         };
         let mut page = self.heading();
         if !has_credential(account) && !self.with_names {
-            page.sections
-                .extend(providers::buttons(self.web, language, |name| {
-                    format!("{}?{PROVIDER}={name}", self.path())
-                }));
+            page = self.with_providers(page);
         }
         Ok(page.section(section.form(PageForm {
             to: url.into(),
@@ -385,6 +386,16 @@ impl OpenLink<'_> {
             passkey: passkey.map(|prompt| (PasskeyFormAction::Welcome, prompt)),
             ..PageForm::default()
         })))
+    }
+
+    /// Adds the buttons of providers. They lead to the issuer's host, because the provider's answer arrives there.
+    fn with_providers(&self, mut page: Page) -> Page {
+        if let Ok(SsoAvailability::Ready(sso)) = self.web.service.sso().availability() {
+            let url = |name: &str| format!("{}?{PROVIDER}={name}", sso.issuer.url(&self.path()));
+            page.sections
+                .extend(providers::buttons(self.web, self.language, url));
+        }
+        page
     }
 
     fn heading(&self) -> Page {

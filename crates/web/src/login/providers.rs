@@ -1,6 +1,7 @@
 //! The parts that all pages with providers share: their buttons, the cookies of attempts, and the page for a failure.
 
 use http::{HeaderMap, StatusCode};
+use percent_encoding::{AsciiSet, CONTROLS, percent_decode_str, utf8_percent_encode};
 use quorid_directory::provider::Refusal;
 use quorid_languages::Language;
 use quorid_service::{
@@ -17,15 +18,23 @@ use crate::{
         page::{Page, PageLink, PageSection},
         problem,
     },
-    url::{CONSOLE, Url},
+    url::Url,
 };
 
 /// Beginning of the name of an attempt's cookie. The `state` follows, so that each tab has its own.
 const COOKIE: &str = "__Host-quorid-provider-";
 /// Number of earlier attempts that a browser keeps beside a new one. Proxies limit the size of the header `Cookie`.
 const EARLIER_MAX: usize = 1;
-/// Longest URL path in an attempt. With a longer one, the cookie would not pass nginx.
-const NEXT_BYTES_MAX: usize = 1_900;
+/// Beginning of the names of the cookies that carry a long URL path in parts. Only the latest attempt has them.
+const NEXT_COOKIE: &str = "__Host-quorid-next-";
+/// Bytes in each of these cookies. Browsers keep 4,096 with the name.
+const PART_BYTES: usize = 3_900;
+/// Number of these cookies. It covers the longest request of an app, and stays below the limit of headers.
+const PARTS_MAX: usize = 15;
+/// The characters of a URL path that would end a cookie.
+const SEPARATORS: &AsciiSet = &CONTROLS.add(b';').add(b',').add(b'"').add(b'%');
+/// Parameter of a login for which the provider lets the person choose an account.
+pub(crate) const OTHER_ACCOUNT: &str = "other";
 
 /// Creates the buttons of a login page. They lead to the issuer's host, because the provider's answer arrives there, and
 /// needs the cookie.
@@ -75,51 +84,95 @@ pub(crate) async fn depart(
     intent: Intent<'_>,
     next: &str,
 ) -> Result<(String, Vec<String>), Error> {
-    let next = if next.len() <= NEXT_BYTES_MAX {
-        next
-    } else {
-        CONSOLE
-    };
     let departure = web
         .service
         .providers()
         .begin(caller, name, intent, next)
         .await;
-    let departure = departure.inspect_err(|error| report(web, caller, name, error))?;
-    // Browsers send older cookies first.
-    let earlier: Vec<_> = cookies::all(headers)
-        .filter(|(name, _)| name.starts_with(COOKIE))
-        .collect();
-    let surplus = earlier
-        .iter()
-        .rev()
-        .skip(EARLIER_MAX)
-        .map(|(name, _)| cookies::delete(name));
-    let cookies = surplus.chain([cookie(&departure)]).collect();
+    let departure =
+        departure.and_then(|departure| Ok((set_cookies(&departure, headers)?, departure)));
+    let (cookies, departure) = departure.inspect_err(|error| report(web, caller, name, error))?;
     Ok((departure.url, cookies))
 }
 
-pub(crate) fn cookie(departure: &Departure) -> String {
-    cookies::set_for(
-        &format!("{COOKIE}{}", departure.state),
-        &departure.attempt,
-        Attempt::LIFETIME_MS,
-    )
+/// The values of `Set-Cookie` that store a new attempt, and delete those for which there is no room.
+pub(crate) fn set_cookies(
+    departure: &Departure,
+    headers: &HeaderMap,
+) -> Result<Vec<String>, Error> {
+    let long_next = utf8_percent_encode(&departure.long_next, SEPARATORS).to_string();
+    if long_next.len() > PARTS_MAX * PART_BYTES {
+        let why = format!(
+            "the app's request has more than {} bytes",
+            PARTS_MAX * PART_BYTES
+        );
+        return Err(ProtocolError::Invalid(why).into());
+    }
+    let parts = long_next
+        .as_bytes()
+        .chunks(PART_BYTES)
+        .map(String::from_utf8_lossy);
+    let mut new = Vec::from_iter(
+        (0..)
+            .zip(parts)
+            .map(|(number, part)| (format!("{NEXT_COOKIE}{number}"), part)),
+    );
+    // Browsers send older cookies first.
+    let earlier = Vec::from_iter(names_with(COOKIE, headers));
+    let kept = if new.is_empty() { EARLIER_MAX } else { 0 };
+    let mut surplus = Vec::from_iter(earlier.into_iter().rev().skip(kept));
+    if !new.is_empty() {
+        surplus.extend(
+            names_with(NEXT_COOKIE, headers).filter(|old| new.iter().all(|(name, _)| name != old)),
+        );
+    }
+    new.push((
+        format!("{COOKIE}{}", departure.state),
+        departure.attempt.as_str().into(),
+    ));
+    let new = new
+        .iter()
+        .map(|(name, value)| cookies::set_for(name, value, Attempt::LIFETIME_MS));
+    Ok(surplus
+        .into_iter()
+        .map(cookies::delete)
+        .chain(new)
+        .collect())
 }
 
-/// Finds the attempt with this `state` in a browser's cookies. Returns it with the value that deletes its cookie.
+fn names_with<'a>(prefix: &'a str, headers: &'a HeaderMap) -> impl Iterator<Item = &'a str> {
+    cookies::all(headers)
+        .map(|(name, _)| name)
+        .filter(move |name| name.starts_with(prefix))
+}
+
+/// Finds the attempt with this `state` in a browser's cookies. Returns it with the values that delete its cookies.
 pub(crate) fn attempt(
     web: &Web,
     keys: &CurrentIssuer,
     headers: &HeaderMap,
     state: &str,
-) -> Option<(Attempt, String)> {
+) -> Option<(Attempt, Vec<String>)> {
     let name = format!("{COOKIE}{state}");
+    let parts =
+        (0..PARTS_MAX).map_while(|number| cookies::get(headers, &format!("{NEXT_COOKIE}{number}")));
+    let long_next = percent_decode_str(&String::from_iter(parts))
+        .decode_utf8_lossy()
+        .into_owned();
+    let sealed = cookies::get(headers, &name)?;
     let attempt = web
         .service
         .providers()
-        .attempt(keys, cookies::get(headers, &name)?, state)?;
-    Some((attempt, cookies::delete(&name)))
+        .attempt(keys, sealed, long_next.clone(), state)?;
+    let parts = names_with(NEXT_COOKIE, headers).filter(|_| attempt.next == long_next);
+    let deletions = parts.chain([name.as_str()]).map(cookies::delete).collect();
+    Some((attempt, deletions))
+}
+
+/// Whether a failure concerns the person's account at the provider, so that another one may get in.
+pub(crate) fn concerns_account(error: &Error) -> bool {
+    [StatusCode::FORBIDDEN, StatusCode::CONFLICT].contains(&status(error))
+        && !matches!(error, Error::Failed(_))
 }
 
 /// Tells operators of a failure: in the metrics, in the audit log, and in the server's log if they must act.

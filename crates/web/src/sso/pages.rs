@@ -66,6 +66,15 @@ impl BrowserReply {
         Self::WithCookies(Box::new(self), cookies.into_iter().collect())
     }
 
+    /// Like [`with_cookies`](Self::with_cookies), but the reply's own cookies win.
+    pub(super) fn after_cookies(self, mut cookies: Vec<String>) -> Self {
+        if let Self::WithCookies(inner, own) = self {
+            cookies.extend(own);
+            return Self::WithCookies(inner, cookies);
+        }
+        self.with_cookies(cookies)
+    }
+
     /// Makes this the reply to a form that the user has submitted.
     pub(super) fn after_form(self) -> Self {
         if let Self::To(location) = self {

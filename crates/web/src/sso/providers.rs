@@ -33,7 +33,10 @@ pub(super) async fn begin(request: &SsoHttpRequest) -> BrowserReply {
         &request.web,
         client,
         name(request),
-        Intent::LogIn { is_fresh },
+        Intent::LogIn {
+            is_fresh,
+            chooses_account: query.find(providers::OTHER_ACCOUNT).is_some(),
+        },
         next,
     )
     .await
@@ -44,8 +47,11 @@ pub(super) async fn begin(request: &SsoHttpRequest) -> BrowserReply {
 }
 
 pub(super) async fn callback(request: &SsoHttpRequest) -> Result<BrowserReply, ServiceError> {
+    if request.is_post {
+        return Ok(BrowserReply::To(as_query(request)));
+    }
     let web = &*request.web;
-    let Some((attempt, no_cookie)) = providers::attempt(
+    let Some((attempt, no_cookies)) = providers::attempt(
         web,
         request.keys().await?,
         &request.headers,
@@ -58,14 +64,32 @@ pub(super) async fn callback(request: &SsoHttpRequest) -> Result<BrowserReply, S
     way_on.put("next", &attempt.next);
     let language = web.choose_language(&web.ui_locales(&way_on), None, &request.headers);
     let error = match finish(request, language, &attempt).await {
-        Ok(reply) => return Ok(reply.with_cookies([no_cookie])),
+        Ok(reply) => return Ok(reply.after_cookies(no_cookies)),
         Err(error) => error,
     };
     providers::report(web, &request.caller, name(request), &error);
-    let page = providers::failure(language, &error, &attempt.next);
+    let mut page = providers::failure(language, &error, &attempt.next);
+    if attempt.is_plain_login() && providers::concerns_account(&error) {
+        let query = login::query(&attempt.next, attempt.is_fresh());
+        let other = Url::ProviderLogin(name(request))
+            .with_query(format!("{query}&{}=", providers::OTHER_ACCOUNT));
+        page = page.link(language.text("login-other-account"), other);
+    }
     // While there is no leader, the attempt stays, so that reloading the page completes it.
     let is_over = page.status != StatusCode::SERVICE_UNAVAILABLE;
-    Ok(BrowserReply::Page(page).with_cookies(is_over.then_some(no_cookie)))
+    Ok(BrowserReply::Page(page).with_cookies(no_cookies.into_iter().filter(|_| is_over)))
+}
+
+/// The address of the same callback by GET. Browsers send no cookie with a form from another site.
+fn as_query(request: &SsoHttpRequest) -> String {
+    const KNOWN: [&str; 5] = ["code", "state", "iss", "error", "error_description"];
+    let fields = request
+        .parameters()
+        .filter(|(name, _)| KNOWN.contains(&&**name));
+    let query = form_urlencoded::Serializer::new(String::new())
+        .extend_pairs(fields)
+        .finish();
+    format!("{}?{query}", request.uri.path())
 }
 
 async fn finish(
@@ -91,8 +115,8 @@ async fn finish(
     );
     let reply = match outcome.await? {
         Outcome::Repeat(departure) => {
-            let cookie = providers::cookie(&departure);
-            return Ok(BrowserReply::To(departure.url).with_cookies([cookie]));
+            let cookies = providers::set_cookies(&departure, &request.headers)?;
+            return Ok(BrowserReply::To(departure.url).with_cookies(cookies));
         }
         Outcome::Linked => BrowserReply::Next(Url::OwnLinks.done("linked")),
         Outcome::Verified(outcome) => {

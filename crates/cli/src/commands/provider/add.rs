@@ -5,12 +5,15 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use clap::{Args, builder::PossibleValuesParser};
+use clap::{
+    Args,
+    builder::{PossibleValue, PossibleValuesParser},
+};
 use quorid_api::{AccountName, AttributeEdit, ProviderSettings, Read, UpdateAccount};
 use quorid_directory::provider::Permission;
 use quorid_formats::text::read_text;
 use quorid_plans::{names::Names, provider::find};
-use quorid_service::providers::{Preset, redirect_uri};
+use quorid_service::providers::{Preset, Quirk, redirect_uri};
 
 use super::show::Output;
 use crate::shared::{
@@ -48,6 +51,9 @@ pub(crate) struct AddArgs {
     /// Further scope to ask for, such as groups; may be given more than once
     #[arg(long = "scope", value_name = "NAME")]
     scopes: Vec<String>,
+    /// Way in which the provider differs from others; may be given more than once
+    #[arg(long = "quirk", value_name = "NAME", hide_possible_values = false, value_parser = quirk_names())]
+    quirks: Vec<String>,
     /// File with the provider's JSON Web Key Set, for workloads whose issuer the servers cannot reach
     #[arg(long, value_name = "FILE")]
     keys_file: Option<PathBuf>,
@@ -80,6 +86,12 @@ pub(crate) struct AddArgs {
     trusted_amr: Vec<String>,
 }
 
+fn quirk_names() -> PossibleValuesParser {
+    PossibleValuesParser::new(
+        Quirk::ALL.map(|quirk| PossibleValue::new(quirk.as_str()).help(quirk.effect())),
+    )
+}
+
 impl AddArgs {
     /// The preset to store. An unchanged issuer keeps the stored one, on which its links depend.
     fn preset(&self, stored: &ProviderSettings) -> Preset {
@@ -93,7 +105,7 @@ impl AddArgs {
             .and_then(Preset::parse)
             .or(new_issuer.as_deref().and_then(Preset::for_issuer))
             .or(Preset::parse(&stored.preset))
-            .or(Preset::parse(&self.name))
+            .or(Preset::for_name(&self.name))
             .unwrap_or_default()
     }
 
@@ -144,6 +156,7 @@ impl AddArgs {
             creates: self.create_accounts || stored.creates,
             links_by: self.link_by.unwrap_or(stored.links_by),
             trusted_amr: or(self.trusted_amr, stored.trusted_amr),
+            quirks: [stored.quirks, self.quirks].concat(),
             keys: self
                 .keys_file
                 .as_deref()
@@ -213,7 +226,7 @@ pub(super) async fn add(
             redirect_uri(&issuer, &args.name)
         );
         let place = match preset {
-            Preset::Oidc => " --issuer URL",
+            Preset::Oidc | Preset::Adfs | Preset::Okta | Preset::Keycloak => " --issuer URL",
             Preset::Entra => " --tenant UUID",
             Preset::Google | Preset::Gitlab | Preset::Github => "",
         };

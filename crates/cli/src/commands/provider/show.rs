@@ -125,6 +125,7 @@ impl Output {
         rows.push("client id", &settings.client_id);
         rows.push("redirect URI", &provider.redirect_uri);
         rows.all("scope", &settings.scopes);
+        rows.all("quirk", &settings.quirks);
         rows.all("admits", &settings.admits);
         rows.push(
             "new people",

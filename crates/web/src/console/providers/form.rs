@@ -1,7 +1,7 @@
 //! The form with the settings of a provider.
 
 use quorid_directory::provider::Permission;
-use quorid_service::providers::{Preset, Settings, Status};
+use quorid_service::providers::{Preset, Quirk, Settings, Status};
 
 use super::Action;
 use crate::{
@@ -17,7 +17,12 @@ pub(super) fn title(preset: Preset) -> &'static str {
     match preset {
         Preset::Oidc => "OpenID Connect",
         Preset::Entra => "Microsoft Entra ID",
-        Preset::Google | Preset::Gitlab | Preset::Github => preset.label(),
+        Preset::Google
+        | Preset::Gitlab
+        | Preset::Github
+        | Preset::Adfs
+        | Preset::Okta
+        | Preset::Keycloak => preset.label(),
     }
 }
 
@@ -67,7 +72,7 @@ impl Draft {
                 "After a change, the present links no longer work.",
             ),
             Preset::Entra => ("Tenant", "The directory (tenant) ID, or the whole issuer."),
-            Preset::Oidc => (
+            Preset::Oidc | Preset::Adfs | Preset::Okta | Preset::Keycloak => (
                 "Issuer",
                 "The address before /.well-known/openid-configuration.",
             ),
@@ -80,7 +85,9 @@ impl Draft {
             Preset::Entra => "roles=staff for a role of the application",
             Preset::Github => "organisation=acme, in small letters",
             Preset::Gitlab => "groups=acme",
-            Preset::Oidc => "email_domain=example.org",
+            Preset::Oidc | Preset::Adfs | Preset::Okta | Preset::Keycloak => {
+                "email_domain=example.org"
+            }
         };
         let secret_help = if *is_new {
             "It is stored encrypted, and never shown again."
@@ -126,6 +133,12 @@ impl Draft {
             &mut settings.trusted_amr,
         )
         .help("Values of the claim amr that replace the second factor here, such as mfa.");
+        for quirk in Quirk::ALL {
+            let mut has = settings.has(quirk);
+            form.flag(quirk.as_str(), quirk.effect(), &mut has);
+            settings.quirks.retain(|other| *other != quirk);
+            settings.quirks.extend(has.then_some(quirk));
+        }
         form.text("keys", "Public keys", &mut settings.keys)
             .input(FormInputType::Lines)
             .help("For workloads whose issuer the servers cannot reach: its JSON Web Key Set.");

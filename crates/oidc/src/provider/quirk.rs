@@ -1,0 +1,60 @@
+//! The ways in which a provider can differ from what a login expects.
+
+use strum::{EnumString, IntoStaticStr};
+
+use super::{Error, invalid, quoted};
+
+/// A way in which a provider differs.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, EnumString, IntoStaticStr)]
+#[strum(serialize_all = "snake_case")]
+pub enum Quirk {
+    /// Its userinfo endpoint refuses the access token.
+    NoUserinfo,
+    /// Its ID tokens have no `auth_time`.
+    NoAuthTime,
+    /// It refuses the scope `profile`.
+    NoProfileScope,
+    /// It refuses the scope `email`.
+    NoEmailScope,
+    /// It answers only by a form.
+    FormPost,
+}
+
+impl Quirk {
+    /// All quirks.
+    pub const ALL: [Self; 5] = [
+        Self::NoUserinfo,
+        Self::NoAuthTime,
+        Self::NoProfileScope,
+        Self::NoEmailScope,
+        Self::FormPost,
+    ];
+
+    /// Name on the command line and in the API.
+    pub fn as_str(self) -> &'static str {
+        self.into()
+    }
+
+    /// The effect, for operators.
+    pub const fn effect(self) -> &'static str {
+        match self {
+            Self::NoUserinfo => {
+                "Take all claims from the ID token, and never call the userinfo endpoint"
+            }
+            Self::NoAuthTime => "Count a login as fresh once the provider was asked for a new one",
+            Self::NoProfileScope => "Do not ask for the scope profile",
+            Self::NoEmailScope => "Do not ask for the scope email",
+            Self::FormPost => "Ask for the answer as a form (response_mode=form_post)",
+        }
+    }
+
+    /// Finds the quirks with these names.
+    pub fn parse_all(names: &[String]) -> Result<Vec<Self>, Error> {
+        let known = Self::ALL.map(Self::as_str).join(", ");
+        let parse = |name: &String| {
+            name.parse()
+                .or_else(|_| invalid(format!("the quirk {} is none of {known}", quoted(name))))
+        };
+        names.iter().map(parse).collect()
+    }
+}
