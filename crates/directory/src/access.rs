@@ -59,7 +59,7 @@ pub struct Admission {
     /// For each group that admits the account, the chain of groups that leads to it and lasts longest. A chain begins
     /// with a direct group. There is none if the target is open to everybody.
     pub paths: Vec<Vec<ObjectId>>,
-    /// The account's roles in an app, in order.
+    /// The account's roles in an app or at an API, in order.
     pub roles: Vec<String>,
     /// The account's scopes at an API, among the wanted ones.
     pub scopes: Vec<String>,
@@ -179,6 +179,7 @@ impl Case<'_> {
                     self.check_login(login)?;
                 }
                 self.add_scopes(&mut admission, scopes)?;
+                self.add_roles(&mut admission);
                 admission.end_by(api.expires().min(client.expires()));
                 Ok(admission)
             }
@@ -231,7 +232,7 @@ impl Case<'_> {
         Ok(admission)
     }
 
-    /// A role lasts as long as the last group that grants it. If the app is an API too, its scopes are no roles.
+    /// A role lasts as long as the last group that grants it. The scopes of an API are no roles.
     fn add_roles(&self, admission: &mut Admission) {
         let app = self.service;
         let mut roles = BTreeMap::new();

@@ -114,6 +114,18 @@ pub fn attribute_claims<'a>(
     })
 }
 
+/// The names that lead to a nested claim. A dot separates them, unless it follows a backslash or the name is a URI.
+pub fn claim_path(name: &str) -> Vec<String> {
+    if name.contains("://") || name.starts_with("urn:") {
+        return vec![name.to_owned()];
+    }
+    let escaped = name.replace("\\.", "\0");
+    escaped
+        .split('.')
+        .map(|part| part.replace('\0', "."))
+        .collect()
+}
+
 /// Fills in a template with at most one claim in braces, once for each value that `values` returns for that claim.
 pub fn fill_template(template: &str, values: impl FnOnce(&str) -> Vec<String>) -> Vec<String> {
     match Vec::from_iter(template.split(['{', '}']))[..] {

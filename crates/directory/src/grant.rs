@@ -19,6 +19,7 @@ mod rules;
 mod sweep;
 mod validity;
 
+use crate::api::ApiAccess;
 use crate::id::ObjectId;
 use crate::model::Time;
 use crate::token::{AccountToken, TokenId, TokenSecretDigest};
@@ -83,6 +84,8 @@ pub struct OauthAppGrant {
     /// The claim `sub` at the login, unless it is the account's id. The rules set it. It must not change within a login
     /// (OpenID Connect Core, section 12.2).
     pub subject: Option<String>,
+    /// The APIs of the login beside that of the token. The login goes on without any of them.
+    pub further_apis: Vec<ApiAccess>,
 }
 
 impl OauthAppGrant {
@@ -105,6 +108,7 @@ impl OauthAppGrant {
             changed: None,
             device: None,
             subject: None,
+            further_apis: Vec::new(),
         }
     }
 
@@ -136,6 +140,12 @@ impl AccountToken {
     /// The app of a grant; `None` for other tokens.
     pub fn app(&self) -> Option<&ObjectId> {
         self.grant.as_ref().map(|grant| &grant.app)
+    }
+
+    /// The APIs of a login, the usual one first.
+    pub fn apis(&self) -> impl Iterator<Item = &ApiAccess> + Clone {
+        let further = self.grant.iter().flat_map(|grant| &grant.further_apis);
+        self.api.iter().chain(further)
     }
 
     /// Whether the token is a grant in a final state.

@@ -267,6 +267,14 @@ impl Operation {
             // Every server can decode the command that raises the feature level. A server that does not support the new
             // level stops.
             Operation::RaiseLevel { to: _ } => FeatureLevel::BASE,
+            Operation::CreateToken { account: _, token }
+                if token
+                    .grant
+                    .as_ref()
+                    .is_some_and(|grant| !grant.further_apis.is_empty()) =>
+            {
+                FeatureLevel::APP_OPTIONS
+            }
             Operation::CreateToken { account: _, token } if token.api.is_some() => {
                 FeatureLevel::APIS
             }

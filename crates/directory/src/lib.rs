@@ -32,6 +32,7 @@ mod invalid_name;
 mod invitation;
 mod last_login;
 mod level;
+pub mod lifetime;
 mod members;
 #[cfg(feature = "model")]
 mod memory;
@@ -77,7 +78,7 @@ pub use change_record::{
     AttributeValuesChange, ChangeRecord, ClosedApp, GroupMemberChange, GroupWithChangedMembers,
     ObjectStamps, PasswordEffect,
 };
-pub use claim::{Subject, attribute_claims, fill_template, filter_groups};
+pub use claim::{Subject, attribute_claims, claim_path, fill_template, filter_groups};
 pub use command::{
     Command, GroupMemberEditOperation, GroupMemberEdits, HashChange, ObjectSelector, Operation,
     Principal, RequestFingerprint, TokenSelector,
@@ -141,20 +142,21 @@ pub use rights::{
     Action, PasswordAction, Role, authorize, is_held_by_stranger, is_privileged, roles_of,
 };
 pub use schema::{
-    ALLOWS_REGISTRATION, API_ADDRESS, API_SCOPE, APP_ADDRESS, APP_NAME, ASKS_CONSENT,
-    AttributeLabel, AttributeNumber, CALLS_API, CLAIM, CLIENT_ALIAS, CLIENT_FLOW, CLIENT_KEY,
-    CONFIRMED_LOGIN_NAME, DEFAULT_HOME_PREFIX, DEPARTMENT, DESCRIPTION, DISABLED, EXTERNAL_ID,
-    FAMILY_NAME, FOLLOWS_CLAIM, FORMER_SUBJECT, GIVEN_NAME, GRANTS, GROUP_FILTER, GROUP_NAME, HOME,
-    ID_TOKEN_LIFETIME, LOCALE, LOGIN_NAME, LOGOUT_NOTICE_ADDRESS, LOGOUT_URI, MAIL, MANAGED_BY,
-    MAY_JOIN, MIGRATED_STATE, NEEDS_PKCE, OPEN_TO, OPENS_APP, PHONE, POSIX_NUMBER, PROVIDER_ADMITS,
-    PROVIDER_CLIENT_ID, PROVIDER_CREATES, PROVIDER_ISSUER, PROVIDER_KEYS, PROVIDER_LINK,
-    PROVIDER_LINKS_BY, PROVIDER_PRESET, PROVIDER_QUIRK, PROVIDER_SCOPE, PROVIDER_TRUSTED_AMR,
-    PUBLIC_CLIENT, REAL_NAME, REDIRECT_URI, ROLE, ReadAccess, SAML_ATTRIBUTE, SAML_CONSUMER_INDEX,
-    SAML_ENTITY, SAML_KEY, SAML_RELAY_STATE, SAML_REQUESTED_ATTRIBUTE, SAML_SCOPE, SAML_STRICT,
-    SCIM_ADDRESS, SCIM_ADOPTS, SCIM_BRAKES_CREATION, SCIM_CLIENT_ID, SCIM_DELETES, SCIM_LACKS,
-    SCIM_SCOPE, SCIM_TOKEN_ADDRESS, SCIM_USER_NAME, SECOND_FACTORS, SIGNING_ALGORITHM,
-    SSH_PUBLIC_KEY, STAFF_CLAIM, SUBJECT, Schema, SchemaAttribute, UnknownAttributeError,
-    WEBHOOK_ADDRESS, WORKLOAD, WriteAccess, ZONE,
+    ACCESS_TOKEN_LIFETIME, ALLOWS_REGISTRATION, API_ADDRESS, API_SCOPE, APP_ADDRESS, APP_NAME,
+    ASKS_CONSENT, AttributeLabel, AttributeNumber, CALLS_API, CLAIM, CLIENT_ALIAS, CLIENT_FLOW,
+    CLIENT_KEY, CONFIRMED_LOGIN_NAME, DEFAULT_HOME_PREFIX, DEPARTMENT, DESCRIPTION, DISABLED,
+    EXTERNAL_ID, FAMILY_NAME, FOLLOWS_CLAIM, FORMER_SUBJECT, GIVEN_NAME, GRANTS, GROUP_FILTER,
+    GROUP_NAME, HOME, ID_TOKEN_LIFETIME, LOCALE, LOGIN_NAME, LOGOUT_NOTICE_ADDRESS, LOGOUT_URI,
+    MAIL, MANAGED_BY, MAPPED_CLAIM, MAY_JOIN, MIGRATED_STATE, NEEDS_PKCE, OPEN_TO, OPENS_APP,
+    PHONE, POSIX_NUMBER, PROVIDER_ADMITS, PROVIDER_CLIENT_ID, PROVIDER_CREATES, PROVIDER_ISSUER,
+    PROVIDER_KEYS, PROVIDER_LINK, PROVIDER_LINKS_BY, PROVIDER_PRESET, PROVIDER_QUIRK,
+    PROVIDER_SCOPE, PROVIDER_TRUSTED_AMR, PUBLIC_CLIENT, REAL_NAME, REDIRECT_URI,
+    REFRESH_TOKEN_LIFETIME, ROLE, ReadAccess, SAML_ATTRIBUTE, SAML_CONSUMER_INDEX, SAML_ENTITY,
+    SAML_KEY, SAML_RELAY_STATE, SAML_REQUESTED_ATTRIBUTE, SAML_SCOPE, SAML_STRICT, SCIM_ADDRESS,
+    SCIM_ADOPTS, SCIM_BRAKES_CREATION, SCIM_CLIENT_ID, SCIM_DELETES, SCIM_LACKS, SCIM_SCOPE,
+    SCIM_TOKEN_ADDRESS, SCIM_USER_NAME, SECOND_FACTORS, SIGNING_ALGORITHM, SSH_PUBLIC_KEY,
+    STAFF_CLAIM, SUBJECT, Schema, SchemaAttribute, UnknownAttributeError, WEBHOOK_ADDRESS,
+    WORKLOAD, WriteAccess, ZONE,
 };
 pub use secret_path::secret_path;
 pub use settings::{DirectorySetting, InvalidSettingChangeReason, SettingChange, SettingValueUnit};
@@ -168,7 +170,7 @@ pub use staged::{
 };
 pub use syntax::{
     AttributeSyntax, DEFAULT_ID_TOKEN_LIFETIME_MS, IDENTITY_SCOPES, OauthSyntax, ValueError,
-    token_lifetime_ms,
+    duration_ms, token_lifetime_ms,
 };
 pub use timed_members::{
     EndChange, Joining, TimedMembers, has_fresh_factor, latest_end, parse_reason,

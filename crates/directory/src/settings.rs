@@ -83,6 +83,12 @@ settings! {
     /// 1 if every person needs a second factor, otherwise 0.
     EverybodyNeedsSecondFactor: "everybody_needs_second_factor", "1: all persons need a second factor",
         unit: Count, default: 0, range: 0..=1, level: FACTOR_FOR_EVERYBODY;
+    /// Longest lifetime of an access token that a client or an API can have, in ms.
+    AccessTokenLimit: "access_token_limit", "how long an access token lasts at most",
+        unit: Milliseconds, default: DAY_MS, range: 10 * MINUTE_MS..=DAY_MS, level: APP_OPTIONS;
+    /// Longest time after a login for which its tokens can be refreshed, in ms; 0 sets no limit.
+    RefreshTokenLimit: "refresh_token_limit", "how long after a login an app can refresh its tokens at most",
+        unit: Milliseconds, default: 0, range: 0..=3_650 * DAY_MS, level: APP_OPTIONS;
 }
 
 /// Properties of a setting. [`DEFINITIONS`] has them in the order of the variants of [`DirectorySetting`].

@@ -25,12 +25,23 @@ pub struct OauthAccessTokenClaims {
     pub origin: TokenOrigin,
     /// The further claims of a token for an API.
     pub api: Option<ApiClaims>,
+    /// The login of the person; `None` for a machine.
+    pub authentication: Option<Authentication>,
     /// Unique id of the access token.
     pub id: String,
     /// Time at which the access token was issued, in ms since 1970.
     pub issued_at_ms: u64,
     /// Time from which the access token is invalid, in ms since 1970.
     pub expires_at_ms: u64,
+}
+
+/// The claims by which an API can ask for a stronger or a newer login (RFC 9470).
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Authentication {
+    /// Strength of the login.
+    pub acr: String,
+    /// Time of the login, in ms since 1970.
+    pub time_ms: u64,
 }
 
 /// The stored record that an access token depends on.
@@ -90,6 +101,7 @@ impl OauthAccessTokenClaims {
     /// Claims of the access token.
     pub fn claims(&self, issuer: &OidcIssuerUrl) -> Map<String, Value> {
         let api = self.api.as_ref();
+        let login = self.authentication.as_ref();
         let audience = api.map_or_else(|| issuer.url(USERINFO_PATH), |it| it.audience.clone());
         to_map(vec![
             ("iss", json!(issuer.as_str())),
@@ -108,6 +120,8 @@ impl OauthAccessTokenClaims {
             },
             ("rev", json!(api.map(|it| it.revision))),
             ("act", json!(api.and_then(|it| it.actor.as_ref()))),
+            ("acr", json!(login.map(|login| &login.acr))),
+            ("auth_time", json!(login.map(|login| login.time_ms / 1_000))),
             ("jti", json!(self.id)),
             ("iat", json!(self.issued_at_ms / 1_000)),
             ("exp", json!(self.expires_at_ms / 1_000)),
@@ -162,6 +176,9 @@ impl OauthAccessTokenClaims {
             session_id: text("sid"),
             origin: grant.or_else(|| text("credential_id").map(TokenOrigin::Credential))?,
             api,
+            authentication: text("acr")
+                .zip(time_ms("auth_time"))
+                .map(|(acr, time_ms)| Authentication { acr, time_ms }),
             id: text("jti")?,
             issued_at_ms: time_ms("iat")?,
             expires_at_ms: time_ms("exp")?,

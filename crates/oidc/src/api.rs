@@ -4,13 +4,13 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     OauthError, OauthErrorCode, OauthScopeSet,
-    parameters::{OauthRequestParameters, ParameterSpec, URI_BYTES_MAX},
+    parameters::{OauthRequestParameters, ParameterSpec, RESOURCE, URI_BYTES_MAX},
 };
 
 /// Parameters that [`ApiRequest`] reads.
 pub(crate) const API_PARAMETERS: [ParameterSpec; 3] = [
     ("scope", URI_BYTES_MAX),
-    ("resource", URI_BYTES_MAX),
+    (RESOURCE, URI_BYTES_MAX),
     ("audience", URI_BYTES_MAX),
 ];
 
@@ -39,12 +39,10 @@ impl ApiRequest {
 
     /// Reads the parameters. The caller refuses an invalid `scope` where it matters.
     pub(crate) fn read(parameters: &OauthRequestParameters) -> Self {
-        let targets = ["resource", "audience"].map(|name| parameters.text(name));
-        let targets: Result<_, _> = targets.into_iter().filter_map(Result::transpose).collect();
-        let invalid = |error: OauthError| {
-            let text = format!("{} A token is for one API.", error.description());
-            OauthError::new(OauthErrorCode::InvalidTarget, &text)
-        };
+        let targets = parameters.all(RESOURCE).chain(parameters.all("audience"));
+        let targets: Result<_, _> = targets.map(|target| target.map(str::to_owned)).collect();
+        let invalid =
+            |error: OauthError| OauthError::new(OauthErrorCode::InvalidTarget, error.description());
         Self {
             targets: targets.map_err(invalid),
             ..Self::new(

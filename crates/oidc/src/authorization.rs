@@ -89,6 +89,9 @@ pub struct AuthorizationRequest {
     /// The API for the access token. The caller chooses it by [`OauthAuthorizationRequest::api`].
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub api: Option<ChosenApi>,
+    /// The other APIs, if the request names several.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub further_apis: Vec<ChosenApi>,
     /// The app's OpenID Connect `nonce`, which is copied into the ID token.
     pub nonce: Option<String>,
     /// Values of the parameter `prompt`, with which the app requires or forbids user interaction.
@@ -138,6 +141,7 @@ impl AuthorizationRequest {
             has_redirect_uri: true,
             scopes: OauthScopeSet::parse("openid profile email groups"),
             api: None,
+            further_apis: Vec::new(),
             nonce: None,
             prompt: Vec::new(),
             max_age_s: None,
@@ -370,6 +374,7 @@ impl OauthAuthorizationRequest {
             has_redirect_uri,
             scopes: app.possible_scopes(scopes),
             api: None,
+            further_apis: Vec::new(),
             nonce: parameters.text("nonce")?,
             prompt: self.prompt()?,
             max_age_s: self.max_age_s()?,

@@ -67,12 +67,16 @@ pub struct OidcUserClaims {
     pub updated_at: Option<u64>,
     /// Claims that an operator has chosen for the app, such as its roles. They need no scope.
     pub chosen: Map<String, Value>,
+    /// Claims that an operator has made of the others. They need no scope, and replace those with their names; `null` removes one.
+    pub mapped: Map<String, Value>,
+    /// Whether one of the `mapped` claims has the names of groups.
+    pub maps_groups: bool,
 }
 
 impl OidcUserClaims {
     /// The names of the groups that the [`claims`](Self::claims) have.
     pub fn claimed_groups(&self, scopes: OauthScopeSet) -> &[String] {
-        if scopes.contains(OauthScope::Groups) {
+        if scopes.contains(OauthScope::Groups) || self.maps_groups {
             &self.groups
         } else {
             &[]
@@ -110,7 +114,18 @@ impl OidcUserClaims {
         }
         let mut all = self.chosen.clone();
         all.extend(to_map(claims));
+        all.extend(self.mapped.clone());
+        all.retain(|_, value| !value.is_null());
         all
+    }
+}
+
+/// The claim `acr` of a login with these values of `amr`.
+pub fn acr(amr: &[&str]) -> &'static str {
+    if amr.contains(&SECOND_FACTOR_ACR) {
+        SECOND_FACTOR_ACR
+    } else {
+        PASSWORD_ACR
     }
 }
 
@@ -156,14 +171,9 @@ impl IdTokenClaims<'_> {
         // The claim `at_hash` is the left half of the access token's hash (OpenID Connect Core,
         // section 3.1.3.6). Both signing algorithms use SHA-256.
         let half_digest = |token: &str| BASE64_URL_SAFE_NO_PAD.encode(&Sha256::digest(token)[..16]);
-        let acr = if self.amr.contains(&SECOND_FACTOR_ACR) {
-            SECOND_FACTOR_ACR
-        } else {
-            PASSWORD_ACR
-        };
         let mut claims = self.user.claims(&self.scopes);
         claims.extend(to_map(vec![
-            ("acr", json!(acr)),
+            ("acr", json!(acr(self.amr))),
             ("iss", json!(issuer.as_str())),
             ("aud", json!(self.client_id)),
             ("azp", json!(self.client_id)),

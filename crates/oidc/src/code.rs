@@ -75,6 +75,9 @@ pub struct AuthorizationCode {
     /// The API for the access token, with the scopes that the person has allowed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub api: Option<ChosenApi>,
+    /// The other APIs of the login.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub further_apis: Vec<ChosenApi>,
     /// The `nonce` of the authorization request, which is copied into the ID token.
     pub nonce: Option<String>,
     /// PKCE challenge.
@@ -131,6 +134,7 @@ impl AuthorizationCode {
             has_redirect_uri: request.has_redirect_uri,
             scopes: request.scopes,
             api: None,
+            further_apis: Vec::new(),
             nonce: request.nonce.clone(),
             code_challenge: request.code_challenge,
             authenticated_at_ms,

@@ -42,7 +42,7 @@ mod secret;
 mod secret_text;
 mod token;
 
-pub use access_token::{Actor, ApiClaims, OauthAccessTokenClaims, TokenOrigin};
+pub use access_token::{Actor, ApiClaims, Authentication, OauthAccessTokenClaims, TokenOrigin};
 pub use api::{ApiRequest, ChosenApi};
 pub use app::OidcAppRegistration;
 pub use assertion::{ClientAssertion, VerifiedAssertion};
@@ -50,7 +50,7 @@ pub use authorization::{
     AuthorizationRequest, NonRedirectableError, OauthAuthorizationError, OauthAuthorizationRequest,
     OidcPromptParameter, PendingAuthorization, STATE_BYTES_MAX, SamlLogin,
 };
-pub use claims::{IdTokenClaims, IdTokenHintClaims, OidcUserClaims};
+pub use claims::{IdTokenClaims, IdTokenHintClaims, OidcUserClaims, acr};
 pub use client::OauthClientCredentials;
 pub use code::{AuthorizationCode, InvalidOauthCodeReason, PkceCodeChallenge};
 pub use device::{DeviceLoginUserCode, InvalidDeviceLoginUserCode, device_authorization_response};

@@ -17,6 +17,10 @@ pub(crate) const WORD_BYTES_MAX: usize = 512;
 /// value.
 pub(crate) const REFUSED: usize = 0;
 
+/// The only parameter that may be repeated (RFC 8707), and the maximum number of its values.
+pub(crate) const RESOURCE: &str = "resource";
+const RESOURCES_MAX: usize = 16;
+
 /// Name of a parameter and its longest value in bytes.
 pub(crate) type ParameterSpec = (&'static str, usize);
 
@@ -41,7 +45,13 @@ impl OauthRequestParameters {
             let Some(&(name, bytes_max)) = known.filter(|_| !value.is_empty()) else {
                 continue;
             };
-            if let Some((_, first)) = read.0.iter_mut().find(|(first, _)| *first == name) {
+            let allowed = if name == RESOURCE { RESOURCES_MAX } else { 1 };
+            if let Some((_, first)) = read
+                .0
+                .iter_mut()
+                .filter(|(first, _)| *first == name)
+                .nth(allowed - 1)
+            {
                 *first = ParsedOauthParameterValue::Repeated;
             } else if value.len() > bytes_max {
                 read.0
@@ -56,17 +66,28 @@ impl OauthRequestParameters {
 
     /// Value of a parameter, `None` if the request does not have it, or the error `invalid_request`.
     pub(crate) fn get(&self, name: &str) -> Result<Option<&str>, OauthError> {
+        self.all(name).next().transpose()
+    }
+
+    /// Like [`get`](Self::get), for each value of a parameter.
+    pub(crate) fn all<'a>(
+        &'a self,
+        name: &str,
+    ) -> impl Iterator<Item = Result<&'a str, OauthError>> {
         let fault = |text: String| Err(OauthError::new(OauthErrorCode::InvalidRequest, &text));
-        match self.0.iter().find(|(known, _)| *known == name) {
-            None => Ok(None),
-            Some((_, ParsedOauthParameterValue::Valid(value))) => Ok(Some(value)),
-            Some((_, ParsedOauthParameterValue::Repeated)) => fault(format!(
+        let values = self.0.iter().filter(move |(known, _)| *known == name);
+        values.map(move |(name, value)| match value {
+            ParsedOauthParameterValue::Valid(value) => Ok(value.as_str()),
+            ParsedOauthParameterValue::Repeated if *name == RESOURCE => fault(format!(
+                "The request has the parameter {name} more than {RESOURCES_MAX} times."
+            )),
+            ParsedOauthParameterValue::Repeated => fault(format!(
                 "The request has the parameter {name} more than once."
             )),
-            Some((_, ParsedOauthParameterValue::TooLong { bytes_max })) => fault(format!(
+            ParsedOauthParameterValue::TooLong { bytes_max } => fault(format!(
                 "The parameter {name} is longer than {bytes_max} bytes."
             )),
-        }
+        })
     }
 
     /// Whether the request has a parameter, valid or not.

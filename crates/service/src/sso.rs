@@ -16,6 +16,7 @@ mod grants;
 mod introspection;
 mod issuer;
 mod logout_notices;
+mod mapped_claims;
 mod memo;
 mod preview;
 mod profile;
@@ -26,7 +27,8 @@ mod tokens;
 
 use std::sync::Arc;
 
-use quorid_directory::TokenId;
+use quorid_directory::{FeatureLevel, TokenId};
+use quorid_storage::Fault;
 
 pub(crate) use self::apps::to_sso_app;
 pub use self::{

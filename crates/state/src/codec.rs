@@ -207,7 +207,7 @@ stored_enum! {
     DirectorySetting as proto::Setting, "setting":
         History HistoryBytes Tombstones ReservedNames Lockout LockoutFailures SessionIdle
         SessionLifetime RememberedDevices FreshLogin RolesNeedSecondFactor RolesNeedFreshLogin
-        VisibleAttributes Confirmations EverybodyNeedsSecondFactor;
+        VisibleAttributes Confirmations EverybodyNeedsSecondFactor AccessTokenLimit RefreshTokenLimit;
     Irreversible as proto::not_reversible::Why, "reason why a change stays":
         Password Deletion Erased Directory Token Timed;
 }

@@ -74,6 +74,8 @@ pub(super) const TABLE: StateTable = StateTable {
             DirectorySetting::VisibleAttributes.stored_name(),
             DirectorySetting::Confirmations.stored_name(),
             DirectorySetting::EverybodyNeedsSecondFactor.stored_name(),
+            DirectorySetting::AccessTokenLimit.stored_name(),
+            DirectorySetting::RefreshTokenLimit.stored_name(),
             TIMED_REQUESTS_FLOOR,
             LOGIN_EPOCH,
         ],

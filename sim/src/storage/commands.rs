@@ -292,6 +292,8 @@ impl RandomRaftLogEntryGenerator {
             | DirectorySetting::VisibleAttributes
             | DirectorySetting::Confirmations
             | DirectorySetting::EverybodyNeedsSecondFactor
+            | DirectorySetting::AccessTokenLimit
+            | DirectorySetting::RefreshTokenLimit
             | DirectorySetting::RolesNeedSecondFactor
             | DirectorySetting::RolesNeedFreshLogin => {
                 let value = self

@@ -77,6 +77,8 @@ fn samples(attribute: &SchemaAttribute) -> Vec<String> {
             OauthSyntax::SamlConsumer => ["0=https://a.example/acs", "1=https://b.example/acs"],
             OauthSyntax::SamlScope => ["example.org", "example.net"],
             OauthSyntax::ProviderQuirk => ["form_post", "no_userinfo"],
+            OauthSyntax::RefreshLifetime => ["8h", "90d"],
+            OauthSyntax::MappedClaim => ["realm_access.roles={roles}", "tenant=acme"],
             OauthSyntax::ScimFeature => ["groups", "member_filter"],
             OauthSyntax::Subject | OauthSyntax::ScimUserName => ["mail", "login_name"],
             OauthSyntax::ClientId => ["CloudDesktop", "https://a.example.org/client.json"],

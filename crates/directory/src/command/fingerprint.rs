@@ -348,7 +348,8 @@ impl RequestFieldHasher {
             }
             hash.text(&grant.scopes).number(grant.logged_in.0)
         });
-        self.each(api, |hash, api| {
+        let further = grant.iter().flat_map(|grant| &grant.further_apis);
+        self.each(api.iter().chain(further), |hash, api| {
             hash.bytes(api.api.as_bytes()).flag(api.is_optional);
             hash.list(&api.scopes, |hash, scope| hash.text(scope))
         })

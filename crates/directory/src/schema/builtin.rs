@@ -201,6 +201,12 @@ pub const SAML_SCOPE: AttributeNumber = AttributeNumber(91);
 pub const SAML_RELAY_STATE: AttributeNumber = AttributeNumber(92);
 /// Number of the attribute for the ways in which a provider differs from others.
 pub const PROVIDER_QUIRK: AttributeNumber = AttributeNumber(93);
+/// Number of the attribute for the time for which the access tokens of a client or an API are valid.
+pub const ACCESS_TOKEN_LIFETIME: AttributeNumber = AttributeNumber(94);
+/// Number of the attribute for the time after a login for which its tokens can be refreshed.
+pub const REFRESH_TOKEN_LIFETIME: AttributeNumber = AttributeNumber(95);
+/// Number of the attribute for claims with other names, nested ones, and constants.
+pub const MAPPED_CLAIM: AttributeNumber = AttributeNumber(96);
 
 /// The built-in attributes, in the order of their numbers.
 pub(super) fn rows() -> Vec<SchemaAttribute> {
@@ -536,6 +542,19 @@ pub(super) fn rows() -> Vec<SchemaAttribute> {
             level: FeatureLevel::APP_OPTIONS,
             ..of_providers(93, "provider_quirk", Oauth(OauthSyntax::ProviderQuirk), 8)
         },
+        app_option(
+            94,
+            "access_token_lifetime",
+            AttributeSyntax::TokenLifetime,
+            1,
+        ),
+        app_option(
+            95,
+            "refresh_token_lifetime",
+            Oauth(OauthSyntax::RefreshLifetime),
+            1,
+        ),
+        app_option(96, "mapped_claim", Oauth(OauthSyntax::MappedClaim), 32),
     ]
 }
 

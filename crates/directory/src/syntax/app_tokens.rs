@@ -19,6 +19,11 @@ const SIGNING_ALGORITHMS: [&str; 2] = [DEFAULT_SIGNING_ALGORITHM, "ES256"];
 
 /// Converts a token lifetime such as `90m` or `8h` to ms. Returns `None` if the text is not a valid lifetime.
 pub fn token_lifetime_ms(text: &str) -> Option<u64> {
+    duration_ms(text).filter(|lifetime_ms| LIFETIMES_MS.contains(lifetime_ms))
+}
+
+/// Converts minutes, hours or days to ms.
+pub fn duration_ms(text: &str) -> Option<u64> {
     let (number, unit) = text.split_at(text.find(|c: char| !c.is_ascii_digit())?);
     let unit_ms = match unit {
         "m" => MINUTE_MS,
@@ -26,8 +31,7 @@ pub fn token_lifetime_ms(text: &str) -> Option<u64> {
         "d" => 24 * HOUR_MS,
         _ => return None,
     };
-    let lifetime_ms = number.parse::<u64>().ok()?.checked_mul(unit_ms)?;
-    LIFETIMES_MS.contains(&lifetime_ms).then_some(lifetime_ms)
+    number.parse::<u64>().ok()?.checked_mul(unit_ms)
 }
 
 /// Normalises a token lifetime: to whole hours if possible, and otherwise to minutes.
@@ -38,6 +42,21 @@ pub(super) fn token_lifetime(text: &str) -> Result<String, ValueError> {
         0 => format!("{}h", lifetime_ms / HOUR_MS),
         _ => format!("{}m", lifetime_ms / MINUTE_MS),
     })
+}
+
+/// Normalises the lifetime of refresh tokens to its largest whole unit.
+pub(super) fn refresh_lifetime(text: &str) -> Result<String, ValueError> {
+    const DAY_MS: u64 = 24 * HOUR_MS;
+    let expected = "minutes, hours or days from 1m to 3650d, such as 8h or 90d";
+    let lifetime_ms =
+        duration_ms(text).filter(|lifetime_ms| (MINUTE_MS..=3_650 * DAY_MS).contains(lifetime_ms));
+    let lifetime_ms = lifetime_ms.ok_or(ValueError::Shape { expected })?;
+    let units = [(DAY_MS, 'd'), (HOUR_MS, 'h')];
+    let unit = units
+        .into_iter()
+        .find(|(unit_ms, _)| lifetime_ms % unit_ms == 0);
+    let (unit_ms, letter) = unit.unwrap_or((MINUTE_MS, 'm'));
+    Ok(format!("{}{letter}", lifetime_ms / unit_ms))
 }
 
 /// Normalises the name of a signing algorithm to upper case.

@@ -3,10 +3,10 @@
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use strum::IntoStaticStr;
 
-use super::{AttributeSyntax, ValueError, all, provider, shape, uri, within};
+use super::{AttributeSyntax, ValueError, all, app_tokens, provider, shape, uri, within};
 use crate::{
     access::{EVERYBODY, GROUPS},
-    claim::Subject,
+    claim::{Subject, claim_path},
     client::Flow,
     delivery::{Feature, UserName},
     name::LoginName,
@@ -20,6 +20,8 @@ const CLAIM: &str = "a claim and an attribute, such as badge=employee_number";
 const OWN_CLAIM: &str = "a claim whose name has no meaning in tokens yet, such as badge or mail";
 const SAML_ATTRIBUTE: &str =
     "a name and a value with at most one claim in braces, such as mail={email}";
+const MAPPED_CLAIM: &str = "a name of up to 8 parts, and a value with at most one claim in braces, such as realm_access.roles={roles}";
+const FREE_CLAIM: &str = "a claim that has no meaning in tokens yet, or one of preferred_username, name, given_name, family_name, groups and roles";
 const FLOW: &str =
     "authorization_code, refresh_token, device_code, client_credentials or token_exchange";
 const SCIM_FEATURE: &str = "groups, patch, put, read, external_id_filter, name_filter, mail_filter, active_path, \
@@ -47,6 +49,18 @@ const REGISTERED_CLAIMS: &str = "iss sub aud exp nbf iat jti typ azp nonce at_ha
     events client_id scope scp act may_act cnf authorization_details rev grant_id credential_id account_id roles groups \
     entitlements active token_type username name given_name family_name preferred_username email email_verified \
     phone_number phone_number_verified address locale zoneinfo updated_at sub_jwk _claim_names _claim_sources";
+
+/// Those of them that only describe a person. `email` is none, because `email_verified` vouches for it.
+const REPLACEABLE_CLAIMS: [&str; 6] = [
+    "preferred_username",
+    "name",
+    "given_name",
+    "family_name",
+    "groups",
+    "roles",
+];
+/// Maximum number of parts in the name of a nested claim.
+const PATH_MAX: usize = 8;
 
 /// Beginning of the `SubjectPublicKeyInfo` of a P-256 key with an uncompressed point (RFC 5480).
 const P256_PREFIX: &[u8] =
@@ -101,10 +115,14 @@ pub enum OauthSyntax {
     SamlScope,
     /// A way in which a provider differs from others.
     ProviderQuirk,
+    /// Minutes, hours or days, up to ten years.
+    RefreshLifetime,
+    /// The path of a claim, `=`, and its value, which may have one claim in braces.
+    MappedClaim,
 }
 
 impl OauthSyntax {
-    pub(super) const ALL: [Self; 21] = [
+    pub(super) const ALL: [Self; 23] = [
         Self::ApiAddress,
         Self::Scope,
         Self::Grant,
@@ -126,6 +144,8 @@ impl OauthSyntax {
         Self::SamlConsumer,
         Self::SamlScope,
         Self::ProviderQuirk,
+        Self::RefreshLifetime,
+        Self::MappedClaim,
     ];
 
     pub(super) fn name(self) -> &'static str {
@@ -134,13 +154,18 @@ impl OauthSyntax {
 
     pub(super) const fn bytes_max(self) -> usize {
         match self {
-            Self::Subject | Self::ProviderPreset | Self::OpenTo | Self::ScimUserName => 16,
+            Self::Subject
+            | Self::ProviderPreset
+            | Self::OpenTo
+            | Self::ScimUserName
+            | Self::RefreshLifetime => 16,
             Self::Scope | Self::Flow | Self::ScimFeature | Self::ProviderQuirk => 64,
             Self::ApiAddress
             | Self::Grant
             | Self::Claim
             | Self::ClientId
             | Self::SamlAttribute
+            | Self::MappedClaim
             | Self::ClaimValue
             | Self::LinkingClaim
             | Self::ProviderClaim
@@ -175,12 +200,7 @@ impl OauthSyntax {
                 all(text, CLAIM, |c| c.is_ascii_graphic())?;
                 let (name, attribute) = text.split_once('=').unwrap_or_default();
                 shape(!name.is_empty() && !attribute.is_empty(), CLAIM)?;
-                // Some libraries read the names of claims without regard to case.
-                let mut registered = REGISTERED_CLAIMS.split(' ');
-                shape(
-                    !registered.any(|it| it.eq_ignore_ascii_case(name)),
-                    OWN_CLAIM,
-                )?;
+                shape(!is_registered(name), OWN_CLAIM)?;
                 Ok(text.to_owned())
             }
             Self::Subject => {
@@ -227,6 +247,21 @@ impl OauthSyntax {
                 shape(is_domain, "a domain, such as example.org")?;
                 Ok(text.to_ascii_lowercase())
             }
+            Self::RefreshLifetime => app_tokens::refresh_lifetime(text),
+            Self::MappedClaim => {
+                all(text, MAPPED_CLAIM, |c| !c.is_control())?;
+                let (name, _) = text.split_once('=').unwrap_or_default();
+                let path = claim_path(name);
+                let is_path = name.bytes().all(|byte| byte.is_ascii_graphic())
+                    && path.len() <= PATH_MAX
+                    && !path.contains(&String::new());
+                shape(is_path && is_template(text), MAPPED_CLAIM)?;
+                shape(
+                    !is_registered(&path[0]) || REPLACEABLE_CLAIMS.contains(&name),
+                    FREE_CLAIM,
+                )?;
+                Ok(text.to_owned())
+            }
             Self::PublicKey => public_key(text),
             Self::ProviderPreset => provider::preset(text),
             Self::ProviderQuirk => provider::quirk(text),
@@ -237,13 +272,7 @@ impl OauthSyntax {
             Self::Link => provider::link(text),
             Self::SamlAttribute => {
                 all(text, SAML_ATTRIBUTE, |c| c == ' ' || c.is_ascii_graphic())?;
-                let (name, value) = text.split_once('=').unwrap_or_default();
-                let braces: String = text.matches(['{', '}']).collect();
-                let has_parts = !name.is_empty() && !name.contains(['{', '}']) && !value.is_empty();
-                shape(
-                    has_parts && ["", "{}"].contains(&braces.as_str()),
-                    SAML_ATTRIBUTE,
-                )?;
+                shape(is_template(text), SAML_ATTRIBUTE)?;
                 Ok(text.to_owned())
             }
         }
@@ -263,6 +292,23 @@ impl OauthSyntax {
         let origin = format!("{scheme}://{host}").to_ascii_lowercase();
         (origin + if path == "/" { "" } else { path }).into_bytes()
     }
+}
+
+/// Some libraries read the names of claims without regard to case.
+fn is_registered(claim: &str) -> bool {
+    REGISTERED_CLAIMS
+        .split(' ')
+        .any(|name| name.eq_ignore_ascii_case(claim))
+}
+
+/// Whether a text has a name, `=`, and a value with at most one claim in braces.
+fn is_template(text: &str) -> bool {
+    let (name, value) = text.split_once('=').unwrap_or_default();
+    let braces: String = text.matches(['{', '}']).collect();
+    !name.is_empty()
+        && !name.contains(['{', '}'])
+        && !value.is_empty()
+        && ["", "{}"].contains(&braces.as_str())
 }
 
 /// The characters of RFC 6749, section 3.3, except `=`, which follows a scope on the command line.

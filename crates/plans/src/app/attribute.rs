@@ -11,6 +11,9 @@ pub const APP_NAME: &str = "app_name";
 pub const PUBLIC_CLIENT: &str = "public_client";
 pub const ASKS_CONSENT: &str = "asks_consent";
 pub const ID_TOKEN_LIFETIME: &str = "id_token_lifetime";
+pub const ACCESS_TOKEN_LIFETIME: &str = "access_token_lifetime";
+pub const REFRESH_TOKEN_LIFETIME: &str = "refresh_token_lifetime";
+pub const MAPPED_CLAIM: &str = "mapped_claim";
 pub const SIGNING_ALGORITHM: &str = "signing_algorithm";
 pub const API_ADDRESS: &str = "api_address";
 pub const API_SCOPE: &str = "api_scope";
@@ -44,6 +47,7 @@ pub const ENABLING: [&str; 3] = [REDIRECT_URI, API_ADDRESS, CALLS_API];
 
 /// The attributes for which a spec has keys of its own.
 pub const KEYED_ATTRIBUTES: &[&str] = &[
+    ACCESS_TOKEN_LIFETIME,
     ALLOWS_REGISTRATION,
     API_ADDRESS,
     API_SCOPE,
@@ -57,10 +61,12 @@ pub const KEYED_ATTRIBUTES: &[&str] = &[
     ID_TOKEN_LIFETIME,
     LOGOUT_NOTICE_ADDRESS,
     LOGOUT_URI,
+    MAPPED_CLAIM,
     NEEDS_PKCE,
     OPEN_TO,
     PUBLIC_CLIENT,
     REDIRECT_URI,
+    REFRESH_TOKEN_LIFETIME,
     SAML_ATTRIBUTE,
     SAML_ENTITY,
     SAML_KEY,

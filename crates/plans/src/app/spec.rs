@@ -83,6 +83,12 @@ pub struct AppSpec {
     /// Time for which the app's ID tokens are valid, from 1m to 24h [default: 1h, or that of the preset]
     #[arg(long, value_name = "TIME")]
     pub id_token_lifetime: Option<String>,
+    /// Time for which the access tokens of the client, or those for the API, are valid, from 1m to 24h [default: 10m]
+    #[arg(long, value_name = "TIME")]
+    pub access_token_lifetime: Option<String>,
+    /// Time after a login for which its tokens can be refreshed, such as 8h or 90d [default: while they are used]
+    #[arg(long, value_name = "TIME")]
+    pub refresh_token_lifetime: Option<String>,
     /// Algorithm that signs the app's tokens: RS256 or ES256 [default: RS256; ES256 for an API]
     #[arg(long, value_name = "NAME")]
     pub signing_algorithm: Option<String>,
@@ -151,6 +157,9 @@ pub struct AppSpec {
         schemars(with = "Option<std::collections::BTreeMap<String, String>>")
     )]
     pub staff_claims: Option<Vec<String>>,
+    /// Claim with another name, nested or constant, such as 'realm_access.roles={roles}'; may be given more than once
+    #[arg(long = "map-claim", value_name = "NAME=VALUE", help_heading = CLAIMS)]
+    pub mapped_claims: Option<Vec<String>>,
     /// Send only the groups whose names match, such as 'git-*'; may be given more than once [default: all]
     #[arg(long, value_name = "PATTERN", help_heading = CLAIMS)]
     pub group_filter: Option<Vec<String>>,

@@ -1,11 +1,14 @@
 //! Warnings of settings that are allowed, but rarely meant.
 
 use futures_util::TryStreamExt as _;
-use quorid_api::{Account, AccountKinds, Client, Read};
-use quorid_directory::provider::is_provider;
+use quorid_api::{Account, AccountKinds, Client, Read, Setting};
+use quorid_directory::{DirectorySetting, duration_ms, provider::is_provider};
 
 use super::{
-    attribute::{ALLOWS_REGISTRATION, CLIENT_ALIAS, REDIRECT_URI},
+    attribute::{
+        ACCESS_TOKEN_LIFETIME, ALLOWS_REGISTRATION, CLIENT_ALIAS, REDIRECT_URI,
+        REFRESH_TOKEN_LIFETIME,
+    },
     groups::AppGroups,
     spec::CheckedSpec,
     stored::{is_client, to_service, values},
@@ -69,6 +72,22 @@ pub(crate) async fn of_request(
                     other.login_name
                 ));
             }
+        }
+    }
+    for (attribute, limit) in [
+        (ACCESS_TOKEN_LIFETIME, DirectorySetting::AccessTokenLimit),
+        (REFRESH_TOKEN_LIFETIME, DirectorySetting::RefreshTokenLimit),
+    ] {
+        let Some(lifetime_ms) = duration_ms(&spec.values(attribute).concat()) else {
+            continue;
+        };
+        let is_lower = |setting: &Setting| {
+            setting.name == limit.as_str() && (1..lifetime_ms).contains(&setting.value)
+        };
+        if client.settings().await?.iter().any(is_lower) {
+            warnings.push(format!(
+                "the setting {limit} is below this {attribute}, and holds instead"
+            ));
         }
     }
     Ok(warnings)

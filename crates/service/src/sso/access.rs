@@ -3,11 +3,12 @@
 use std::sync::Arc;
 
 use quorid_directory::{
-    API_ADDRESS, DirectoryObject, GROUP_FILTER, LoginMethod, ObjectId, ObjectView as _, Time,
-    ValidGrant, client::Flow, exchangeable_scopes,
+    API_ADDRESS, DirectoryObject, GROUP_FILTER, LoginMethod, MAPPED_CLAIM, ObjectId,
+    ObjectView as _, Time, ValidGrant, client::Flow, exchangeable_scopes,
 };
 use quorid_oidc::{
-    Actor, ApiClaims, OauthAccessTokenClaims, OauthScopeSet, OidcIssuerUrl, TokenOrigin,
+    Actor, ApiClaims, Authentication, OauthAccessTokenClaims, OauthScope, OauthScopeSet,
+    OidcUserClaims, TokenOrigin,
 };
 use quorid_state::ReadView;
 use quorid_storage::Fault;
@@ -35,6 +36,8 @@ pub(super) struct Access {
     pub(super) until: Time,
     pub(super) roles: Vec<String>,
     pub(super) session: Option<String>,
+    /// The claims about the login, for a new token.
+    pub(super) authentication: Option<Authentication>,
     pub(super) origin: TokenOrigin,
     /// Scopes of OpenID Connect.
     pub(super) scopes: OauthScopeSet,
@@ -62,9 +65,13 @@ impl Access {
             app: Arc::clone(&active.app),
             login: Some(active.token.login),
             flow: *flow,
-            until: admission.until.min(session_end.unwrap_or(Time::NEVER)),
+            until: session_end
+                .into_iter()
+                .chain(active.token.expires)
+                .fold(admission.until, Time::min),
             roles: admission.roles.clone(),
             session: Some(active.grant.session.to_string()),
+            authentication: None,
             origin: TokenOrigin::Grant(active.token.id.to_string()),
             scopes,
             api: None,
@@ -83,6 +90,7 @@ impl Access {
             until: Time::NEVER,
             roles: Vec::new(),
             session: None,
+            authentication: None,
             origin: TokenOrigin::Credential(credential),
             scopes: OauthScopeSet::default(),
             api: None,
@@ -139,45 +147,47 @@ impl Access {
                 .is_some_and(|it| it.api.id == client.app.id)
     }
 
+    fn user(&self) -> OidcUserClaims {
+        match &self.api {
+            Some(scoped) => {
+                let readers = self.actors.iter().chain([&*self.app]);
+                self.profile.for_api(&scoped.api, &scoped.roles, readers)
+            }
+            None => self.profile.for_app(&self.app, &self.roles),
+        }
+    }
+
     /// The data of the account that the receiver gets.
     pub(super) fn account_claims(&self) -> Map<String, Value> {
-        let user = match &self.api {
-            Some(scoped) => self
-                .profile
-                .for_api(&scoped.api, self.actors.iter().chain([&*self.app])),
-            None => self.profile.for_app(&self.app, &self.roles),
-        };
-        user.claims(&self.scopes)
+        self.user().claims(&self.scopes)
     }
 
-    /// The first end of a membership in the groups that the token names.
-    pub(super) fn claimed_until(&self) -> Time {
-        let has_groups = |scoped: &&ScopedApi| !scoped.api.values(GROUP_FILTER).is_empty();
-        let Some(scoped) = self.api.as_ref().filter(has_groups) else {
-            return Time::NEVER;
-        };
-        let user = self
-            .profile
-            .for_api(&scoped.api, self.actors.iter().chain([&*self.app]));
-        self.profile.claimed_until(user.claimed_groups(self.scopes))
-    }
-
-    /// All that a token with these claims has. Only one for an API has data of its account.
-    pub(super) fn signed_claims(
-        &self,
-        issuer: &OidcIssuerUrl,
-        claims: &OauthAccessTokenClaims,
-    ) -> Map<String, Value> {
-        let Some(scoped) = &self.api else {
-            return claims.claims(issuer);
-        };
-        let mut all = self.account_claims();
-        // Hundreds of groups would not fit into a header.
-        if scoped.api.values(GROUP_FILTER).is_empty() {
-            all.remove("groups");
+    /// The data of the account that the token itself has, and the first end of a membership in the groups that it names.
+    pub(super) fn signed_data(&self) -> (Map<String, Value>, Time) {
+        if self.api.is_none() && self.roles.is_empty() && self.app.values(MAPPED_CLAIM).is_empty() {
+            return (Map::new(), Time::NEVER);
         }
-        all.extend(claims.claims(issuer));
-        all
+        let mut user = self.user();
+        let mut scopes = self.scopes;
+        match &self.api {
+            // A token for userinfo has only what programs decide by.
+            None => {
+                user.chosen.retain(|name, _| name == "roles");
+                scopes = OauthScopeSet::default();
+            }
+            // Hundreds of groups would not fit into a header.
+            Some(scoped) if scoped.api.values(GROUP_FILTER).is_empty() => {
+                scopes = scopes
+                    .iter()
+                    .filter(|scope| *scope != OauthScope::Groups)
+                    .collect();
+            }
+            Some(_) => {}
+        }
+        (
+            user.claims(&scopes),
+            self.profile.claimed_until(user.claimed_groups(scopes)),
+        )
     }
 
     /// The claims of a token for this client. Its id and its times are still to be set.
@@ -195,6 +205,7 @@ impl Access {
                 revision: client.revision.0,
                 actor: self.actor.clone(),
             }),
+            authentication: self.authentication.clone(),
             id: String::new(),
             issued_at_ms: 0,
             expires_at_ms: 0,

@@ -4,8 +4,8 @@
 //! they are ignored. Only the address of a registered API is refused.
 
 use quorid_directory::{
-    API_ADDRESS, API_SCOPE, ApiAccess, CALLS_API, DirectoryObject, IDENTITY_SCOPES, LoginMethod,
-    LoginName, ObjectId, ObjectSelector, ObjectView as _, Time,
+    API_ADDRESS, API_SCOPE, ApiAccess, CALLS_API, DirectoryObject, FeatureLevel, IDENTITY_SCOPES,
+    LoginMethod, LoginName, ObjectId, ObjectSelector, ObjectView as _, Time,
     access::{self, Refusal, Target},
     called_apis,
     client::Flow,
@@ -26,6 +26,8 @@ pub(super) const STRONGEST_LOGIN: LoginMethod = LoginMethod::Passkey;
 pub(super) struct ScopedApi {
     pub(super) api: DirectoryObject,
     pub(super) scopes: Vec<String>,
+    /// The account's roles there, once the access is decided.
+    pub(super) roles: Vec<String>,
     /// The earliest known end of the access, once it is decided.
     pub(super) until: Time,
 }
@@ -44,6 +46,7 @@ impl ScopedApi {
         Self {
             api,
             scopes,
+            roles: Vec::new(),
             until: Time::NEVER,
         }
     }
@@ -126,6 +129,28 @@ impl Sso<'_> {
         }))
     }
 
+    /// Like [`choose_login_api`](Self::choose_login_api) for a login in a browser, whose request may name several.
+    pub fn choose_login_apis(
+        self,
+        app: &SsoApp,
+        request: &ApiRequest,
+    ) -> Result<Vec<ChosenApi>, GrantError> {
+        let flow = Flow::AuthorizationCode;
+        flow.check(&app.account)?;
+        let view = self.service.node.read()?;
+        let apis = named_apis(&view, &app.account, request)?;
+        if apis.len() < 2 || view.level()? < FeatureLevel::APP_OPTIONS {
+            return Ok(Vec::from_iter(self.choose_login_api(app, flow, request)?));
+        }
+        let scopes = known_scopes(request, &apis)?;
+        let chosen = apis.iter().map(|api| ChosenApi {
+            id: api.id.to_string(),
+            scopes: Vec::from_iter(scopes.iter().filter(|scope| has_scope(api, scope)).cloned()),
+            is_optional: false,
+        });
+        Ok(chosen.collect())
+    }
+
     /// Decides the API of a login. Returns none if the login goes on without one.
     pub(super) fn login_api(
         self,
@@ -174,6 +199,7 @@ impl Sso<'_> {
         Ok(decision.map(|admission| ScopedApi {
             api: wanted.api,
             scopes: admission.scopes,
+            roles: admission.roles,
             until: admission.until,
         }))
     }
@@ -200,15 +226,8 @@ pub(super) fn choose_api(
             apis.extend(view.object(&id)?.filter(is_api));
         }
     }
-    let scopes = api_scopes(request);
-    let has = |api: &DirectoryObject, scope: &String| api.texts(API_SCOPE).any(|it| it == scope);
-    if let Some(unknown) = scopes
-        .iter()
-        .find(|scope| !apis.iter().any(|api| has(api, scope)))
-    {
-        return Err(GrantError::UnknownScope(unknown.clone()));
-    }
-    apis.retain(|api| scopes.iter().all(|scope| has(api, scope)));
+    let scopes = known_scopes(request, &apis)?;
+    apis.retain(|api| scopes.iter().all(|scope| has_scope(api, scope)));
     match <[_; 1]>::try_from(apis) {
         Ok([api]) => Ok(Some(ScopedApi::new(api, scopes))),
         Err(_) if scopes.is_empty() => Ok(None),
@@ -216,19 +235,48 @@ pub(super) fn choose_api(
     }
 }
 
-/// Returns the API that a request names by its address or its name. It must be one that the client calls.
+/// The requested scopes of APIs. One of these APIs must have each.
+fn known_scopes(request: &ApiRequest, apis: &[DirectoryObject]) -> Result<Vec<String>, GrantError> {
+    let scopes = api_scopes(request);
+    match scopes
+        .iter()
+        .find(|scope| !apis.iter().any(|api| has_scope(api, scope)))
+    {
+        Some(unknown) => Err(GrantError::UnknownScope(unknown.clone())),
+        None => Ok(scopes),
+    }
+}
+
+fn has_scope(api: &DirectoryObject, scope: &str) -> bool {
+    api.texts(API_SCOPE).any(|own| own == scope)
+}
+
+/// Returns the API that a request for one token names.
 pub(super) fn named_api(
     view: &ReadView,
     client: &DirectoryObject,
     request: &ApiRequest,
 ) -> Result<Option<DirectoryObject>, GrantError> {
+    let mut named = named_apis(view, client, request)?;
+    if named.len() > 1 {
+        return Err(GrantError::NoTarget);
+    }
+    Ok(named.pop())
+}
+
+/// Returns the APIs that a request names by their addresses or their names. The client must call each.
+fn named_apis(
+    view: &ReadView,
+    client: &DirectoryObject,
+    request: &ApiRequest,
+) -> Result<Vec<DirectoryObject>, GrantError> {
     let is_strict = !client.values(CALLS_API).is_empty();
     let targets = match &request.targets {
         Ok(targets) => targets.as_slice(),
         Err(error) if is_strict => return Err(error.clone().into()),
         Err(_) => &[],
     };
-    let mut named: Option<DirectoryObject> = None;
+    let mut named: Vec<DirectoryObject> = Vec::new();
     for target in targets {
         let api = match view.holder_of(API_ADDRESS, target)? {
             None if !is_strict => continue,
@@ -240,10 +288,9 @@ pub(super) fn named_api(
         };
         let api = api.filter(|api| is_api(api) && called_apis(client).any(|id| id == api.id));
         let api = api.ok_or_else(|| GrantError::UnknownTarget(target.clone()))?;
-        if named.is_some_and(|first| first.id != api.id) {
-            return Err(GrantError::NoTarget);
+        if named.iter().all(|earlier| earlier.id != api.id) {
+            named.push(api);
         }
-        named = Some(api);
     }
     Ok(named)
 }

@@ -12,7 +12,7 @@ use quorid_directory::{
     client::{Flow, is_agent, needs_pkce},
     is_api, token_lifetime_ms,
 };
-use quorid_oidc::{ChosenApi, JwtSigningAlgorithm, OidcAppRegistration};
+use quorid_oidc::{AuthorizationRequest, ChosenApi, JwtSigningAlgorithm, OidcAppRegistration};
 use quorid_state::ReadView;
 use quorid_storage::Fault;
 
@@ -189,6 +189,30 @@ impl Sso<'_> {
         let profile = self.profile(&view, person.clone())?;
         let decision = self.decide_login(&view, app, flow, chosen, &profile)?;
         Ok(decision.map(|(_, api)| Some(LoginApi::new(chosen?, api?))))
+    }
+
+    /// Like [`admit`](Self::admit) for a request in a browser. Of several APIs, the person needs one, and the login goes on
+    /// without the others.
+    pub fn admit_request(
+        self,
+        app: &SsoApp,
+        request: &AuthorizationRequest,
+        person: &DirectoryObject,
+    ) -> Result<Result<Vec<LoginApi>, LoginRefusal>, ServiceError> {
+        let admit = |chosen| self.admit(app, Flow::AuthorizationCode, chosen, person);
+        let first = admit(request.api.as_ref())?.map(Vec::from_iter);
+        if request.further_apis.is_empty() {
+            return Ok(first);
+        }
+        let refusal = first.as_ref().err().copied();
+        let mut apis = first.unwrap_or_default();
+        for chosen in &request.further_apis {
+            apis.extend(admit(Some(chosen))?.ok().flatten());
+        }
+        for api in &mut apis {
+            api.is_optional = true;
+        }
+        Ok(refusal.filter(|_| apis.is_empty()).map_or(Ok(apis), Err))
     }
 
     /// Decides a login of any strength.

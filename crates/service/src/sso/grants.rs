@@ -15,7 +15,7 @@ use quorid_directory::{
     AccountToken, ApiAccess, DirectoryObject, FeatureLevel, InvalidGrant, NewTokenSpec,
     OauthAppGrant, ObjectId, ObjectSelector, ObjectView as _, Operation, StateView as _, TokenId,
     TokenLabel, TokenPurpose, TokenScope, TokenSecret, ValidGrant, access::Refusal, check_grant,
-    client::Flow,
+    client::Flow, lifetime,
 };
 use quorid_oidc::{
     ApiRequest, OauthGrantToRedeem, OauthScopeSet, OauthTokenResponse, OidcUserClaims,
@@ -27,7 +27,7 @@ use quorid_storage::Fault;
 use self::error::{GrantError, GrantRefusal};
 use super::{
     AuthenticatedClient, CurrentIssuer, LoginApi, Sso, SsoApp,
-    apis::{ApiCall, ScopedApi, named_api, stored_access},
+    apis::{ApiCall, ScopedApi, api_scopes, named_api, stored_access},
     apps::to_sso_app,
     profile::Profile,
 };
@@ -76,13 +76,15 @@ impl Sso<'_> {
                     redirect_uri.as_deref(),
                     verifier.as_ref(),
                 )?;
-                self.check_target(
-                    app,
-                    request,
-                    code.api.as_ref().and_then(stored_access).as_ref(),
-                )?;
+                let allowed = Vec::from_iter(
+                    code.api
+                        .iter()
+                        .chain(&code.further_apis)
+                        .filter_map(stored_access),
+                );
+                let target = self.target(app, request, allowed.iter())?;
                 let redeemed = Box::pin(self.redeem_code(caller, sso, app, &code)).await?;
-                let api = self.api_of_grant(&redeemed.active, None, GrantError::Code)?;
+                let api = self.api_of_grant(&redeemed.active, target, None, GrantError::Code)?;
                 (redeemed, api)
             }
             OauthGrantToRedeem::RefreshToken { token, scopes } => {
@@ -92,7 +94,9 @@ impl Sso<'_> {
             OauthGrantToRedeem::DeviceCode { code } => {
                 let redeemed =
                     Box::pin(self.redeem_device_code(caller, sso, app, &code, request)).await?;
-                let api = self.api_of_grant(&redeemed.active, None, GrantError::DeviceCode)?;
+                let target = redeemed.active.token.api.as_ref();
+                let api =
+                    self.api_of_grant(&redeemed.active, target, None, GrantError::DeviceCode)?;
                 (redeemed, api)
             }
             OauthGrantToRedeem::ClientCredentials => {
@@ -111,32 +115,50 @@ impl Sso<'_> {
                 });
             }
         };
-        Ok(self.sign_tokens(sso, client, redeemed, api))
+        self.sign_tokens(sso, client, redeemed, api)
     }
 
-    /// Refuses a request that names another API than the one of its login.
-    fn check_target(
+    /// Chooses among the APIs of a login: the one that a request names, or else the first that has its scopes, or else the first.
+    fn target<'a>(
         self,
         app: &SsoApp,
         request: &ApiRequest,
-        allowed: Option<&ApiAccess>,
-    ) -> Result<(), GrantError> {
-        let named = named_api(&self.service.node.read()?, &app.account, request)?;
-        if named.is_some_and(|api| Some(api.id) != allowed.map(|it| it.api)) {
-            return Err(GrantError::OtherTarget);
+        mut allowed: impl Iterator<Item = &'a ApiAccess> + Clone,
+    ) -> Result<Option<&'a ApiAccess>, GrantError> {
+        if let Some(api) = named_api(&self.service.node.read()?, &app.account, request)? {
+            return allowed
+                .find(|access| access.api == api.id)
+                .map(Some)
+                .ok_or(GrantError::OtherTarget);
         }
-        Ok(())
+        let scopes = api_scopes(request);
+        let fits = |access: &&ApiAccess| scopes.iter().all(|scope| access.scopes.contains(scope));
+        Ok(allowed.clone().find(fits).or(allowed.next()))
     }
 
-    /// Returns the API of a grant with the scopes that the person has there now: of those that the login allowed, or of
+    /// Time for which the tokens of a new login can be refreshed, in ms.
+    fn grant_lifetime_ms<'a>(
+        self,
+        app: &SsoApp,
+        apis: impl Iterator<Item = &'a ApiAccess>,
+    ) -> Result<Option<u64>, Fault> {
+        let view = self.service.node.read()?;
+        let apis: Vec<_> = apis
+            .filter_map(|access| view.object(&access.api).transpose())
+            .collect::<Result<_, _>>()?;
+        lifetime::of_refresh_token(&view, &Vec::from_iter(apis.iter().chain([&*app.account])))
+    }
+
+    /// Returns an API of a grant with the scopes that the person has there now: of those that the login allowed, or of
     /// the `narrowed` ones. `refused` is the variant for a person without access.
     pub(super) fn api_of_grant(
         self,
         active: &ActiveGrant,
+        allowed: Option<&ApiAccess>,
         narrowed: Option<Vec<String>>,
         refused: fn(GrantRefusal) -> GrantError,
     ) -> Result<Option<ScopedApi>, GrantError> {
-        let Some(allowed) = &active.token.api else {
+        let Some(allowed) = allowed else {
             return Ok(None);
         };
         let (view, is_narrowed) = (self.service.node.read()?, narrowed.is_some());
@@ -194,15 +216,15 @@ impl Sso<'_> {
         app: &SsoApp,
         person: &ObjectId,
         scopes: OauthScopeSet,
-        api: Option<&LoginApi>,
+        apis: &[LoginApi],
     ) -> Result<bool, ServiceError> {
         let view = self.service.node.read()?;
         for token in view.tokens_at(person, Some(&app.id))? {
             let grant = token.grant.as_ref();
             let has_scopes =
                 grant.is_some_and(|it| scopes.is_subset(OauthScopeSet::parse(&it.scopes)));
-            let has_api = api.is_none_or(|wanted| {
-                let allowed = token.api.as_ref().filter(|it| it.api == wanted.api.id);
+            let has_api = apis.iter().all(|wanted| {
+                let allowed = token.apis().find(|access| access.api == wanted.api.id);
                 allowed.is_some_and(|allowed| {
                     wanted.scopes.iter().all(|it| allowed.scopes.contains(it))
                 })
@@ -308,6 +330,7 @@ fn create_grant(
     secret: &TokenSecret,
     grant: OauthAppGrant,
     api: Option<ApiAccess>,
+    lifetime_ms: Option<u64>,
 ) -> Operation {
     let token = NewTokenSpec {
         id,
@@ -315,7 +338,7 @@ fn create_grant(
         purpose: TokenPurpose::Grant,
         scope: TokenScope::Read,
         label: TokenLabel::parse(&app.login_name).unwrap_or_default(),
-        lifetime_ms: None,
+        lifetime_ms,
         grant: Some(grant),
         api,
     };

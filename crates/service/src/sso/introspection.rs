@@ -1,7 +1,7 @@
 //! Answers to presented tokens: introspection (RFC 7662) and userinfo. Both read this server's own state, so the caller
 //! decides how fresh that must be.
 
-use quorid_directory::{InvalidGrant, PresentedToken, client::Flow};
+use quorid_directory::{InvalidGrant, PresentedToken, Time, client::Flow};
 use quorid_oidc::{OauthAccessTokenClaims, OauthScope};
 use serde_json::{Map, Value, json};
 
@@ -60,26 +60,33 @@ impl Sso<'_> {
         if let Err(refusal) = Flow::RefreshToken.check(&active.app) {
             return Ok(Err(InvalidGrant::Refused(refusal.into()).into()));
         }
-        let api = match self.api_of_grant(&active, None, GrantError::RefreshToken) {
-            Ok(api) => api,
-            Err(GrantError::Failed(error)) => return Err(error),
-            Err(_) => return Ok(Err(GrantRefusal::Ended)),
-        };
-        let of_api = api.iter().flat_map(|it| &it.scopes).map(String::as_str);
+        let mut apis = Vec::new();
+        for allowed in active.token.apis() {
+            match self.api_of_grant(&active, Some(allowed), None, GrantError::RefreshToken) {
+                Ok(api) => apis.extend(api),
+                Err(GrantError::Failed(error)) => return Err(error),
+                Err(_) => return Ok(Err(GrantRefusal::Ended)),
+            }
+        }
+        let of_api = apis.iter().flat_map(|api| &api.scopes).map(String::as_str);
         let scopes: Vec<_> = active
             .grant
             .scopes
             .split_whitespace()
             .chain(of_api)
             .collect();
-        Ok(Ok(json!({
+        let mut answer = json!({
             "active": true,
             "client_id": client.app.registration.client_id,
             "username": active.profile.account().login_name(),
             "sub": active.user.sub,
             "scope": scopes.join(" "),
             "iss": sso.issuer.as_str(),
-        })))
+        });
+        if let Some(Time(end_ms)) = active.token.expires {
+            answer["exp"] = json!(end_ms / 1_000);
+        }
+        Ok(Ok(answer))
     }
 
     /// Returns the data of a person for the app that got a verified access token.

@@ -132,6 +132,7 @@ impl Sso<'_> {
             until: admission.until,
             roles: admission.roles,
             session: None,
+            authentication: None,
             origin: TokenOrigin::Grant(String::new()),
             scopes: asked.identity_scopes(),
             api,
@@ -174,7 +175,8 @@ fn claims(issuer: &OidcIssuerUrl, client: &AuthenticatedClient, access: &Access)
             ..Preview::default()
         };
     }
-    let mut access_token = access.signed_claims(issuer, &access.token_claims(client));
+    let mut access_token = access.signed_data().0;
+    access_token.extend(access.token_claims(client).claims(issuer));
     access_token.retain(|name, _| !VARYING_CLAIMS.contains(&name.as_str()));
     let id_token = access.scopes.contains(OauthScope::Openid).then(|| {
         let mut claims = access

@@ -10,7 +10,7 @@ use quorid_state::ReadView;
 use quorid_storage::Fault;
 use serde_json::{Map, Value, json};
 
-use super::Sso;
+use super::{Sso, mapped_claims};
 
 /// An account with its groups, also the indirect ones.
 #[derive(Debug)]
@@ -57,11 +57,7 @@ impl Profile {
 
     /// The data for the ID token and the userinfo endpoint of an app.
     pub(super) fn for_app(&self, app: &DirectoryObject, roles: &[String]) -> OidcUserClaims {
-        let mut user = self.for_service(app);
-        if !roles.is_empty() {
-            user.chosen.insert("roles".to_owned(), json!(roles));
-        }
-        user
+        self.for_api(app, roles, [].into_iter())
     }
 
     /// The data for the access token of an API. Each of the `readers` has had the token or an earlier one, so its filter
@@ -69,10 +65,15 @@ impl Profile {
     pub(super) fn for_api<'a>(
         &self,
         api: &DirectoryObject,
+        roles: &[String],
         readers: impl Iterator<Item = &'a DirectoryObject>,
     ) -> OidcUserClaims {
         let mut user = self.for_service(api);
         readers.for_each(|reader| filter_groups(reader, &mut user.groups));
+        if !roles.is_empty() {
+            user.chosen.insert("roles".to_owned(), json!(roles));
+        }
+        mapped_claims::add(&mut user, api);
         user
     }
 
@@ -105,6 +106,7 @@ impl Profile {
             groups,
             updated_at: Some(account.changed.time.0 / 1_000),
             chosen,
+            ..OidcUserClaims::default()
         }
     }
 }

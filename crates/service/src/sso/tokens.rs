@@ -4,21 +4,19 @@ use std::{collections::HashMap, sync::Arc};
 
 use data_encoding::HEXLOWER;
 use parking_lot::Mutex;
-use quorid_directory::{LoginMethod, SecondFactorKind, Time, client::Flow};
+use quorid_directory::{LoginMethod, SecondFactorKind, Time, client::Flow, lifetime};
 use quorid_oidc::{
-    ACCESS_TOKEN_TYPE, ID_TOKEN_TYPE, IdTokenClaims, IdTokenHintClaims, OauthAccessTokenClaims,
-    OauthError, OauthScope, OauthScopeSet, OauthTokenResponse, SecretFromOauthClient,
+    ACCESS_TOKEN_TYPE, Authentication, ID_TOKEN_TYPE, IdTokenClaims, IdTokenHintClaims,
+    OauthAccessTokenClaims, OauthError, OauthScope, OauthScopeSet, OauthTokenResponse,
+    SecretFromOauthClient, acr,
 };
 use sha2::{Digest as _, Sha256};
 
 use super::{
-    ActiveGrant, AuthenticatedClient, CurrentIssuer, Sso, SsoApp, access::Access, apis::ScopedApi,
-    apps::signing_algorithm,
+    ActiveGrant, AuthenticatedClient, CurrentIssuer, GrantError, Sso, SsoApp, access::Access,
+    apis::ScopedApi, apps::signing_algorithm,
 };
 
-/// Lifetime of an access token in ms. An app that only verifies the signature, without asking this
-/// server, accepts the token for up to this long after a logout.
-const ACCESS_TOKEN_MS: u64 = 10 * 60 * 1_000;
 /// Maximum number of access tokens whose signatures a server remembers. One takes about 600 bytes.
 const VERIFIED_MAX: usize = 2_048;
 
@@ -44,7 +42,7 @@ impl Sso<'_> {
         client: &AuthenticatedClient,
         redeemed: Redeemed,
         api: Option<ScopedApi>,
-    ) -> OauthTokenResponse {
+    ) -> Result<OauthTokenResponse, GrantError> {
         let Redeemed {
             active,
             scopes,
@@ -52,11 +50,16 @@ impl Sso<'_> {
             refresh_token,
         } = redeemed;
         let app = &client.app;
+        let amr = self.authentication_methods(app, &active);
         let access = Access {
             api,
+            authentication: Some(Authentication {
+                acr: acr(&amr).to_owned(),
+                time_ms: active.grant.logged_in.0,
+            }),
             ..Access::of_grant(&active, scopes)
         };
-        let (claims, response) = self.sign_access_token(sso, client, &access);
+        let (claims, response) = self.sign_access_token(sso, client, &access)?;
         let id_token = scopes.contains(OauthScope::Openid).then(|| {
             let claimed_until = active
                 .profile
@@ -70,7 +73,7 @@ impl Sso<'_> {
                 id: &self.new_token_id(),
                 nonce: nonce.as_deref(),
                 access_token: Some(response.access_token.expose()),
-                amr: &self.authentication_methods(app, &active),
+                amr: &amr,
                 authenticated_at_ms: active.grant.logged_in.0,
                 issued_at_ms: claims.issued_at_ms,
                 expires_at_ms: until_ms.min(claims.issued_at_ms + app.id_token_lifetime_ms),
@@ -78,14 +81,14 @@ impl Sso<'_> {
             let key = sso.signing_key(app.signing_algorithm);
             SecretFromOauthClient::new(key.sign(ID_TOKEN_TYPE, &id_token.claims(&sso.issuer)))
         });
-        OauthTokenResponse {
+        Ok(OauthTokenResponse {
             refresh_token: Flow::RefreshToken
                 .check(&app.account)
                 .is_ok()
                 .then_some(refresh_token),
             id_token,
             ..response
-        }
+        })
     }
 
     /// Signs an access token that expires with the first thing that it relies on, at the latest. Returns its claims, and
@@ -95,21 +98,20 @@ impl Sso<'_> {
         sso: &CurrentIssuer,
         client: &AuthenticatedClient,
         access: &Access,
-    ) -> (OauthAccessTokenClaims, OauthTokenResponse) {
+    ) -> Result<(OauthAccessTokenClaims, OauthTokenResponse), GrantError> {
         let now_ms = self.service.clock.now().0;
-        let mut claims = OauthAccessTokenClaims {
+        let services = [&*client.app.account, access.receiver()];
+        let lifetime_ms = lifetime::of_access_token(&self.service.node.read()?, &services)?;
+        let (mut all, claimed_until) = access.signed_data();
+        let claims = OauthAccessTokenClaims {
             id: self.new_token_id(),
             issued_at_ms: now_ms,
-            expires_at_ms: access.end().0.min(now_ms + ACCESS_TOKEN_MS),
+            expires_at_ms: access.end().min(claimed_until).0.min(now_ms + lifetime_ms),
             ..access.token_claims(client)
         };
-        let claimed_until = access.claimed_until();
-        claims.expires_at_ms = claims.expires_at_ms.min(claimed_until.0);
+        all.extend(claims.claims(&sso.issuer));
         let key = sso.signing_key(signing_algorithm(access.receiver()));
-        let token = key.sign(
-            ACCESS_TOKEN_TYPE,
-            &access.signed_claims(&sso.issuer, &claims),
-        );
+        let token = key.sign(ACCESS_TOKEN_TYPE, &all);
         let response = OauthTokenResponse {
             access_token: SecretFromOauthClient::new(token),
             // Some clients take 0 for a token that never expires.
@@ -119,7 +121,7 @@ impl Sso<'_> {
             scope: claims.scope(),
             issued_type: None,
         };
-        (claims, response)
+        Ok((claims, response))
     }
 
     /// Returns a random value for the claim `jti`.

@@ -83,11 +83,19 @@ const SECTIONS: [(&str, &[&str]); 10] = [
             "client_key",
             "workload",
             "allows_registration",
+            "access_token_lifetime",
+            "refresh_token_lifetime",
         ],
     ),
     (
         "Claims",
-        &["subject", "claim", "staff_claim", "group_filter"],
+        &[
+            "subject",
+            "claim",
+            "staff_claim",
+            "mapped_claim",
+            "group_filter",
+        ],
     ),
     (
         "Deliveries",

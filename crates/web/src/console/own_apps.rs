@@ -168,7 +168,7 @@ fn row(
 /// Describes each API that an app may call in the visitor's name, with the scopes of all its grants.
 fn apis(visit: &Visit, grants: &[Arc<ActiveGrant>]) -> Result<Vec<String>, ServiceError> {
     let mut scopes_by_api = BTreeMap::<_, BTreeSet<_>>::new();
-    for access in grants.iter().filter_map(|it| it.token.api.as_ref()) {
+    for access in grants.iter().flat_map(|active| active.token.apis()) {
         let allowed = scopes_by_api.entry(access.api).or_default();
         allowed.extend(access.scopes.iter().cloned());
     }

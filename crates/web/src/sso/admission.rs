@@ -1,25 +1,12 @@
-//! Asks whether a person who is logged in may open an app and its API, and tells them why not.
+//! Tells a person who is logged in why they may not open an app or its API.
 
 use http::StatusCode;
-use quorid_directory::{access::Refusal, client::Flow};
-use quorid_oidc::{ChosenApi, OauthError, OauthErrorCode};
-use quorid_service::{LoginApi, LoginFailure, LoginRefusal, ServiceError, SessionUser, SsoApp};
+use quorid_directory::access::Refusal;
+use quorid_oidc::{OauthError, OauthErrorCode};
+use quorid_service::{LoginFailure, LoginRefusal, SessionUser, SsoApp};
 
 use super::SsoHttpRequest;
 use crate::html::page::Page;
-
-/// Returns the API that the app may call for the person.
-pub(super) fn admit(
-    request: &SsoHttpRequest,
-    app: &SsoApp,
-    api: Option<&ChosenApi>,
-    user: &SessionUser,
-) -> Result<Result<Option<LoginApi>, LoginRefusal>, ServiceError> {
-    request
-        .service()
-        .sso()
-        .admit(app, Flow::AuthorizationCode, api, &user.account)
-}
 
 /// The error for the app.
 pub(super) fn error(refusal: LoginRefusal) -> OauthError {

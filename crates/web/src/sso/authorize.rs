@@ -1,7 +1,7 @@
 //! Authorization endpoint: a browser comes from an app, and returns to it with a code or an error.
 
 use http::StatusCode;
-use quorid_directory::{LoginRequirement, client::Flow, has_second_factor};
+use quorid_directory::{LoginRequirement, has_second_factor};
 use quorid_languages::Language;
 use quorid_oidc::{
     AuthorizationRequest, AuthorizationResponse, NonRedirectableError, OauthAuthorizationError,
@@ -11,9 +11,7 @@ use quorid_oidc::{
 use quorid_service::{CurrentIssuer, GrantError, LoginApi, LoginFailure, ServiceError, SsoApp};
 
 use super::{
-    SsoHttpRequest,
-    admission::{self, admit},
-    apps, consent,
+    SsoHttpRequest, admission, apps, consent,
     errors::oauth_error,
     login::{self, LoggedInBrowserUser},
     pages::BrowserReply,
@@ -54,22 +52,23 @@ pub(super) async fn begin(request: &SsoHttpRequest) -> Result<BrowserReply, Serv
             ));
         }
     };
-    valid.api =
-        match request
-            .service()
-            .sso()
-            .choose_login_api(&app, Flow::AuthorizationCode, &parsed.api())
-        {
-            Ok(api) => api,
-            Err(GrantError::Failed(error)) => return Err(error),
-            Err(error) => {
-                apps::audit(request, "issue_token", parsed.client_id(), &error);
-                let error = oauth_error(&error).expect("only a failure has no error of OAuth");
-                return Ok(BrowserReply::response(
-                    valid.target.failure(&request.sso.issuer, &error),
-                ));
-            }
-        };
+    let mut apis = match request
+        .service()
+        .sso()
+        .choose_login_apis(&app, &parsed.api())
+    {
+        Ok(apis) => apis.into_iter(),
+        Err(GrantError::Failed(error)) => return Err(error),
+        Err(error) => {
+            apps::audit(request, "issue_token", parsed.client_id(), &error);
+            let error = oauth_error(&error).expect("only a failure has no error of OAuth");
+            return Ok(BrowserReply::response(
+                valid.target.failure(&request.sso.issuer, &error),
+            ));
+        }
+    };
+    valid.api = apis.next();
+    valid.further_apis = apis.collect();
     accept(request, valid, &app).await
 }
 
@@ -117,8 +116,12 @@ pub(super) async fn consent(request: &SsoHttpRequest) -> Result<BrowserReply, Se
         Ok(_) | Err(_) => return Ok(BrowserReply::Next(resume_path(request, &pending))),
     };
     let reply = match request.parameter("answer").as_str() {
-        "allow" => match admit(request, &app, pending.request.api.as_ref(), &visitor.user)? {
-            Ok(api) => grant(request, &pending, &app, &visitor, api).await?,
+        "allow" => match request.service().sso().admit_request(
+            &app,
+            &pending.request,
+            &visitor.user.account,
+        )? {
+            Ok(apis) => grant(request, &pending, &app, &visitor, apis).await?,
             Err(refusal) => report(request, &pending, &admission::error(refusal)),
         },
         _ => failure(
@@ -235,7 +238,7 @@ pub(super) async fn accepted_visitor(
 }
 
 /// Returns a requirement that the person's login does not meet: of the app, of the person, of this request, or of
-/// its API. The second value is the app or the API at which it holds.
+/// one of its APIs. The second value is the app or the API at which it holds.
 fn unmet_requirement(
     request: &SsoHttpRequest,
     pending: &PendingAuthorization,
@@ -244,7 +247,10 @@ fn unmet_requirement(
 ) -> Result<Option<(LoginRequirement, SsoApp)>, ServiceError> {
     let (service, user) = (request.service(), &visitor.user);
     // A person who may not open the app is told so, instead of being asked for more.
-    let Ok(api) = admit(request, app, pending.request.api.as_ref(), user)? else {
+    let Ok(apis) = service
+        .sso()
+        .admit_request(app, &pending.request, &user.account)?
+    else {
         return Ok(None);
     };
     if pending.request.wants_fresh_second_factor() && user.login.is_remembered()
@@ -260,11 +266,12 @@ fn unmet_requirement(
     if let Some(unmet) = unmet.or(lacks_factor.then_some(LoginRequirement::SecondFactor)) {
         return Ok(Some((unmet, app.clone())));
     }
-    let Some(LoginApi { api, .. }) = api else {
-        return Ok(None);
-    };
-    let unmet = service.factors().unmet_login_requirement(&api, user)?;
-    Ok(unmet.map(|unmet| (unmet, api)))
+    for LoginApi { api, .. } in apis {
+        if let Some(unmet) = service.factors().unmet_login_requirement(&api, user)? {
+            return Ok(Some((unmet, api)));
+        }
+    }
+    Ok(None)
 }
 
 /// Leads to the enrolment if a new factor is required, or would count at this app. Otherwise tells the person how to get
@@ -343,8 +350,11 @@ async fn proceed(
         Ok(visitor) => visitor,
         Err(page) => return Ok(page),
     };
-    let api = match admit(request, app, asked.api.as_ref(), &visitor.user)? {
-        Ok(api) => api,
+    let apis = match service
+        .sso()
+        .admit_request(app, asked, &visitor.user.account)?
+    {
+        Ok(apis) => apis,
         Err(refusal) => {
             let page = admission::report(refusal, request, app, &visitor.user);
             let error = admission::error(refusal);
@@ -361,7 +371,7 @@ async fn proceed(
         || app.registration.asks_consent
             && !service
                 .sso()
-                .has_consented(app, person, asked.scopes, api.as_ref())?;
+                .has_consented(app, person, asked.scopes, &apis)?;
     if must_ask {
         return Ok(if is_silent {
             fails(
@@ -369,10 +379,10 @@ async fn proceed(
                 "The person must allow access.",
             )
         } else {
-            consent::page(request, pending, app, api.as_ref(), &visitor)
+            consent::page(request, pending, app, &apis, &visitor)
         });
     }
-    grant(request, pending, app, &visitor, api).await
+    grant(request, pending, app, &visitor, apis).await
 }
 
 /// Sends the browser to the app with a code, which the app redeems for tokens, or with a SAML assertion.
@@ -381,7 +391,7 @@ async fn grant(
     pending: &PendingAuthorization,
     app: &SsoApp,
     visitor: &LoggedInBrowserUser,
-    api: Option<LoginApi>,
+    apis: Vec<LoginApi>,
 ) -> Result<BrowserReply, ServiceError> {
     if let Some(login) = &pending.request.saml {
         return Box::pin(saml::respond(request, (pending, login), app, &visitor.user)).await;
@@ -392,7 +402,7 @@ async fn grant(
         .logins()
         .app_visited(&request.caller, person, app, None);
     let (sso, asked) = (request.service().sso(), &pending.request);
-    let code = sso.issue_code(request.keys().await?, asked, &visitor.user, api);
+    let code = sso.issue_code(request.keys().await?, asked, &visitor.user, apis);
     Ok(BrowserReply::response(
         asked.target.success(&request.sso.issuer, &code),
     ))

@@ -17,7 +17,7 @@ pub(super) fn page(
     request: &SsoHttpRequest,
     pending: &PendingAuthorization,
     app: &SsoApp,
-    api: Option<&LoginApi>,
+    apis: &[LoginApi],
     visitor: &LoggedInBrowserUser,
 ) -> BrowserReply {
     let language = visitor.language(request);
@@ -27,7 +27,7 @@ pub(super) fn page(
     for scope in pending.request.scopes.iter() {
         section = section.item(scopes::describe(language, scope));
     }
-    if let Some(api) = api {
+    for api in apis {
         section = section.item(scopes::describe_api(
             language,
             &api.api.registration.name,

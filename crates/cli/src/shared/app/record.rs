@@ -83,6 +83,10 @@ pub(crate) struct SsoAppCliOutput {
     saml_scope: String,
     saml_relay_state: String,
     saml_strict: bool,
+    /// Empty for the default.
+    access_token_lifetime: String,
+    refresh_token_lifetime: String,
+    mapped_claims: Vec<String>,
 }
 
 impl SsoAppCliOutput {
@@ -116,6 +120,8 @@ impl SsoAppCliOutput {
             api: first(API_ADDRESS),
             subject: first(SUBJECT),
             registration: first(ALLOWS_REGISTRATION) == "true",
+            access_token_lifetime: first(ACCESS_TOKEN_LIFETIME),
+            refresh_token_lifetime: first(REFRESH_TOKEN_LIFETIME),
             saml_entity: first(SAML_ENTITY),
             saml_key: first(SAML_KEY),
             saml_scope: first(SAML_SCOPE),
@@ -123,6 +129,7 @@ impl SsoAppCliOutput {
             saml_strict: first(SAML_STRICT) == "true",
             saml_attributes: all(SAML_ATTRIBUTE),
             saml_requested_attributes: all(SAML_REQUESTED_ATTRIBUTE),
+            mapped_claims: all(MAPPED_CLAIM),
             client_ids: all(CLIENT_ALIAS),
             group_filter: all(GROUP_FILTER),
             key_fingerprints: all(CLIENT_KEY).iter().map(|key| fingerprint(key)).collect(),
@@ -180,12 +187,15 @@ impl SsoAppCliOutput {
                 rows.push(title, &format!("{name}={attribute}"));
             }
         }
+        rows.all("mapped claim", &self.mapped_claims);
         rows.all("group filter", &self.group_filter);
         rows.push("subject", &self.subject);
         rows.push("public client", yes(self.public));
         rows.push("asks consent", yes(self.consent));
         rows.push("registration", yes(self.registration));
         rows.push("ID token lifetime", &self.id_token_lifetime);
+        rows.push("access lifetime", &self.access_token_lifetime);
+        rows.push("refresh lifetime", &self.refresh_token_lifetime);
         rows.push("signing algorithm", &self.signing_algorithm);
         rows.push("disabled", yes(self.disabled));
         for key in &self.key_fingerprints {

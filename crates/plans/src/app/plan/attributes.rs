@@ -13,9 +13,10 @@ use crate::{
     Change, Error, Files, Result,
     app::{
         attribute::{
-            ALLOWS_REGISTRATION, API_ADDRESS, API_SCOPE, APP_ADDRESS, APP_NAME, CALLS_API, CLAIM,
-            CLIENT_ALIAS, CLIENT_FLOW, CLIENT_KEY, GROUP_FILTER, LOGOUT_URI, NEEDS_PKCE, OPEN_TO,
-            PUBLIC_CLIENT, REDIRECT_URI, SAML_ATTRIBUTE, SAML_ENTITY, SAML_KEY, SAML_RELAY_STATE,
+            ACCESS_TOKEN_LIFETIME, ALLOWS_REGISTRATION, API_ADDRESS, API_SCOPE, APP_ADDRESS,
+            APP_NAME, CALLS_API, CLAIM, CLIENT_ALIAS, CLIENT_FLOW, CLIENT_KEY, GROUP_FILTER,
+            LOGOUT_URI, MAPPED_CLAIM, NEEDS_PKCE, OPEN_TO, PUBLIC_CLIENT, REDIRECT_URI,
+            REFRESH_TOKEN_LIFETIME, SAML_ATTRIBUTE, SAML_ENTITY, SAML_KEY, SAML_RELAY_STATE,
             SAML_SCOPE, SAML_STRICT, SIGNING_ALGORITHM, STAFF_CLAIM, SUBJECT, WORKLOAD,
         },
         keys,
@@ -38,10 +39,9 @@ const LISTS: [&str; 10] = [
     WORKLOAD,
 ];
 
-/// The claims that every SAML app can get.
-pub(super) const SAML_CLAIMS: [&str; 13] = [
+/// The claims that every app can get.
+pub(super) const USUAL_CLAIMS: [&str; 12] = [
     "sub",
-    "account_id",
     "preferred_username",
     "name",
     "given_name",
@@ -127,17 +127,16 @@ impl Stored<'_> {
         if let Some(preset) = spec.saml.preset.filter(|_| !self.has(APP_NAME)) {
             spec.set_default(APP_NAME, Some(preset.title));
         }
-        if let Some(wanted) = spec
-            .requested(SAML_ATTRIBUTE)
-            .filter(|_| self.mode == Mode::Add)
-        {
-            let is_kept = |old: &&String| {
-                wanted
-                    .iter()
-                    .all(|claim| claim_name(claim) != claim_name(old))
-            };
-            let kept = values(self.account, SAML_ATTRIBUTE).iter().filter(is_kept);
-            spec.set(SAML_ATTRIBUTE, kept.chain(wanted).cloned().collect());
+        for attribute in [SAML_ATTRIBUTE, MAPPED_CLAIM] {
+            if let Some(wanted) = spec.requested(attribute).filter(|_| self.mode == Mode::Add) {
+                let is_kept = |old: &&String| {
+                    wanted
+                        .iter()
+                        .all(|claim| claim_name(claim) != claim_name(old))
+                };
+                let kept = values(self.account, attribute).iter().filter(is_kept);
+                spec.set(attribute, kept.chain(wanted).cloned().collect());
+            }
         }
         if spec.groups.iter().flatten().next().is_some()
             && values(self.account, OPEN_TO) == [EVERYBODY]
@@ -179,6 +178,7 @@ impl Stored<'_> {
             );
         }
         self.check_saml(spec)?;
+        self.check_sources(spec, MAPPED_CLAIM, "phone_number")?;
         if !is_app && !is_api && !has(CALLS_API) {
             let why = format!("the app `{name}` needs a redirect URI");
             let end = is_client(self.account).then(|| format!("quorid app remove {name}"));
@@ -189,9 +189,17 @@ impl Stored<'_> {
                 .hints(end));
         }
         let has_roles = spec.roles.iter().flatten().next().is_some();
-        if !is_app && (has_roles || asks(PUBLIC_CLIENT)) {
-            let why = format!("`{name}` needs a redirect URI to be public or to have roles");
+        if !is_app && (has_roles && !is_api || asks(PUBLIC_CLIENT)) {
+            let why = format!(
+                "`{name}` needs a redirect URI to be public, and that or an API address to have roles"
+            );
             return refuse(why, redirect);
+        }
+        if !is_app && !is_api && (asks(MAPPED_CLAIM) || asks(REFRESH_TOKEN_LIFETIME)) {
+            let why = format!(
+                "`{name}` is a machine, which has no claims of its own and no refresh tokens"
+            );
+            return refuse(why, "the same option for the API that it calls");
         }
         if !is_app && !is_api && spec.groups.iter().flatten().next().is_some() {
             let why = format!("`{name}` is a machine, which no group opens");
@@ -276,6 +284,9 @@ impl Stored<'_> {
             WORKLOAD,
             CLIENT_FLOW,
             NEEDS_PKCE,
+            ACCESS_TOKEN_LIFETIME,
+            REFRESH_TOKEN_LIFETIME,
+            MAPPED_CLAIM,
         ];
         if of_oauth.iter().any(asks) || is_client(self.account) && !self.has(SAML_ENTITY) {
             return refuse(
@@ -283,20 +294,22 @@ impl Stored<'_> {
                 "another name for one of them",
             );
         }
+        self.check_sources(spec, SAML_ATTRIBUTE, "account_id")
+    }
+
+    /// Refuses a template with a claim that the service does not have. `further` is one that only this attribute can name.
+    fn check_sources(self, spec: &CheckedSpec, attribute: &str, further: &str) -> Result {
         let own = [self.after(spec, CLAIM), self.after(spec, STAFF_CLAIM)].concat();
-        let known = Vec::from_iter(
-            SAML_CLAIMS
-                .into_iter()
-                .chain(own.iter().map(|claim| claim_name(claim))),
-        );
+        let own = own.iter().map(|claim| claim_name(claim));
+        let known = Vec::from_iter(USUAL_CLAIMS.into_iter().chain([further]).chain(own));
         let mut named = spec
-            .values(SAML_ATTRIBUTE)
+            .values(attribute)
             .iter()
             .filter_map(|text| text.split(['{', '}']).nth(1));
         match named.find(|name| !known.contains(name)) {
-            Some(claim) => refuse(
-                format!("`{name}` has no claim `{claim}`"),
-                &format!("one of {}; --claim adds others", known.join(", ")),
+            Some(claim) => Err(
+                Error::invalid(format!("`{}` has no claim `{claim}`", spec.name))
+                    .hint(format!("one of {}; --claim adds others", known.join(", "))),
             ),
             None => Ok(()),
         }

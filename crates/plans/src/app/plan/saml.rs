@@ -4,7 +4,7 @@ use quorid_api::{Attribute, Client, Error as ApiError, NewAccount, Reason};
 use quorid_directory::{AttributeSyntax, OauthSyntax};
 use quorid_saml::{RequestedAttribute, SCOPED_ATTRIBUTES, ServiceProvider, usual_value};
 
-use super::attributes::{SAML_CLAIMS, Stored};
+use super::attributes::{Stored, USUAL_CLAIMS};
 use crate::{
     Result,
     app::{
@@ -95,7 +95,7 @@ fn missing_attributes(
         let is_chosen =
             SCOPED_ATTRIBUTES.contains(&name) || requested.iter().any(|chosen| chosen == name);
         written.iter().any(|pair| claim_name(pair) == name)
-            || written.is_empty() && SAML_CLAIMS.contains(&name)
+            || written.is_empty() && USUAL_CLAIMS.contains(&name)
             || is_chosen && usual_value(name, &scope).is_some()
     };
     let missing = app

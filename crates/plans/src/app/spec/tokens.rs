@@ -9,8 +9,8 @@ use super::{AppSpec, distinct, valid};
 use crate::{
     Error, Result,
     app::attribute::{
-        API_ADDRESS, API_SCOPE, CLAIM, CLIENT_ALIAS, CLIENT_FLOW, GROUP_FILTER, STAFF_CLAIM,
-        SUBJECT, WORKLOAD,
+        ACCESS_TOKEN_LIFETIME, API_ADDRESS, API_SCOPE, CLAIM, CLIENT_ALIAS, CLIENT_FLOW,
+        GROUP_FILTER, MAPPED_CLAIM, REFRESH_TOKEN_LIFETIME, STAFF_CLAIM, SUBJECT, WORKLOAD,
     },
 };
 
@@ -41,6 +41,15 @@ impl AppSpec {
             (API_SCOPE, scopes),
             (CLAIM, self.claims.take()),
             (STAFF_CLAIM, self.staff_claims.take()),
+            (MAPPED_CLAIM, self.mapped_claims.take()),
+            (
+                ACCESS_TOKEN_LIFETIME,
+                self.access_token_lifetime.take().map(|time| vec![time]),
+            ),
+            (
+                REFRESH_TOKEN_LIFETIME,
+                self.refresh_token_lifetime.take().map(|time| vec![time]),
+            ),
             (GROUP_FILTER, self.group_filter.take()),
             (SUBJECT, self.subject.take().map(|subject| vec![subject])),
             (CLIENT_ALIAS, self.aliases(name)),

@@ -54,7 +54,7 @@ impl Sso<'_> {
         sso: &CurrentIssuer,
         request: &AuthorizationRequest,
         user: &SessionUser,
-        api: Option<LoginApi>,
+        apis: Vec<LoginApi>,
     ) -> String {
         let mut code = AuthorizationCode::new(
             request,
@@ -64,11 +64,13 @@ impl Sso<'_> {
             user.logged_in.0,
             self.service.clock.now().0,
         );
-        code.api = api.map(|it| ChosenApi {
-            id: it.api.id.to_string(),
-            scopes: it.scopes,
-            is_optional: it.is_optional,
+        let mut apis = apis.into_iter().map(|admitted| ChosenApi {
+            id: admitted.api.id.to_string(),
+            scopes: admitted.scopes,
+            is_optional: admitted.is_optional,
         });
+        code.api = apis.next();
+        code.further_apis = apis.collect();
         code.seal(&sso.secret, self.service.random_bytes())
     }
 
@@ -114,9 +116,11 @@ impl Sso<'_> {
             account,
         };
         let logged_in = Time(code.authenticated_at_ms);
-        let grant = OauthAppGrant::new(app.id, session, code.scopes.to_string(), logged_in);
+        let mut grant = OauthAppGrant::new(app.id, session, code.scopes.to_string(), logged_in);
         let api = code.api.as_ref().and_then(stored_access);
-        let operation = create_grant(account, app, id, &secret, grant, api);
+        grant.further_apis = code.further_apis.iter().filter_map(stored_access).collect();
+        let lifetime_ms = self.grant_lifetime_ms(app, api.iter().chain(&grant.further_apis))?;
+        let operation = create_grant(account, app, id, &secret, grant, api, lifetime_ms);
         self.service
             .propose_any(caller, principal, Some(request), operation)
             .await

@@ -18,7 +18,7 @@ impl Sso<'_> {
         request: &ApiRequest,
     ) -> Result<OauthTokenResponse, GrantError> {
         let access = self.machine_access(client, request)?;
-        let (claims, response) = self.sign_access_token(sso, client, &access);
+        let (claims, response) = self.sign_access_token(sso, client, &access)?;
         self.service.token_issued(
             caller,
             "issue_token",

@@ -207,13 +207,16 @@ impl Sso<'_> {
                 (grant, code.as_str().as_bytes())
             };
             let (id, secret) = derived_grant(sso, seed);
+            let api = api.map(LoginApi::access);
+            let lifetime_ms = self.grant_lifetime_ms(&device.app, api.iter())?;
             let operation = create_grant(
                 user.account.id,
                 &device.app,
                 id,
                 &secret,
                 grant,
-                api.map(LoginApi::access),
+                api,
+                lifetime_ms,
             );
             self.service
                 .propose_any(caller, principal.clone(), None, operation)
@@ -260,7 +263,7 @@ impl Sso<'_> {
                 continue;
             };
             // A refused request must not use up the code.
-            self.check_target(app, request, active.token.api.as_ref())?;
+            self.target(app, request, active.token.apis())?;
             if active.grant.device.is_some() {
                 let operation = Operation::RedeemGrant { grant };
                 self.service

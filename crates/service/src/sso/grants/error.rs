@@ -34,7 +34,9 @@ pub enum GrantError {
     #[error("a token is for one API; name it by the parameter resource")]
     NoTarget,
     /// The request names another API than its login did.
-    #[error("the login was not for this API; begin another one with it as its resource")]
+    #[error(
+        "the login was not for this API, or the person has no access to it; begin another one with it as a resource"
+    )]
     OtherTarget,
     /// The API does not have a requested scope.
     #[error("the API has no scope `{0}`")]

@@ -48,21 +48,28 @@ impl Sso<'_> {
         // The scopes are checked first, so that a refused request does not use up the token.
         let granted = OauthScopeSet::parse(&active.grant.scopes);
         let scopes = narrowed.unwrap_or(granted);
-        let allowed = active.token.api.as_ref();
-        self.check_target(app, request, allowed)?;
+        let allowed = self.target(app, request, active.token.apis())?;
+        let mut of_api = api_scopes(request);
         // An app without APIs may send any scope.
-        let of_api = Some(api_scopes(request))
-            .filter(|it| !it.is_empty() && !app.account.values(CALLS_API).is_empty());
-        let is_allowed = |scope| allowed.is_some_and(|it| it.scopes.contains(scope));
+        of_api.retain(|_| !app.account.values(CALLS_API).is_empty());
+        let is_allowed = |scope| {
+            active
+                .token
+                .apis()
+                .any(|access| access.scopes.contains(scope))
+        };
         if scopes.is_empty() && allowed.is_none()
             || !scopes.is_subset(granted)
-            || !of_api.iter().flatten().all(is_allowed)
+            || !of_api.iter().all(is_allowed)
         {
             return Err(GrantError::Scopes);
         }
-        let api = self.api_of_grant(&active, of_api, refused)?;
+        // Apps repeat the scopes of all their APIs.
+        of_api.retain(|scope| allowed.is_some_and(|access| access.scopes.contains(scope)));
+        let narrowed = Some(of_api).filter(|scopes| !scopes.is_empty());
+        let api = self.api_of_grant(&active, allowed, narrowed, refused)?;
         if api.is_none() {
-            self.check_target(app, request, None)?;
+            self.target(app, request, [].into_iter())?;
         }
         let mut expected = token.digest;
         if app.registration.is_public {

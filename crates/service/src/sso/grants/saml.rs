@@ -151,6 +151,7 @@ impl Sso<'_> {
             &sso.derive_secret("refresh token", &seed),
             grant,
             None,
+            None,
         );
         let principal = Principal::Token {
             id: user.session,

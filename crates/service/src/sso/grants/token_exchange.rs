@@ -61,6 +61,7 @@ impl Sso<'_> {
             },
             until: held.until.min(Time(old.expires_at_ms)),
             api: Some(api),
+            authentication: old.authentication,
             actor: Some(Actor {
                 sub: from.id.to_string(),
                 client_id: client.app.registration.client_id.clone(),
@@ -69,7 +70,7 @@ impl Sso<'_> {
             actors: held.actors.into_iter().chain([from.clone()]).collect(),
             ..held
         };
-        let (claims, response) = self.sign_access_token(sso, client, &access);
+        let (claims, response) = self.sign_access_token(sso, client, &access)?;
         self.service.token_issued(
             caller,
             "exchange_token",

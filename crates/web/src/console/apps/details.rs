@@ -189,12 +189,30 @@ const TOKENS: &[Field] = &[
     text("subject", AUDIENCES, "The claim sub is", ""),
     text("claim", AUDIENCES, "Further claims", ""),
     text("staff_claim", AUDIENCES, "Claims with data for staff", ""),
+    text(
+        "mapped_claim",
+        AUDIENCES,
+        "Claims with other names, and constants",
+        "One on each line, such as realm_access.roles={roles} or tenant=acme.",
+    ),
     text("group_filter", AUDIENCES, "Groups that it learns of", ""),
     text(
         "id_token_lifetime",
         APPS,
         "Lifetime of ID tokens",
         "From 1m to 24h, such as 8h. If this is empty, it is one hour.",
+    ),
+    text(
+        "access_token_lifetime",
+        ALL,
+        "Lifetime of access tokens",
+        "From 1m to 24h. If this is empty, it is ten minutes.",
+    ),
+    text(
+        "refresh_token_lifetime",
+        AUDIENCES,
+        "Lifetime of refresh tokens",
+        "Counted from the login, such as 8h or 90d. If this is empty, they last while they are used.",
     ),
     text(
         "signing_algorithm",

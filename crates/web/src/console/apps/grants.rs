@@ -21,7 +21,7 @@ struct Grant<'a> {
     group: &'a DirectoryObject,
 }
 
-/// Creates the section "Scopes" for an API, and "Roles" for an app.
+/// Creates the section "Scopes" for an API, and "Roles" for an app or an API.
 pub(super) async fn sections(
     visit: &Visit,
     reading: &Reader,
@@ -55,15 +55,11 @@ pub(super) async fn sections(
     let others = grants.iter().filter(|it| !values.contains(&it.value));
 
     let kinds = Kind::all_of(app);
-    let mut roles = None;
-    if kinds.contains(&Kind::App) {
-        let rows = others.map(|grant| row(app, &grant.value[prefix.len()..], grant));
-        roles = Some(self::roles(visit, app, picker, rows));
-    } else {
-        // These would become effective if the API got a scope of their name.
-        let name = |grant: &Grant<'_>| format!("{} (no scope of this API)", grant.value);
-        scope_rows.extend(others.map(|grant| row(app, &name(grant), grant)));
-    }
+    let rows = others.map(|grant| row(app, &grant.value[prefix.len()..], grant));
+    let roles = kinds
+        .iter()
+        .any(|kind| *kind != Kind::Machine)
+        .then(|| roles(visit, app, picker, rows));
     let is_api = kinds.contains(&Kind::Api);
     Ok((
         is_api.then(|| self::scopes(visit, app, picker, &scopes, scope_rows)),
@@ -121,7 +117,7 @@ fn roles(
         ..HtmlFormField::new("role", "Role", visit.form.get("role"))
     };
     PageSection::new("Roles")
-        .lead("The claim roles tells the app which roles a person's groups grant.")
+        .lead("The claim roles tells it which roles an account's groups grant.")
         .table(HtmlTable::new(&["Role", "Group", "Action"], "", rows))
         .form(form(visit, app, picker, role, "Grant role"))
 }

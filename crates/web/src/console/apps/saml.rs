@@ -22,6 +22,9 @@ const ONLY_OAUTH: &[&str] = &[
     "calls_api",
     "signing_algorithm",
     "client_key",
+    "access_token_lifetime",
+    "refresh_token_lifetime",
+    "mapped_claim",
 ];
 
 pub(super) fn is_used_by(app: &DirectoryObject) -> bool {

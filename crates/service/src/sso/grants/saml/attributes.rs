@@ -9,6 +9,8 @@ use quorid_oidc::{OauthScopeSet, OidcUserClaims};
 use quorid_saml::{SCOPED_ATTRIBUTES, usual_value};
 use serde_json::{Map, Value};
 
+use crate::sso::mapped_claims::texts;
+
 /// Claims that an app gets only if it names them.
 const UNUSUAL_CLAIMS: [&str; 3] = ["account_id", "email_verified", "updated_at"];
 
@@ -74,14 +76,4 @@ pub(in crate::sso) fn preview(
         .map(|(name, values)| (name, values.into()))
         .chain([("NameID".to_owned(), user.sub.as_str().into())])
         .collect()
-}
-
-fn texts(claim: &Value) -> Vec<String> {
-    match claim {
-        Value::Array(values) => values.iter().flat_map(texts).collect(),
-        Value::String(text) => vec![text.clone()],
-        Value::Null | Value::Bool(_) | Value::Number(_) | Value::Object(_) => {
-            vec![claim.to_string()]
-        }
-    }
 }
