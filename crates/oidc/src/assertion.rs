@@ -1,15 +1,18 @@
 //! Authentication of a client by a JWT that it has signed: `private_key_jwt` (RFC 7523).
 
-use serde_json::Value;
+use serde_json::{Map, Value};
 
 use crate::{
-    JwtVerificationKey, OauthError, OauthErrorCode, OidcIssuerUrl, SecretFromOauthClient,
+    DEVICE_PATH, INTROSPECT_PATH, JwtVerificationKey, OauthError, OauthErrorCode, OidcIssuerUrl,
+    REVOKE_PATH, SecretFromOauthClient, TOKEN_PATH,
     jwt::{Jwt, audiences},
-    provider::WorkloadToken,
+    provider::{self, KeySet, WorkloadToken},
 };
 
 /// Value of the parameter `client_assertion_type`.
 pub(crate) const JWT_BEARER: &str = "urn:ietf:params:oauth:client-assertion-type:jwt-bearer";
+/// Paths of the endpoints at which clients authenticate.
+const ENDPOINTS: &[&str] = &[TOKEN_PATH, INTROSPECT_PATH, REVOKE_PATH, DEVICE_PATH];
 /// Longest time until an assertion expires, in seconds. Its id is stored that long.
 const LIFETIME_MAX_S: f64 = 60.0 * 60.0;
 /// Time by which a client's clock may be ahead, in seconds.
@@ -19,12 +22,17 @@ const CLOCK_AHEAD_MAX_S: f64 = 60.0;
 #[derive(Debug, Clone)]
 pub struct ClientAssertion(SecretFromOauthClient);
 
+/// A client assertion with a valid signature. Its claims are not checked yet.
+#[derive(Debug, Clone)]
+pub struct SignedAssertion {
+    typ: Option<String>,
+    claims: Map<String, Value>,
+}
+
 /// A client assertion with a valid signature and valid claims. The caller must make sure that it is used only once.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct VerifiedAssertion {
-    /// Id of the key that verified it.
-    pub key_id: String,
     /// Its claim `jti`.
     pub id: String,
     /// Time from which it is invalid, in ms since 1970.
@@ -51,30 +59,47 @@ impl ClientAssertion {
         WorkloadToken::parse(self.0.expose())
     }
 
-    /// Verifies the assertion with the keys of the client that it names. Its `kid` is ignored: clients choose it freely.
+    /// Finds the key that has signed the assertion. Its `kid` is ignored: clients choose it freely.
+    pub fn signed_with<'a>(
+        &self,
+        keys: &'a [JwtVerificationKey],
+    ) -> Result<(SignedAssertion, &'a JwtVerificationKey), OauthError> {
+        let signed = Jwt::split(self.0.expose()).and_then(|jwt| {
+            let key = keys.iter().find(|key| jwt.is_signed_by(key))?;
+            Some((SignedAssertion::new(&jwt, jwt.claims()?), key))
+        });
+        signed.ok_or_else(|| {
+            refused("No key of this client has signed the client_assertion by RS256 or ES256.")
+        })
+    }
+
+    /// Verifies the signature with the keys that the client publishes.
+    pub fn signed_with_published(&self, keys: &KeySet) -> Result<SignedAssertion, provider::Error> {
+        let jwt = Jwt::split(self.0.expose()).ok_or(provider::Error::UnknownKey)?;
+        Ok(SignedAssertion::new(&jwt, keys.verify(&jwt)?))
+    }
+}
+
+impl SignedAssertion {
+    fn new(jwt: &Jwt<'_>, claims: Map<String, Value>) -> Self {
+        let typ = jwt.typ().map(str::to_owned);
+        Self { typ, claims }
+    }
+
+    /// Checks the claims. With `allows_endpoint`, an endpoint of the issuer may be the audience.
     pub fn verify(
         &self,
         issuer: &OidcIssuerUrl,
-        keys: &[JwtVerificationKey],
+        allows_endpoint: bool,
         now_ms: u64,
     ) -> Result<VerifiedAssertion, OauthError> {
-        let jwt = Jwt::split(self.0.expose());
-        let signed = jwt.and_then(|jwt| {
-            Some((
-                keys.iter().find(|key| jwt.is_signed_by(key))?,
-                jwt.claims()?,
-                jwt,
-            ))
-        });
-        let (key, claims, jwt) = signed.ok_or_else(|| {
-            refused("No key of this client has signed the client_assertion by RS256 or ES256.")
-        })?;
+        let claims = &self.claims;
         let is_type = |typ: &str| {
             ["JWT", "client-authentication+jwt"]
                 .iter()
                 .any(|it| it.eq_ignore_ascii_case(typ))
         };
-        if !jwt.typ().is_none_or(is_type) {
+        if !self.typ.as_deref().is_none_or(is_type) {
             return Err(refused(
                 "The typ of the client_assertion is that of another kind of token.",
             ));
@@ -86,9 +111,22 @@ impl ClientAssertion {
         }
         // Another server can name this one's token endpoint as its own, and replay here what a client sends to it. The
         // issuer cannot be faked in this way (CVE-2025-27370).
-        if audiences(&claims) != [issuer.as_str()] {
+        let is_own = |audience: &Value| {
+            let path = audience
+                .as_str()
+                .and_then(|url| url.strip_prefix(issuer.as_str()));
+            path.is_some_and(|path| path.is_empty() || ENDPOINTS.contains(&path))
+        };
+        let audiences = audiences(claims);
+        let is_addressed = !audiences.is_empty() && audiences.iter().all(is_own);
+        if audiences != [issuer.as_str()] && !(allows_endpoint && is_addressed) {
+            let advice = if is_addressed {
+                " An operator allows an endpoint by --endpoint-audience."
+            } else {
+                ""
+            };
             return Err(refused(&format!(
-                "The only aud of the client_assertion must be the issuer, {issuer}"
+                "The only aud of the client_assertion must be the issuer, {issuer}{advice}"
             )));
         }
         let now_s = now_ms as f64 / 1_000.0;
@@ -119,7 +157,6 @@ impl ClientAssertion {
             .filter(|it| !it.is_empty());
         let id = id.ok_or_else(|| refused("The client_assertion needs a jti."))?;
         Ok(VerifiedAssertion {
-            key_id: key.id().to_owned(),
             id: id.to_owned(),
             expires_at_ms: (expiry_s * 1_000.0).ceil() as u64,
         })

@@ -193,7 +193,7 @@ fn check_token_request(header: Option<&str>, form: &[u8]) {
     if let Some(assertion) = &request.client.assertion {
         assert!(header.is_none() && values(form, "client_secret").is_empty());
         let keys = [OTHER_KEY.public().clone()];
-        assert!(assertion.verify(&issuer(), &keys, NOW_MS).is_err());
+        assert!(assertion.signed_with(&keys).is_err());
     }
     if let OauthGrantToRedeem::TokenExchange {
         subject_token,
@@ -225,10 +225,13 @@ fn check_assertion(header: &str, claims: &str) {
     };
     let assertion = request.client.assertion.expect("the form has an assertion");
     let keys = [OTHER_KEY.public().clone(), KEY.public().clone()];
-    let Ok(verified) = assertion.verify(&issuer(), &keys, NOW_MS) else {
+    let Ok((signed, key)) = assertion.signed_with(&keys) else {
         return;
     };
-    assert_eq!(verified.key_id, KEY.public().id());
+    assert_eq!(key, KEY.public());
+    let Ok(verified) = signed.verify(&issuer(), false, NOW_MS) else {
+        return;
+    };
     assert!((NOW_MS..=NOW_MS + 61 * 60_000).contains(&verified.expires_at_ms));
     let claims: Value = serde_json::from_str(claims).expect("accepted claims are JSON");
     assert_eq!(claims["iss"], request.client.client_id);
@@ -442,11 +445,8 @@ mod tests {
                         .unwrap()
                         .client;
                     let keys = [KEY.public().clone()];
-                    client
-                        .assertion
-                        .unwrap()
-                        .verify(&issuer(), &keys, NOW_MS)
-                        .is_ok()
+                    let (signed, _) = client.assertion.unwrap().signed_with(&keys).unwrap();
+                    signed.verify(&issuer(), false, NOW_MS).is_ok()
                 }
                 9 => verify_access_token(&text).is_some(),
                 _ => RegistrationRequest::parse(text.as_bytes()).is_ok(),

@@ -45,7 +45,7 @@ mod token;
 pub use access_token::{Actor, ApiClaims, Authentication, OauthAccessTokenClaims, TokenOrigin};
 pub use api::{ApiRequest, ChosenApi};
 pub use app::OidcAppRegistration;
-pub use assertion::{ClientAssertion, VerifiedAssertion};
+pub use assertion::{ClientAssertion, SignedAssertion, VerifiedAssertion};
 pub use authorization::{
     AuthorizationRequest, NonRedirectableError, OauthAuthorizationError, OauthAuthorizationRequest,
     OidcPromptParameter, PendingAuthorization, STATE_BYTES_MAX, SamlLogin,

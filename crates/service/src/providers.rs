@@ -4,6 +4,7 @@
 //! account a verified person gets. Only this module decrypts a provider's secret.
 
 mod accounts;
+mod client_keys;
 mod links;
 mod login;
 mod remote;
@@ -18,6 +19,7 @@ use quorid_directory::{
     provider::{Refusal, Step, is_provider},
 };
 pub use quorid_oidc::provider::{Error as ProtocolError, Preset, Quirk, Settings};
+use quorid_oidc::{OauthError, OauthErrorCode};
 use quorid_state::ReadView;
 use quorid_storage::Fault;
 
@@ -70,6 +72,18 @@ pub enum Error {
     /// Single sign-on is not ready, or the request failed for another reason that is not specific to providers.
     #[error(transparent)]
     Failed(SecondFactorError),
+}
+
+impl Error {
+    /// The error for a client whose credential, which `what` names, was not verified.
+    fn for_client(&self, what: &str) -> OauthError {
+        let code = if matches!(self, Self::Unreachable(_)) {
+            OauthErrorCode::TemporarilyUnavailable
+        } else {
+            OauthErrorCode::InvalidClient
+        };
+        OauthError::new(code, &format!("{what} is refused: {self}."))
+    }
 }
 
 impl From<ServiceError> for Error {

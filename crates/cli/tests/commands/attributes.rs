@@ -79,6 +79,7 @@ fn samples(attribute: &SchemaAttribute) -> Vec<String> {
             OauthSyntax::ProviderQuirk => ["form_post", "no_userinfo"],
             OauthSyntax::RefreshLifetime => ["8h", "90d"],
             OauthSyntax::MappedClaim => ["realm_access.roles={roles}", "tenant=acme"],
+            OauthSyntax::SecureAddress => ["https://a.example/keys", "https://b.example/keys"],
             OauthSyntax::ScimFeature => ["groups", "member_filter"],
             OauthSyntax::Subject | OauthSyntax::ScimUserName => ["mail", "login_name"],
             OauthSyntax::ClientId => ["CloudDesktop", "https://a.example.org/client.json"],

@@ -207,6 +207,10 @@ pub const ACCESS_TOKEN_LIFETIME: AttributeNumber = AttributeNumber(94);
 pub const REFRESH_TOKEN_LIFETIME: AttributeNumber = AttributeNumber(95);
 /// Number of the attribute for claims with other names, nested ones, and constants.
 pub const MAPPED_CLAIM: AttributeNumber = AttributeNumber(96);
+/// Number of the attribute for the URL at which a client publishes its keys.
+pub const CLIENT_KEYS_ADDRESS: AttributeNumber = AttributeNumber(97);
+/// Number of the attribute that accepts an endpoint as the audience of a client's assertions.
+pub const ALLOWS_ENDPOINT_AUDIENCE: AttributeNumber = AttributeNumber(98);
 
 /// The built-in attributes, in the order of their numbers.
 pub(super) fn rows() -> Vec<SchemaAttribute> {
@@ -555,6 +559,13 @@ pub(super) fn rows() -> Vec<SchemaAttribute> {
             1,
         ),
         app_option(96, "mapped_claim", Oauth(OauthSyntax::MappedClaim), 32),
+        app_option(
+            97,
+            "client_keys_address",
+            Oauth(OauthSyntax::SecureAddress),
+            1,
+        ),
+        app_option(98, "allows_endpoint_audience", AttributeSyntax::Flag, 1),
     ]
 }
 

@@ -119,10 +119,12 @@ pub enum OauthSyntax {
     RefreshLifetime,
     /// The path of a claim, `=`, and its value, which may have one claim in braces.
     MappedClaim,
+    /// A URL with `https`.
+    SecureAddress,
 }
 
 impl OauthSyntax {
-    pub(super) const ALL: [Self; 23] = [
+    pub(super) const ALL: [Self; 24] = [
         Self::ApiAddress,
         Self::Scope,
         Self::Grant,
@@ -146,6 +148,7 @@ impl OauthSyntax {
         Self::ProviderQuirk,
         Self::RefreshLifetime,
         Self::MappedClaim,
+        Self::SecureAddress,
     ];
 
     pub(super) fn name(self) -> &'static str {
@@ -172,7 +175,7 @@ impl OauthSyntax {
             | Self::Workload
             | Self::Link => 512,
             Self::SamlScope => 127,
-            Self::PublicKey | Self::SamlConsumer => 2048,
+            Self::PublicKey | Self::SamlConsumer | Self::SecureAddress => 2048,
         }
     }
 
@@ -261,6 +264,14 @@ impl OauthSyntax {
                     FREE_CLAIM,
                 )?;
                 Ok(text.to_owned())
+            }
+            Self::SecureAddress => {
+                let address = AttributeSyntax::WebAddress.normal(text)?;
+                shape(
+                    address.starts_with("https://"),
+                    "an address that begins with https://",
+                )?;
+                Ok(address)
             }
             Self::PublicKey => public_key(text),
             Self::ProviderPreset => provider::preset(text),

@@ -1,6 +1,9 @@
-//! The public keys of a provider (RFC 7517). Unlike Quorid's own, they have ids of any form, and more algorithms.
+//! The public keys of a provider or a client (RFC 7517). Unlike Quorid's own, they have ids of any form, and more algorithms.
 
-use base64::{Engine as _, prelude::BASE64_URL_SAFE_NO_PAD};
+use base64::{
+    Engine as _,
+    prelude::{BASE64_STANDARD, BASE64_URL_SAFE_NO_PAD},
+};
 use ring::signature::{self, RsaPublicKeyComponents, UnparsedPublicKey, VerificationAlgorithm};
 use serde_json::Value;
 
@@ -14,7 +17,7 @@ const ALGORITHMS: [&str; 10] = [
     "RS256", "RS384", "RS512", "PS256", "PS384", "PS512", "ES256", "ES384", "EdDSA", "Ed25519",
 ];
 
-/// The keys that sign a provider's tokens.
+/// The keys that sign the tokens of a provider or a client.
 #[derive(Debug, Clone, Default)]
 pub struct KeySet(Vec<Key>);
 
@@ -38,7 +41,7 @@ enum Material {
 impl KeySet {
     /// Reads a JSON Web Key Set. Keys of other types or uses are skipped.
     pub fn parse(json: &[u8]) -> Result<Self, Error> {
-        let document = object(json, "the provider's key set")?;
+        let document = object(json, "the key set")?;
         let listed = document
             .get("keys")
             .and_then(Value::as_array)
@@ -46,25 +49,30 @@ impl KeySet {
             .flatten()
             .filter_map(Value::as_object);
         if listed.clone().any(|it| it.contains_key("d")) {
-            return invalid(
-                "the provider's key set has a private key; it may have only public ones",
-            );
+            return invalid("the key set has a private key; it may have only public ones");
         }
         let keys: Vec<_> = listed.filter_map(Key::parse).collect();
         if keys.is_empty() {
-            return invalid(
-                "the provider's key set has no signing key of RSA, P-256, P-384 or Ed25519",
-            );
+            return invalid("the key set has no signing key of RSA, P-256, P-384 or Ed25519");
         }
         Ok(Self(keys))
     }
 
+    /// The keys that can sign by RS256 or ES256, each as the base64 of its `SubjectPublicKeyInfo`.
+    pub fn to_spki(&self) -> Vec<String> {
+        self.0
+            .iter()
+            .filter_map(Key::to_spki)
+            .map(|der| BASE64_STANDARD.encode(der))
+            .collect()
+    }
+
     /// Verifies the signature of a token, and returns its claims.
-    pub(super) fn verify(&self, jwt: &Jwt<'_>) -> Result<Claims, Error> {
+    pub(crate) fn verify(&self, jwt: &Jwt<'_>) -> Result<Claims, Error> {
         let algorithm = jwt.algorithm();
         if !ALGORITHMS.contains(&algorithm) {
             return invalid(format!(
-                "the token has the algorithm {}; let the provider sign with RS256 or ES256",
+                "the token has the algorithm {}; sign it with RS256 or ES256",
                 quoted(algorithm)
             ));
         }
@@ -122,6 +130,32 @@ impl Key {
         })
     }
 
+    fn to_spki(&self) -> Option<Vec<u8>> {
+        // The object identifiers of RFC 3279 and RFC 5480.
+        const RSA: &[u8] = b"\x06\x09\x2a\x86\x48\x86\xf7\x0d\x01\x01\x01\x05\x00";
+        const P256: &[u8] =
+            b"\x06\x07\x2a\x86\x48\xce\x3d\x02\x01\x06\x08\x2a\x86\x48\xce\x3d\x03\x01\x07";
+        let integer = |number: &[u8]| {
+            let sign: &[u8] = if number.first().is_some_and(|first| *first >= 0x80) {
+                &[0]
+            } else {
+                &[]
+            };
+            der(0x02, &[sign, number])
+        };
+        let (algorithm, key) = match (&self.material, self.algorithm.as_str()) {
+            (Material::Rsa(key), "" | "RS256") => {
+                (RSA, der(0x30, &[&integer(&key.n)?, &integer(&key.e)?])?)
+            }
+            (Material::P256(point), "" | "ES256") => (P256, point.clone()),
+            _ => return None,
+        };
+        der(
+            0x30,
+            &[&der(0x30, &[algorithm])?, &der(0x03, &[&[0], &key])?],
+        )
+    }
+
     /// The token names the algorithm, but only one that fits the key counts.
     fn verifies(&self, algorithm: &str, message: &[u8], signed: &[u8]) -> bool {
         let by_rsa = |key: &RsaPublicKeyComponents<Vec<u8>>, padding| {
@@ -146,4 +180,15 @@ impl Key {
             _ => false,
         }
     }
+}
+
+/// Encodes a value of DER with up to 64 KiB.
+fn der(tag: u8, parts: &[&[u8]]) -> Option<Vec<u8>> {
+    let content = parts.concat();
+    let head = match u16::try_from(content.len()).ok()?.to_be_bytes() {
+        [0, low @ ..0x80] => vec![tag, low],
+        [0, low] => vec![tag, 0x81, low],
+        [high, low] => vec![tag, 0x82, high, low],
+    };
+    Some([head, content].concat())
 }

@@ -24,6 +24,8 @@ pub const GROUP_FILTER: &str = "group_filter";
 pub const SUBJECT: &str = "subject";
 pub const CLIENT_ALIAS: &str = "client_alias";
 pub const CLIENT_KEY: &str = "client_key";
+pub const CLIENT_KEYS_ADDRESS: &str = "client_keys_address";
+pub const ALLOWS_ENDPOINT_AUDIENCE: &str = "allows_endpoint_audience";
 pub const WORKLOAD: &str = "workload";
 pub const ALLOWS_REGISTRATION: &str = "allows_registration";
 pub const OPEN_TO: &str = "open_to";
@@ -45,9 +47,13 @@ pub const GRANTS: &str = "grants";
 /// Attributes of which each makes a service account usable: as an app, an API or a machine.
 pub const ENABLING: [&str; 3] = [REDIRECT_URI, API_ADDRESS, CALLS_API];
 
+/// Attributes of which each replaces a client secret.
+pub const KEY_SOURCES: [&str; 3] = [CLIENT_KEY, CLIENT_KEYS_ADDRESS, WORKLOAD];
+
 /// The attributes for which a spec has keys of its own.
 pub const KEYED_ATTRIBUTES: &[&str] = &[
     ACCESS_TOKEN_LIFETIME,
+    ALLOWS_ENDPOINT_AUDIENCE,
     ALLOWS_REGISTRATION,
     API_ADDRESS,
     API_SCOPE,
@@ -57,6 +63,7 @@ pub const KEYED_ATTRIBUTES: &[&str] = &[
     CLAIM,
     CLIENT_ALIAS,
     CLIENT_FLOW,
+    CLIENT_KEYS_ADDRESS,
     GROUP_FILTER,
     ID_TOKEN_LIFETIME,
     LOGOUT_NOTICE_ADDRESS,

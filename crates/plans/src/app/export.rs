@@ -6,11 +6,11 @@ use quorid_presets::SsoAppPreset;
 
 use super::{
     attribute::{
-        ALLOWS_REGISTRATION, API_ADDRESS, APP_ADDRESS, APP_NAME, ASKS_CONSENT, CALLS_API, CLAIM,
-        CLIENT_ALIAS, CLIENT_FLOW, GROUP_FILTER, ID_TOKEN_LIFETIME, LOGOUT_NOTICE_ADDRESS,
-        LOGOUT_URI, NEEDS_PKCE, PUBLIC_CLIENT, REDIRECT_URI, SAML_ATTRIBUTE, SAML_ENTITY,
-        SAML_RELAY_STATE, SAML_SCOPE, SAML_STRICT, SIGNING_ALGORITHM, STAFF_CLAIM, SUBJECT,
-        WORKLOAD,
+        ALLOWS_ENDPOINT_AUDIENCE, ALLOWS_REGISTRATION, API_ADDRESS, APP_ADDRESS, APP_NAME,
+        ASKS_CONSENT, CALLS_API, CLAIM, CLIENT_ALIAS, CLIENT_FLOW, CLIENT_KEYS_ADDRESS,
+        GROUP_FILTER, ID_TOKEN_LIFETIME, LOGOUT_NOTICE_ADDRESS, LOGOUT_URI, NEEDS_PKCE,
+        PUBLIC_CLIENT, REDIRECT_URI, SAML_ATTRIBUTE, SAML_ENTITY, SAML_RELAY_STATE, SAML_SCOPE,
+        SAML_STRICT, SIGNING_ALGORITHM, STAFF_CLAIM, SUBJECT, WORKLOAD,
     },
     groups::{AppGroups, Grants},
     spec::{AppSpec, address},
@@ -77,6 +77,8 @@ impl Exporter {
                         .iter()
                         .all(|name| !values(&app, CALLS_API).contains(name))
             }),
+            keys_url: one(CLIENT_KEYS_ADDRESS),
+            endpoint_audience: flag(ALLOWS_ENDPOINT_AUDIENCE),
             workloads: list(WORKLOAD),
             roles: Some(roles).filter(|roles| !roles.is_empty()),
             claims: list(CLAIM),

@@ -5,14 +5,15 @@ use std::path::Path;
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use data_encoding::HEXLOWER;
 use quorid_directory::{AttributeSyntax, OauthSyntax};
+use quorid_oidc::provider::KeySet;
 use sha2::{Digest as _, Sha256};
 
 use crate::{Error, Files, Result};
 
 const EXTRACT: &str = "openssl pkey -in private.pem -pubout -out public.pem";
 
-/// Reads a PEM file with a public key, and returns the value of the attribute. Errors never quote the content.
-pub fn read(path: &Path, files: &dyn Files) -> Result<String> {
+/// Reads a PEM file or a JSON Web Key Set, and returns the values of the attribute. Errors never quote the content.
+pub fn read(path: &Path, files: &dyn Files) -> Result<Vec<String>> {
     if path.to_string_lossy().contains("-----BEGIN") {
         let why = "a client key is given as the name of its file, not as its text";
         return Err(Error::invalid(why));
@@ -29,15 +30,35 @@ pub fn read(path: &Path, files: &dyn Files) -> Result<String> {
     })
 }
 
-fn parse(text: &str) -> Result<String> {
+fn parse(text: &str) -> Result<Vec<String>> {
+    if text.trim_start().starts_with('{') {
+        return of_key_set(text).map_err(Error::input);
+    }
     if text.contains("PRIVATE KEY") {
         let why =
             "the file has a private key, which must stay with the client; give its public key";
         return Err(Error::input(why).hint(EXTRACT));
     }
     let key = AttributeSyntax::Oauth(OauthSyntax::PublicKey).parse(text);
-    key.map(|key| key.to_string())
+    key.map(|key| vec![key.to_string()])
         .map_err(|why| Error::input(why.to_string()).hint(EXTRACT))
+}
+
+/// Converts a JSON Web Key Set to values of the attribute.
+pub(super) fn of_key_set(json: &str) -> Result<Vec<String>, String> {
+    let keys = KeySet::parse(json.as_bytes())
+        .map_err(|why| why.to_string())?
+        .to_spki();
+    if keys.is_empty() {
+        return Err("the key set has no key for RS256 or ES256".to_owned());
+    }
+    let syntax = AttributeSyntax::Oauth(OauthSyntax::PublicKey);
+    let checked = keys
+        .iter()
+        .map(|key| syntax.parse(key).map(|key| key.to_string()));
+    checked
+        .collect::<Result<_, _>>()
+        .map_err(|why| why.to_string())
 }
 
 /// SHA-256 of a stored key, as `openssl pkey -pubin -in public.pem -outform der | sha256sum` prints it.

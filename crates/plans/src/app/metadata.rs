@@ -14,6 +14,7 @@ use quorid_directory::{AttributeSyntax, OauthSyntax};
 use quorid_formats::text::read_text;
 use serde_json::{Map, Value};
 
+use super::keys;
 use crate::{Error, Files, Result};
 
 /// Where a document is read from.
@@ -32,6 +33,17 @@ pub struct Document {
     pub name: Option<String>,
     /// Valid, distinct, and at least one.
     pub redirect_uris: Vec<String>,
+    /// The keys of a client that logs in by `private_key_jwt`, unless the operator has given others.
+    pub keys: Option<Keys>,
+}
+
+/// The keys that a document names.
+#[derive(Debug, PartialEq, Eq)]
+pub enum Keys {
+    /// Those of `jwks`, as values of `client_key`.
+    Listed(Vec<String>),
+    /// The `jwks_uri`.
+    Published(String),
 }
 
 /// Reason why a document is refused.
@@ -46,9 +58,15 @@ pub enum DocumentError {
     /// It has a client secret.
     #[error("it has a client secret, which everybody can read there")]
     Secret,
-    /// It logs in by a key, and the operator has given none.
+    /// It logs in by a key, and neither it nor the operator has given one.
     #[error("its token_endpoint_auth_method is private_key_jwt, which needs the client's key")]
     NeedsKey,
+    /// Its listed keys cannot be used.
+    #[error("its jwks: {0}")]
+    Keys(String),
+    /// It would let the servers call somebody else.
+    #[error("its jwks_uri is no https address at its own host")]
+    ForeignKeys,
     /// It logs in by a method that is not supported.
     #[error("its token_endpoint_auth_method is neither none nor private_key_jwt")]
     Method,
@@ -97,8 +115,9 @@ impl Source {
         Err(Error::invalid(why).hint("--document https://app.example.org/client.json"))
     }
 
-    /// Fetches or reads the document. `has_key` tells whether the app gets or has a client key.
-    pub async fn read(&self, has_key: bool, files: &dyn Files) -> Result<Document> {
+    /// Fetches or reads the document. `is_given` tells whether the operator gives the client's keys now, and `has_key`
+    /// whether it has some in any case.
+    pub async fn read(&self, is_given: bool, has_key: bool, files: &dyn Files) -> Result<Document> {
         let doing = format!("cannot use the metadata document {}", self.url);
         let text = match &self.file {
             Some(file) => files
@@ -110,8 +129,18 @@ impl Source {
                 read_text(body.as_slice()).map_err(|why| Error::input(format!("{doing}: {why}")))?
             }
         };
-        Document::parse(&self.url, &text, has_key).map_err(|why| {
-            let hint = (why == DocumentError::NeedsKey).then_some("--client-key public.pem");
+        let lacks_key = |why: &DocumentError| {
+            [DocumentError::NeedsKey, DocumentError::ForeignKeys].contains(why)
+        };
+        let document = match Document::parse(&self.url, &text, is_given) {
+            Err(why) if has_key && (lacks_key(&why) || matches!(why, DocumentError::Keys(_))) => {
+                Document::parse(&self.url, &text, true)
+            }
+            parsed => parsed,
+        };
+        document.map_err(|why| {
+            let hint =
+                lacks_key(&why).then_some("--client-key public.pem, or --client-keys-url URL");
             Error::input(format!("{doing}: {why}")).hints(hint)
         })
     }
@@ -129,12 +158,14 @@ impl Document {
         if field("client_secret").is_some() {
             return Err(DocumentError::Secret);
         }
-        match field("token_endpoint_auth_method").map(Value::as_str) {
-            None | Some(Some("none")) => {}
-            Some(Some("private_key_jwt")) if has_key => {}
-            Some(Some("private_key_jwt")) => return Err(DocumentError::NeedsKey),
+        let keys = match field("token_endpoint_auth_method").map(Value::as_str) {
+            None | Some(Some("none")) => None,
+            Some(Some("private_key_jwt")) if has_key => None,
+            Some(Some("private_key_jwt")) => {
+                Some(Keys::parse(url, field("jwks"), field("jwks_uri"))?)
+            }
             Some(_) => return Err(DocumentError::Method),
-        }
+        };
         let listed = field("redirect_uris").and_then(Value::as_array);
         let listed = listed.filter(|uris| !uris.is_empty());
         let mut redirect_uris = Vec::new();
@@ -157,7 +188,30 @@ impl Document {
         Ok(Self {
             name: name.map(str::to_owned),
             redirect_uris,
+            keys,
         })
+    }
+}
+
+impl Keys {
+    fn parse(
+        url: &str,
+        listed: Option<&Value>,
+        published: Option<&Value>,
+    ) -> Result<Self, DocumentError> {
+        let Some(published) = published else {
+            let keys = keys::of_key_set(&listed.ok_or(DocumentError::NeedsKey)?.to_string());
+            return keys.map(Self::Listed).map_err(DocumentError::Keys);
+        };
+        let authority = |url: &str| url.parse::<Uri>().ok()?.authority().cloned();
+        let syntax = AttributeSyntax::Oauth(OauthSyntax::SecureAddress);
+        let address = published.as_str().and_then(|text| syntax.parse(text).ok());
+        let address = address
+            .map(|address| address.to_string())
+            .filter(|address| authority(address) == authority(url));
+        address
+            .map(Self::Published)
+            .ok_or(DocumentError::ForeignKeys)
     }
 }
 

@@ -15,9 +15,9 @@ pub use self::saml::SamlSpec;
 pub(crate) use self::tokens::claim_name;
 use super::{
     attribute::{
-        ALLOWS_REGISTRATION, API_ADDRESS, APP_ADDRESS, APP_NAME, ASKS_CONSENT, CALLS_API,
-        ID_TOKEN_LIFETIME, LOGOUT_NOTICE_ADDRESS, LOGOUT_URI, NEEDS_PKCE, OPEN_TO, PUBLIC_CLIENT,
-        REDIRECT_URI, SIGNING_ALGORITHM,
+        ALLOWS_ENDPOINT_AUDIENCE, ALLOWS_REGISTRATION, API_ADDRESS, APP_ADDRESS, APP_NAME,
+        ASKS_CONSENT, CALLS_API, ID_TOKEN_LIFETIME, LOGOUT_NOTICE_ADDRESS, LOGOUT_URI, NEEDS_PKCE,
+        OPEN_TO, PUBLIC_CLIENT, REDIRECT_URI, SIGNING_ALGORITHM,
     },
     groups::Grant,
     metadata::Source,
@@ -111,10 +111,16 @@ pub struct AppSpec {
     /// Name of an API for which the app or machine may get tokens; may be given more than once
     #[arg(long, value_name = "API", help_heading = APIS)]
     pub calls: Option<Vec<String>>,
-    /// PEM file with a public key, RSA or P-256, that replaces the client secret; may be given more than once
+    /// PEM file or JSON Web Key Set with public keys, RSA or P-256, that replace the client secret; may be given more than once
     // Otherwise, clap would quote a pasted key as an unknown option.
     #[arg(long = "client-key", value_name = "FILE", allow_hyphen_values = true, help_heading = APIS)]
     pub keys: Option<Vec<PathBuf>>,
+    /// Address at which the client publishes its keys (jwks_uri); the servers fetch them, and follow their rotation
+    #[arg(long = "client-keys-url", value_name = "URL", help_heading = APIS)]
+    pub keys_url: Option<String>,
+    /// Accept the token endpoint as aud of its assertions; another server that the client uses could then pose as it here
+    #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true", help_heading = APIS)]
+    pub endpoint_audience: Option<bool>,
     /// Provider and exact subject of the tokens that replace the client secret; may be given more than once
     #[arg(long = "workload", value_name = "PROVIDER:SUBJECT", help_heading = APIS)]
     pub workloads: Option<Vec<String>>,
@@ -169,7 +175,7 @@ pub struct AppSpec {
     /// Further client id, such as one that a program has built in; may be given more than once
     #[arg(long = "client-id", value_name = "ID", help_heading = CLIENT_IDS)]
     pub client_ids: Option<Vec<String>>,
-    /// Copy name and redirect URIs from this client ID metadata document; the URL becomes a client id
+    /// Copy name, redirect URIs and keys from this client ID metadata document; the URL becomes a client id
     #[arg(long, value_name = "URL", help_heading = CLIENT_IDS)]
     pub document: Option<String>,
     /// Read the metadata document from this file instead of fetching it
@@ -362,6 +368,7 @@ impl AppSpec {
             (ASKS_CONSENT, self.consent.or(asks_consent.then_some(true))),
             (ALLOWS_REGISTRATION, self.registration),
             (NEEDS_PKCE, self.pkce),
+            (ALLOWS_ENDPOINT_AUDIENCE, self.endpoint_audience),
         ] {
             if let Some(flag) = flag {
                 attributes.push((attribute, flag_values(flag)));

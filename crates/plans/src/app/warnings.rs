@@ -6,8 +6,8 @@ use quorid_directory::{DirectorySetting, duration_ms, provider::is_provider};
 
 use super::{
     attribute::{
-        ACCESS_TOKEN_LIFETIME, ALLOWS_REGISTRATION, CLIENT_ALIAS, REDIRECT_URI,
-        REFRESH_TOKEN_LIFETIME,
+        ACCESS_TOKEN_LIFETIME, ALLOWS_ENDPOINT_AUDIENCE, ALLOWS_REGISTRATION, CLIENT_ALIAS,
+        CLIENT_KEYS_ADDRESS, REDIRECT_URI, REFRESH_TOKEN_LIFETIME,
     },
     groups::AppGroups,
     spec::CheckedSpec,
@@ -45,6 +45,21 @@ pub(crate) async fn of_request(
 ) -> Result<Vec<String>> {
     let name = &spec.name;
     let mut warnings = Vec::new();
+    if !spec.values(ALLOWS_ENDPOINT_AUDIENCE).is_empty()
+        && values(stored, ALLOWS_ENDPOINT_AUDIENCE).is_empty()
+    {
+        warnings.push(format!(
+            "another server that `{name}` logs in to with the same key can now pose as `{name}` here, by naming this token endpoint as its own"
+        ));
+    }
+    if let [address] = spec.values(CLIENT_KEYS_ADDRESS)
+        && spec.document.is_some()
+        && values(stored, CLIENT_KEYS_ADDRESS) != [address.as_str()]
+    {
+        warnings.push(format!(
+            "the servers will fetch the keys of `{name}` from {address}"
+        ));
+    }
     let is_new_url = |alias: &String| {
         alias.starts_with("https://") && !values(stored, CLIENT_ALIAS).contains(alias)
     };

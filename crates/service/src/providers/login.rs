@@ -9,7 +9,9 @@ use quorid_oidc::provider::{Identity, Login, Tokens, github};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
-use super::{Error, Preset, ProtocolError, Provider, Providers, SECRET, State, invalid};
+use super::{
+    Error, Preset, ProtocolError, Provider, Providers, SECRET, State, invalid, remote::Source,
+};
 use crate::{
     BrowserStateAtLogin, Caller, CurrentIssuer, PasswordLoginOutcome, PasswordResetLinkAccount,
     SessionUser, factors::Vouched,
@@ -238,7 +240,10 @@ impl Providers<'_> {
             long_next = std::mem::take(&mut attempt.next);
             attempt.next_digest = Some(digest(&long_next));
         }
-        let (settings, documents) = (&provider.settings, self.documents(provider).await?);
+        let (settings, documents) = (
+            &provider.settings,
+            self.documents(Source::Provider(provider)).await?,
+        );
         let json = serde_json::to_vec(&attempt).expect("an attempt has texts as names");
         Ok(Departure {
             url: attempt.login.authorization_url(
@@ -263,7 +268,7 @@ impl Providers<'_> {
         query: &[u8],
     ) -> Result<Identity, Error> {
         let (settings, remote) = (&provider.settings, &self.service.providers);
-        let metadata = &self.documents(provider).await?.metadata;
+        let metadata = &self.documents(Source::Provider(provider)).await?.metadata;
         let code = Login::code(settings, metadata, query)?;
         let encrypted = provider
             .secret()?
@@ -290,7 +295,7 @@ impl Providers<'_> {
             }
             github::claims(settings, &answers)?
         } else {
-            self.with_keys(provider, |keys| {
+            self.with_keys(Source::Provider(provider), |keys| {
                 login.verify(settings, keys, &tokens, self.service.clock.now().0)
             })
             .await?

@@ -1,4 +1,4 @@
-//! Requests to providers, and this server's copies of their documents.
+//! Requests to providers and for the keys that clients publish, and this server's copies of these documents.
 //!
 //! Anybody can begin a login or present a token, so the times below bound how often that makes a server call a provider.
 
@@ -6,12 +6,12 @@ use std::{collections::HashMap, sync::Arc, time::Duration};
 
 use http::{Method, header};
 use parking_lot::Mutex;
-use quorid_directory::{ObjectId, Revision, Time};
+use quorid_directory::{CLIENT_KEYS_ADDRESS, DirectoryObject, ObjectId, Revision, Time};
 use quorid_oidc::provider::{KeySet, Metadata, Request, github};
 use quorid_runtime::http_client::Client;
 use zeroize::Zeroizing;
 
-use super::{Error, Preset, ProtocolError, Provider, Providers, Settings};
+use super::{Error, Preset, ProtocolError, Provider, Providers, Settings, invalid};
 use crate::keyed_lock::KeyedLock;
 
 /// Time limit of each request. A person waits for it.
@@ -28,11 +28,35 @@ const FAILURE_MS: u64 = 5 * 1_000;
 /// The HTTP client, and the documents that it has fetched.
 pub(crate) struct Remote {
     client: Client,
-    cache: Mutex<HashMap<ObjectId, Cached>>,
-    fetching: KeyedLock<ObjectId>,
+    cache: Mutex<HashMap<CacheKey, Cached>>,
+    fetching: KeyedLock<CacheKey>,
 }
 
-/// The endpoints and keys of a provider.
+/// The owner of some documents.
+#[derive(Clone, Copy)]
+pub(super) enum Source<'a> {
+    Provider(&'a Provider),
+    /// A client with a `client_keys_address`.
+    Client(&'a DirectoryObject),
+}
+
+/// A service account, and whether it is meant as a client. One from below feature level 14 can be both.
+type CacheKey = (ObjectId, bool);
+
+impl Source<'_> {
+    fn account(&self) -> &DirectoryObject {
+        match self {
+            Self::Provider(provider) => &provider.account,
+            Self::Client(client) => client,
+        }
+    }
+
+    fn key(self) -> CacheKey {
+        (self.account().id, matches!(self, Self::Client(_)))
+    }
+}
+
+/// The endpoints and keys of a provider, or the keys of a client.
 #[derive(Default)]
 pub(super) struct Documents {
     pub(super) metadata: Metadata,
@@ -45,6 +69,8 @@ struct Cached {
     version: Revision,
     documents: Option<(Arc<Documents>, Time)>,
     failure: Option<(String, Time)>,
+    /// Whether the failure is an answer that shows no keys any more.
+    is_withdrawn: bool,
     /// Time of the last fetch for an unknown key.
     refetched: Option<Time>,
 }
@@ -64,6 +90,7 @@ impl Cached {
         };
         match &self.documents {
             Some((documents, at)) if now < at.after(age_max_ms) => Some(Ok(Arc::clone(documents))),
+            Some(_) | None if self.is_withdrawn => failure(FAILURE_MS).map(|(why, _)| invalid(why)),
             Some(_) | None => {
                 failure(FAILURE_MS).map(|(why, _)| Err(Error::Unreachable(why.clone())))
             }
@@ -99,6 +126,22 @@ impl Remote {
         Ok(Documents { metadata, keys })
     }
 
+    /// Fetches the keys that a client publishes. An error of the protocol means that there are none.
+    async fn fetch_keys(&self, url: &str) -> Result<Documents, Error> {
+        match self.send(Request::keys(url)).await? {
+            (200, body) => Ok(Documents {
+                keys: KeySet::parse(&body)?,
+                ..Documents::default()
+            }),
+            (status @ (404 | 410), _) => {
+                invalid(format!("{url} answered with the status {status}"))
+            }
+            (status, _) => Err(Error::Unreachable(format!(
+                "{url} answered with the status {status}"
+            ))),
+        }
+    }
+
     /// Sends a request that must succeed, and returns the body.
     pub(super) async fn get(&self, request: Request) -> Result<Vec<u8>, Error> {
         let url = request.url.clone();
@@ -132,12 +175,12 @@ impl Remote {
         })
     }
 
-    fn cached(&self, provider: &Provider) -> Cached {
-        let version = provider.account.version;
+    fn cached(&self, source: Source<'_>) -> Cached {
+        let version = source.account().version;
         let cached = self
             .cache
             .lock()
-            .get(&provider.account.id)
+            .get(&source.key())
             .filter(|it| it.version == version)
             .cloned();
         cached.unwrap_or(Cached {
@@ -148,35 +191,35 @@ impl Remote {
 }
 
 impl Providers<'_> {
-    /// Returns a provider's documents, and fetches them if that is due.
-    pub(super) async fn documents(self, provider: &Provider) -> Result<Arc<Documents>, Error> {
+    /// Returns the documents, and fetches them if that is due.
+    pub(super) async fn documents(self, source: Source<'_>) -> Result<Arc<Documents>, Error> {
         let remote = &self.service.providers;
-        let known = || remote.cached(provider).result(self.service.clock.now());
+        let known = || remote.cached(source).result(self.service.clock.now());
         if let Some(result) = known() {
             return result;
         }
-        let entry = remote.fetching.entry(provider.account.id);
+        let entry = remote.fetching.entry(source.key());
         let _turn = entry.acquire().await;
         match known() {
             Some(result) => result,
-            None => self.refresh(provider, remote.cached(provider)).await,
+            None => self.refresh(source, remote.cached(source)).await,
         }
     }
 
-    /// Verifies a token with the provider's keys, and again with its newest ones if none of them fits.
+    /// Verifies a token with the keys, and again with the newest ones if none of them fits.
     pub(super) async fn with_keys<T>(
         self,
-        provider: &Provider,
+        source: Source<'_>,
         verify: impl Fn(&KeySet) -> Result<T, ProtocolError>,
     ) -> Result<T, Error> {
-        match verify(&self.documents(provider).await?.keys) {
+        match verify(&self.documents(source).await?.keys) {
             Err(ProtocolError::UnknownKey) => {}
             result => return Ok(result?),
         }
-        let (remote, id) = (&self.service.providers, provider.account.id);
+        let (remote, id) = (&self.service.providers, source.key());
         let entry = remote.fetching.entry(id);
         let _turn = entry.acquire().await;
-        let (mut cached, now) = (remote.cached(provider), self.service.clock.now());
+        let (mut cached, now) = (remote.cached(source), self.service.clock.now());
         let documents = if cached
             .refetched
             .is_some_and(|at| now < at.after(REFETCH_PAUSE_MS))
@@ -186,18 +229,27 @@ impl Providers<'_> {
             // This is stored first, because the client can end the request during the fetch.
             cached.refetched = Some(now);
             remote.cache.lock().insert(id, cached.clone());
-            self.refresh(provider, cached).await?
+            self.refresh(source, cached).await?
         };
         Ok(verify(&documents.keys)?)
     }
 
     async fn refresh(
         self,
-        provider: &Provider,
+        source: Source<'_>,
         mut cached: Cached,
     ) -> Result<Arc<Documents>, Error> {
         let remote = &self.service.providers;
-        let fetched = remote.fetch(&provider.settings).await.map(Arc::new);
+        let fetched = match source {
+            Source::Provider(provider) => remote.fetch(&provider.settings).await,
+            Source::Client(client) => remote.fetch_keys(client.text(CLIENT_KEYS_ADDRESS)).await,
+        };
+        let fetched = fetched.map(Arc::new);
+        cached.is_withdrawn = matches!(
+            (source, &fetched),
+            (Source::Client(_), Err(Error::Protocol(_)))
+        );
+        cached.documents.take_if(|_| cached.is_withdrawn);
         let now = self.service.clock.now();
         match &fetched {
             Ok(documents) => {
@@ -205,10 +257,7 @@ impl Providers<'_> {
             }
             Err(why) => cached.failure = Some((why.to_string(), now)),
         }
-        remote
-            .cache
-            .lock()
-            .insert(provider.account.id, cached.clone());
+        remote.cache.lock().insert(source.key(), cached.clone());
         cached.result(now).unwrap_or(fetched)
     }
 }

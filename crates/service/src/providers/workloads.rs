@@ -7,7 +7,7 @@ use quorid_state::ReadView;
 use quorid_storage::Fault;
 use sha2::{Digest as _, Sha256};
 
-use super::{Error, Provider, Providers, State};
+use super::{Provider, Providers, State, remote::Source};
 use crate::{GrantError, Issuer};
 
 /// A value of a service's attribute `workload`, with its provider.
@@ -48,19 +48,13 @@ impl Providers<'_> {
             }
             let verify =
                 |keys: &_| token.verify(settings, keys, &sso.issuer, self.service.clock.now().0);
-            let Err(why) = self.with_keys(&workload.provider, verify).await else {
+            let Err(why) = self
+                .with_keys(Source::Provider(&workload.provider), verify)
+                .await
+            else {
                 return Ok(workload.id());
             };
-            let is_temporary = matches!(why, Error::Unreachable(_));
-            let code = if is_temporary {
-                OauthErrorCode::TemporarilyUnavailable
-            } else {
-                OauthErrorCode::InvalidClient
-            };
-            refusal = OauthError::new(
-                code,
-                &format!("The token of the workload is refused: {why}."),
-            );
+            refusal = why.for_client("The token of the workload");
         }
         Err(refusal.into())
     }

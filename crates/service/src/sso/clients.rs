@@ -1,9 +1,11 @@
 //! Finds and authenticates the clients of OAuth: apps, APIs and machines.
 
+use data_encoding::HEXLOWER;
 use quorid_directory::{
-    ALLOWS_REGISTRATION, AccountToken, Assertion, AttributeValue, CLIENT_ALIAS, CLIENT_KEY,
-    DirectoryObject, LoginName, ObjectSelector, ObjectView as _, Operation, PresentedToken,
-    Principal, Revision, SearchKey, Time, TokenPurpose, is_app, is_oauth_client,
+    ALLOWS_ENDPOINT_AUDIENCE, ALLOWS_REGISTRATION, AccountToken, Assertion, AttributeValue,
+    CLIENT_ALIAS, CLIENT_KEY, CLIENT_KEYS_ADDRESS, DirectoryObject, LoginName, ObjectSelector,
+    ObjectView as _, Operation, PresentedToken, Principal, Revision, SearchKey, Time, TokenPurpose,
+    is_app, is_oauth_client,
 };
 use quorid_oidc::{
     ClientAssertion, JwtVerificationKey, OauthClientCredentials, RegistrationRequest,
@@ -11,6 +13,7 @@ use quorid_oidc::{
 use quorid_state::ReadView;
 use quorid_storage::Fault;
 use serde_json::Value;
+use sha2::{Digest as _, Sha256};
 
 use super::{CurrentIssuer, GrantError, Sso, SsoApp, apps::to_sso_app};
 use crate::{Caller, ServiceError};
@@ -149,7 +152,22 @@ impl Sso<'_> {
                 .await;
         }
         let keys: Vec<_> = keys(&app.account).collect();
-        let verified = assertion.verify(&sso.issuer, &keys, self.service.clock.now().0)?;
+        let (signed, credential) = match (
+            assertion.signed_with(&keys),
+            published_keys_id(&app.account),
+        ) {
+            (Ok((signed, key)), _) => (signed, key.id().to_owned()),
+            (Err(_), Some(id)) => (
+                self.service
+                    .providers()
+                    .verify_by_published_keys(&app.account, assertion)
+                    .await?,
+                id,
+            ),
+            (Err(error), None) => return Err(error.into()),
+        };
+        let allows_endpoint = app.account.text(ALLOWS_ENDPOINT_AUDIENCE) == "true";
+        let verified = signed.verify(&sso.issuer, allows_endpoint, self.service.clock.now().0)?;
         let assertion = Assertion::new(&app.id, &verified.id, Time(verified.expires_at_ms));
         self.service
             .propose_any(
@@ -160,7 +178,7 @@ impl Sso<'_> {
             )
             .await
             .map_err(|error| GrantError::of_proposal(error, |_| GrantError::ReplayedAssertion))?;
-        Ok(verified.key_id)
+        Ok(credential)
     }
 
     /// Whether a machine still has the client secret, the key or the workload with this id.
@@ -172,6 +190,7 @@ impl Sso<'_> {
     ) -> Result<bool, Fault> {
         let Ok(secret) = id.parse() else {
             return Ok(keys(machine).any(|key| key.id() == id)
+                || published_keys_id(machine).is_some_and(|own| own == id)
                 || self
                     .service
                     .providers()
@@ -231,6 +250,15 @@ fn find_client(view: &ReadView, client_id: &str) -> Result<Option<SsoApp>, Fault
         .holder_of(CLIENT_ALIAS, &name)?
         .is_some_and(|it| it.id != account.id);
     Ok(named(account, &name).filter(|_| !is_taken))
+}
+
+/// Id by which access tokens name the keys that a client publishes. It changes with their address, which ends those tokens.
+fn published_keys_id(client: &DirectoryObject) -> Option<String> {
+    let address = client.texts(CLIENT_KEYS_ADDRESS).next()?;
+    Some(format!(
+        "published-{}",
+        HEXLOWER.encode(&Sha256::digest(address)[..12])
+    ))
 }
 
 fn keys(client: &DirectoryObject) -> impl Iterator<Item = JwtVerificationKey> {

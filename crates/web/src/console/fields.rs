@@ -81,6 +81,8 @@ const SECTIONS: [(&str, &[&str]); 10] = [
             "needs_pkce",
             "client_alias",
             "client_key",
+            "client_keys_address",
+            "allows_endpoint_audience",
             "workload",
             "allows_registration",
             "access_token_lifetime",

@@ -4,7 +4,7 @@ use quorid_api::Account;
 use quorid_plans::app::{
     attribute::{API_ADDRESS, CLIENT_KEY, WORKLOAD},
     groups::{AppGroups, Grants},
-    stored::values,
+    stored::{has_key, values},
 };
 use quorid_presets::{HIDDEN_SECRET, Snippet};
 

@@ -10,11 +10,11 @@ use quorid_directory::{
 };
 use quorid_plans::app::{
     attribute::{
-        ALLOWS_REGISTRATION, API_ADDRESS, APP_ADDRESS, APP_NAME, ASKS_CONSENT, CLAIM, CLIENT_ALIAS,
-        CLIENT_KEY, GROUP_FILTER, ID_TOKEN_LIFETIME, LOGOUT_NOTICE_ADDRESS, LOGOUT_URI,
-        PUBLIC_CLIENT, REDIRECT_URI, SAML_ATTRIBUTE, SAML_ENTITY, SAML_KEY, SAML_RELAY_STATE,
-        SAML_REQUESTED_ATTRIBUTE, SAML_SCOPE, SAML_STRICT, SIGNING_ALGORITHM, STAFF_CLAIM, SUBJECT,
-        WORKLOAD,
+        ALLOWS_ENDPOINT_AUDIENCE, ALLOWS_REGISTRATION, API_ADDRESS, APP_ADDRESS, APP_NAME,
+        ASKS_CONSENT, CLAIM, CLIENT_ALIAS, CLIENT_KEY, CLIENT_KEYS_ADDRESS, GROUP_FILTER,
+        ID_TOKEN_LIFETIME, LOGOUT_NOTICE_ADDRESS, LOGOUT_URI, PUBLIC_CLIENT, REDIRECT_URI,
+        SAML_ATTRIBUTE, SAML_ENTITY, SAML_KEY, SAML_RELAY_STATE, SAML_REQUESTED_ATTRIBUTE,
+        SAML_SCOPE, SAML_STRICT, SIGNING_ALGORITHM, STAFF_CLAIM, SUBJECT, WORKLOAD,
     },
     groups::{AppGroups, Grant, Grants},
     keys::fingerprint,
@@ -87,6 +87,9 @@ pub(crate) struct SsoAppCliOutput {
     access_token_lifetime: String,
     refresh_token_lifetime: String,
     mapped_claims: Vec<String>,
+    /// Address at which the client publishes its keys.
+    keys_url: String,
+    endpoint_audience: bool,
 }
 
 impl SsoAppCliOutput {
@@ -122,6 +125,8 @@ impl SsoAppCliOutput {
             registration: first(ALLOWS_REGISTRATION) == "true",
             access_token_lifetime: first(ACCESS_TOKEN_LIFETIME),
             refresh_token_lifetime: first(REFRESH_TOKEN_LIFETIME),
+            keys_url: first(CLIENT_KEYS_ADDRESS),
+            endpoint_audience: first(ALLOWS_ENDPOINT_AUDIENCE) == "true",
             saml_entity: first(SAML_ENTITY),
             saml_key: first(SAML_KEY),
             saml_scope: first(SAML_SCOPE),
@@ -201,6 +206,8 @@ impl SsoAppCliOutput {
         for key in &self.key_fingerprints {
             rows.push("client key", &format!("SHA-256 {key}"));
         }
+        rows.push("client keys", &self.keys_url);
+        rows.push("endpoint audience", yes(self.endpoint_audience));
         rows.all("workload", &self.workloads);
         for secret in secrets {
             rows.push("client secret", &secret.to_text());

@@ -13,13 +13,15 @@ use crate::{
     Change, Error, Files, Result,
     app::{
         attribute::{
-            ACCESS_TOKEN_LIFETIME, ALLOWS_REGISTRATION, API_ADDRESS, API_SCOPE, APP_ADDRESS,
-            APP_NAME, CALLS_API, CLAIM, CLIENT_ALIAS, CLIENT_FLOW, CLIENT_KEY, GROUP_FILTER,
-            LOGOUT_URI, MAPPED_CLAIM, NEEDS_PKCE, OPEN_TO, PUBLIC_CLIENT, REDIRECT_URI,
-            REFRESH_TOKEN_LIFETIME, SAML_ATTRIBUTE, SAML_ENTITY, SAML_KEY, SAML_RELAY_STATE,
-            SAML_SCOPE, SAML_STRICT, SIGNING_ALGORITHM, STAFF_CLAIM, SUBJECT, WORKLOAD,
+            ACCESS_TOKEN_LIFETIME, ALLOWS_ENDPOINT_AUDIENCE, ALLOWS_REGISTRATION, API_ADDRESS,
+            API_SCOPE, APP_ADDRESS, APP_NAME, CALLS_API, CLAIM, CLIENT_ALIAS, CLIENT_FLOW,
+            CLIENT_KEY, CLIENT_KEYS_ADDRESS, GROUP_FILTER, LOGOUT_URI, MAPPED_CLAIM, NEEDS_PKCE,
+            OPEN_TO, PUBLIC_CLIENT, REDIRECT_URI, REFRESH_TOKEN_LIFETIME, SAML_ATTRIBUTE,
+            SAML_ENTITY, SAML_KEY, SAML_RELAY_STATE, SAML_SCOPE, SAML_STRICT, SIGNING_ALGORITHM,
+            STAFF_CLAIM, SUBJECT, WORKLOAD,
         },
         keys,
+        metadata::{Keys, Source},
         spec::{CheckedSpec, claim_name, display_name, distinct},
         stored::{is_client, values},
     },
@@ -71,7 +73,10 @@ impl Stored<'_> {
     fn only_adds(self, spec: &CheckedSpec, attribute: &str) -> bool {
         // A former consumer would stay the default, and get the assertions for the new entity.
         let is_described = attribute == REDIRECT_URI && spec.requested(SAML_ENTITY).is_some();
-        self.mode == Mode::Add && LISTS.contains(&attribute) && !is_described
+        // A key that has left the document is withdrawn.
+        let is_copied =
+            attribute == CLIENT_KEY && spec.document.is_some() && spec.key_files.is_none();
+        self.mode == Mode::Add && LISTS.contains(&attribute) && !is_described && !is_copied
     }
 
     /// Values that an attribute has after the command.
@@ -86,22 +91,49 @@ impl Stored<'_> {
 
     /// Adds the client keys, and what the metadata document says.
     pub(super) async fn load(self, spec: &mut CheckedSpec, files: &dyn Files) -> Result {
-        if let Some(paths) = spec.key_files.take() {
-            let keys = paths.iter().map(|path| keys::read(path, files));
-            spec.set(CLIENT_KEY, distinct(keys.collect::<Result<_, _>>()?));
+        if let Some(paths) = &spec.key_files {
+            let keys: Vec<_> = paths
+                .iter()
+                .map(|path| keys::read(path, files))
+                .collect::<Result<_, _>>()?;
+            spec.set(CLIENT_KEY, distinct(keys.concat()));
         }
-        let Some(source) = spec.document.clone() else {
-            return Ok(());
-        };
-        let has_key = !self.after(spec, CLIENT_KEY).is_empty();
-        spec.set_default(PUBLIC_CLIENT, (!has_key).then_some("true"));
+        if let Some(source) = spec.document.clone() {
+            self.load_document(spec, &source, files).await?;
+            let has_key = self.has_key(spec);
+            spec.set_default(PUBLIC_CLIENT, (!has_key).then_some("true"));
+        }
+        Ok(())
+    }
+
+    fn has_key(self, spec: &CheckedSpec) -> bool {
+        !self.after(spec, CLIENT_KEY).is_empty()
+            || !self.after(spec, CLIENT_KEYS_ADDRESS).is_empty()
+    }
+
+    async fn load_document(
+        self,
+        spec: &mut CheckedSpec,
+        source: &Source,
+        files: &dyn Files,
+    ) -> Result {
         // A file is applied again and again, often unattended. It must not accept what the document's owner adds later.
         let is_copied =
             self.has(REDIRECT_URI) && values(self.account, CLIENT_ALIAS).contains(&source.url);
         if is_copied && source.file.is_none() && self.mode == Mode::Replace {
             return Ok(());
         }
-        let document = source.read(has_key, files).await?;
+        let is_given =
+            !spec.values(CLIENT_KEY).is_empty() || !spec.values(CLIENT_KEYS_ADDRESS).is_empty();
+        let document = source.read(is_given, self.has_key(spec), files).await?;
+        match document.keys {
+            Some(Keys::Listed(keys)) => spec.set(CLIENT_KEY, distinct(keys)),
+            // An operator's own choice of keys stays.
+            Some(Keys::Published(address)) if !self.has(CLIENT_KEY) => {
+                spec.set(CLIENT_KEYS_ADDRESS, vec![address])
+            }
+            Some(Keys::Published(_)) | None => {}
+        }
         spec.set(REDIRECT_URI, document.redirect_uris);
         if let (Some(name), None) = (document.name, spec.requested(APP_NAME)) {
             let name = display_name(&name).map_err(|error| error.hint("--display-name TEXT"))?;
@@ -208,7 +240,7 @@ impl Stored<'_> {
                 &format!("quorid group add GROUP {name} makes it a member"),
             );
         }
-        if is_set(PUBLIC_CLIENT) && has(CLIENT_KEY) {
+        if is_set(PUBLIC_CLIENT) && self.has_key(spec) {
             let why = format!("`{name}` cannot be public and have a client key");
             let hint = format!("quorid modify {name} --clear public_client, or --clear client_key");
             return Err(Error::invalid(why).hints(is_client(self.account).then_some(hint)));
@@ -281,6 +313,8 @@ impl Stored<'_> {
             PUBLIC_CLIENT,
             CLIENT_ALIAS,
             CLIENT_KEY,
+            CLIENT_KEYS_ADDRESS,
+            ALLOWS_ENDPOINT_AUDIENCE,
             WORKLOAD,
             CLIENT_FLOW,
             NEEDS_PKCE,

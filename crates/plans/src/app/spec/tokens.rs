@@ -10,7 +10,8 @@ use crate::{
     Error, Result,
     app::attribute::{
         ACCESS_TOKEN_LIFETIME, API_ADDRESS, API_SCOPE, CLAIM, CLIENT_ALIAS, CLIENT_FLOW,
-        GROUP_FILTER, MAPPED_CLAIM, REFRESH_TOKEN_LIFETIME, STAFF_CLAIM, SUBJECT, WORKLOAD,
+        CLIENT_KEYS_ADDRESS, GROUP_FILTER, MAPPED_CLAIM, REFRESH_TOKEN_LIFETIME, STAFF_CLAIM,
+        SUBJECT, WORKLOAD,
     },
 };
 
@@ -54,6 +55,10 @@ impl AppSpec {
             (SUBJECT, self.subject.take().map(|subject| vec![subject])),
             (CLIENT_ALIAS, self.aliases(name)),
             (CLIENT_FLOW, self.flows.take()),
+            (
+                CLIENT_KEYS_ADDRESS,
+                self.keys_url.take().map(|url| vec![url]),
+            ),
             (WORKLOAD, self.workloads.take()),
         ] {
             let Some(values) = values else { continue };

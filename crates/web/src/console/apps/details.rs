@@ -231,6 +231,21 @@ const ACCESS: &[Field] = &[
         ["required only without a client secret", "required"],
     ),
     text("client_key", ALL, "Public keys", ""),
+    text(
+        "client_keys_address",
+        ALL,
+        "Address of its public keys",
+        "Its jwks_uri. The servers fetch the keys, and follow their rotation.",
+    ),
+    flag(
+        "allows_endpoint_audience",
+        ALL,
+        "Audience of its assertions",
+        [
+            "the issuer",
+            "also the token endpoint: another server that it uses could pose as it",
+        ],
+    ),
     text("workload", ALL, "Workloads", ""),
     flag(
         "needs_second_factor",

@@ -82,7 +82,7 @@ pub(in crate::console) async fn of_edits(
     let attributes: Vec<_> = attributes.collect();
     let changes_any = |names: &[&str]| attributes.iter().any(|(name, _)| names.contains(name));
     let is_checked = if is_app(app) || is_api(app) || !app.values(CALLS_API).is_empty() {
-        changes_any(&KEYED_ATTRIBUTES)
+        changes_any(KEYED_ATTRIBUTES)
     } else {
         changes_any(&ENABLING)
     };

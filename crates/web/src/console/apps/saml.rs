@@ -22,6 +22,8 @@ const ONLY_OAUTH: &[&str] = &[
     "calls_api",
     "signing_algorithm",
     "client_key",
+    "client_keys_address",
+    "allows_endpoint_audience",
     "access_token_lifetime",
     "refresh_token_lifetime",
     "mapped_claim",
