@@ -5,7 +5,7 @@ use serde_json::{Map, Value, json};
 
 use crate::{
     ACCESS_TOKEN_TYPE, JwtVerificationKey, OauthError, OauthErrorCode, OauthScope, OauthScopeSet,
-    OidcIssuerUrl, USERINFO_PATH, claims::to_map, verify,
+    OidcIssuerUrl, ProofKey, USERINFO_PATH, claims::to_map, verify,
 };
 
 /// Content of an access token, without the data of its account. It is signed with the type [`ACCESS_TOKEN_TYPE`].
@@ -27,6 +27,8 @@ pub struct OauthAccessTokenClaims {
     pub api: Option<ApiClaims>,
     /// The login of the person; `None` for a machine.
     pub authentication: Option<Authentication>,
+    /// The key to which the token is bound.
+    pub key: Option<ProofKey>,
     /// Unique id of the access token.
     pub id: String,
     /// Time at which the access token was issued, in ms since 1970.
@@ -98,6 +100,11 @@ impl OauthAccessTokenClaims {
         scopes.join(" ")
     }
 
+    /// The scheme by which the token is presented.
+    pub fn token_type(&self) -> &'static str {
+        if self.key.is_some() { "DPoP" } else { "Bearer" }
+    }
+
     /// Claims of the access token.
     pub fn claims(&self, issuer: &OidcIssuerUrl) -> Map<String, Value> {
         let api = self.api.as_ref();
@@ -122,6 +129,10 @@ impl OauthAccessTokenClaims {
             ("act", json!(api.and_then(|it| it.actor.as_ref()))),
             ("acr", json!(login.map(|login| &login.acr))),
             ("auth_time", json!(login.map(|login| login.time_ms / 1_000))),
+            (
+                "cnf",
+                json!(self.key.as_ref().map(|key| json!({ "jkt": key }))),
+            ),
             ("jti", json!(self.id)),
             ("iat", json!(self.issued_at_ms / 1_000)),
             ("exp", json!(self.expires_at_ms / 1_000)),
@@ -179,6 +190,10 @@ impl OauthAccessTokenClaims {
             authentication: text("acr")
                 .zip(time_ms("auth_time"))
                 .map(|(acr, time_ms)| Authentication { acr, time_ms }),
+            key: match claims.get("cnf") {
+                Some(confirmation) => Some(ProofKey::parse(confirmation["jkt"].as_str()?)?),
+                None => None,
+            },
             id: text("jti")?,
             issued_at_ms: time_ms("iat")?,
             expires_at_ms: time_ms("exp")?,
@@ -195,7 +210,7 @@ impl OauthAccessTokenClaims {
     ) -> Value {
         answer.extend(self.claims(issuer));
         answer.insert("active".to_owned(), json!(true));
-        answer.insert("token_type".to_owned(), json!("Bearer"));
+        answer.insert("token_type".to_owned(), json!(self.token_type()));
         answer.insert("username".to_owned(), json!(login_name));
         Value::Object(answer)
     }

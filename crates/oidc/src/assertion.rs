@@ -4,7 +4,7 @@ use serde_json::{Map, Value};
 
 use crate::{
     DEVICE_PATH, INTROSPECT_PATH, JwtVerificationKey, OauthError, OauthErrorCode, OidcIssuerUrl,
-    REVOKE_PATH, SecretFromOauthClient, TOKEN_PATH,
+    PUSH_PATH, REVOKE_PATH, SecretFromOauthClient, TOKEN_PATH,
     jwt::{Jwt, audiences},
     provider::{self, KeySet, WorkloadToken},
 };
@@ -12,7 +12,13 @@ use crate::{
 /// Value of the parameter `client_assertion_type`.
 pub(crate) const JWT_BEARER: &str = "urn:ietf:params:oauth:client-assertion-type:jwt-bearer";
 /// Paths of the endpoints at which clients authenticate.
-const ENDPOINTS: &[&str] = &[TOKEN_PATH, INTROSPECT_PATH, REVOKE_PATH, DEVICE_PATH];
+const ENDPOINTS: &[&str] = &[
+    TOKEN_PATH,
+    PUSH_PATH,
+    INTROSPECT_PATH,
+    REVOKE_PATH,
+    DEVICE_PATH,
+];
 /// Longest time until an assertion expires, in seconds. Its id is stored that long.
 const LIFETIME_MAX_S: f64 = 60.0 * 60.0;
 /// Time by which a client's clock may be ahead, in seconds.

@@ -8,6 +8,7 @@ use strum::IntoStaticStr;
 use crate::{
     ApiRequest, ChosenApi, ClusterSecret, InvalidOauthCodeReason, OauthError, OauthErrorCode,
     OauthRedirectTarget, OauthResponseMode, OauthScopeSet, OidcAppRegistration, PkceCodeChallenge,
+    ProofKey,
     api::API_PARAMETERS,
     claims::{PASSWORD_ACR, SECOND_FACTOR_ACR},
     closest_redirect_uri, first_difference,
@@ -15,7 +16,7 @@ use crate::{
         OauthRequestParameters, ParameterSpec, REFUSED, TOKEN_BYTES_MAX, URI_BYTES_MAX,
         WORD_BYTES_MAX,
     },
-    redirect_uri_matches,
+    pushed, redirect_uri_matches,
 };
 
 /// Maximum length of the OAuth parameter `state`, in bytes. The value is echoed in a redirect, and
@@ -38,7 +39,8 @@ const PARAMETERS: &[ParameterSpec] = &[
     ("code_challenge", WORD_BYTES_MAX),
     ("code_challenge_method", WORD_BYTES_MAX),
     ("request", REFUSED),
-    ("request_uri", REFUSED),
+    ("dpop_jkt", WORD_BYTES_MAX),
+    ("request_uri", 2 * TOKEN_BYTES_MAX),
     ("registration", REFUSED),
 ];
 
@@ -108,6 +110,9 @@ pub struct AuthorizationRequest {
     pub acr_values: Vec<String>,
     /// PKCE challenge, which a public app always has.
     pub code_challenge: Option<PkceCodeChallenge>,
+    /// The key that must prove the redemption of the code (RFC 9449, section 10).
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub proof_key: Option<ProofKey>,
     /// Additional fields of a SAML request. Its login takes the same steps, but ends in an assertion instead of a code.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub saml: Option<SamlLogin>,
@@ -150,8 +155,20 @@ impl AuthorizationRequest {
             ui_locales: Vec::new(),
             acr_values: Vec::new(),
             code_challenge: None,
+            proof_key: None,
             saml: Some(saml),
         }
+    }
+
+    /// Whether the app's registration, which may have changed since the request arrived, still allows it.
+    pub fn is_allowed_by(&self, app: &OidcAppRegistration) -> bool {
+        let sent = &self.target.redirect_uri;
+        app.redirect_uris
+            .iter()
+            .any(|it| redirect_uri_matches(it, sent))
+            && (!(app.is_public || app.needs_pkce)
+                || self.code_challenge.is_some()
+                || self.saml.is_some())
     }
 
     /// Makes the login need a second factor.
@@ -206,6 +223,9 @@ pub enum NonRedirectableError {
         /// Client id in the request.
         client_id: String,
     },
+    /// The reference to a pushed request is not from this cluster, or is that of another app.
+    #[error("the request_uri is not one that this app has got (invalid_request_uri)")]
+    UnknownRequestUri,
     /// The request has no redirect URI, which is only allowed if the app has registered exactly
     /// one.
     #[error("the request has no redirect_uri")]
@@ -231,6 +251,7 @@ impl NonRedirectableError {
             Self::MissingClientId
             | Self::InvalidParameter(_)
             | Self::UnknownClient { .. }
+            | Self::UnknownRequestUri
             | Self::MissingRedirectUri => None,
         }
     }
@@ -246,15 +267,31 @@ impl OauthAuthorizationRequest {
     pub fn parse<'a>(
         pairs: impl Iterator<Item = (Cow<'a, str>, Cow<'a, str>)>,
     ) -> Result<Self, NonRedirectableError> {
-        let parameters =
-            OauthRequestParameters::read(pairs, &[&API_PARAMETERS, PARAMETERS].concat());
-        let client_id = parameters
+        let mut request = Self::of_client(String::new(), pairs);
+        let client_id = request
+            .parameters
             .text("client_id")
             .map_err(NonRedirectableError::InvalidParameter)?;
-        Ok(Self {
-            client_id: client_id.ok_or(NonRedirectableError::MissingClientId)?,
+        request.client_id = client_id.ok_or(NonRedirectableError::MissingClientId)?;
+        Ok(request)
+    }
+
+    pub(crate) fn of_client<'a>(
+        client_id: String,
+        pairs: impl Iterator<Item = (Cow<'a, str>, Cow<'a, str>)>,
+    ) -> Self {
+        let parameters =
+            OauthRequestParameters::read(pairs, &[&API_PARAMETERS, PARAMETERS].concat());
+        Self {
+            client_id,
             parameters,
-        })
+        }
+    }
+
+    /// The reference to a pushed request, which then replaces all other parameters.
+    pub fn pushed_uri(&self) -> Option<&str> {
+        let uri = self.parameters.get("request_uri").ok()??;
+        uri.starts_with(pushed::URN).then_some(uri)
     }
 
     /// Client id in the request. The app may not exist.
@@ -383,6 +420,12 @@ impl OauthAuthorizationRequest {
             ui_locales: self.words("ui_locales")?,
             acr_values: self.words("acr_values")?,
             code_challenge: self.code_challenge(app)?,
+            // A thumbprint of another kind cannot be of a key that proves anything here, and was always ignored.
+            proof_key: parameters
+                .get("dpop_jkt")
+                .ok()
+                .flatten()
+                .and_then(ProofKey::parse),
             saml: None,
         })
     }
@@ -478,17 +521,6 @@ impl PendingAuthorization {
     /// Whether the app has probably forgotten the request.
     pub fn is_stale(&self, now_ms: u64) -> bool {
         now_ms.saturating_sub(self.received_at_ms) >= Self::STALE_AFTER_MS
-    }
-
-    /// Whether the app's registration, which may have changed since the request arrived, still allows it.
-    pub fn is_allowed_by(&self, app: &OidcAppRegistration) -> bool {
-        let sent = &self.request.target.redirect_uri;
-        app.redirect_uris
-            .iter()
-            .any(|it| redirect_uri_matches(it, sent))
-            && (!(app.is_public || app.needs_pkce)
-                || self.request.code_challenge.is_some()
-                || self.request.saml.is_some())
     }
 
     /// Whether the user's last login is recent enough for the app's `prompt` and `max_age`.

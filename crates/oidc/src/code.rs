@@ -8,7 +8,7 @@ use zeroize::Zeroizing;
 
 use crate::{
     AuthorizationRequest, ChosenApi, ClusterSecret, OauthError, OauthErrorCode, OauthScopeSet,
-    SecretFromOauthClient,
+    ProofKey, SecretFromOauthClient,
 };
 
 /// SHA-256 digest of a verifier that only the app knows (PKCE, RFC 7636). Only an app that has the verifier can redeem
@@ -82,6 +82,9 @@ pub struct AuthorizationCode {
     pub nonce: Option<String>,
     /// PKCE challenge.
     pub code_challenge: Option<PkceCodeChallenge>,
+    /// The key that must prove the redemption.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub proof_key: Option<ProofKey>,
     /// Time of the login, in ms since 1970.
     pub authenticated_at_ms: u64,
     /// Time at which the code was issued, in ms since 1970.
@@ -137,6 +140,7 @@ impl AuthorizationCode {
             further_apis: Vec::new(),
             nonce: request.nonce.clone(),
             code_challenge: request.code_challenge,
+            proof_key: request.proof_key.clone(),
             authenticated_at_ms,
             issued_at_ms,
         }

@@ -3,8 +3,9 @@ use serde_json::{Value, json};
 use crate::{
     AUTHORIZE_PATH, DEVICE_PATH, INTROSPECT_PATH, JWKS_PATH, JwtSigningAlgorithm,
     JwtVerificationKey, LOGOUT_PATH, OauthResponseMode, OauthScope, OidcIssuerUrl,
-    OidcPromptParameter, REGISTER_PATH, REVOKE_PATH, TOKEN_PATH, USERINFO_PATH,
+    OidcPromptParameter, PUSH_PATH, REGISTER_PATH, REVOKE_PATH, TOKEN_PATH, USERINFO_PATH,
     claims::{CLAIM_NAMES, PASSWORD_ACR, SECOND_FACTOR_ACR},
+    provider::keys::ALGORITHMS,
     token::{
         AUTHORIZATION_CODE_GRANT, CLIENT_CREDENTIALS_GRANT, DEVICE_CODE_GRANT, REFRESH_TOKEN_GRANT,
         TOKEN_EXCHANGE_GRANT,
@@ -68,4 +69,11 @@ pub fn discovery(issuer: &OidcIssuerUrl, keys: &[JwtVerificationKey]) -> Value {
         // `request_uri_parameter_supported` defaults to true, so it must be stated.
         "request_uri_parameter_supported": false,
     })
+}
+
+/// Adds DPoP and pushed requests to the document, once all servers have them.
+pub fn extend_discovery(document: &mut Value, issuer: &OidcIssuerUrl) {
+    document["dpop_signing_alg_values_supported"] = json!(ALGORITHMS);
+    document["pushed_authorization_request_endpoint"] = json!(issuer.url(PUSH_PATH));
+    document["require_pushed_authorization_requests"] = json!(false);
 }

@@ -1,6 +1,8 @@
 use serde_json::{Value, json};
 use strum::IntoStaticStr;
 
+use crate::provider::keys::ALGORITHMS;
+
 /// Longest error description in bytes. Descriptions can quote a part of the request.
 const DESCRIPTION_BYTES_MAX: usize = 300;
 
@@ -62,6 +64,10 @@ pub enum OauthErrorCode {
     InvalidToken,
     /// The access token lacks a scope (RFC 6750).
     InsufficientScope,
+    /// The proof of possession is invalid or missing (RFC 9449).
+    InvalidDpopProof,
+    /// A pushed request has expired or was used (RFC 9126).
+    InvalidRequestUri,
 }
 
 impl OauthErrorCode {
@@ -80,6 +86,8 @@ pub struct OauthError {
     /// Whether the request had no access token. If so, `WWW-Authenticate` must have no error code
     /// (RFC 6750, section 3.1).
     lacks_token: bool,
+    /// Whether the request has presented a token that is bound to a key, or has claimed to (RFC 9449, section 7.1).
+    is_about_dpop: bool,
 }
 
 impl OauthError {
@@ -95,6 +103,7 @@ impl OauthError {
             code,
             description: description.map(allowed).collect(),
             lacks_token: false,
+            is_about_dpop: false,
         }
     }
 
@@ -105,6 +114,15 @@ impl OauthError {
         Self {
             lacks_token: true,
             ..Self::new(OauthErrorCode::InvalidToken, description)
+        }
+    }
+
+    /// Makes this the error for a request that has presented a token by DPoP, or should have.
+    #[must_use]
+    pub fn about_dpop(self) -> Self {
+        Self {
+            is_about_dpop: true,
+            ..self
         }
     }
 
@@ -123,6 +141,7 @@ impl OauthError {
         use OauthErrorCode as Code;
         match self.code {
             Code::InvalidClient | Code::InvalidToken => 401,
+            Code::InvalidDpopProof if self.is_about_dpop => 401,
             Code::InsufficientScope => 403,
             Code::ServerError => 500,
             Code::TemporarilyUnavailable => 503,
@@ -147,6 +166,8 @@ impl OauthError {
             | Code::AuthorizationPending
             | Code::SlowDown
             | Code::ExpiredToken
+            | Code::InvalidDpopProof
+            | Code::InvalidRequestUri
             | Code::UnsupportedTokenType => 400,
         }
     }
@@ -161,7 +182,11 @@ impl OauthError {
             401 | 403 => {
                 let (code, description) = (self.code.as_str(), &self.description);
                 let error = format!("error=\"{code}\", error_description=\"{description}\"");
-                Some(format!("Bearer realm=\"Quorid\", {error}"))
+                Some(if self.is_about_dpop {
+                    format!("DPoP algs=\"{}\", {error}", ALGORITHMS.join(" "))
+                } else {
+                    format!("Bearer realm=\"Quorid\", {error}")
+                })
             }
             _ => None,
         }

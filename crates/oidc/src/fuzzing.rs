@@ -13,7 +13,8 @@ use crate::{
     DeviceAuthorizationRequest, DeviceLoginUserCode, JwtSigningAlgorithm, JwtSigningKey,
     JwtVerificationKey, OauthAccessTokenClaims, OauthAuthorizationError, OauthAuthorizationRequest,
     OauthGrantToRedeem, OauthRedirectTarget, OauthTokenRequest, OidcAppRegistration, OidcIssuerUrl,
-    OidcLogoutRequest, PendingAuthorization, RegistrationRequest, SignatureNonces, TokenSubmission,
+    OidcLogoutRequest, PendingAuthorization, ProofKey, ProofTarget, PushedRequest,
+    PushedSubmission, RegistrationRequest, SignatureNonces, TOKEN_PATH, TokenSubmission,
     assertion::JWT_BEARER, bearer_token, closest_redirect_uri, first_difference, generate_key,
     provider, redirect_uri_matches, token::TOKEN_EXCHANGE_GRANT, verify,
 };
@@ -38,7 +39,7 @@ pub fn check(data: &[u8]) {
     };
     let text = String::from_utf8_lossy(bytes);
     let (first, second) = text.split_once('\n').unwrap_or((&text, ""));
-    match kind % 14 {
+    match kind % 16 {
         0 => check_authorization(bytes),
         1 => {
             let form = || form_urlencoded::parse(second.as_bytes());
@@ -82,7 +83,9 @@ pub fn check(data: &[u8]) {
         10 => check_registration(bytes),
         11 => check_client_key(bytes),
         12 => provider::fuzzing::check_token(first, second),
-        _ => provider::fuzzing::check_documents(bytes),
+        13 => provider::fuzzing::check_documents(bytes),
+        14 => check_proof(first, second),
+        _ => check_pushed_request(&text),
     }
 }
 
@@ -246,6 +249,60 @@ fn check_assertion(header: &str, claims: &str) {
     }
 }
 
+/// Checks that a proof is accepted only for its request, and names the key that has signed it.
+fn check_proof(header: &str, claims: &str) {
+    let target = ProofTarget {
+        method: "POST",
+        path: TOKEN_PATH,
+        access_token: None,
+    };
+    let verify = |proof: &str| ProofKey::verify(&[proof.as_bytes()], &issuer(), target, NOW_MS);
+    let _ = verify(header);
+    let Ok(key) = verify(&sign(header, claims)) else {
+        return;
+    };
+    assert_eq!(key.expect("there is a proof").as_str(), KEY.public().id());
+    let claims: Value = serde_json::from_str(claims).expect("accepted claims are JSON");
+    assert_eq!(claims["htm"], "POST");
+    assert!(
+        claims["htu"]
+            .as_str()
+            .is_some_and(|url| url.contains(TOKEN_PATH))
+    );
+}
+
+/// Checks that a pushed request comes back from its `request_uri` as it went in, and that no other text is one.
+fn check_pushed_request(form: &str) {
+    let secret = ClusterSecret::new([7; 32]);
+    assert_eq!(PushedRequest::open(&secret, form), None);
+    let submission = PushedSubmission::parse(None, form_urlencoded::parse(form.as_bytes()));
+    let Some(request) = submission
+        .ok()
+        .and_then(|pushed| pushed.request.check(&app()).ok())
+    else {
+        return;
+    };
+    let pushed = PushedRequest {
+        id: String::new(),
+        expires_at_ms: NOW_MS,
+        request,
+    };
+    let response = pushed.response(&secret, [0; 32]);
+    let uri = response["request_uri"].as_str().expect("a text");
+    assert_eq!(PushedRequest::open(&secret, uri), Some(pushed));
+}
+
+fn proof_seeds() -> Vec<(u8, String)> {
+    let header = json!({"typ": "dpop+jwt", "alg": "ES256", "jwk": KEY.public().to_jwk()});
+    let claims =
+        json!({"jti": "1", "htm": "POST", "htu": issuer().url(TOKEN_PATH), "iat": NOW_MS / 1_000});
+    let requests = login_seeds().into_iter().filter(|(kind, _)| *kind == 0);
+    requests
+        .map(|(_, form)| (15, form))
+        .chain([(14, format!("{header}\n{claims}"))])
+        .collect()
+}
+
 fn verify_access_token(claims: &str) -> Option<OauthAccessTokenClaims> {
     let header = json!({ "alg": "ES256", "kid": KEY.public().id(), "typ": ACCESS_TOKEN_TYPE });
     let token = sign(&header.to_string(), claims);
@@ -323,6 +380,7 @@ pub fn seeds() -> Vec<Vec<u8>> {
     let texts = login_seeds()
         .into_iter()
         .chain(api_seeds())
+        .chain(proof_seeds())
         .chain(provider::fuzzing::seeds());
     let texts = texts.map(|(kind, text)| [&[kind], text.as_bytes()].concat());
     texts

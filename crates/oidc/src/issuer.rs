@@ -2,6 +2,8 @@
 
 /// Path of the page at which a login at an app begins.
 pub const AUTHORIZE_PATH: &str = "/oauth2/authorize";
+/// Path to which an app pushes an authorization request (RFC 9126).
+pub const PUSH_PATH: &str = "/oauth2/par";
 /// Path at which an app exchanges a code or refresh token for tokens.
 pub const TOKEN_PATH: &str = "/oauth2/token";
 /// Path at which an app reads the claims of a person with an access token.

@@ -30,6 +30,8 @@ struct IncomingJwtHeader {
     typ: Option<String>,
     /// Critical JWT header extensions, which a receiver must understand. This crate supports none.
     crit: Option<Value>,
+    /// The public key, which only a proof of DPoP may bring along.
+    jwk: Option<Value>,
 }
 
 fn encode_json(value: &impl Serialize) -> String {
@@ -84,6 +86,10 @@ impl<'a> Jwt<'a> {
 
     pub(crate) fn algorithm(&self) -> &str {
         &self.header.alg
+    }
+
+    pub(crate) fn own_key(&self) -> Option<&Map<String, Value>> {
+        self.header.jwk.as_ref()?.as_object()
     }
 
     pub(crate) fn key_id(&self) -> Option<&str> {

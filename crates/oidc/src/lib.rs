@@ -25,6 +25,7 @@ mod client;
 mod code;
 mod device;
 mod discovery;
+mod dpop;
 mod error;
 #[cfg(any(test, feature = "fuzzing"))]
 pub mod fuzzing;
@@ -34,6 +35,7 @@ mod keys;
 mod logout;
 mod parameters;
 pub mod provider;
+mod pushed;
 mod redirect_uri;
 mod registration;
 mod response;
@@ -54,12 +56,13 @@ pub use claims::{IdTokenClaims, IdTokenHintClaims, OidcUserClaims, acr};
 pub use client::OauthClientCredentials;
 pub use code::{AuthorizationCode, InvalidOauthCodeReason, PkceCodeChallenge};
 pub use device::{DeviceLoginUserCode, InvalidDeviceLoginUserCode, device_authorization_response};
-pub use discovery::discovery;
+pub use discovery::{discovery, extend_discovery};
+pub use dpop::{ProofKey, ProofTarget};
 pub use error::{OauthError, OauthErrorCode};
 pub use issuer::{
     AUTHORIZE_PATH, DEVICE_PAGE_PATH, DEVICE_PATH, INTROSPECT_PATH, InvalidOidcIssuerUrl,
     JWKS_PATH, LOGOUT_PATH, OAUTH_METADATA_PATH, OPENID_CONFIGURATION_PATH, OidcIssuerUrl,
-    REGISTER_PATH, REVOKE_PATH, TOKEN_PATH, USERINFO_PATH,
+    PUSH_PATH, REGISTER_PATH, REVOKE_PATH, TOKEN_PATH, USERINFO_PATH,
 };
 pub use jwt::{ACCESS_TOKEN_TYPE, ID_TOKEN_TYPE, LOGOUT_TOKEN_TYPE, verify};
 pub use keys::{
@@ -67,6 +70,7 @@ pub use keys::{
     generate_key, key_set,
 };
 pub use logout::{OidcLogoutRequest, logout_token_claims};
+pub use pushed::{PushedRequest, PushedSubmission};
 pub use redirect_uri::{closest_redirect_uri, first_difference, redirect_uri_matches};
 pub use registration::RegistrationRequest;
 pub use response::{AuthorizationResponse, OauthRedirectTarget, OauthResponseMode};
@@ -75,5 +79,5 @@ pub use secret::ClusterSecret;
 pub use secret_text::SecretFromOauthClient;
 pub use token::{
     DeviceAuthorizationRequest, OauthGrantToRedeem, OauthTokenRequest, OauthTokenResponse,
-    TokenSubmission, bearer_token,
+    TokenSubmission, bearer_token, dpop_token,
 };

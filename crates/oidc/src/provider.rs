@@ -9,7 +9,7 @@
 pub(crate) mod fuzzing;
 pub mod github;
 mod identity;
-mod keys;
+pub(crate) mod keys;
 mod login;
 mod metadata;
 mod quirk;

@@ -247,11 +247,21 @@ pub fn bearer_token<'a>(
     }
 }
 
+/// Reads an access token that the header `Authorization` presents with a proof (RFC 9449, section 7.1).
+pub fn dpop_token(authorization_header: Option<&str>) -> Option<SecretFromOauthClient> {
+    let (scheme, token) = authorization_header?.trim().split_once(' ')?;
+    scheme
+        .eq_ignore_ascii_case("DPoP")
+        .then(|| SecretFromOauthClient::new(token.trim().to_owned()))
+}
+
 /// Answer to a token request.
 #[derive(Debug, Clone)]
 pub struct OauthTokenResponse {
     /// Access token in signed form.
     pub access_token: SecretFromOauthClient,
+    /// `Bearer`, or `DPoP` if the access token is bound to a key.
+    pub token_type: &'static str,
     /// Time until the access token expires, in seconds.
     pub expires_in_s: u64,
     /// Refresh token, if the app receives one.
@@ -269,7 +279,7 @@ impl OauthTokenResponse {
     pub fn to_json(&self) -> Value {
         let mut body = Map::new();
         body.insert("access_token".to_owned(), json!(self.access_token.expose()));
-        body.insert("token_type".to_owned(), json!("Bearer"));
+        body.insert("token_type".to_owned(), json!(self.token_type));
         body.insert("expires_in".to_owned(), json!(self.expires_in_s));
         body.insert("scope".to_owned(), json!(self.scope));
         body.extend(

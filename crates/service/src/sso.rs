@@ -20,6 +20,8 @@ mod mapped_claims;
 mod memo;
 mod preview;
 mod profile;
+mod proofs;
+mod pushed;
 mod refresh_text;
 mod revocation;
 mod stale_logins;
@@ -64,6 +66,13 @@ impl DirectoryService {
     #[must_use]
     pub fn sso(&self) -> Sso<'_> {
         Sso { service: self }
+    }
+}
+
+impl Sso<'_> {
+    /// Whether all servers know DPoP, pushed requests and logins with several APIs.
+    pub fn has_app_options(self) -> Result<bool, Fault> {
+        Ok(self.service.node.read()?.level()? >= FeatureLevel::APP_OPTIONS)
     }
 }
 

@@ -38,10 +38,11 @@ use quorid_frontend::{
 };
 use quorid_languages::Language;
 use quorid_net::ports::{Remote, until_taken};
-use quorid_oidc::{PendingAuthorization, discovery, key_set};
+use quorid_oidc::{PendingAuthorization, discovery, extend_discovery, key_set};
 use quorid_runtime::traces;
 use quorid_service::{
-    Caller, CurrentIssuer, DirectoryService, Fault, Issuer, ServiceError, SsoAvailability,
+    Caller, CurrentIssuer, DirectoryService, Fault, GrantError, Issuer, ServiceError,
+    SsoAvailability,
 };
 use serde_json::Value as Json;
 use tokio::time::timeout;
@@ -69,6 +70,8 @@ enum SsoEndpoint {
     Resume,
     /// Form with which a person allows an app to read their data.
     Consent,
+    /// Takes an authorization request from the app itself.
+    Push,
     Token,
     UserInfo,
     Introspect,
@@ -121,6 +124,7 @@ const ROUTES: HttpRouteTable<SsoEndpoint> = HttpRouteTable(&[
     ),
     ("oauth2/resume", &[("GET", SsoEndpoint::Resume)]),
     ("oauth2/consent", &[("POST", SsoEndpoint::Consent)]),
+    ("oauth2/par", &[("POST", SsoEndpoint::Push)]),
     ("oauth2/token", &[("POST", SsoEndpoint::Token)]),
     (
         "oauth2/userinfo",
@@ -186,6 +190,7 @@ impl SsoEndpoint {
                 "sso/authorize"
             }
             Self::ProviderLogin | Self::ProviderCallback => "sso/provider",
+            Self::Push => "sso/push",
             Self::Token => "sso/token",
             Self::UserInfo => "sso/userinfo",
             Self::Introspect => "sso/introspect",
@@ -204,6 +209,7 @@ impl SsoEndpoint {
         match self {
             Self::Discovery
             | Self::Keys
+            | Self::Push
             | Self::Token
             | Self::UserInfo
             | Self::Revoke
@@ -263,6 +269,7 @@ struct SsoHttpRequest {
     caller: Caller,
     headers: HeaderMap,
     uri: http::Uri,
+    method: Method,
     is_post: bool,
     /// The query string for GET, the body for POST. It is URL-encoded, except for a registration.
     parameters: Vec<u8>,
@@ -447,6 +454,7 @@ async fn respond(
         caller,
         headers: parts.headers,
         uri: parts.uri,
+        method: parts.method,
         is_post,
         parameters,
     };
@@ -455,6 +463,9 @@ async fn respond(
         SsoEndpoint::Discovery => {
             let mut document = discovery(&request.sso.issuer, &request.sso.public_keys);
             document["ui_locales_supported"] = Language::all().map(Language::tag).collect();
+            if matches!(web.service.sso().has_app_options(), Ok(true)) {
+                extend_discovery(&mut document, &request.sso.issuer);
+            }
             return cacheable_response(document);
         }
         SsoEndpoint::Keys => return Box::pin(public_keys(&request)).await,
@@ -469,12 +480,8 @@ async fn respond(
         SsoEndpoint::UserInfo => return for_app(apps::user_info(&request).await),
         SsoEndpoint::Introspect => return for_app(apps::introspect(&request).await),
         SsoEndpoint::Revoke => return for_app(Box::pin(apps::revoke(&request)).await),
-        SsoEndpoint::Register => {
-            return match apps::register(&request).await {
-                Ok(client) => document_response(StatusCode::CREATED, &client),
-                refused => for_app(refused),
-            };
-        }
+        SsoEndpoint::Register => return created(apps::register(&request).await),
+        SsoEndpoint::Push => return created(Box::pin(apps::push(&request)).await),
         SsoEndpoint::Device => return for_app(Box::pin(devices::begin(&request)).await),
         SsoEndpoint::DevicePage => Box::pin(devices::page(&request)).await,
         SsoEndpoint::ForwardAuth => return forward_auth::answer(&request).await,
@@ -518,6 +525,13 @@ async fn read(body: Body) -> Result<Vec<u8>, Response> {
         let text = "The request is incomplete or larger than 64 KiB.\n";
         (StatusCode::PAYLOAD_TOO_LARGE, text).into_response()
     })
+}
+
+fn created(answer: Result<Json, GrantError>) -> Response {
+    match answer {
+        Ok(document) => document_response(StatusCode::CREATED, &document),
+        refused => for_app(refused),
+    }
 }
 
 fn cacheable_response(document: Json) -> Response {

@@ -211,6 +211,10 @@ pub const MAPPED_CLAIM: AttributeNumber = AttributeNumber(96);
 pub const CLIENT_KEYS_ADDRESS: AttributeNumber = AttributeNumber(97);
 /// Number of the attribute that accepts an endpoint as the audience of a client's assertions.
 pub const ALLOWS_ENDPOINT_AUDIENCE: AttributeNumber = AttributeNumber(98);
+/// Number of the attribute that requires tokens of a client, or for an API, to be bound to a key.
+pub const NEEDS_DPOP: AttributeNumber = AttributeNumber(99);
+/// Number of the attribute that requires an app to push its authorization requests.
+pub const NEEDS_PUSHED_REQUESTS: AttributeNumber = AttributeNumber(100);
 
 /// The built-in attributes, in the order of their numbers.
 pub(super) fn rows() -> Vec<SchemaAttribute> {
@@ -566,6 +570,8 @@ pub(super) fn rows() -> Vec<SchemaAttribute> {
             1,
         ),
         app_option(98, "allows_endpoint_audience", AttributeSyntax::Flag, 1),
+        app_option(99, "needs_dpop", AttributeSyntax::Flag, 1),
+        app_option(100, "needs_pushed_requests", AttributeSyntax::Flag, 1),
     ]
 }
 

@@ -6,6 +6,7 @@ use base64::{
 };
 use ring::signature::{self, RsaPublicKeyComponents, UnparsedPublicKey, VerificationAlgorithm};
 use serde_json::Value;
+use sha2::{Digest as _, Sha256};
 
 use super::{Claims, Error, invalid, object, quoted, text};
 use crate::jwt::Jwt;
@@ -13,7 +14,7 @@ use crate::jwt::Jwt;
 /// Most keys with which one token is tried. A token without a `kid` fits each.
 const KEYS_MAX: usize = 32;
 /// Without `none` and HMAC, whose key would be the client secret or a public key.
-const ALGORITHMS: [&str; 10] = [
+pub(crate) const ALGORITHMS: [&str; 10] = [
     "RS256", "RS384", "RS512", "PS256", "PS384", "PS512", "ES256", "ES384", "EdDSA", "Ed25519",
 ];
 
@@ -22,7 +23,7 @@ const ALGORITHMS: [&str; 10] = [
 pub struct KeySet(Vec<Key>);
 
 #[derive(Debug, Clone)]
-struct Key {
+pub(crate) struct Key {
     /// Empty if the key has none.
     id: String,
     /// The only algorithm of the key; empty if it names none.
@@ -96,7 +97,7 @@ impl KeySet {
 }
 
 impl Key {
-    fn parse(key: &Claims) -> Option<Self> {
+    pub(crate) fn parse(key: &Claims) -> Option<Self> {
         let bytes = |name| {
             BASE64_URL_SAFE_NO_PAD
                 .decode(text(key, name).trim_end_matches('='))
@@ -130,6 +131,32 @@ impl Key {
         })
     }
 
+    /// The thumbprint by RFC 7638: the digest of the key's members, in alphabetical order and without spaces.
+    pub(crate) fn thumbprint(&self) -> String {
+        let encode = |bytes: &[u8]| BASE64_URL_SAFE_NO_PAD.encode(bytes);
+        let of_point = |curve: &str, point: &[u8]| {
+            let (x, y) = point[1..].split_at(point.len() / 2);
+            format!(
+                r#"{{"crv":"{curve}","kty":"EC","x":"{}","y":"{}"}}"#,
+                encode(x),
+                encode(y)
+            )
+        };
+        let canonical = match &self.material {
+            Material::Rsa(key) => format!(
+                r#"{{"e":"{}","kty":"RSA","n":"{}"}}"#,
+                encode(&key.e),
+                encode(&key.n)
+            ),
+            Material::P256(point) => of_point("P-256", point),
+            Material::P384(point) => of_point("P-384", point),
+            Material::Ed25519(x) => {
+                format!(r#"{{"crv":"Ed25519","kty":"OKP","x":"{}"}}"#, encode(x))
+            }
+        };
+        encode(&Sha256::digest(canonical))
+    }
+
     fn to_spki(&self) -> Option<Vec<u8>> {
         // The object identifiers of RFC 3279 and RFC 5480.
         const RSA: &[u8] = b"\x06\x09\x2a\x86\x48\x86\xf7\x0d\x01\x01\x01\x05\x00";
@@ -157,7 +184,7 @@ impl Key {
     }
 
     /// The token names the algorithm, but only one that fits the key counts.
-    fn verifies(&self, algorithm: &str, message: &[u8], signed: &[u8]) -> bool {
+    pub(crate) fn verifies(&self, algorithm: &str, message: &[u8], signed: &[u8]) -> bool {
         let by_rsa = |key: &RsaPublicKeyComponents<Vec<u8>>, padding| {
             key.verify(padding, message, signed).is_ok()
         };

@@ -29,6 +29,8 @@ fn access_token() -> OauthAccessTokenClaims {
         subject: "0198".to_owned(),
         origin: TokenOrigin::Grant("grant".to_owned()),
         api: None,
+        authentication: None,
+        key: None,
         id: "1".to_owned(),
         issued_at_ms: NOW_MS,
         expires_at_ms: NOW_MS + 600_000,

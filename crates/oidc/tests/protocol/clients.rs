@@ -264,6 +264,7 @@ fn errors_have_the_status_and_header_of_their_rfc() {
 fn a_token_response_leaves_out_what_the_app_does_not_get() {
     let response = OauthTokenResponse {
         access_token: SecretFromOauthClient::new("a".to_owned()),
+        token_type: "Bearer",
         expires_in_s: 600,
         refresh_token: None,
         id_token: Some(SecretFromOauthClient::new("i".to_owned())),

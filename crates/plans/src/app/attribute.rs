@@ -31,6 +31,8 @@ pub const ALLOWS_REGISTRATION: &str = "allows_registration";
 pub const OPEN_TO: &str = "open_to";
 pub const CLIENT_FLOW: &str = "client_flow";
 pub(crate) const NEEDS_PKCE: &str = "needs_pkce";
+pub const NEEDS_DPOP: &str = "needs_dpop";
+pub const NEEDS_PUSHED_REQUESTS: &str = "needs_pushed_requests";
 pub const SAML_ENTITY: &str = "saml_entity";
 pub const SAML_ATTRIBUTE: &str = "saml_attribute";
 pub const SAML_KEY: &str = "saml_key";
@@ -46,9 +48,6 @@ pub const GRANTS: &str = "grants";
 
 /// Attributes of which each makes a service account usable: as an app, an API or a machine.
 pub const ENABLING: [&str; 3] = [REDIRECT_URI, API_ADDRESS, CALLS_API];
-
-/// Attributes of which each replaces a client secret.
-pub const KEY_SOURCES: [&str; 3] = [CLIENT_KEY, CLIENT_KEYS_ADDRESS, WORKLOAD];
 
 /// The attributes for which a spec has keys of its own.
 pub const KEYED_ATTRIBUTES: &[&str] = &[
@@ -69,7 +68,9 @@ pub const KEYED_ATTRIBUTES: &[&str] = &[
     LOGOUT_NOTICE_ADDRESS,
     LOGOUT_URI,
     MAPPED_CLAIM,
+    NEEDS_DPOP,
     NEEDS_PKCE,
+    NEEDS_PUSHED_REQUESTS,
     OPEN_TO,
     PUBLIC_CLIENT,
     REDIRECT_URI,

@@ -21,8 +21,8 @@ use quorid_formats::SERVICE;
 use self::{attributes::Stored, groups::GroupChanges};
 use super::{
     attribute::{
-        API_ADDRESS, API_SCOPE, CALLS_API, CLAIM, CLIENT_KEY, ENABLING, KEY_SOURCES, OPEN_TO,
-        PUBLIC_CLIENT, REDIRECT_URI, SAML_ENTITY, SAML_KEY, STAFF_CLAIM, WORKLOAD,
+        API_ADDRESS, API_SCOPE, CALLS_API, CLAIM, CLIENT_KEY, ENABLING, OPEN_TO, PUBLIC_CLIENT,
+        REDIRECT_URI, SAML_ENTITY, SAML_KEY, STAFF_CLAIM, WORKLOAD,
     },
     groups::AppGroups,
     keys,
@@ -307,9 +307,7 @@ impl Plan {
             let account = self.update(client, account, edits).await?;
             let called_apis = stored::called_apis(&account, read, &self.names, client).await?;
             let is_public = values(&account, PUBLIC_CLIENT) == ["true"];
-            let has_key = KEY_SOURCES
-                .iter()
-                .any(|attribute| !values(&account, attribute).is_empty());
+            let has_key = stored::has_key(&account) || !values(&account, WORKLOAD).is_empty();
             let secrets = client.client_secrets(Some(&account_name(&account)), read);
             let has_secret = pin!(secrets).try_next().await?.is_some();
             let saml = if values(&account, SAML_ENTITY).is_empty() {

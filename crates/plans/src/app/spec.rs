@@ -16,8 +16,8 @@ pub(crate) use self::tokens::claim_name;
 use super::{
     attribute::{
         ALLOWS_ENDPOINT_AUDIENCE, ALLOWS_REGISTRATION, API_ADDRESS, APP_ADDRESS, APP_NAME,
-        ASKS_CONSENT, CALLS_API, ID_TOKEN_LIFETIME, LOGOUT_NOTICE_ADDRESS, LOGOUT_URI, NEEDS_PKCE,
-        OPEN_TO, PUBLIC_CLIENT, REDIRECT_URI, SIGNING_ALGORITHM,
+        ASKS_CONSENT, CALLS_API, ID_TOKEN_LIFETIME, LOGOUT_NOTICE_ADDRESS, LOGOUT_URI, NEEDS_DPOP,
+        NEEDS_PKCE, NEEDS_PUSHED_REQUESTS, OPEN_TO, PUBLIC_CLIENT, REDIRECT_URI, SIGNING_ALGORITHM,
     },
     groups::Grant,
     metadata::Source,
@@ -71,6 +71,12 @@ pub struct AppSpec {
     /// Refuse logins without PKCE, as for a public client
     #[arg(long, action = ArgAction::SetTrue)]
     pub pkce: Option<bool>,
+    /// Give the client, or for the API, only tokens that are bound to a key (DPoP)
+    #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
+    pub dpop: Option<bool>,
+    /// Refuse logins whose request the app has not pushed (PAR)
+    #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
+    pub pushed_requests: Option<bool>,
     /// Register a public client, which has no client secret: for mobile, desktop and browser apps
     #[arg(long, action = ArgAction::SetTrue)]
     pub public: Option<bool>,
@@ -368,6 +374,8 @@ impl AppSpec {
             (ASKS_CONSENT, self.consent.or(asks_consent.then_some(true))),
             (ALLOWS_REGISTRATION, self.registration),
             (NEEDS_PKCE, self.pkce),
+            (NEEDS_DPOP, self.dpop),
+            (NEEDS_PUSHED_REQUESTS, self.pushed_requests),
             (ALLOWS_ENDPOINT_AUDIENCE, self.endpoint_audience),
         ] {
             if let Some(flag) = flag {

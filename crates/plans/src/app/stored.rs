@@ -4,7 +4,7 @@ use quorid_api::{Account, AccountName, Client, Code, Error as ApiError, Read};
 use quorid_directory::{AttributeValue, DirectoryObject, Schema};
 use quorid_formats::SERVICE;
 
-use super::attribute::{CALLS_API, CLIENT_ALIAS, ENABLING};
+use super::attribute::{CALLS_API, CLIENT_ALIAS, CLIENT_KEY, CLIENT_KEYS_ADDRESS, ENABLING};
 use crate::{
     Error, Result,
     names::{self, Names},
@@ -72,6 +72,11 @@ pub fn call_names(app: &Account, apis: &[Account]) -> Vec<String> {
 /// The client id to give to an app: its first alias, or its name.
 pub fn client_id(app: &Account) -> &str {
     values(app, CLIENT_ALIAS).first().unwrap_or(&app.login_name)
+}
+
+/// Whether a client has keys, stored or published.
+pub fn has_key(client: &Account) -> bool {
+    !values(client, CLIENT_KEY).is_empty() || !values(client, CLIENT_KEYS_ADDRESS).is_empty()
 }
 
 /// Whether an account is an app, an API or a machine.

@@ -206,6 +206,7 @@ impl Access {
                 actor: self.actor.clone(),
             }),
             authentication: self.authentication.clone(),
+            key: client.proof_key.clone(),
             id: String::new(),
             issued_at_ms: 0,
             expires_at_ms: 0,

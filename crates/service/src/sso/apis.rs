@@ -4,14 +4,14 @@
 //! they are ignored. Only the address of a registered API is refused.
 
 use quorid_directory::{
-    API_ADDRESS, API_SCOPE, ApiAccess, CALLS_API, DirectoryObject, FeatureLevel, IDENTITY_SCOPES,
-    LoginMethod, LoginName, ObjectId, ObjectSelector, ObjectView as _, Time,
+    API_ADDRESS, API_SCOPE, ApiAccess, CALLS_API, DirectoryObject, IDENTITY_SCOPES, LoginMethod,
+    LoginName, ObjectId, ObjectSelector, ObjectView as _, Time,
     access::{self, Refusal, Target},
     called_apis,
     client::Flow,
     is_api,
 };
-use quorid_oidc::{ApiRequest, ChosenApi};
+use quorid_oidc::{ApiRequest, AuthorizationRequest, ChosenApi, OauthAuthorizationRequest};
 use quorid_state::ReadView;
 use quorid_storage::Fault;
 
@@ -106,7 +106,7 @@ pub(super) fn stored_access(chosen: &ChosenApi) -> Option<ApiAccess> {
 
 impl Sso<'_> {
     /// Chooses the API for a login that an app begins. Fails if the app lacks the flow, or would get nothing.
-    pub fn choose_login_api(
+    pub(super) fn choose_login_api(
         self,
         app: &SsoApp,
         flow: Flow,
@@ -130,25 +130,29 @@ impl Sso<'_> {
     }
 
     /// Like [`choose_login_api`](Self::choose_login_api) for a login in a browser, whose request may name several.
-    pub fn choose_login_apis(
+    pub(super) fn choose_login_apis(
         self,
         app: &SsoApp,
-        request: &ApiRequest,
-    ) -> Result<Vec<ChosenApi>, GrantError> {
+        sent: &OauthAuthorizationRequest,
+        request: &mut AuthorizationRequest,
+    ) -> Result<(), GrantError> {
         let flow = Flow::AuthorizationCode;
         flow.check(&app.account)?;
-        let view = self.service.node.read()?;
-        let apis = named_apis(&view, &app.account, request)?;
-        if apis.len() < 2 || view.level()? < FeatureLevel::APP_OPTIONS {
-            return Ok(Vec::from_iter(self.choose_login_api(app, flow, request)?));
+        let asked = sent.api();
+        let apis = named_apis(&self.service.node.read()?, &app.account, &asked)?;
+        if apis.len() < 2 || !self.has_app_options()? {
+            request.api = self.choose_login_api(app, flow, &asked)?;
+            return Ok(());
         }
-        let scopes = known_scopes(request, &apis)?;
-        let chosen = apis.iter().map(|api| ChosenApi {
+        let scopes = known_scopes(&asked, &apis)?;
+        let mut chosen = apis.iter().map(|api| ChosenApi {
             id: api.id.to_string(),
             scopes: Vec::from_iter(scopes.iter().filter(|scope| has_scope(api, scope)).cloned()),
             is_optional: false,
         });
-        Ok(chosen.collect())
+        request.api = chosen.next();
+        request.further_apis = chosen.collect();
+        Ok(())
     }
 
     /// Decides the API of a login. Returns none if the login goes on without one.

@@ -8,7 +8,7 @@ use quorid_directory::{
     is_app, is_oauth_client,
 };
 use quorid_oidc::{
-    ClientAssertion, JwtVerificationKey, OauthClientCredentials, RegistrationRequest,
+    ClientAssertion, JwtVerificationKey, OauthClientCredentials, ProofKey, RegistrationRequest,
 };
 use quorid_state::ReadView;
 use quorid_storage::Fault;
@@ -29,6 +29,8 @@ pub struct AuthenticatedClient {
     pub(super) credential_until: Time,
     /// Revision before the first check of the request. Each change that would have refused it has a higher one.
     pub(super) revision: Revision,
+    /// The key whose possession the request has proved. Its tokens are bound to that.
+    pub proof_key: Option<ProofKey>,
 }
 
 impl Sso<'_> {
@@ -91,6 +93,7 @@ impl Sso<'_> {
             credential_until,
             app,
             revision,
+            proof_key: None,
         })
     }
 

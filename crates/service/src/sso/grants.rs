@@ -62,6 +62,7 @@ impl Sso<'_> {
     ) -> Result<OauthTokenResponse, GrantError> {
         let app = &client.app;
         flow_of(&grant).check(&app.account)?;
+        client.check_proof_for(&app.account)?;
         // The futures that can propose a command are large, and most requests need none of them.
         let (redeemed, api) = match grant {
             OauthGrantToRedeem::AuthorizationCode {
@@ -76,6 +77,7 @@ impl Sso<'_> {
                     redirect_uri.as_deref(),
                     verifier.as_ref(),
                 )?;
+                client.check_binding(code.proof_key.as_ref())?;
                 let allowed = Vec::from_iter(
                     code.api
                         .iter()
@@ -88,7 +90,7 @@ impl Sso<'_> {
                 (redeemed, api)
             }
             OauthGrantToRedeem::RefreshToken { token, scopes } => {
-                self.redeem_refresh_token(caller, sso, app, token, scopes, request)
+                self.redeem_refresh_token(caller, sso, client, token, scopes, request)
                     .await?
             }
             OauthGrantToRedeem::DeviceCode { code } => {

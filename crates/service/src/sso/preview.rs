@@ -96,6 +96,7 @@ impl Sso<'_> {
             credential_until: Time::NEVER,
             app,
             revision: Revision(0),
+            proof_key: None,
         };
         let app = &client.app;
         let name = account.login_name().to_owned();

@@ -2,6 +2,8 @@
 //!
 //! A replaced token revokes its grant, but only the last two are stored, and every API knows the grant's id. So a token
 //! ends with a tag that the cluster secret keys (RFC 9700, section 4.14.2).
+//!
+//! A token that is bound to a key is encrypted together with the key's thumbprint, so that nobody can take the binding off.
 
 use std::iter::successors;
 
@@ -9,12 +11,15 @@ use data_encoding::HEXLOWER;
 use quorid_directory::{
     AccountToken, FeatureLevel, PresentedToken, TokenId, TokenSecret, TokenSecretDigest,
 };
-use quorid_oidc::SecretFromOauthClient;
+use quorid_oidc::{ProofKey, SecretFromOauthClient};
 use quorid_storage::Fault;
 use subtle::ConstantTimeEq as _;
+use zeroize::Zeroizing;
 
 use super::{CurrentIssuer, Sso};
 
+/// Beginning of a bound token, and the purpose of its encryption.
+const BOUND: &str = "bound_";
 const TAG_BYTES: usize = 12;
 /// Number of rotations through which a token without a tag is followed. Anybody can cause that work.
 const UNTAGGED_ROTATIONS_MAX: usize = 1_000;
@@ -23,15 +28,26 @@ const UNTAGGED_ROTATIONS_MAX: usize = 1_000;
 pub(super) struct RefreshToken {
     pub(super) presented: PresentedToken,
     has_tag: bool,
+    /// The key to which it is bound.
+    pub(super) key: Option<ProofKey>,
 }
 
 impl RefreshToken {
     /// Returns `None` if the text is no token, or has a wrong tag.
     pub(super) fn parse(sso: &CurrentIssuer, text: &str) -> Option<Self> {
+        if let Some(sealed) = text.strip_prefix(BOUND) {
+            let content = sso.secret.open(BOUND, sealed)?;
+            let (key, token) = std::str::from_utf8(&content).ok()?.split_once(' ')?;
+            return Some(Self {
+                key: Some(ProofKey::parse(key)?),
+                ..Self::parse(sso, token)?
+            });
+        }
         if let Some(presented) = PresentedToken::parse(text) {
             return Some(Self {
                 presented,
                 has_tag: false,
+                key: None,
             });
         }
         let (token, sent) = text.rsplit_once('_')?;
@@ -40,7 +56,12 @@ impl RefreshToken {
             .as_bytes()
             .ct_eq(sent.as_bytes())
             .into();
-        Some(Self { presented, has_tag }).filter(|_| has_tag)
+        Some(Self {
+            presented,
+            has_tag,
+            key: None,
+        })
+        .filter(|_| has_tag)
     }
 
     /// Whether the cluster has issued this token for the grant, in any rotation. One from below feature level 14 has no
@@ -79,6 +100,19 @@ impl Sso<'_> {
         );
         Ok(SecretFromOauthClient::new(format!("{}_{tag}", *text)))
     }
+}
+
+/// Binds a refresh token to a key. The salt is fixed, so that a retry gets the same text.
+pub(super) fn bind(
+    sso: &CurrentIssuer,
+    token: &SecretFromOauthClient,
+    key: &ProofKey,
+) -> SecretFromOauthClient {
+    let content = Zeroizing::new(format!("{} {}", key.as_str(), token.expose()));
+    SecretFromOauthClient::new(format!(
+        "{BOUND}{}",
+        sso.secret.seal(BOUND, [0; 32], content.as_bytes())
+    ))
 }
 
 /// The secret that replaces one with this digest. It is derived, so that a retry gets the same.

@@ -14,7 +14,7 @@ use sha2::{Digest as _, Sha256};
 
 use super::{
     ActiveGrant, AuthenticatedClient, CurrentIssuer, GrantError, Sso, SsoApp, access::Access,
-    apis::ScopedApi, apps::signing_algorithm,
+    apis::ScopedApi, apps::signing_algorithm, refresh_text,
 };
 
 /// Maximum number of access tokens whose signatures a server remembers. One takes about 600 bytes.
@@ -81,6 +81,11 @@ impl Sso<'_> {
             let key = sso.signing_key(app.signing_algorithm);
             SecretFromOauthClient::new(key.sign(ID_TOKEN_TYPE, &id_token.claims(&sso.issuer)))
         });
+        // The secret of any other app binds its refresh token.
+        let refresh_token = match &client.proof_key {
+            Some(key) if app.registration.is_public => refresh_text::bind(sso, &refresh_token, key),
+            Some(_) | None => refresh_token,
+        };
         Ok(OauthTokenResponse {
             refresh_token: Flow::RefreshToken
                 .check(&app.account)
@@ -99,6 +104,7 @@ impl Sso<'_> {
         client: &AuthenticatedClient,
         access: &Access,
     ) -> Result<(OauthAccessTokenClaims, OauthTokenResponse), GrantError> {
+        client.check_proof_for(access.receiver())?;
         let now_ms = self.service.clock.now().0;
         let services = [&*client.app.account, access.receiver()];
         let lifetime_ms = lifetime::of_access_token(&self.service.node.read()?, &services)?;
@@ -114,6 +120,7 @@ impl Sso<'_> {
         let token = key.sign(ACCESS_TOKEN_TYPE, &all);
         let response = OauthTokenResponse {
             access_token: SecretFromOauthClient::new(token),
+            token_type: claims.token_type(),
             // Some clients take 0 for a token that never expires.
             expires_in_s: (claims.expires_at_ms.saturating_sub(now_ms) / 1_000).max(1),
             refresh_token: None,

@@ -17,8 +17,9 @@ mod saml;
 use http::StatusCode;
 use quorid_directory::{
     API_ADDRESS, API_SCOPE, APP_ADDRESS, APP_NAME, AttributeEdit, AttributeNumber, AttributeValue,
-    CALLS_API, CLIENT_ALIAS, CLIENT_KEY, DirectoryObject, EditAction, ObjectId, ObjectKind,
-    ObjectSelector, PUBLIC_CLIENT, REDIRECT_URI, TokenPurpose, access::OpenTo, is_api, is_app,
+    CALLS_API, CLIENT_ALIAS, CLIENT_KEY, CLIENT_KEYS_ADDRESS, DirectoryObject, EditAction,
+    ObjectId, ObjectKind, ObjectSelector, PUBLIC_CLIENT, REDIRECT_URI, TokenPurpose,
+    access::OpenTo, is_api, is_app,
 };
 use quorid_oidc::{
     AUTHORIZE_PATH, INTROSPECT_PATH, JWKS_PATH, LOGOUT_PATH, OPENID_CONFIGURATION_PATH, TOKEN_PATH,
@@ -385,7 +386,9 @@ async fn secrets(
     let lead = "To replace a client secret without an interruption: create another one, put it into the program, and \
                 revoke the old one.";
     let mut table = tokens::table(visit, named, TokenPurpose::ClientSecret, &to).await?;
-    let needs_one = is_app(app) && app.values(CLIENT_KEY).is_empty();
+    let needs_one = is_app(app)
+        && app.values(CLIENT_KEY).is_empty()
+        && app.values(CLIENT_KEYS_ADDRESS).is_empty();
     if !needs_one {
         table.empty = "There is none.";
     }

@@ -79,6 +79,8 @@ const SECTIONS: [(&str, &[&str]); 10] = [
             "calls_api",
             "client_flow",
             "needs_pkce",
+            "needs_dpop",
+            "needs_pushed_requests",
             "client_alias",
             "client_key",
             "client_keys_address",
@@ -163,6 +165,7 @@ pub(super) fn label(row: &SchemaAttribute) -> String {
         .replace("Api ", "API ")
         .replace("Scim ", "SCIM ")
         .replace(" pkce", " PKCE")
+        .replace(" dpop", " DPoP")
 }
 
 /// Formats the values of an attribute for a web console page, one on each line. References to accounts are shown as

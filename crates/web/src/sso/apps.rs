@@ -1,8 +1,10 @@
 //! Endpoints that apps, APIs and machines call: tokens, data of the person, introspection, revocation and registration.
 
+use http::HeaderValue;
 use quorid_oidc::{
-    OauthClientCredentials, OauthError, OauthTokenRequest, RegistrationRequest, TokenSubmission,
-    bearer_token,
+    OauthClientCredentials, OauthError, OauthTokenRequest, PUSH_PATH, ProofTarget,
+    PushedSubmission, RegistrationRequest, TOKEN_PATH, TokenSubmission, USERINFO_PATH,
+    bearer_token, dpop_token,
 };
 use quorid_service::{AuthenticatedClient, CurrentIssuer, GrantError, ServiceError};
 use serde_json::{Value as Json, json};
@@ -27,7 +29,7 @@ pub(super) async fn token(request: &SsoHttpRequest) -> Result<Json, GrantError> 
             Some(keys) => keys,
             None => request.keys().await?,
         };
-        let client = authenticate(request, keys, &asked.client).await?;
+        let client = authenticate_with_proof(request, keys, &asked.client, TOKEN_PATH).await?;
         let tokens = sso.issue_tokens(&request.caller, keys, &client, asked.grant, &asked.api);
         Ok(tokens.await?.to_json())
     };
@@ -91,6 +93,53 @@ pub(super) async fn authenticate(
         .inspect_err(|error| log_wrong_secret(request, error))
 }
 
+/// Like [`authenticate`], with the key that the request to this endpoint proves.
+async fn authenticate_with_proof(
+    request: &SsoHttpRequest,
+    keys: &CurrentIssuer,
+    client: &OauthClientCredentials,
+    path: &str,
+) -> Result<AuthenticatedClient, GrantError> {
+    let target = ProofTarget {
+        method: "POST",
+        path,
+        access_token: None,
+    };
+    // A refused proof must not use up an assertion.
+    let proof_key = request
+        .service()
+        .sso()
+        .verify_proof(keys, &proofs(request), target)?;
+    let mut client = authenticate(request, keys, client).await?;
+    client.proof_key = proof_key;
+    Ok(client)
+}
+
+fn proofs(request: &SsoHttpRequest) -> Vec<&[u8]> {
+    request
+        .headers
+        .get_all("dpop")
+        .iter()
+        .map(HeaderValue::as_bytes)
+        .collect()
+}
+
+/// Endpoint for pushed authorization requests (RFC 9126).
+pub(super) async fn push(request: &SsoHttpRequest) -> Result<Json, GrantError> {
+    let asked = PushedSubmission::parse(request.authorization(), request.parameters());
+    let asked = asked.map_err(|error| malformed(request, "issue_token", error))?;
+    let pushed = async {
+        let keys = request.keys().await?;
+        let client = authenticate_with_proof(request, keys, &asked.client, PUSH_PATH).await?;
+        request
+            .service()
+            .sso()
+            .push_request(keys, &client, &asked.request)
+    };
+    let pushed = pushed.await;
+    pushed.inspect_err(|error| audit(request, "issue_token", &asked.client.client_id, error))
+}
+
 fn log_wrong_secret(request: &SsoHttpRequest, error: &GrantError) {
     if let GrantError::WrongSecret { app } = error
         && let Some(suppressed) = request.web.refused_apps.admit(Instant::now())
@@ -109,11 +158,24 @@ pub(super) async fn user_info(request: &SsoHttpRequest) -> Result<Json, GrantErr
     // An access token in the URL is ignored, because it would end up in logs and in the browser's
     // history (RFC 9700, section 4.3.2).
     let form = request.parameters().filter(|_| request.is_post);
-    let token = bearer_token(request.authorization(), form)?;
+    let bound = dpop_token(request.authorization());
+    let is_dpop = bound.is_some();
+    let token = bound.map_or_else(|| bearer_token(request.authorization(), form), Ok)?;
     let sso = request.service().sso();
     let keys = keys_for_check(request).await?;
-    let verified = sso.verify_access_token(&keys, token.expose())?;
-    let user = sso.user_info(&verified).await.map(Json::Object);
+    let verified = sso.verify_access_token(&keys, token.expose());
+    let verified = verified.map_err(|error| if is_dpop { error.about_dpop() } else { error })?;
+    let user = async {
+        let target = ProofTarget {
+            method: request.method.as_str(),
+            path: USERINFO_PATH,
+            access_token: Some(token.expose()),
+        };
+        let headers = proofs(request);
+        sso.check_holder(&keys, &verified, is_dpop.then_some((&headers, target)))?;
+        sso.user_info(&verified).await.map(Json::Object)
+    };
+    let user = user.await;
     user.inspect_err(|error| audit(request, "introspect_token", &verified.client_id, error))
 }
 

@@ -41,6 +41,9 @@ pub(super) async fn begin(request: &SsoHttpRequest) -> Result<BrowserReply, Serv
             &NonRedirectableError::UnknownClient { client_id },
         ));
     };
+    if let Some(uri) = parsed.pushed_uri() {
+        return Box::pin(begin_pushed(request, &app, uri)).await;
+    }
     let mut valid = match parsed.check(&app.registration) {
         Ok(valid) => valid,
         Err(OauthAuthorizationError::Page(fault)) => {
@@ -52,24 +55,55 @@ pub(super) async fn begin(request: &SsoHttpRequest) -> Result<BrowserReply, Serv
             ));
         }
     };
-    let mut apis = match request
+    match request
         .service()
         .sso()
-        .choose_login_apis(&app, &parsed.api())
+        .accept_direct_request(&app, &parsed, &mut valid)
     {
-        Ok(apis) => apis.into_iter(),
-        Err(GrantError::Failed(error)) => return Err(error),
-        Err(error) => {
-            apps::audit(request, "issue_token", parsed.client_id(), &error);
-            let error = oauth_error(&error).expect("only a failure has no error of OAuth");
-            return Ok(BrowserReply::response(
-                valid.target.failure(&request.sso.issuer, &error),
-            ));
-        }
+        Ok(()) => accept(request, valid, &app).await,
+        Err(error) => reject(request, &valid, error),
+    }
+}
+
+/// Handles a request that refers to one which its app has pushed.
+async fn begin_pushed(
+    request: &SsoHttpRequest,
+    app: &SsoApp,
+    uri: &str,
+) -> Result<BrowserReply, ServiceError> {
+    let sso = request.service().sso();
+    let pushed = sso.open_pushed_request(request.keys().await?, app, uri);
+    let Some(pushed) = pushed.filter(|pushed| pushed.request.is_allowed_by(&app.registration))
+    else {
+        let fault = NonRedirectableError::UnknownRequestUri;
+        request.service().client_refused(
+            &request.caller,
+            "issue_token",
+            &app.registration.client_id,
+            &fault,
+        );
+        return Ok(refused(request, &fault));
     };
-    valid.api = apis.next();
-    valid.further_apis = apis.collect();
-    accept(request, valid, &app).await
+    match sso.use_pushed_request(&request.caller, app, &pushed).await {
+        Ok(()) => accept(request, pushed.request, app).await,
+        Err(error) => reject(request, &pushed.request, error),
+    }
+}
+
+/// Sends the app the error for a request that matches its registration.
+fn reject(
+    request: &SsoHttpRequest,
+    asked: &AuthorizationRequest,
+    error: GrantError,
+) -> Result<BrowserReply, ServiceError> {
+    if let GrantError::Failed(error) = error {
+        return Err(error);
+    }
+    apps::audit(request, "issue_token", &asked.client_id, &error);
+    let error = oauth_error(&error).expect("only a failure has no error of OAuth");
+    Ok(BrowserReply::response(
+        asked.target.failure(&request.sso.issuer, &error),
+    ))
 }
 
 /// Begins the login for a request that matches its app.
@@ -162,7 +196,7 @@ pub(super) fn pending(
         Some(_) => saml::find_app(request, &pending.request.client_id)?,
         None => sso.app(&pending.request.client_id)?,
     };
-    let app = app.filter(|app| pending.is_allowed_by(&app.registration));
+    let app = app.filter(|app| pending.request.is_allowed_by(&app.registration));
     Ok(app.map(|app| (pending, app)).ok_or_else(|| {
         let language = request.language(None);
         let text = language.text("refusal-unknown-app-text");

@@ -46,7 +46,11 @@ pub(super) fn oauth_error(error: &GrantError) -> Result<OauthError, &ServiceErro
         | GrantError::Api(Refusal::NoScope) => (OauthErrorCode::InvalidScope, &*own_text),
         GrantError::SubjectToken(_) => (OauthErrorCode::InvalidRequest, &*own_text),
         GrantError::NotRevocable => (OauthErrorCode::UnsupportedTokenType, &*own_text),
-        GrantError::OtherClient => (OauthErrorCode::InvalidGrant, &*own_text),
+        GrantError::NoProof => (OauthErrorCode::InvalidDpopProof, &*own_text),
+        GrantError::UsedRequest => (OauthErrorCode::InvalidRequestUri, &*own_text),
+        GrantError::OtherClient | GrantError::OtherKey => {
+            (OauthErrorCode::InvalidGrant, &*own_text)
+        }
         GrantError::NoOpenid => (OauthErrorCode::InsufficientScope, &*own_text),
         GrantError::AccessEnded => (OauthErrorCode::InvalidToken, &*own_text),
         GrantError::DamagedCode => (OauthErrorCode::InvalidGrant, "The code is not valid."),

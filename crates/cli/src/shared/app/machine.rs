@@ -2,7 +2,7 @@
 
 use quorid_api::Account;
 use quorid_plans::app::{
-    attribute::{API_ADDRESS, CLIENT_KEY, WORKLOAD},
+    attribute::{API_ADDRESS, WORKLOAD},
     groups::{AppGroups, Grants},
     stored::{has_key, values},
 };
@@ -39,7 +39,7 @@ pub(crate) fn snippet(
             issuer.url
         ));
         form += &format!(" -d client_id={name}{ASSERTION}");
-    } else if values(machine, CLIENT_KEY).is_empty() {
+    } else if !has_key(machine) {
         curl += &format!(" -u {name}:{}", if_empty(secret, HIDDEN_SECRET));
     } else {
         notes.push(format!(

@@ -10,9 +10,10 @@ use quorid_directory::{
 };
 use quorid_plans::app::{
     attribute::{
-        ALLOWS_ENDPOINT_AUDIENCE, ALLOWS_REGISTRATION, API_ADDRESS, APP_ADDRESS, APP_NAME,
-        ASKS_CONSENT, CLAIM, CLIENT_ALIAS, CLIENT_KEY, CLIENT_KEYS_ADDRESS, GROUP_FILTER,
-        ID_TOKEN_LIFETIME, LOGOUT_NOTICE_ADDRESS, LOGOUT_URI, PUBLIC_CLIENT, REDIRECT_URI,
+        ACCESS_TOKEN_LIFETIME, ALLOWS_ENDPOINT_AUDIENCE, ALLOWS_REGISTRATION, API_ADDRESS,
+        APP_ADDRESS, APP_NAME, ASKS_CONSENT, CLAIM, CLIENT_ALIAS, CLIENT_KEY, CLIENT_KEYS_ADDRESS,
+        GROUP_FILTER, ID_TOKEN_LIFETIME, LOGOUT_NOTICE_ADDRESS, LOGOUT_URI, MAPPED_CLAIM,
+        NEEDS_DPOP, NEEDS_PUSHED_REQUESTS, PUBLIC_CLIENT, REDIRECT_URI, REFRESH_TOKEN_LIFETIME,
         SAML_ATTRIBUTE, SAML_ENTITY, SAML_KEY, SAML_RELAY_STATE, SAML_REQUESTED_ATTRIBUTE,
         SAML_SCOPE, SAML_STRICT, SIGNING_ALGORITHM, STAFF_CLAIM, SUBJECT, WORKLOAD,
     },
@@ -90,6 +91,10 @@ pub(crate) struct SsoAppCliOutput {
     /// Address at which the client publishes its keys.
     keys_url: String,
     endpoint_audience: bool,
+    /// Whether its tokens must be bound to a key.
+    dpop: bool,
+    /// Whether it must push its authorization requests.
+    pushed_requests: bool,
 }
 
 impl SsoAppCliOutput {
@@ -127,6 +132,8 @@ impl SsoAppCliOutput {
             refresh_token_lifetime: first(REFRESH_TOKEN_LIFETIME),
             keys_url: first(CLIENT_KEYS_ADDRESS),
             endpoint_audience: first(ALLOWS_ENDPOINT_AUDIENCE) == "true",
+            dpop: first(NEEDS_DPOP) == "true",
+            pushed_requests: first(NEEDS_PUSHED_REQUESTS) == "true",
             saml_entity: first(SAML_ENTITY),
             saml_key: first(SAML_KEY),
             saml_scope: first(SAML_SCOPE),
@@ -184,6 +191,8 @@ impl SsoAppCliOutput {
         rows.push("kind", &self.kinds.join(", "));
         rows.push("flows", &self.flows.join(", "));
         rows.push("needs PKCE", yes(self.pkce));
+        rows.push("needs DPoP", yes(self.dpop));
+        rows.push("needs PAR", yes(self.pushed_requests));
         rows.push("API audience", &self.api);
         add_grants(&mut rows, &self.grants);
         rows.all("calls API", &self.calls);

@@ -3,10 +3,10 @@
 use quorid_plans::{
     Change,
     app::{
-        attribute::{API_ADDRESS, CLIENT_KEY, REDIRECT_URI, WORKLOAD},
+        attribute::{API_ADDRESS, REDIRECT_URI, WORKLOAD},
         groups::{AppGroups, Grants},
         plan::{Kind, Outcome, Plan, Registered},
-        stored::{call_names, client_id, values},
+        stored::{call_names, client_id, has_key, values},
     },
 };
 use quorid_presets::Snippet;
@@ -202,7 +202,7 @@ impl SsoAppSettingsOutput {
             grants: Grants::read(account, access),
             calls: call_names(account, apis),
             resources: resources.cloned().collect(),
-            has_key: !values(account, CLIENT_KEY).is_empty(),
+            has_key: has_key(account),
             has_workload: !values(account, WORKLOAD).is_empty(),
             snippet,
             saml: app.saml.and_then(|sso| saml::Settings::of(account, &sso)),

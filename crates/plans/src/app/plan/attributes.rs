@@ -15,10 +15,10 @@ use crate::{
         attribute::{
             ACCESS_TOKEN_LIFETIME, ALLOWS_ENDPOINT_AUDIENCE, ALLOWS_REGISTRATION, API_ADDRESS,
             API_SCOPE, APP_ADDRESS, APP_NAME, CALLS_API, CLAIM, CLIENT_ALIAS, CLIENT_FLOW,
-            CLIENT_KEY, CLIENT_KEYS_ADDRESS, GROUP_FILTER, LOGOUT_URI, MAPPED_CLAIM, NEEDS_PKCE,
-            OPEN_TO, PUBLIC_CLIENT, REDIRECT_URI, REFRESH_TOKEN_LIFETIME, SAML_ATTRIBUTE,
-            SAML_ENTITY, SAML_KEY, SAML_RELAY_STATE, SAML_SCOPE, SAML_STRICT, SIGNING_ALGORITHM,
-            STAFF_CLAIM, SUBJECT, WORKLOAD,
+            CLIENT_KEY, CLIENT_KEYS_ADDRESS, GROUP_FILTER, LOGOUT_URI, MAPPED_CLAIM, NEEDS_DPOP,
+            NEEDS_PKCE, NEEDS_PUSHED_REQUESTS, OPEN_TO, PUBLIC_CLIENT, REDIRECT_URI,
+            REFRESH_TOKEN_LIFETIME, SAML_ATTRIBUTE, SAML_ENTITY, SAML_KEY, SAML_RELAY_STATE,
+            SAML_SCOPE, SAML_STRICT, SIGNING_ALGORITHM, STAFF_CLAIM, SUBJECT, WORKLOAD,
         },
         keys,
         metadata::{Keys, Source},
@@ -227,6 +227,12 @@ impl Stored<'_> {
             );
             return refuse(why, redirect);
         }
+        if !is_app && asks(NEEDS_PUSHED_REQUESTS) {
+            return refuse(
+                format!("`{name}` has no logins whose requests it could push"),
+                redirect,
+            );
+        }
         if !is_app && !is_api && (asks(MAPPED_CLAIM) || asks(REFRESH_TOKEN_LIFETIME)) {
             let why = format!(
                 "`{name}` is a machine, which has no claims of its own and no refresh tokens"
@@ -318,6 +324,8 @@ impl Stored<'_> {
             WORKLOAD,
             CLIENT_FLOW,
             NEEDS_PKCE,
+            NEEDS_DPOP,
+            NEEDS_PUSHED_REQUESTS,
             ACCESS_TOKEN_LIFETIME,
             REFRESH_TOKEN_LIFETIME,
             MAPPED_CLAIM,

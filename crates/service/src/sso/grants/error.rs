@@ -24,6 +24,15 @@ pub enum GrantError {
     /// The client assertion is valid, but not new.
     #[error("the client_assertion was used before; sign a new one with another jti")]
     ReplayedAssertion,
+    /// The client, its API or its token needs a proof of possession.
+    #[error("the request needs a DPoP proof")]
+    NoProof,
+    /// The code or the refresh token is bound to another key than the request has proved.
+    #[error("the grant is bound to another key than that of the DPoP proof")]
+    OtherKey,
+    /// A pushed request is valid, but not new.
+    #[error("the request_uri has expired or was used before; push the request again")]
+    UsedRequest,
     /// The client may not use the grant type.
     #[error(transparent)]
     Flow(#[from] FlowRefusal),

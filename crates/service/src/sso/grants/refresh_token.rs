@@ -12,7 +12,7 @@ use super::{
 use crate::{
     Caller,
     sso::{
-        CurrentIssuer, Sso, SsoApp,
+        AuthenticatedClient, CurrentIssuer, Sso,
         apis::{ScopedApi, api_scopes},
         refresh_text::{RefreshToken, next_secret},
         tokens::Redeemed,
@@ -26,14 +26,17 @@ impl Sso<'_> {
         self,
         caller: &Caller,
         sso: &CurrentIssuer,
-        app: &SsoApp,
+        client: &AuthenticatedClient,
         mut refresh_token: SecretFromOauthClient,
         narrowed: Option<OauthScopeSet>,
         request: &ApiRequest,
     ) -> Result<(Redeemed, Option<ScopedApi>), GrantError> {
+        let app = &client.app;
         let refused = GrantError::RefreshToken;
         let sent = RefreshToken::parse(sso, refresh_token.expose())
             .ok_or(refused(GrantRefusal::Malformed))?;
+        // Without the key, a copy of an earlier token cannot even end the login.
+        client.check_binding(sent.key.as_ref())?;
         let token = sent.presented;
         let mut active = self
             .grant(&token.id)
@@ -68,8 +71,11 @@ impl Sso<'_> {
         of_api.retain(|scope| allowed.is_some_and(|access| access.scopes.contains(scope)));
         let narrowed = Some(of_api).filter(|scopes| !scopes.is_empty());
         let api = self.api_of_grant(&active, allowed, narrowed, refused)?;
-        if api.is_none() {
-            self.target(app, request, [].into_iter())?;
+        match &api {
+            Some(scoped) => client.check_proof_for(&scoped.api)?,
+            None => {
+                self.target(app, request, [].into_iter())?;
+            }
         }
         let mut expected = token.digest;
         if app.registration.is_public {

@@ -230,6 +230,18 @@ const ACCESS: &[Field] = &[
         "PKCE",
         ["required only without a client secret", "required"],
     ),
+    flag(
+        "needs_dpop",
+        ALL,
+        "Tokens that are bound to a key (DPoP)",
+        ["possible", "required"],
+    ),
+    flag(
+        "needs_pushed_requests",
+        APPS,
+        "Pushed requests (PAR)",
+        ["possible", "required"],
+    ),
     text("client_key", ALL, "Public keys", ""),
     text(
         "client_keys_address",

@@ -13,6 +13,8 @@ use crate::{
 const ONLY_OAUTH: &[&str] = &[
     "client_flow",
     "needs_pkce",
+    "needs_dpop",
+    "needs_pushed_requests",
     "workload",
     "client_alias",
     "public_client",

@@ -1,0 +1,127 @@
+//! Proofs of possession (DPoP, RFC 9449): a client signs each request with the key to which its tokens are bound.
+//!
+//! No server remembers a proof. So whoever has a whole request can repeat it for a minute, but make no other.
+
+use base64::{Engine as _, prelude::BASE64_URL_SAFE_NO_PAD};
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+use sha2::{Digest as _, Sha256};
+
+use crate::{OauthError, OauthErrorCode, OidcIssuerUrl, jwt::Jwt, provider::keys::Key};
+
+/// Time by which a proof's `iat` may differ from the server's clock, in seconds.
+const AGE_MAX_S: f64 = 60.0;
+/// Longest proof in bytes. One with an RSA key of 8,192 bits has 3,600.
+const BYTES_MAX: usize = 8 * 1024;
+
+/// The thumbprint of a client's key (RFC 7638).
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ProofKey(String);
+
+/// The request that a proof must be for.
+#[derive(Debug, Clone, Copy)]
+pub struct ProofTarget<'a> {
+    /// HTTP method.
+    pub method: &'a str,
+    /// Path of the endpoint at the issuer.
+    pub path: &'a str,
+    /// The access token that the request presents.
+    pub access_token: Option<&'a str>,
+}
+
+impl ProofKey {
+    /// Reads a thumbprint of SHA-256.
+    pub fn parse(text: &str) -> Option<Self> {
+        let digest = BASE64_URL_SAFE_NO_PAD.decode(text).ok()?;
+        (digest.len() == 32).then(|| Self(text.to_owned()))
+    }
+
+    /// The thumbprint in base64url.
+    pub fn as_str(&self) -> &str {
+        &self.0
+    }
+
+    /// Verifies the values of the header `DPoP` (RFC 9449, section 4.3). Returns `None` if there are none.
+    pub fn verify(
+        headers: &[&[u8]],
+        issuer: &OidcIssuerUrl,
+        target: ProofTarget<'_>,
+        now_ms: u64,
+    ) -> Result<Option<Self>, OauthError> {
+        let text = match headers {
+            [] => return Ok(None),
+            [only] if only.len() <= BYTES_MAX => String::from_utf8_lossy(only),
+            [_] => return Err(refused(&format!("is longer than {BYTES_MAX} bytes"))),
+            _ => return Err(refused("is sent more than once")),
+        };
+        let jwt = Jwt::split(&text).filter(|jwt| jwt.typ() == Some("dpop+jwt"));
+        let jwt = jwt.ok_or_else(|| refused("must be a JWT of the type dpop+jwt"))?;
+        let claims = Value::from(jwt.claims().unwrap_or_default());
+        require(
+            claims["jti"].as_str().is_some_and(|id| !id.is_empty()),
+            "needs a jti",
+        )?;
+        require(
+            claims["htm"] == target.method,
+            "is for another method (htm)",
+        )?;
+        if !claims["htu"]
+            .as_str()
+            .is_some_and(|url| is_endpoint(url, issuer, target.path))
+        {
+            return Err(refused(&format!(
+                "is for another address (htu) than {}",
+                issuer.url(target.path)
+            )));
+        }
+        let age_s = claims["iat"]
+            .as_f64()
+            .map(|time_s| now_ms as f64 / 1_000.0 - time_s);
+        if !age_s.is_some_and(|age_s| age_s.abs() <= AGE_MAX_S) {
+            return Err(refused(&format!(
+                "must be made (iat) within {AGE_MAX_S} seconds of now; check the client's clock"
+            )));
+        }
+        if let Some(token) = target.access_token {
+            let digest = BASE64_URL_SAFE_NO_PAD.encode(Sha256::digest(token));
+            require(claims["ath"] == digest, "is for another access token (ath)")?;
+        }
+        let key = jwt
+            .own_key()
+            .filter(|key| !key.contains_key("d"))
+            .and_then(Key::parse);
+        let key = key.ok_or_else(|| {
+            refused("needs a public key of RSA, P-256, P-384 or Ed25519 as its jwk")
+        })?;
+        let is_signed =
+            jwt.passes(|message, signature| key.verifies(jwt.algorithm(), message, signature));
+        require(is_signed, "is not signed by its jwk")?;
+        Ok(Some(Self(key.thumbprint())))
+    }
+}
+
+/// Compares without query and fragment, and in the normal form of scheme, host and port.
+fn is_endpoint(url: &str, issuer: &OidcIssuerUrl, path: &str) -> bool {
+    let origin = url
+        .split(['?', '#'])
+        .next()
+        .and_then(|url| url.strip_suffix(path));
+    origin.is_some_and(|origin| {
+        !origin.ends_with('/') && OidcIssuerUrl::normalize(origin).as_ref() == Ok(issuer)
+    })
+}
+
+fn require(condition: bool, otherwise: &str) -> Result<(), OauthError> {
+    if condition {
+        Ok(())
+    } else {
+        Err(refused(otherwise))
+    }
+}
+
+fn refused(why: &str) -> OauthError {
+    OauthError::new(
+        OauthErrorCode::InvalidDpopProof,
+        &format!("The DPoP proof {why}."),
+    )
+}

@@ -1,0 +1,85 @@
+//! Tokens that are bound to a key of their client (DPoP, RFC 9449).
+
+use quorid_directory::{DirectoryObject, NEEDS_DPOP};
+use quorid_oidc::{OauthAccessTokenClaims, OauthError, OauthErrorCode, ProofKey, ProofTarget};
+
+use super::{AuthenticatedClient, GrantError, Issuer, Sso};
+
+impl Sso<'_> {
+    /// Verifies the values of a request's header `DPoP`. They are ignored while an older server would take a bound token as a
+    /// bearer's.
+    pub fn verify_proof(
+        self,
+        sso: &Issuer,
+        headers: &[&[u8]],
+        target: ProofTarget<'_>,
+    ) -> Result<Option<ProofKey>, GrantError> {
+        if headers.is_empty() || !self.has_app_options()? {
+            return Ok(None);
+        }
+        Ok(ProofKey::verify(
+            headers,
+            &sso.issuer,
+            target,
+            self.service.clock.now().0,
+        )?)
+    }
+
+    /// Checks that a token is presented as it was issued: with a proof of its key, or else as a bearer's. `proof` has the
+    /// headers and the request if the scheme was `DPoP`.
+    pub fn check_holder(
+        self,
+        sso: &Issuer,
+        claims: &OauthAccessTokenClaims,
+        proof: Option<(&[&[u8]], ProofTarget<'_>)>,
+    ) -> Result<(), OauthError> {
+        let refuse = |code, text| Err(OauthError::new(code, text).about_dpop());
+        let (key, (headers, target)) = match (&claims.key, proof) {
+            (None, None) => return Ok(()),
+            (None, Some(_)) => {
+                return refuse(
+                    OauthErrorCode::InvalidToken,
+                    "The access token is not bound to a key.",
+                );
+            }
+            (Some(_), None) => {
+                return refuse(
+                    OauthErrorCode::InvalidToken,
+                    "The access token is bound to a key. Send it by the scheme DPoP.",
+                );
+            }
+            (Some(key), Some(proof)) => (key, proof),
+        };
+        let proved = ProofKey::verify(headers, &sso.issuer, target, self.service.clock.now().0);
+        match proved.map_err(OauthError::about_dpop)? {
+            None => refuse(
+                OauthErrorCode::InvalidDpopProof,
+                "The request has no DPoP proof.",
+            ),
+            Some(other) if other != *key => refuse(
+                OauthErrorCode::InvalidToken,
+                "The access token is bound to another key.",
+            ),
+            Some(_) => Ok(()),
+        }
+    }
+}
+
+impl AuthenticatedClient {
+    /// Fails if the client itself, or the API of its token, needs a proof and the request has none.
+    pub(super) fn check_proof_for(&self, service: &DirectoryObject) -> Result<(), GrantError> {
+        if self.proof_key.is_none() && service.text(NEEDS_DPOP) == "true" {
+            return Err(GrantError::NoProof);
+        }
+        Ok(())
+    }
+
+    /// Fails unless the request has proved the key to which its code or its refresh token is bound.
+    pub(super) fn check_binding(&self, bound: Option<&ProofKey>) -> Result<(), GrantError> {
+        match (bound, &self.proof_key) {
+            (Some(_), None) => Err(GrantError::NoProof),
+            (Some(bound), Some(proved)) if bound != proved => Err(GrantError::OtherKey),
+            _ => Ok(()),
+        }
+    }
+}

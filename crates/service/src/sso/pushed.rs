@@ -1,0 +1,106 @@
+//! Pushed authorization requests (RFC 9126). A push stores nothing; the use of its `request_uri` costs one command.
+
+use quorid_directory::{Assertion, NEEDS_PUSHED_REQUESTS, Operation, Principal, Time};
+use quorid_oidc::{
+    AuthorizationRequest, OauthAuthorizationError, OauthAuthorizationRequest, OauthError,
+    OauthErrorCode, PushedRequest,
+};
+use serde_json::Value;
+
+use super::{AuthenticatedClient, CurrentIssuer, GrantError, Sso, SsoApp};
+use crate::Caller;
+
+impl Sso<'_> {
+    /// Checks the request that an app has pushed, and returns the response with its `request_uri`.
+    pub fn push_request(
+        self,
+        sso: &CurrentIssuer,
+        client: &AuthenticatedClient,
+        sent: &OauthAuthorizationRequest,
+    ) -> Result<Value, GrantError> {
+        let invalid = |text: &str| OauthError::new(OauthErrorCode::InvalidRequest, text);
+        if !self.has_app_options()? {
+            return Err(invalid("Pushed requests need feature level 14.").into());
+        }
+        if sent.pushed_uri().is_some() {
+            return Err(invalid("A pushed request has no request_uri.").into());
+        }
+        let app = &client.app;
+        let mut request = sent.check(&app.registration).map_err(|error| match error {
+            OauthAuthorizationError::Page(fault) => {
+                invalid(&format!("The request is refused: {fault}."))
+            }
+            OauthAuthorizationError::Redirect { error, .. } => error,
+        })?;
+        self.choose_login_apis(app, sent, &mut request)?;
+        if let Some(proved) = &client.proof_key
+            && request
+                .proof_key
+                .replace(proved.clone())
+                .is_some_and(|named| named != *proved)
+        {
+            let text = "The dpop_jkt is not the key of the DPoP proof.";
+            return Err(OauthError::new(OauthErrorCode::InvalidDpopProof, text).into());
+        }
+        let pushed = PushedRequest {
+            id: self.new_token_id(),
+            expires_at_ms: self.service.clock.now().0 + PushedRequest::LIFETIME_MS,
+            request,
+        };
+        Ok(pushed.response(&sso.secret, self.service.random_bytes()))
+    }
+
+    /// Decrypts a `request_uri`. `None` unless this app has pushed it, under this client id.
+    #[must_use]
+    pub fn open_pushed_request(
+        self,
+        sso: &CurrentIssuer,
+        app: &SsoApp,
+        uri: &str,
+    ) -> Option<PushedRequest> {
+        PushedRequest::open(&sso.secret, uri)
+            .filter(|pushed| pushed.request.client_id == app.registration.client_id)
+    }
+
+    /// Uses up a pushed request. Fails if it was used before at any server, or has expired.
+    pub async fn use_pushed_request(
+        self,
+        caller: &Caller,
+        app: &SsoApp,
+        pushed: &PushedRequest,
+    ) -> Result<(), GrantError> {
+        let expires = Time(pushed.expires_at_ms);
+        if expires <= self.service.clock.now() {
+            return Err(GrantError::UsedRequest);
+        }
+        let used = Assertion::new(&app.id, &format!("pushed request {}", pushed.id), expires);
+        let proposed = self.service.propose_any(
+            caller,
+            Principal::Unauthenticated,
+            None,
+            Operation::UseAssertion(used),
+        );
+        proposed
+            .await
+            .map_err(|error| GrantError::of_proposal(error, |_| GrantError::UsedRequest))?;
+        Ok(())
+    }
+
+    /// Completes a request that the browser has brought itself. Fails if the app must push its requests.
+    pub fn accept_direct_request(
+        self,
+        app: &SsoApp,
+        sent: &OauthAuthorizationRequest,
+        request: &mut AuthorizationRequest,
+    ) -> Result<(), GrantError> {
+        if app.account.text(NEEDS_PUSHED_REQUESTS) == "true" {
+            let text = "This app must push its authorization requests (RFC 9126).";
+            return Err(OauthError::new(OauthErrorCode::InvalidRequest, text).into());
+        }
+        // No proof counts below that level, so the code could not be redeemed.
+        if request.proof_key.is_some() && !self.has_app_options()? {
+            request.proof_key = None;
+        }
+        self.choose_login_apis(app, sent, request)
+    }
+}
