@@ -9,6 +9,9 @@ mod flows;
 mod ids;
 mod logins;
 mod machines;
+mod options;
+mod proofs;
+mod pushed;
 
 use std::ops::Deref;
 
@@ -216,6 +219,12 @@ impl Apis {
         assert!(tokens["access_token"].is_string(), "{tokens}");
         self.verify(&tokens["access_token"]).await.1
     }
+}
+
+async fn refresh(apis: &Apis, app: &Client, tokens: &Value, fields: &[(&str, &str)]) -> Value {
+    let token = [("refresh_token", text(&tokens["refresh_token"]))];
+    apis.request(app, "refresh_token", &[&token, fields].concat())
+        .await
 }
 
 pub(super) fn replacement(attribute: &str, values: &[&str]) -> Vec<AttributeEdit> {

@@ -213,10 +213,10 @@ impl SsoTestBrowser {
             for cookie in response.headers().get_all(header::SET_COOKIE) {
                 let cookie = cookie.to_str().expect("text");
                 let pair = cookie.split(';').next().unwrap_or_default();
-                if let Some((name, value)) = pair
-                    .split_once('=')
-                    .filter(|_| pair.starts_with("__Host-quorid-provider-"))
-                {
+                if let Some((name, value)) = pair.split_once('=').filter(|_| {
+                    pair.starts_with("__Host-quorid-provider-")
+                        || pair.starts_with("__Host-quorid-next-")
+                }) {
                     match value {
                         "" => self.attempts.remove(name),
                         _ => self.attempts.insert(name.to_owned(), pair.to_owned()),

@@ -6,6 +6,7 @@ mod groups;
 mod linking;
 mod mock;
 mod operators;
+mod quirks;
 mod workloads;
 
 use std::ops::Deref;

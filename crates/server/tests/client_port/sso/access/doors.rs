@@ -204,6 +204,7 @@ impl Doors {
         let now_s = world.model.now_s;
         let claims = world.claims(&answer["id_token"]);
         assert_claims(world, door, &claims, &login.app);
+        assert_mapped_roles(world, door, app, &claims);
         assert_eq!(
             expiry(world, &claims),
             login.app.until_s.min(now_s + 3_600),
@@ -227,7 +228,7 @@ impl Doors {
             let claims = world.claims(&answer["access_token"]);
             assert_eq!(
                 expiry(world, &claims),
-                login.app.until_s.min(now_s + 600),
+                login.app.until_s.min(world.model.token_end_s(app, app)),
                 "{door}: exp"
             );
         }
@@ -267,7 +268,9 @@ impl Doors {
         ];
         let answer = world.post(client, "/oauth2/token", &fields).await;
         let access = world.model.client_credentials(client, api, &SCOPES);
-        let expected = access.map(|access| Token {
+        // No request here has a proof.
+        let is_bearer_allowed = world.model.values(client, "needs_dpop").is_empty();
+        let expected = access.filter(|_| is_bearer_allowed).map(|access| Token {
             account: client,
             client,
             api,
@@ -317,8 +320,12 @@ impl Doors {
     fn check_token(&mut self, world: &World, door: &str, expected: Option<Token>, answer: &Value) {
         let jwt = &answer["access_token"];
         assert_eq!(jwt.is_string(), expected.is_some(), "{door}: {answer}");
-        if let Some(token) = expected {
+        if let Some(mut token) = expected {
+            token.access = token
+                .access
+                .limit(world.model.token_end_s(token.client, token.api));
             let claims = world.claims(jwt);
+            assert_mapped_roles(world, door, token.api, &claims);
             assert_claims(world, door, &claims, &token.access);
             assert_eq!(claims["aud"], address(token.api), "{door}");
             assert_eq!(expiry(world, &claims), token.access.until_s, "{door}: exp");
@@ -504,6 +511,16 @@ fn parameter<'a>(end: &'a End, name: &str) -> Option<&'a str> {
 
 /// Compares the subject, and the roles or the scopes of an API.
 #[track_caller]
+fn assert_mapped_roles(world: &World, door: &str, service: Key, claims: &Value) {
+    let is_mapped = !world.model.values(service, "mapped_claim").is_empty();
+    let expected = is_mapped.then(|| claims.get("roles").cloned().unwrap_or(json!([])));
+    assert_eq!(
+        claims["access"]["roles"],
+        json!(expected),
+        "{door}: mapped roles"
+    );
+}
+
 fn assert_claims(world: &World, door: &str, claims: &Value, expected: &Access) {
     assert_eq!(claims["sub"], world.sub(expected.subject), "{door}: sub");
     let roles = claims["roles"].as_array().into_iter().flatten().map(text);

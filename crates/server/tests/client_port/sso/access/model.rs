@@ -40,7 +40,7 @@ pub(super) enum Subject {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Access {
     pub(super) subject: Subject,
-    /// Roles in an app, or scopes at an API, in order.
+    /// Roles, and scopes at an API, in order.
     pub(super) rights: Vec<&'static str>,
     pub(super) until_s: u64,
 }
@@ -184,11 +184,22 @@ impl Model {
             return None;
         }
         let access = self.access(account, api, Some(scopes))?;
-        (!access.rights.is_empty())
-            .then(|| access.limit(self.expiry(client)).limit(self.now_s + 600))
+        let has_scope = access.rights.iter().any(|right| SCOPES.contains(right));
+        has_scope.then(|| access.limit(self.expiry(client)))
     }
 
-    /// The access to one service, with the wanted rights or with all.
+    /// The time at which a new access token of a client ends at the latest. `audience` is its API, or the client itself.
+    pub(super) fn token_end_s(&self, client: Key, audience: Key) -> u64 {
+        let chosen = [client, audience]
+            .into_iter()
+            .flat_map(|service| self.values(service, "access_token_lifetime"));
+        let minutes = chosen
+            .map(|text| text.trim_end_matches('m').parse::<u64>().expect("minutes"))
+            .min();
+        self.now_s + 60 * minutes.unwrap_or(10)
+    }
+
+    /// The access to one service, with all roles, and with the wanted scopes or with all.
     pub(super) fn access(
         &self,
         account: Key,
@@ -205,7 +216,9 @@ impl Model {
         for (group, end) in groups {
             for grant in self.values(group, "grants") {
                 let (target, right) = grant.split_once(':').expect("a grant");
-                if target == name && wanted.is_none_or(|wanted| wanted.contains(&right)) {
+                let is_wanted =
+                    !SCOPES.contains(&right) || wanted.is_none_or(|wanted| wanted.contains(&right));
+                if target == name && is_wanted {
                     let last = rights.entry(right).or_insert(end);
                     *last = end.max(*last);
                 }

@@ -41,7 +41,8 @@ const RENAMES: [(Key, &str); 6] = [
     ("billing", "invoices"),
     ("staff", "office"),
 ];
-const GRANTS: [&str; 10] = [
+const GRANTS: [&str; 12] = [
+    "billing:auditor",
     "billing:read",
     "billing:write",
     "crm:sales",
@@ -49,6 +50,7 @@ const GRANTS: [&str; 10] = [
     "gitea:user",
     "intranet:owner",
     "invoices:write",
+    "orders:clerk",
     "orders:read",
     "orders:write",
     "portal:editor",
@@ -99,12 +101,17 @@ pub(super) fn baseline() -> Vec<Step> {
             "grants",
             vec!["billing:write", "crm:sales", "gitea:user"],
         ),
-        Step::Set("staff", "grants", vec!["billing:read", "orders:read"]),
+        Step::Set(
+            "staff",
+            "grants",
+            vec!["billing:read", "orders:clerk", "orders:read"],
+        ),
         Step::Set(
             "admins",
             "grants",
             vec!["gitea:admin", "orders:write", "portal:editor"],
         ),
+        Step::Set("reports", "needs_dpop", vec![]),
         Step::ProviderAdmits { has_claim: true },
     ];
     let memberships = [
@@ -229,7 +236,7 @@ fn random_step(rng: &mut StdRng, model: &Model) -> Step {
             Vec::from_iter(&old ^ &BTreeSet::from([value])),
         )
     };
-    match rng.random_range(0..32) {
+    match rng.random_range(0..35) {
         0 => Step::Join {
             group,
             member,
@@ -280,6 +287,13 @@ fn random_step(rng: &mut StdRng, model: &Model) -> Step {
             has_claim: rng.random(),
         },
         28 => Step::ProviderRefuses,
+        29 => Step::Set(
+            pick(rng, &ACCOUNTS[2..]),
+            "access_token_lifetime",
+            vec![pick(rng, &["2m", "30m"])],
+        ),
+        30 => toggle(service, "mapped_claim", "access.roles={roles}"),
+        31 => toggle("reports", "needs_dpop", "true"),
         _ => Step::Pass(pick(rng, &[100, 200, 600])),
     }
 }
@@ -355,7 +369,9 @@ fn rare_cases(before: &State, step: &Step, after: &State) -> Vec<(&'static str, 
             .logins
             .iter()
             .filter_map(|(_, _, login)| login.api.as_ref());
-        tokens.any(|access| access.until_s == new.expiry(account))
+        tokens.any(|access| {
+            access.until_s == new.expiry(account) && access.until_s <= new.now_s + 600
+        })
     };
     let agent_has_scopes = new.call("agent", "agent", "billing", &SCOPES).is_some();
     let orders_has_token = old

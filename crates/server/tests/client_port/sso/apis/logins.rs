@@ -3,13 +3,7 @@
 use quorid_api::proto::{Account, UpdateAccountRequest};
 use serde_json::{Value, json};
 
-use super::{Apis, BILLING, Client, ISSUER, ORDERS, accounts, encoded, text};
-
-async fn refresh(apis: &Apis, app: &Client, tokens: &Value, fields: &[(&str, &str)]) -> Value {
-    let token = [("refresh_token", text(&tokens["refresh_token"]))];
-    apis.request(app, "refresh_token", &[&token, fields].concat())
-        .await
-}
+use super::{Apis, BILLING, ISSUER, ORDERS, accounts, encoded, refresh, text};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_login_is_for_the_named_api_or_for_that_of_its_scopes_or_for_the_only_one() {

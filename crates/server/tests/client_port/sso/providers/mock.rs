@@ -36,6 +36,8 @@ pub(super) struct State {
     pub(super) header: Option<Value>,
     /// Whether connections are closed without an answer.
     pub(super) is_down: bool,
+    /// Whether the userinfo endpoint refuses every token, as that of AD FS does.
+    pub(super) refuses_userinfo: bool,
     /// Number of requests for the keys.
     pub(super) key_fetches: usize,
     /// The PKCE challenge and the claims of each code that is not redeemed yet.
@@ -153,6 +155,7 @@ impl State {
                 self.tokens.insert(field("code").to_owned(), claims.clone());
                 json!({ "id_token": self.sign(&claims), "access_token": field("code") })
             }
+            "/userinfo" if self.refuses_userinfo => return (401, Value::Null),
             "/userinfo" => json!({ "sub": claims["sub"], "department": "Sales" }),
             "/api/v3/user" => claims["user"].clone(),
             "/api/v3/user/emails" => claims["emails"].clone(),
