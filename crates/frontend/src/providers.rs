@@ -18,10 +18,5 @@ pub fn provider_settings(settings: Settings) -> ProviderSettings {
         links_by: settings.links_by,
         trusted_amr: settings.trusted_amr,
         keys: settings.keys,
-        quirks: settings
-            .quirks
-            .iter()
-            .map(|quirk| quirk.as_str().to_owned())
-            .collect(),
     }
 }

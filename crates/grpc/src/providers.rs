@@ -11,7 +11,7 @@ use quorid_api::{
 use quorid_frontend::provider_settings;
 use quorid_service::{
     AtRevision, ReadConsistency,
-    providers::{Error, Preset, Quirk, Settings, ShownLink, Status},
+    providers::{Error, Preset, Settings, ShownLink, Status},
 };
 use zeroize::Zeroizing;
 
@@ -63,7 +63,7 @@ impl GrpcCall<'_> {
             links_by: it.links_by,
             trusted_amr: it.trusted_amr,
             keys: it.keys,
-            quirks: Quirk::parse_all(&it.quirks).map_err(|why| RequestError::Message(why.to_string()))?,
+            quirks: Vec::new(),
         };
         Ok(self
             .service

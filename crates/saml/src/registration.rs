@@ -75,13 +75,14 @@ impl<'a> Registration<'a> {
     /// The address for the response. The caller checks that it is registered.
     pub fn consumer(&self, request: &'a AuthnRequest) -> Result<&'a str, UnknownIndex> {
         let default = self.consumers.first().map_or("", String::as_str);
-        let (None, Some(index)) = (&request.consumer, &request.consumer_index) else {
+        let index = request.consumer_index.as_ref().filter(|_| self.is_strict);
+        let (None, Some(index)) = (&request.consumer, index) else {
             return Ok(request.consumer.as_deref().unwrap_or(default));
         };
         let is_only = self.indexes.is_empty() && self.consumers.len() == 1;
         match self.indexes.iter().find(|(known, _)| known == index) {
             Some((_, address)) => Ok(address),
-            None if is_only || !self.is_strict => Ok(default),
+            None if is_only => Ok(default),
             None => Err(UnknownIndex(quoted(index))),
         }
     }
@@ -101,7 +102,9 @@ impl<'a> Registration<'a> {
         if contexts.is_empty() && !request.contexts.is_empty() {
             return Err(Unmet::Context(quoted(&request.contexts.join(", "))));
         }
+        // Some libraries send a word such as `Issuer`, which is no entity id.
         if let Some(other) = &request.name_qualifier
+            && other.contains(':')
             && other != self.entity_id
         {
             return Err(Unmet::NameQualifier(quoted(other)));

@@ -2,8 +2,6 @@
 
 use strum::{EnumString, IntoStaticStr};
 
-use super::{Error, invalid, quoted};
-
 /// A way in which a provider differs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, EnumString, IntoStaticStr)]
 #[strum(serialize_all = "snake_case")]
@@ -46,15 +44,5 @@ impl Quirk {
             Self::NoEmailScope => "Do not ask for the scope email",
             Self::FormPost => "Ask for the answer as a form (response_mode=form_post)",
         }
-    }
-
-    /// Finds the quirks with these names.
-    pub fn parse_all(names: &[String]) -> Result<Vec<Self>, Error> {
-        let known = Self::ALL.map(Self::as_str).join(", ");
-        let parse = |name: &String| {
-            name.parse()
-                .or_else(|_| invalid(format!("the quirk {} is none of {known}", quoted(name))))
-        };
-        names.iter().map(parse).collect()
     }
 }

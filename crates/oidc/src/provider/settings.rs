@@ -73,6 +73,11 @@ impl Preset {
         matches!(self, Self::Oidc | Self::Adfs | Self::Okta | Self::Keycloak)
     }
 
+    /// The quirk that every provider with this preset has.
+    pub fn quirk(self) -> Option<Quirk> {
+        (self == Self::Adfs).then_some(Quirk::NoUserinfo)
+    }
+
     /// The preset of a well-known issuer. Other issuers may be self-managed servers of any kind.
     pub fn for_issuer(issuer: &str) -> Option<Self> {
         match host(issuer) {
@@ -227,11 +232,8 @@ impl Settings {
 
     fn expand_plain_preset(&mut self) {
         let scope = match self.preset {
-            Preset::Adfs => {
-                self.quirks.push(Quirk::NoUserinfo);
-                // Otherwise the claim rules of the web API do not reach the ID token.
-                Some("allatclaims")
-            }
+            // Otherwise the claim rules of the web API do not reach the ID token.
+            Preset::Adfs => Some("allatclaims"),
             Preset::Okta => Some("groups"),
             Preset::Oidc
             | Preset::Google
@@ -244,6 +246,7 @@ impl Settings {
             .map(str::to_owned)
             .filter(|scope| !self.scopes.contains(scope));
         self.scopes.extend(scope);
+        self.quirks.extend(self.preset.quirk());
         self.quirks = Vec::from_iter(Quirk::ALL.into_iter().filter(|quirk| self.has(*quirk)));
         if self.preset.is_plain() {
             self.preset = Preset::Oidc;

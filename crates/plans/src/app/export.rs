@@ -94,8 +94,7 @@ impl Exporter {
             saml_attributes: list(SAML_ATTRIBUTE),
             saml_scope: one(SAML_SCOPE),
             saml_relay_state: one(SAML_RELAY_STATE),
-            // Otherwise the app would be strict in another cluster.
-            saml_strict: one(SAML_ENTITY).map(|_| flag(SAML_STRICT).is_some()),
+            saml_strict: flag(SAML_STRICT),
             ..AppSpec::default()
         };
         let has_address = spec.url.is_some();

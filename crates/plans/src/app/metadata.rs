@@ -33,7 +33,7 @@ pub struct Document {
     pub name: Option<String>,
     /// Valid, distinct, and at least one.
     pub redirect_uris: Vec<String>,
-    /// The keys of a client that logs in by `private_key_jwt`, unless the operator has given others.
+    /// The keys of a client that logs in by `private_key_jwt`.
     pub keys: Option<Keys>,
 }
 
@@ -115,9 +115,8 @@ impl Source {
         Err(Error::invalid(why).hint("--document https://app.example.org/client.json"))
     }
 
-    /// Fetches or reads the document. `is_given` tells whether the operator gives the client's keys now, and `has_key`
-    /// whether it has some in any case.
-    pub async fn read(&self, is_given: bool, has_key: bool, files: &dyn Files) -> Result<Document> {
+    /// Fetches or reads the document. `has_key` tells whether the app gets or has a client key.
+    pub async fn read(&self, has_key: bool, files: &dyn Files) -> Result<Document> {
         let doing = format!("cannot use the metadata document {}", self.url);
         let text = match &self.file {
             Some(file) => files
@@ -129,18 +128,9 @@ impl Source {
                 read_text(body.as_slice()).map_err(|why| Error::input(format!("{doing}: {why}")))?
             }
         };
-        let lacks_key = |why: &DocumentError| {
-            [DocumentError::NeedsKey, DocumentError::ForeignKeys].contains(why)
-        };
-        let document = match Document::parse(&self.url, &text, is_given) {
-            Err(why) if has_key && (lacks_key(&why) || matches!(why, DocumentError::Keys(_))) => {
-                Document::parse(&self.url, &text, true)
-            }
-            parsed => parsed,
-        };
-        document.map_err(|why| {
-            let hint =
-                lacks_key(&why).then_some("--client-key public.pem, or --client-keys-url URL");
+        Document::parse(&self.url, &text, has_key).map_err(|why| {
+            let lacks_key = [DocumentError::NeedsKey, DocumentError::ForeignKeys].contains(&why);
+            let hint = lacks_key.then_some("--client-key public.pem, or --client-keys-url URL");
             Error::input(format!("{doing}: {why}")).hints(hint)
         })
     }
@@ -160,9 +150,11 @@ impl Document {
         }
         let keys = match field("token_endpoint_auth_method").map(Value::as_str) {
             None | Some(Some("none")) => None,
-            Some(Some("private_key_jwt")) if has_key => None,
             Some(Some("private_key_jwt")) => {
-                Some(Keys::parse(url, field("jwks"), field("jwks_uri"))?)
+                match Keys::parse(url, field("jwks"), field("jwks_uri")) {
+                    Err(_) if has_key => None,
+                    keys => Some(keys?),
+                }
             }
             Some(_) => return Err(DocumentError::Method),
         };
@@ -270,6 +262,7 @@ mod tests {
             let expected = Document {
                 name: Some("Assistant".to_owned()),
                 redirect_uris: vec![CALLBACK.to_owned()],
+                keys: None,
             };
             assert_eq!(parse(key, value, has_key), Ok(expected), "{key}");
         }

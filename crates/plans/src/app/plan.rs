@@ -186,6 +186,7 @@ impl Plan {
         stored.add_defaults(&mut spec);
         stored.check(&spec)?;
         let mut warnings = saml::complete(&mut spec, stored, &names, client).await?;
+        warnings.append(&mut spec.warnings);
         if let [key] = spec.values(SAML_KEY) {
             check_saml_key(key, client).await?;
         }

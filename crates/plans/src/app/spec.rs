@@ -261,6 +261,8 @@ pub struct CheckedSpec {
     pub document: Option<Source>,
     /// The properties for SAML.
     pub saml: SamlSpec,
+    /// Warnings about the files and documents that were read.
+    pub warnings: Vec<String>,
 }
 
 impl AppSpec {
@@ -397,6 +399,7 @@ impl AppSpec {
             key_files: self.keys,
             document,
             saml,
+            warnings: Vec::new(),
         })
     }
 

@@ -2,9 +2,9 @@
 
 use quorid_api::{Client, Read, Setting};
 use quorid_directory::{
-    AttributeNumber, AttributeSyntax, SCIM_ADOPTS, SCIM_BRAKES_CREATION, SCIM_CLIENT_ID,
-    SCIM_DELETES, SCIM_LACKS, SCIM_SCOPE, SCIM_TOKEN_ADDRESS, SCIM_USER_NAME, delivery::Protocol,
-    provider::Permission,
+    AttributeNumber, AttributeSyntax, PROVIDER_QUIRK, SCIM_ADOPTS, SCIM_BRAKES_CREATION,
+    SCIM_CLIENT_ID, SCIM_DELETES, SCIM_LACKS, SCIM_SCOPE, SCIM_TOKEN_ADDRESS, SCIM_USER_NAME,
+    delivery::Protocol, provider::Permission,
 };
 
 use super::{
@@ -99,6 +99,11 @@ pub async fn export(client: &Client) -> Result<String> {
                     allow_local_logins: flag(Permission::LocalLogins),
                     allow_guests: flag(Permission::Guests),
                     confirm_names: flag(Permission::Names),
+                    quirks: directory
+                        .schema
+                        .by_number(PROVIDER_QUIRK)
+                        .and_then(|row| stored.attributes.get(&*row.name))
+                        .cloned(),
                     attributes,
                     ..settings.into()
                 }

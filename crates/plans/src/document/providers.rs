@@ -1,9 +1,9 @@
 //! The providers of a file. The servers store all settings of one in a single request.
 
 use quorid_api::{Client, Password, Provider, ProviderSettings};
-use quorid_directory::{Schema, provider::Permission};
+use quorid_directory::{PROVIDER_QUIRK, Schema, provider::Permission};
 use quorid_service::{
-    providers::{Preset, Quirk, Settings},
+    providers::{Preset, Settings},
     secret_fingerprint,
 };
 
@@ -62,7 +62,7 @@ impl Saving {
 }
 
 /// The settings as the values of their attributes, without the keys.
-fn attributes(settings: &ProviderSettings) -> [(&'static str, Vec<String>); 10] {
+fn attributes(settings: &ProviderSettings) -> [(&'static str, Vec<String>); 9] {
     let one = |text: &str| Vec::from_iter((!text.is_empty()).then(|| text.to_owned()));
     [
         ("app_name", one(&settings.label)),
@@ -74,11 +74,10 @@ fn attributes(settings: &ProviderSettings) -> [(&'static str, Vec<String>); 10] 
         ("provider_creates", one(&settings.creates.to_string())),
         ("provider_links_by", one(&settings.links_by)),
         ("provider_trusted_amr", settings.trusted_amr.clone()),
-        ("provider_quirk", settings.quirks.clone()),
     ]
 }
 
-/// Adds the flags of an entry to the attributes of its service account. One that is left out is cleared.
+/// Adds the flags and the quirks of an entry to the attributes of its service account. One that is left out is cleared.
 pub(super) fn set_permissions(
     entry: &ProviderEntry,
     schema: &Schema,
@@ -95,7 +94,19 @@ pub(super) fn set_permissions(
         let value = (flag == Some(true)).then(|| "true".to_owned());
         object.set(row, value.as_slice())?;
     }
-    Ok(())
+    let implied = entry
+        .preset
+        .as_deref()
+        .and_then(Preset::parse)
+        .and_then(Preset::quirk);
+    let mut quirks = entry.quirks.clone().unwrap_or_default();
+    quirks.extend(implied.map(|quirk| quirk.as_str().to_owned()));
+    object.set(
+        schema
+            .by_number(PROVIDER_QUIRK)
+            .expect("the attribute is built in"),
+        &quirks,
+    )
 }
 
 /// The settings of an entry as the servers complete them.
@@ -145,8 +156,7 @@ fn settings(entry: &ProviderEntry, stored: &ProviderSettings) -> Result<Provider
         links_by: text(&entry.link_by),
         trusted_amr: list(&entry.trusted_amr),
         keys: text(&entry.keys),
-        quirks: Quirk::parse_all(&list(&entry.quirks))
-            .map_err(|why| Error::input(why.to_string()))?,
+        quirks: Vec::new(),
     };
     settings.complete();
     quorid_service::providers::check_settings(&settings)
@@ -170,7 +180,6 @@ impl From<ProviderSettings> for ProviderEntry {
             link_by: text(settings.links_by),
             trusted_amr: list(settings.trusted_amr),
             keys: text(settings.keys),
-            quirks: list(settings.quirks),
             ..Self::default()
         }
     }

@@ -97,7 +97,7 @@ impl Providers<'_> {
     }
 
     /// Adds a provider, or replaces all settings of the one with this name. An empty `secret` keeps the stored one. A new
-    /// issuer must answer before anything is stored. Without `permissions`, the stored ones stay.
+    /// issuer must answer before anything is stored. Without `permissions`, the stored ones stay, and so do the stored quirks.
     pub async fn save(
         self,
         caller: &Caller,
@@ -115,6 +115,9 @@ impl Providers<'_> {
         let stored = Provider::find(&service.node.read()?, &settings.name)?;
         if let Some(permissions) = permissions {
             edits.extend(permission_edits(stored.as_ref(), permissions)?);
+        } else if let Some(stored) = &stored {
+            settings.quirks.retain(|quirk| !stored.settings.has(*quirk));
+            settings.quirks.splice(..0, stored.settings.quirks.clone());
         }
         // Even clearing the attribute needs its feature level.
         if settings.quirks

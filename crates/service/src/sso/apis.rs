@@ -145,6 +145,15 @@ impl Sso<'_> {
             return Ok(());
         }
         let scopes = known_scopes(&asked, &apis)?;
+        // It would get all of its scopes.
+        let is_left_out = |api: &&DirectoryObject| {
+            !scopes.is_empty()
+                && !api.values(API_SCOPE).is_empty()
+                && !scopes.iter().any(|scope| has_scope(api, scope))
+        };
+        if let Some(api) = apis.iter().find(is_left_out) {
+            return Err(GrantError::NoScopeOf(api.login_name().to_owned()));
+        }
         let mut chosen = apis.iter().map(|api| ChosenApi {
             id: api.id.to_string(),
             scopes: Vec::from_iter(scopes.iter().filter(|scope| has_scope(api, scope)).cloned()),
@@ -276,9 +285,9 @@ fn named_apis(
 ) -> Result<Vec<DirectoryObject>, GrantError> {
     let is_strict = !client.values(CALLS_API).is_empty();
     let targets = match &request.targets {
-        Ok(targets) => targets.as_slice(),
+        Ok(targets) if is_strict || targets.len() == 1 => targets.as_slice(),
         Err(error) if is_strict => return Err(error.clone().into()),
-        Err(_) => &[],
+        Ok(_) | Err(_) => &[],
     };
     let mut named: Vec<DirectoryObject> = Vec::new();
     for target in targets {

@@ -70,7 +70,7 @@ impl Sso<'_> {
                 redirect_uri,
                 verifier,
             } => {
-                let code = self.verify_code(
+                let mut code = self.verify_code(
                     sso,
                     app,
                     code.expose(),
@@ -78,15 +78,21 @@ impl Sso<'_> {
                     verifier.as_ref(),
                 )?;
                 client.check_binding(code.proof_key.as_ref())?;
+                if app.registration.is_public {
+                    code.bind(client.proof_key.clone());
+                }
                 let allowed = Vec::from_iter(
                     code.api
                         .iter()
                         .chain(&code.further_apis)
                         .filter_map(stored_access),
                 );
-                let target = self.target(app, request, allowed.iter())?;
+                let target = self.target(client, request, allowed.iter())?;
                 let redeemed = Box::pin(self.redeem_code(caller, sso, app, &code)).await?;
                 let api = self.api_of_grant(&redeemed.active, target, None, GrantError::Code)?;
+                if api.is_none() {
+                    self.target(client, request, [].into_iter())?;
+                }
                 (redeemed, api)
             }
             OauthGrantToRedeem::RefreshToken { token, scopes } => {
@@ -95,7 +101,7 @@ impl Sso<'_> {
             }
             OauthGrantToRedeem::DeviceCode { code } => {
                 let redeemed =
-                    Box::pin(self.redeem_device_code(caller, sso, app, &code, request)).await?;
+                    Box::pin(self.redeem_device_code(caller, sso, client, &code, request)).await?;
                 let target = redeemed.active.token.api.as_ref();
                 let api =
                     self.api_of_grant(&redeemed.active, target, None, GrantError::DeviceCode)?;
@@ -121,21 +127,31 @@ impl Sso<'_> {
     }
 
     /// Chooses among the APIs of a login: the one that a request names, or else the first that has its scopes, or else the first.
+    /// Fails if that API needs a proof, before the request uses anything up.
     fn target<'a>(
         self,
-        app: &SsoApp,
+        client: &AuthenticatedClient,
         request: &ApiRequest,
         mut allowed: impl Iterator<Item = &'a ApiAccess> + Clone,
     ) -> Result<Option<&'a ApiAccess>, GrantError> {
-        if let Some(api) = named_api(&self.service.node.read()?, &app.account, request)? {
-            return allowed
-                .find(|access| access.api == api.id)
-                .map(Some)
-                .ok_or(GrantError::OtherTarget);
+        let view = self.service.node.read()?;
+        let chosen = match named_api(&view, &client.app.account, request)? {
+            Some(api) => Some(
+                allowed
+                    .find(|access| access.api == api.id)
+                    .ok_or(GrantError::OtherTarget)?,
+            ),
+            None => {
+                let scopes = api_scopes(request);
+                let fits =
+                    |access: &&ApiAccess| scopes.iter().all(|scope| access.scopes.contains(scope));
+                allowed.clone().find(fits).or(allowed.next())
+            }
+        };
+        if let Some(api) = chosen.map_or(Ok(None), |access| view.object(&access.api))? {
+            client.check_proof_for(&api)?;
         }
-        let scopes = api_scopes(request);
-        let fits = |access: &&ApiAccess| scopes.iter().all(|scope| access.scopes.contains(scope));
-        Ok(allowed.clone().find(fits).or(allowed.next()))
+        Ok(chosen)
     }
 
     /// Time for which the tokens of a new login can be refreshed, in ms.
@@ -182,6 +198,8 @@ impl Sso<'_> {
             // The refresh token is still good for its other scopes.
             Err(why @ Refusal::NoScope) if is_narrowed => Err(why.into()),
             Err(_) if allowed.is_optional && !is_narrowed => Ok(None),
+            // The login is still good for its other APIs.
+            Err(_) if !active.grant.further_apis.is_empty() => Err(GrantError::OtherTarget),
             Err(why) => Err(refused(GrantRefusal::Api(why))),
         }
     }

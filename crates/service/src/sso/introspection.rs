@@ -32,6 +32,10 @@ impl Sso<'_> {
         if !access.is_held_by(&client.app.id) && !access.is_addressed_to(client) {
             return Ok(Err(GrantRefusal::OtherAudience));
         }
+        // Anybody can pose as a public app, and would get the data that userinfo gives only for a proof.
+        if claims.key.is_some() && client.credential.is_none() {
+            return Ok(Err(GrantRefusal::Bound));
+        }
         if let (Some(signed), Some(now)) = (&mut claims.api, &access.api) {
             signed.scopes.clone_from(&now.scopes);
         }

@@ -1,6 +1,8 @@
 //! Pushed authorization requests (RFC 9126). A push stores nothing; the use of its `request_uri` costs one command.
 
-use quorid_directory::{Assertion, NEEDS_PUSHED_REQUESTS, Operation, Principal, Time};
+use quorid_directory::{
+    Assertion, NEEDS_PUSHED_REQUESTS, Operation, Principal, StateView as _, Time,
+};
 use quorid_oidc::{
     AuthorizationRequest, OauthAuthorizationError, OauthAuthorizationRequest, OauthError,
     OauthErrorCode, PushedRequest,
@@ -70,10 +72,13 @@ impl Sso<'_> {
         pushed: &PushedRequest,
     ) -> Result<(), GrantError> {
         let expires = Time(pushed.expires_at_ms);
-        if expires <= self.service.clock.now() {
+        let used = Assertion::new(&app.id, &format!("pushed request {}", pushed.id), expires);
+        // The rules would refuse these too, but anybody can send them again and again.
+        if expires <= self.service.clock.now()
+            || self.service.node.read()?.assertion(&used.id)?.is_some()
+        {
             return Err(GrantError::UsedRequest);
         }
-        let used = Assertion::new(&app.id, &format!("pushed request {}", pushed.id), expires);
         let proposed = self.service.propose_any(
             caller,
             Principal::Unauthenticated,

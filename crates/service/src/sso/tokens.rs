@@ -13,8 +13,11 @@ use quorid_oidc::{
 use sha2::{Digest as _, Sha256};
 
 use super::{
-    ActiveGrant, AuthenticatedClient, CurrentIssuer, GrantError, Sso, SsoApp, access::Access,
-    apis::ScopedApi, apps::signing_algorithm, refresh_text,
+    ActiveGrant, AuthenticatedClient, CurrentIssuer, GrantError, Sso, SsoApp,
+    access::Access,
+    apis::ScopedApi,
+    apps::{signing_algorithm, to_sso_app},
+    refresh_text,
 };
 
 /// Maximum number of access tokens whose signatures a server remembers. One takes about 600 bytes.
@@ -51,10 +54,20 @@ impl Sso<'_> {
         } = redeemed;
         let app = &client.app;
         let amr = self.authentication_methods(app, &active);
+        // Whether a factor that is not confirmed counts is each receiver's own choice.
+        let acr = match api
+            .as_ref()
+            .filter(|_| active.token.login.is_multi_factor())
+        {
+            Some(scoped) => {
+                acr(&self.authentication_methods(&to_sso_app(scoped.api.clone()), &active))
+            }
+            None => acr(&amr),
+        };
         let access = Access {
             api,
             authentication: Some(Authentication {
-                acr: acr(&amr).to_owned(),
+                acr: acr.to_owned(),
                 time_ms: active.grant.logged_in.0,
             }),
             ..Access::of_grant(&active, scopes)

@@ -29,8 +29,8 @@ const EARLIER_MAX: usize = 1;
 const NEXT_COOKIE: &str = "__Host-quorid-next-";
 /// Bytes in each of these cookies. Browsers keep 4,096 with the name.
 const PART_BYTES: usize = 3_900;
-/// Number of these cookies. It covers the longest request of an app, and stays below the limit of headers.
-const PARTS_MAX: usize = 15;
+/// Number of these cookies. They hold the longest `state`. With more, a link could make the header too large for a proxy.
+const PARTS_MAX: usize = 4;
 /// The characters of a URL path that would end a cookie.
 const SEPARATORS: &AsciiSet = &CONTROLS.add(b';').add(b',').add(b'"').add(b'%');
 /// Parameter of a login for which the provider lets the person choose an account.

@@ -1,7 +1,7 @@
 //! Authorization endpoint: a browser comes from an app, and returns to it with a code or an error.
 
 use http::StatusCode;
-use quorid_directory::{LoginRequirement, has_second_factor};
+use quorid_directory::{LoginRequirement, MAIL, has_second_factor};
 use quorid_languages::Language;
 use quorid_oidc::{
     AuthorizationRequest, AuthorizationResponse, NonRedirectableError, OauthAuthorizationError,
@@ -85,7 +85,19 @@ async fn begin_pushed(
         return Ok(refused(request, &fault));
     };
     match sso.use_pushed_request(&request.caller, app, &pushed).await {
-        Ok(()) => accept(request, pushed.request, app).await,
+        // The person may reload the next page, so that must have another address.
+        Ok(()) => {
+            let pending = PendingAuthorization {
+                request: pushed.request,
+                received_at_ms: request.now_ms(),
+            };
+            let path = resume_path(request, &pending);
+            Ok(if request.is_post {
+                BrowserReply::Next(path)
+            } else {
+                BrowserReply::To(path)
+            })
+        }
         Err(error) => reject(request, &pushed.request, error),
     }
 }
@@ -263,8 +275,11 @@ pub(super) async fn accepted_visitor(
         // The user has just logged in with another account than the app expects, so showing the
         // login page again would not help.
         Some(visitor) if visitor.logged_in_ms() >= pending.received_at_ms => {
-            let text = "The person who logged in is not the one that the id_token_hint names.";
-            Err(fails(text))
+            Err(fails(if pending.request.saml.is_some() {
+                "The person who logged in is not the one that the app's request names."
+            } else {
+                "The person who logged in is not the one that the id_token_hint names."
+            }))
         }
         Some(_) | None if is_silent => Err(fails("The person must log in.")),
         Some(_) | None => Err(BrowserReply::To(login::path(request, pending, was_silent))),
@@ -351,7 +366,7 @@ fn second_factor_needed(
     Ok(with_exits(page, request, pending, app, &error))
 }
 
-/// Whether the logged-in user is the one in the app's `id_token_hint`. A hint that cannot be
+/// Whether the logged-in user is the one in the app's `id_token_hint` or `Subject`. A hint that cannot be
 /// verified, for example after a key rotation, is ignored unless the request has `prompt=none`.
 fn is_expected(
     keys: &CurrentIssuer,
@@ -359,12 +374,25 @@ fn is_expected(
     app: &SsoApp,
     visitor: &LoggedInBrowserUser,
 ) -> bool {
+    let account = &visitor.user.account;
+    if let Some(name) = pending
+        .request
+        .saml
+        .as_ref()
+        .and_then(|login| login.subject.as_ref())
+    {
+        // Some apps name a person by the address, whichever `NameID` they get.
+        let own = app.subject(account);
+        return account
+            .texts(MAIL)
+            .chain(own.as_deref())
+            .any(|known| known.eq_ignore_ascii_case(name));
+    }
     let Some(text) = &pending.request.id_token_hint else {
         return true;
     };
     match keys.verify_id_token_hint(text) {
         Some(hint) => {
-            let account = &visitor.user.account;
             hint.subject == account.id.to_string() || Some(hint.subject) == app.subject(account)
         }
         None => !pending.request.prompt.contains(&OidcPromptParameter::None),

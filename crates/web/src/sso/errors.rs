@@ -41,6 +41,7 @@ pub(super) fn oauth_error(error: &GrantError) -> Result<OauthError, &ServiceErro
             | Refusal::SecondFactor,
         ) => (OauthErrorCode::InvalidTarget, &*own_text),
         GrantError::UnknownScope(_)
+        | GrantError::NoScopeOf(_)
         | GrantError::NoKnownScope
         | GrantError::Widened
         | GrantError::Api(Refusal::NoScope) => (OauthErrorCode::InvalidScope, &*own_text),

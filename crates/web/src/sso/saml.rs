@@ -227,7 +227,7 @@ pub(super) async fn respond(
             apps::audit(request, "issue_token", &app.login_name, &error);
             return Ok(denied(request, asked, &error.to_string()));
         }
-        Err(error @ (SamlError::NoKey | SamlError::OtherSubject | SamlError::Value(_))) => {
+        Err(error @ (SamlError::NoKey | SamlError::Value(_))) => {
             return Ok(denied(request, asked, &error.to_string()));
         }
     };

@@ -10,7 +10,7 @@ use clap::{
     builder::{PossibleValue, PossibleValuesParser},
 };
 use quorid_api::{AccountName, AttributeEdit, ProviderSettings, Read, UpdateAccount};
-use quorid_directory::provider::Permission;
+use quorid_directory::{PROVIDER_QUIRK, provider::Permission};
 use quorid_formats::text::read_text;
 use quorid_plans::{names::Names, provider::find};
 use quorid_service::providers::{Preset, Quirk, redirect_uri};
@@ -156,7 +156,6 @@ impl AddArgs {
             creates: self.create_accounts || stored.creates,
             links_by: self.link_by.unwrap_or(stored.links_by),
             trusted_amr: or(self.trusted_amr, stored.trusted_amr),
-            quirks: [stored.quirks, self.quirks].concat(),
             keys: self
                 .keys_file
                 .as_deref()
@@ -237,7 +236,13 @@ pub(super) async fn add(
     }
     let former_issuer = stored.issuer.clone();
     let names = Names::read(&context.client, Read::Linearizable).await?;
-    let edits = args.permission_edits(&names);
+    let mut edits = args.permission_edits(&names);
+    if !args.quirks.is_empty() {
+        edits.push(AttributeEdit::add(
+            names.of(PROVIDER_QUIRK),
+            args.quirks.clone(),
+        ));
+    }
     let settings = args.over(stored, preset)?;
     let saved = context
         .client

@@ -5,7 +5,9 @@ use std::pin::pin;
 use clap::Args;
 use futures_util::{TryStreamExt as _, stream};
 use quorid_api::{AccountName, Provider, ProviderSettings, Read};
-use quorid_directory::{CONFIRMED_LOGIN_NAME, SSH_PUBLIC_KEY, provider::Permission};
+use quorid_directory::{
+    CONFIRMED_LOGIN_NAME, PROVIDER_QUIRK, SSH_PUBLIC_KEY, provider::Permission,
+};
 use quorid_plans::{names::Names, provider::find};
 use serde::Serialize;
 
@@ -24,6 +26,7 @@ pub(crate) struct ListArgs {}
 pub(super) struct Output {
     #[serde(flatten)]
     pub(super) provider: Provider,
+    quirks: Vec<String>,
     #[serde(flatten)]
     permissions: Permissions,
     #[serde(flatten)]
@@ -86,6 +89,7 @@ impl Output {
         };
         Ok(Self {
             provider,
+            quirks: names.values(&account.attributes, PROVIDER_QUIRK).to_vec(),
             permissions: Permissions {
                 allows_local_logins: has(Permission::LocalLogins),
                 allows_guests: has(Permission::Guests),
@@ -125,7 +129,7 @@ impl Output {
         rows.push("client id", &settings.client_id);
         rows.push("redirect URI", &provider.redirect_uri);
         rows.all("scope", &settings.scopes);
-        rows.all("quirk", &settings.quirks);
+        rows.all("quirk", &self.quirks);
         rows.all("admits", &settings.admits);
         rows.push(
             "new people",

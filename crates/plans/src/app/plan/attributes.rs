@@ -73,10 +73,7 @@ impl Stored<'_> {
     fn only_adds(self, spec: &CheckedSpec, attribute: &str) -> bool {
         // A former consumer would stay the default, and get the assertions for the new entity.
         let is_described = attribute == REDIRECT_URI && spec.requested(SAML_ENTITY).is_some();
-        // A key that has left the document is withdrawn.
-        let is_copied =
-            attribute == CLIENT_KEY && spec.document.is_some() && spec.key_files.is_none();
-        self.mode == Mode::Add && LISTS.contains(&attribute) && !is_described && !is_copied
+        self.mode == Mode::Add && LISTS.contains(&attribute) && !is_described
     }
 
     /// Values that an attribute has after the command.
@@ -123,16 +120,25 @@ impl Stored<'_> {
         if is_copied && source.file.is_none() && self.mode == Mode::Replace {
             return Ok(());
         }
-        let is_given =
-            !spec.values(CLIENT_KEY).is_empty() || !spec.values(CLIENT_KEYS_ADDRESS).is_empty();
-        let document = source.read(is_given, self.has_key(spec), files).await?;
-        match document.keys {
-            Some(Keys::Listed(keys)) => spec.set(CLIENT_KEY, distinct(keys)),
-            // An operator's own choice of keys stays.
-            Some(Keys::Published(address)) if !self.has(CLIENT_KEY) => {
-                spec.set(CLIENT_KEYS_ADDRESS, vec![address])
+        let has_key = self.has_key(spec);
+        let document = source.read(has_key, files).await?;
+        if let Some(keys) = document.keys {
+            let (attribute, named) = match keys {
+                Keys::Listed(keys) => (CLIENT_KEY, distinct(keys)),
+                Keys::Published(address) => (CLIENT_KEYS_ADDRESS, vec![address]),
+            };
+            let present = self.after(spec, attribute);
+            // The present keys may be an operator's own choice.
+            if !has_key {
+                spec.set(attribute, named);
+            } else if named.len() != present.len() || named.iter().any(|key| !present.contains(key))
+            {
+                let name = &spec.name;
+                spec.warnings.push(format!(
+                    "`{name}` keeps its keys, though its document has others; to take those, run \
+                     `quorid account modify {name} --clear client_key --clear client_keys_address` and this command again"
+                ));
             }
-            Some(Keys::Published(_)) | None => {}
         }
         spec.set(REDIRECT_URI, document.redirect_uris);
         if let (Some(name), None) = (document.name, spec.requested(APP_NAME)) {

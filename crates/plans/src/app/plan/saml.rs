@@ -4,7 +4,10 @@ use quorid_api::{Attribute, Client, Error as ApiError, NewAccount, Reason};
 use quorid_directory::{AttributeSyntax, OauthSyntax};
 use quorid_saml::{RequestedAttribute, SCOPED_ATTRIBUTES, ServiceProvider, usual_value};
 
-use super::attributes::{Stored, USUAL_CLAIMS};
+use super::{
+    Mode,
+    attributes::{Stored, USUAL_CLAIMS},
+};
 use crate::{
     Result,
     app::{
@@ -25,8 +28,10 @@ pub(super) async fn complete(
     names: &Names,
     client: &Client,
 ) -> Result<Vec<String>> {
-    // An app that is in use may rely on what it has got so far.
-    let is_new = spec.requested(SAML_ENTITY).is_some() && stored.account.id.is_empty();
+    // An app that is in use may rely on what it has got so far, also one that comes from another cluster's export.
+    let may_be_exported = stored.mode == Mode::Replace && spec.saml.metadata.is_none();
+    let is_new =
+        spec.requested(SAML_ENTITY).is_some() && stored.account.id.is_empty() && !may_be_exported;
     if is_new
         && spec.requested(SAML_STRICT).is_none()
         && can_be_strict(&spec.name, names, client).await?

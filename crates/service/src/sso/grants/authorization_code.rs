@@ -9,7 +9,7 @@ use quorid_directory::{
     is_planted,
 };
 use quorid_oidc::{
-    AuthorizationCode, AuthorizationRequest, ChosenApi, OauthError, PendingAuthorization,
+    AuthorizationCode, AuthorizationRequest, ChosenApi, OauthError, PendingAuthorization, ProofKey,
     SecretFromOauthClient,
 };
 
@@ -24,6 +24,13 @@ use crate::{
 
 /// Authorization code that has passed [`Sso::verify_code`]. No other can be redeemed.
 pub struct VerifiedCode(AuthorizationCode);
+
+impl VerifiedCode {
+    /// Lets only this key repeat the redemption.
+    pub(super) fn bind(&mut self, key: Option<ProofKey>) {
+        self.0.proof_key = key;
+    }
+}
 
 impl Deref for VerifiedCode {
     type Target = AuthorizationCode;
@@ -108,7 +115,11 @@ impl Sso<'_> {
             request = self.service.new_request_id();
         }
         let id = sso.derive_id("grant id", request.as_bytes());
-        let secret = sso.derive_secret("refresh token", request.as_bytes());
+        let key = code.proof_key.as_ref().map_or("", ProofKey::as_str);
+        let secret = sso.derive_secret(
+            "refresh token",
+            &[request.as_bytes(), key.as_bytes()].concat(),
+        );
         // The wait for the command is not the app's delay, so it must not make a retry look like a theft.
         let asked = self.service.clock.now();
         let principal = Principal::Token {
@@ -132,6 +143,10 @@ impl Sso<'_> {
         if !active.token.allows_retry(GrantState::Redeemed, asked) {
             self.end_login(caller, &active.token).await?;
             return Err(GrantError::Code(GrantRefusal::Reused));
+        }
+        // A retry with another key, or with none, would take the binding off the refresh token.
+        if active.token.digest != secret.digest() {
+            return Err(GrantError::OtherKey);
         }
         Ok(Redeemed {
             active,

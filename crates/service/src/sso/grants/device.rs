@@ -27,8 +27,8 @@ use crate::{
     Caller, ServiceError, SessionUser,
     failure_counters::LoginTarget,
     sso::{
-        CurrentIssuer, LoginApi, Sso, SsoApp, apis::stored_access, apps::to_sso_app,
-        tokens::Redeemed,
+        AuthenticatedClient, CurrentIssuer, LoginApi, Sso, SsoApp, apis::stored_access,
+        apps::to_sso_app, tokens::Redeemed,
     },
 };
 
@@ -240,10 +240,11 @@ impl Sso<'_> {
         self,
         caller: &Caller,
         sso: &CurrentIssuer,
-        app: &SsoApp,
+        client: &AuthenticatedClient,
         sealed: &SecretFromOauthClient,
         request: &ApiRequest,
     ) -> Result<Redeemed, GrantError> {
+        let app = &client.app;
         let (code, digest) =
             open_device_code(sso, app, sealed).ok_or(GrantError::InvalidDeviceCode)?;
         let now = self.service.clock.now();
@@ -263,7 +264,7 @@ impl Sso<'_> {
                 continue;
             };
             // A refused request must not use up the code.
-            self.target(app, request, active.token.apis())?;
+            self.target(client, request, active.token.apis())?;
             if active.grant.device.is_some() {
                 let operation = Operation::RedeemGrant { grant };
                 self.service

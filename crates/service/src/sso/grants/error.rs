@@ -50,6 +50,9 @@ pub enum GrantError {
     /// The API does not have a requested scope.
     #[error("the API has no scope `{0}`")]
     UnknownScope(String),
+    /// A login names scopes, but none of this API among its several.
+    #[error("the request names the API `{0}`, but none of its scopes")]
+    NoScopeOf(String),
     /// A login would give the app neither data nor an API.
     #[error("the request has no known scope. Add openid to the scopes of the app")]
     NoKnownScope,
@@ -120,6 +123,9 @@ pub enum GrantRefusal {
     /// The token is for another API.
     #[error("it is addressed to another audience")]
     OtherAudience,
+    /// The token is bound to a key, and the client has no credential.
+    #[error("it is bound to a key, so a public app cannot introspect it")]
+    Bound,
     /// The token is the result of too many exchanges.
     #[error("it was exchanged too often")]
     TooManyActors,

@@ -35,7 +35,7 @@ impl Sso<'_> {
         let refused = GrantError::RefreshToken;
         let sent = RefreshToken::parse(sso, refresh_token.expose())
             .ok_or(refused(GrantRefusal::Malformed))?;
-        // Without the key, a copy of an earlier token cannot even end the login.
+        // This comes first, so that an earlier token without its key does not count as a reuse.
         client.check_binding(sent.key.as_ref())?;
         let token = sent.presented;
         let mut active = self
@@ -51,7 +51,7 @@ impl Sso<'_> {
         // The scopes are checked first, so that a refused request does not use up the token.
         let granted = OauthScopeSet::parse(&active.grant.scopes);
         let scopes = narrowed.unwrap_or(granted);
-        let allowed = self.target(app, request, active.token.apis())?;
+        let allowed = self.target(client, request, active.token.apis())?;
         let mut of_api = api_scopes(request);
         // An app without APIs may send any scope.
         of_api.retain(|_| !app.account.values(CALLS_API).is_empty());
@@ -68,14 +68,18 @@ impl Sso<'_> {
             return Err(GrantError::Scopes);
         }
         // Apps repeat the scopes of all their APIs.
+        let names_scopes = !of_api.is_empty();
         of_api.retain(|scope| allowed.is_some_and(|access| access.scopes.contains(scope)));
+        if names_scopes
+            && of_api.is_empty()
+            && allowed.is_some_and(|access| !access.scopes.is_empty())
+        {
+            return Err(GrantError::Scopes);
+        }
         let narrowed = Some(of_api).filter(|scopes| !scopes.is_empty());
         let api = self.api_of_grant(&active, allowed, narrowed, refused)?;
-        match &api {
-            Some(scoped) => client.check_proof_for(&scoped.api)?,
-            None => {
-                self.target(app, request, [].into_iter())?;
-            }
+        if api.is_none() {
+            self.target(client, request, [].into_iter())?;
         }
         let mut expected = token.digest;
         if app.registration.is_public {

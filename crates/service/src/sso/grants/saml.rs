@@ -27,9 +27,6 @@ pub enum SamlError {
     /// No operator has made a key yet.
     #[error("there is no key for SAML yet; an operator adds one by `quorid sso saml-key add`")]
     NoKey,
-    /// The request names another person.
-    #[error("the app has asked for another person than the one who is logged in")]
-    OtherSubject,
     /// A value of the account cannot be sent.
     #[error("{0}; change it in the account or the group")]
     Value(#[from] ForbiddenCharacter),
@@ -127,14 +124,6 @@ impl Sso<'_> {
         let (certificate, key) = sso
             .saml_signing_key(app.account.text(SAML_KEY))
             .ok_or(SamlError::NoKey)?;
-        let name = app.subject(&user.account).unwrap_or_default();
-        if saml
-            .subject
-            .as_ref()
-            .is_some_and(|expected| !expected.eq_ignore_ascii_case(&name))
-        {
-            return Err(SamlError::OtherSubject);
-        }
         let (account, seed) = (user.account.id, self.service.random_bytes::<16>());
         let id = sso.derive_id("grant id", &seed);
         let grant = OauthAppGrant::new(
