@@ -2,10 +2,14 @@
 
 from __future__ import annotations
 
+import contextlib
+import hashlib
 import html
 import re
-from collections.abc import Callable
+import secrets
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass
+from functools import cached_property
 from typing import Any
 from urllib.parse import parse_qs, urlsplit
 
@@ -15,9 +19,11 @@ from authlib.integrations.requests_client import OAuth2Session, OAuthError
 from authlib.oauth2.rfc7523 import PrivateKeyJWT
 from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import ec, rsa
+from joserfc.jwk import ECKey, RSAKey, import_key
 
 from testkit import Browser, Cluster
-from testkit.browser import Page
+from testkit.browser import Navigation, Page
+from testkit.checks import expect
 
 PASSWORD = "four words of a person"
 # Browsers stop before they open it.
@@ -44,6 +50,46 @@ class Key:
         public = key.public_key().public_bytes(pem, serialization.PublicFormat.SubjectPublicKeyInfo)
         return cls(algorithm, private.decode(), public.decode())
 
+    @cached_property
+    def parsed(self) -> RSAKey | ECKey:
+        """The private key for Authlib, which would spend 0.1 s on checking an RSA key in PEM for each assertion."""
+        return import_key(self.private, "RSA" if self.algorithm == "RS256" else "EC")
+
+    @property
+    def id(self) -> str:
+        return hashlib.sha256(self.public.encode()).hexdigest()[:16]
+
+    def jwk(self) -> dict[str, str]:
+        """Returns the public key as a client publishes it."""
+        algorithm = jwt.get_algorithm_by_name(self.algorithm)
+        numbers = algorithm.to_jwk(algorithm.prepare_key(self.public), as_dict=True)
+        return {**numbers, "kid": self.id, "alg": self.algorithm, "use": "sig"}
+
+
+class Person:
+    """Person at a browser, who logs in and gives consent when asked."""
+
+    def __init__(self, cluster: Cluster, name: str) -> None:
+        self.name = name
+        self.browser = Browser(cluster.authority)
+        # Text of the page that asked for consent in the last login.
+        self.consent = ""
+
+    def authorize(self, url: str, redirect_uri: str = REDIRECT_URI) -> str | None:
+        """Opens an app's request. Returns the address that leads back to the app, or None if a page ends the login.
+
+        The browser stops before the redirect URI, unless that is empty.
+        """
+        browser = self.browser
+        self.consent = ""
+        returning = browser.follow_until(redirect_uri, Navigation(url))
+        if not returning and browser.page.has_form("name", "password"):
+            returning = browser.follow_until(redirect_uri, browser.filled(name=self.name, password=PASSWORD))
+        if not returning and browser.page.has_form("answer"):
+            self.consent = str(browser.page).partition("): ")[2]
+            returning = browser.follow_until(redirect_uri, browser.filled("answer"))
+        return returning.url if returning else refusal_link(browser.page)
+
 
 @dataclass(frozen=True)
 class Client:
@@ -51,7 +97,11 @@ class Client:
 
     cluster: Cluster
     name: str
-    credential: str | Key
+    # None for a public app.
+    credential: str | Key | None
+    redirect_uri: str = REDIRECT_URI
+    # How it signs with its key. By default, the audience is the issuer.
+    method: PrivateKeyJWT | None = None
 
     @classmethod
     def add(cls, cluster: Cluster, name: str, *options: str, group: str = "", key: Key | None = None) -> Client:
@@ -63,7 +113,7 @@ class Client:
         added = cluster.run_json("app", "add", name, *options)
         if group:
             cluster.run("group", "add", group, name)
-        return cls(cluster, name, key or added["client_secret"])
+        return cls(cluster, name, key or added.get("client_secret"))
 
     def token(self, **parameters: str) -> str:
         """Returns an access token of the client itself."""
@@ -73,24 +123,26 @@ class Client:
         answer = self._fetch(grant_type=EXCHANGE, subject_token=token, subject_token_type=ACCESS_TOKEN, **parameters)
         return str(answer["access_token"])
 
-    def log_in(self, person: str, scope: str) -> dict[str, Any]:
-        """Has a person log in to the app, and returns its tokens."""
-        with OAuth2Session(self.name, scope=scope, redirect_uri=REDIRECT_URI) as session:
-            url, state = session.create_authorization_url(f"{self.cluster.issuer}/oauth2/authorize")
-        browser = Browser(self.cluster.authority)
-        browser.open(url)
-        returning = browser.follow_until(REDIRECT_URI, browser.filled(name=person, password=PASSWORD))
-        response = returning.url if returning else refusal_link(browser.page)
+    def log_in(self, person: Person, scope: str, **parameters: str) -> dict[str, Any]:
+        """Has a person log in to the app, and returns its tokens. Both requests get the parameters."""
+        verifier = secrets.token_urlsafe(32)
+        parameters |= {"redirect_uri": self.redirect_uri, "code_verifier": verifier}
+        with OAuth2Session(self.name, scope=scope, code_challenge_method="S256") as session:
+            url, state = session.create_authorization_url(f"{self.cluster.issuer}/oauth2/authorize", **parameters)
+        response = person.authorize(url, self.redirect_uri)
         if response is None:
-            raise RuntimeError(f"the login does not lead back to {self.name}: {browser.page}")
+            raise OAuthError(f"status {person.browser.page.status}", str(person.browser.page))
         if error := parse_qs(urlsplit(response).query).get("error"):
             raise OAuthError(error[0])
-        return self._fetch(authorization_response=response, state=state, redirect_uri=REDIRECT_URI)
+        return self._fetch(authorization_response=response, state=state, **parameters)
+
+    def refresh(self, tokens: dict[str, Any], **parameters: str) -> dict[str, Any]:
+        return self._fetch(grant_type="refresh_token", refresh_token=tokens["refresh_token"], **parameters)
 
     def _fetch(self, **parameters: str) -> dict[str, Any]:
         if isinstance(self.credential, Key):
-            method = PrivateKeyJWT(self.cluster.issuer, alg=self.credential.algorithm)
-            session = OAuth2Session(self.name, self.credential.private, token_endpoint_auth_method=method)
+            method = self.method or PrivateKeyJWT(self.cluster.issuer, alg=self.credential.algorithm)
+            session = OAuth2Session(self.name, self.credential.parsed, token_endpoint_auth_method=method)
         else:
             session = OAuth2Session(self.name, self.credential)
         with session:
@@ -119,6 +171,17 @@ def revoke_secret(cluster: Cluster, name: str, secret: str) -> None:
     cluster.run("app", "secret", name, "--revoke", secret.split("_")[1])
 
 
+@contextlib.contextmanager
+def only_at(cluster: Cluster, server: str) -> Iterator[None]:
+    """Has the balancer send all new connections to one server."""
+    ports = cluster.balancer.server_ports
+    cluster.balancer.server_ports = [cluster.ports[server]]
+    try:
+        yield
+    finally:
+        cluster.balancer.server_ports = ports
+
+
 def call(url: str, token: str, method: str = "GET") -> requests.Response:
     headers = {"Authorization": f"Bearer {token}"} if token else {}
     return requests.request(method, url, headers=headers, timeout=TIMEOUT_S)
@@ -136,3 +199,17 @@ def refusal(ask: Callable[[], object]) -> str | None:
     except OAuthError as error:
         return str(error.error)
     return None
+
+
+def expect_cause(what: str, ask: Callable[[], object], *words: str) -> None:
+    """Expects that a token request or a command fails with an error that has these words."""
+    try:
+        ask()
+    except requests.HTTPError as error:
+        # Authlib does not read an answer with a status from 500.
+        text = error.response.text
+    except (OAuthError, RuntimeError) as error:
+        text = str(error)
+    else:
+        raise AssertionError(f"{what}: there was no error")
+    expect(what, [f"`{word}` is not in: {text}" for word in words if word not in text], [])

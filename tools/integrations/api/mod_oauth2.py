@@ -7,7 +7,7 @@ from pathlib import Path
 
 from guide import Guide
 
-from clients import REDIRECT_URI, Client, add_person, call, revoke_secret
+from clients import REDIRECT_URI, Client, Person, add_person, call, revoke_secret
 from testkit import free_port
 from testkit.checks import expect
 
@@ -42,20 +42,21 @@ def test(guide: Guide) -> None:
     def status(token: str) -> int:
         return int(call(url, token).status_code)
 
+    def log_in(app: Client, person: str, scope: str) -> str:
+        return str(app.log_in(Person(cluster, person), scope)["access_token"])
+
     portal = Client(cluster, "portal", guide.secret("portal"))
     machine = Client.add(cluster, "nightly", "--calls", "billing", group="staff")
     for person in ("disabled", "leaver"):
         add_person(cluster, person, "staff")
     add_person(cluster, "writer", "accounting")
-    tokens = {person: portal.log_in(person, "openid billing:read")["access_token"] for person in ("disabled", "leaver")}
+    tokens = {person: log_in(portal, person, "openid billing:read") for person in ("disabled", "leaver")}
     tokens["machine"] = machine.token()
     expect("two persons and a machine pass Apache", [call(url, it).text for it in tokens.values()], ["invoices"] * 3)
     expect("no token does not", status(""), 401)
-    expect(
-        "a person with another scope does not", status(portal.log_in("writer", "billing:write")["access_token"]), 401
-    )
+    expect("a person with another scope does not", status(log_in(portal, "writer", "billing:write")), 401)
     blog = Client.add(cluster, "blog", "--redirect-uri", REDIRECT_URI)
-    expect("a token of another app does not", status(blog.log_in("ana", "openid billing:read")["access_token"]), 401)
+    expect("a token of another app does not", status(log_in(blog, "ana", "openid billing:read")), 401)
 
     # Quorid tells the API about tokens that it has got itself, so only Apache's check of the audience refuses this one.
     Client.add(cluster, "ledger", "--api", "https://ledger.example.org", "--scope", "billing:read=staff")

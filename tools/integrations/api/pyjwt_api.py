@@ -8,7 +8,7 @@ from dataclasses import replace
 import jwt
 from guide import Guide
 
-from clients import BILLING, REDIRECT_URI, Client, Key, account_id, add_person, call, claims, refusal
+from clients import BILLING, REDIRECT_URI, Client, Key, Person, account_id, add_person, call, claims, refusal
 from testkit.checks import expect
 
 
@@ -60,20 +60,20 @@ def test_keys(guide: Guide, url: str) -> None:
 def test_persons(guide: Guide, url: str) -> None:
     cluster = guide.cluster
     portal = Client(cluster, "portal", guide.secret("portal"))
-    tokens = portal.log_in("ana", "openid billing:read billing:write")
+    tokens = portal.log_in(Person(cluster, "ana"), "openid billing:read billing:write")
     caller = {"subject": account_id(cluster, "ana"), "client": "portal"}
     expect("an app opens the API for a person", call(url, tokens["access_token"]).json(), caller)
     expect("she does not write, although the app asked", call(url, tokens["access_token"], "POST").status_code, 403)
     expect("her ID token does not open the API", call(url, tokens["id_token"]).status_code, 401)
 
     wiki = Client.add(cluster, "wiki", "--redirect-uri", REDIRECT_URI, "--signing-algorithm", "ES256")
-    foreign = wiki.log_in("ana", "openid billing:read")["access_token"]
+    foreign = wiki.log_in(Person(cluster, "ana"), "openid billing:read")["access_token"]
     expect("her token of another app does not", call(url, foreign).status_code, 401)
 
     add_person(cluster, "outsider")
-    own = portal.log_in("outsider", "openid")["access_token"]
+    own = portal.log_in(Person(cluster, "outsider"), "openid")["access_token"]
     expect("the token of a person outside the groups does not", call(url, own).status_code, 401)
-    denied = refusal(lambda: portal.log_in("outsider", "openid billing:read"))
+    denied = refusal(lambda: portal.log_in(Person(cluster, "outsider"), "openid billing:read"))
     expect("that person gets no token with the API's scope", denied, "access_denied")
 
 
@@ -84,7 +84,7 @@ def test_exchange(guide: Guide, url: str) -> None:
     orders = Client.add(cluster, "orders", "--api", "https://orders.example.org", *scopes, "--calls", "billing")
     shop = Client.add(cluster, "shop", "--redirect-uri", REDIRECT_URI, "--calls", "orders")
     caller = {"subject": add_person(cluster, "clerk", "staff", "accounting"), "client": "orders"}
-    token = shop.log_in("clerk", "openid orders:read")["access_token"]
+    token = shop.log_in(Person(cluster, "clerk"), "openid orders:read")["access_token"]
     expect("a token for another API does not open this one", call(url, token).status_code, 401)
 
     exchanged = orders.exchange(token, resource=BILLING)

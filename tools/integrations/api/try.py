@@ -2,7 +2,7 @@
 """Follows docs/operations/protect-api.md, and tests whom real programs let in with Quorid's access tokens.
 
     try.py                      runs all trials
-    try.py mcp apache           runs these: pyjwt (with curl and Authlib), mcp, apache, kills
+    try.py mcp apache           runs these: pyjwt (with curl and Authlib), mcp, apache, keys, agents, dpop, kills
     try.py kills --kills 20     kills so many leaders while machines ask for tokens, instead of 2
     try.py --can                only installs the libraries; exit code 77 if the trials cannot run here
 
@@ -28,17 +28,23 @@ HERE = Path(__file__).resolve().parent
 # The other modules need its libraries.
 environment.enter(environment.target() / "api/venv", HERE / "requirements.txt", (3, 11))
 
+import agents  # noqa: E402
+import client_keys  # noqa: E402
+import dpop  # noqa: E402
 import kills  # noqa: E402
 import mcp_sdk  # noqa: E402
 import mod_oauth2  # noqa: E402
 import pyjwt_api  # noqa: E402
 from guide import Guide  # noqa: E402
+from journal import Journal  # noqa: E402
 
 from clients import BILLING, add_person  # noqa: E402
 
 # Trials that follow the page.
 PROGRAMS = {"pyjwt": pyjwt_api.test, "mcp": mcp_sdk.test, "apache": mod_oauth2.test}
-TRIALS = [*PROGRAMS, "kills"]
+# Trials of clients that an operator cannot change. They share one API.
+CLIENTS = {"keys": client_keys.test, "agents": agents.test, "dpop": dpop.test}
+TRIALS = [*PROGRAMS, *CLIENTS, "kills"]
 
 
 def main() -> None:
@@ -94,6 +100,10 @@ def test(cluster: Cluster, folder: Path, trials: list[str], kill_count: int) -> 
             PROGRAMS[name](guide)
         if programs == list(PROGRAMS):
             expect("every step of the page was followed", guide.unused_steps(), set())
+    if clients := [trial for trial in trials if trial in CLIENTS]:
+        journal = Journal(cluster)
+        for name in clients:
+            CLIENTS[name](journal)
     if "kills" in trials:
         kills.test(cluster, kill_count)
 
