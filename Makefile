@@ -57,7 +57,7 @@ PAGES ?= $(filter-out $(DOCKER_PAGES),$(shell grep -l '^<!-- page: [^h]' docs/op
 
 .DEFAULT_GOAL := release
 .PHONY: release build demo cluster test hosts-demo hosts-test balancer-test docker-demo docker-test one-machine-test monitor-test ldap-test python-test \
-	scim-test sso-test api-test saml-test providers-test deliveries-test outgoing-test console-test console-pages-test factors-test daily-work-test first-day-test languages-test golden-test upgrade-test surface sim-build sim sim-runs \
+	scim-test sso-test api-test saml-test shibboleth-test providers-test deliveries-test outgoing-test console-test console-pages-test factors-test daily-work-test first-day-test languages-test golden-test upgrade-test surface sim-build sim sim-runs \
 	planted-bugs torture hosts-torture disk-test flips old-passwords invitations-test restored-test long-tests timing hosts-timing \
 	fuzz proof image check lint fix bench figures \
 	whitepaper video video-short video-check docs deb tarball packages package-test install-test reproducible kubernetes-test clean help
@@ -155,6 +155,9 @@ api-test: build ## Protect an API with PyJWT, Apache and the mcp SDK, and get to
 
 saml-test: build ## Log in to python3-saml, pysaml2 and mod_auth_mellon by SAML, while the leader is killed (needs Python 3.11 and xmlsec1)
 	QUORID=$(TARGET_DIR)/debug/quorid python3 tools/integrations/saml/try.py
+
+shibboleth-test: build ## Log in to Shibboleth SP as Debian ships it (needs Python 3.11, apache2 and libapache2-mod-shib)
+	QUORID=$(TARGET_DIR)/debug/quorid python3 tools/integrations/saml/try.py shibboleth
 
 providers-test: build ## Log in by Vault, a second Quorid and Glewlwyd while the leader is killed, and by a token of Kubernetes (needs Python 3.11)
 	QUORID=$(TARGET_DIR)/debug/quorid python3 tools/integrations/providers/try.py

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import base64
 import html
 import json
 import subprocess
@@ -13,6 +14,7 @@ from urllib.parse import urlsplit
 from onelogin.saml2.auth import OneLogin_Saml2_Auth
 from onelogin.saml2.idp_metadata_parser import OneLogin_Saml2_IdPMetadataParser
 from onelogin.saml2.settings import OneLogin_Saml2_Settings
+from onelogin.saml2.xml_utils import OneLogin_Saml2_XML
 from saml2 import BINDING_HTTP_POST
 from saml2.client import Saml2Client
 from saml2.config import SPConfig
@@ -42,6 +44,11 @@ class Site:
     def follow(self, begin: str, values: dict[str, str] | None = None) -> str:
         return str(self.cluster.follow_page(begin, values or {}, PAGE))
 
+    def attempt(self, *arguments: str) -> subprocess.CompletedProcess[str]:
+        """Runs a command whose exit code or warnings matter."""
+        command = [str(self.cluster.program), *arguments]
+        return subprocess.run(command, env=self.cluster.environment, capture_output=True, text=True, check=False)
+
     def browser(self, person: str = "") -> Browser:
         """A new browser, in which this person is logged in."""
         browser = Browser(self.cluster.authority)
@@ -55,19 +62,26 @@ class Site:
 
 
 class App(ABC):
+    # Whether its requests ask for a transient NameID, unless it is configured otherwise.
+    ASKS_TRANSIENT = False
+
     def __init__(self, site: Site, name: str) -> None:
         self.site, self.name = site, name
         self.url = f"https://{name}.example.org"
 
     def register(self, metadata: str) -> str:
-        """Runs the page's command, and returns the metadata at the URL that it prints."""
+        """Adds the app, and returns Quorid's metadata at the URL that the command prints."""
         file = self.site.folder / f"{self.name}.xml"
         # As an editor on Windows saves it.
         file.write_text(metadata, encoding="utf-16")
-        values = {"add crm": f"add {self.name}", "crm.xml": str(file)}
-        printed = self.site.follow("quorid app add crm --metadata", values)
-        [url] = [line.split()[-1] for line in printed.splitlines() if line.startswith("metadata URL")]
-        return self.site.read(url)
+        lines = self.add(file).splitlines()
+        [self.metadata_url] = [line.split()[-1] for line in lines if line.startswith("metadata URL")]
+        return self.site.read(self.metadata_url)
+
+    def add(self, metadata: Path) -> str:
+        """Runs the page's command, and returns its output."""
+        values = {"add crm": f"add {self.name}", "crm.xml": str(metadata)}
+        return self.site.follow("quorid app add crm --metadata", values)
 
     @abstractmethod
     def begin(self, browser: Browser) -> None:
@@ -81,7 +95,7 @@ class App(ABC):
 class PythonSaml(App):
     """python3-saml in strict mode, which also validates the schema."""
 
-    def __init__(self, site: Site, name: str) -> None:
+    def __init__(self, site: Site, name: str, **provider: object) -> None:
         super().__init__(site, name)
         self.request_id: str | None = None
         self.settings: dict[str, Any] = {
@@ -89,8 +103,9 @@ class PythonSaml(App):
             "sp": {"entityId": f"urn:example:{name}", "assertionConsumerService": {"url": f"{self.url}/acs"}},
             "security": {"wantMessagesSigned": True, "wantAssertionsSigned": True, "rejectDeprecatedAlgorithm": True},
         }
-        metadata = OneLogin_Saml2_Settings(self.settings, sp_validation_only=True).get_sp_metadata()
-        self.trust(self.register(metadata))
+        self.settings["sp"] |= provider
+        self.metadata: str = OneLogin_Saml2_Settings(self.settings, sp_validation_only=True).get_sp_metadata()
+        self.trust(self.register(self.metadata))
 
     def trust(self, metadata: str) -> None:
         self.settings["idp"] = OneLogin_Saml2_IdPMetadataParser.parse(metadata)["idp"]
@@ -99,7 +114,7 @@ class PythonSaml(App):
         request = {"https": "on", "http_host": urlsplit(self.url).netloc, "script_name": "/acs", "post_data": fields}
         return OneLogin_Saml2_Auth(request, self.settings)
 
-    def begin(self, browser: Browser, **options: bool) -> None:
+    def begin(self, browser: Browser, **options: bool | str) -> None:
         library = self.library({})
         url = library.login(return_to='/page?a=1&b="<2>"', **options)
         self.request_id = library.get_last_request_id()
@@ -112,6 +127,8 @@ class PythonSaml(App):
         if not library.is_authenticated() or form.action != f"{self.url}/acs":
             raise PermissionError(library.get_last_error_reason())
         self.session_end = library.get_session_expiration()
+        self.name_format = library.get_nameid_format()
+        self.contexts = library.get_last_authn_contexts()
         return {"NameID": [library.get_nameid()], **library.get_attributes()}
 
 
@@ -120,8 +137,9 @@ class Pysaml2(App):
 
     def __init__(self, site: Site, name: str) -> None:
         super().__init__(site, name)
+        consumers = [(f"{self.url}/acs", BINDING_HTTP_POST, 1), (f"{self.url}/second", BINDING_HTTP_POST, 5)]
         service = {
-            "endpoints": {"assertion_consumer_service": [(f"{self.url}/acs", BINDING_HTTP_POST)]},
+            "endpoints": {"assertion_consumer_service": consumers},
             "want_assertions_signed": True,
             "want_response_signed": True,
         }
@@ -130,8 +148,8 @@ class Pysaml2(App):
         self.library = Saml2Client(SPConfig().load({**settings, "metadata": {"inline": [metadata]}}))
         self.requests: dict[str, str] = {}
 
-    def begin(self, browser: Browser) -> None:
-        request_id, answer = self.library.prepare_for_authenticate(binding=BINDING_HTTP_POST)
+    def begin(self, browser: Browser, **options: str) -> None:
+        request_id, answer = self.library.prepare_for_authenticate(binding=BINDING_HTTP_POST, **options)
         self.requests = {request_id: "/"}
         browser.show(self.url, answer["data"])
         browser.submit("SAMLRequest")
@@ -145,6 +163,7 @@ class Pysaml2(App):
 class Mellon(App):
     """Apache with mod_auth_mellon, which signs its requests."""
 
+    ASKS_TRANSIENT = True
     MODULE = Path("/usr/lib/apache2/modules/mod_auth_mellon.so")
     CONFIG = """\
 ServerRoot /usr/lib/apache2
@@ -182,7 +201,7 @@ MellonLockFile {folder}/lock
         command = ["openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", "/CN=app", *pair]
         subprocess.run(command, check=True, capture_output=True)
         (folder / "quorid.xml").write_text(site.read(f"{site.cluster.issuer}/saml/metadata"))
-        names = ("NAME_ID", "name", "groups")
+        names = ("NAME_ID", "sub", "name", "groups")
         (folder / "person").write_text("\n".join(f'<!--#echo encoding="none" var="MELLON_{it}" -->' for it in names))
         modules = "\n".join(f"LoadModule {it}_module modules/mod_{it}.so" for it in self.MODULES)
         (folder / "apache.conf").write_text(self.CONFIG.format(port=port, folder=folder, modules=modules))
@@ -201,12 +220,13 @@ MellonLockFile {folder}/lock
             raise PermissionError(str(page))
         # Mellon passes values on as XML text.
         values = map(html.unescape, page.text.split("\n"))
-        return {name: [value] for name, value in zip(("NameID", "name", "groups"), values, strict=True)}
+        return {name: [value] for name, value in zip(("NameID", "sub", "name", "groups"), values, strict=True)}
 
 
 class SimpleSamlPhp(App):
     """SimpleSAMLphp in the web server of PHP."""
 
+    ASKS_TRANSIENT = True
     HOME = Path("/usr/share/simplesamlphp")
     CONFIG = """<?php $config = [
     'baseurlpath' => '{url}/', 'secretsalt' => 'salt of a test', 'timezone' => 'UTC', 'logging.handler' => 'stderr',
@@ -249,3 +269,27 @@ def expect_page(what: str, browser: Browser, status: int, text: str) -> None:
     page = browser.page
     fits = page.status == status and text in page.text and "SAMLResponse" not in page.text
     expect(what, "" if fits else str(page), "")
+
+
+def expect_status(what: str, browser: Browser, status: str) -> None:
+    """Expects a form with a valid response that has this second-level status, no assertion and no signature."""
+    response = validate(base64.b64decode(browser.page.form("SAMLResponse").fields["SAMLResponse"]), "protocol")
+    codes = OneLogin_Saml2_XML.query(response, "samlp:Status/samlp:StatusCode/samlp:StatusCode/@Value")
+    forbidden = OneLogin_Saml2_XML.query(response, "//saml:Assertion | //ds:Signature")
+    expect(what, (codes, forbidden), ([f"urn:oasis:names:tc:SAML:2.0:status:{status}"], []))
+
+
+def validate(xml: bytes, schema: str) -> Any:
+    """Returns the root element. Fails unless the document fits this schema of OASIS, which python3-saml includes."""
+    root = OneLogin_Saml2_XML.validate_xml(xml, f"saml-schema-{schema}-2.0.xsd", debug=True)
+    if isinstance(root, str):
+        raise AssertionError(f"{root} (see above): {xml.decode()}")
+    return root
+
+
+def is_refused(app: App, browser: Browser) -> bool:
+    try:
+        app.finish(browser)
+    except PermissionError:
+        return True
+    return False

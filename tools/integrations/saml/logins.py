@@ -26,8 +26,10 @@ def test(site: Site, apps: list[App]) -> None:
         for app, browser in zip(apps, browsers, strict=True):
             browser.submit(name="ana", password=PASSWORD)
             person = app.finish(browser)
-            found = person["NameID"], person["name"], person["groups"]
+            found = person["sub"], person["name"], person["groups"]
             expect(f"{app.name}: ana gets in while the leader is killed", found, ([site.ana], [NAME], ["sales"]))
+            kind = "random, as it has asked" if app.ASKS_TRANSIENT else "her id"
+            expect(f"{app.name}: her NameID is {kind}", person["NameID"] != [site.ana], app.ASKS_TRANSIENT)
     eve, ana = site.browser("eve"), site.browser("ana")
     for app in apps:
         app.begin(eve)
@@ -114,14 +116,21 @@ def replace_key(site: Site, crm: PythonSaml, log_in: Callable[[], object]) -> No
             return True
         return False
 
+    def certificates(url: str) -> list[str]:
+        return re.findall(r"X509Certificate>([^<]+)</", site.read(url))
+
     site.follow("quorid sso saml-key add")
     old, new = (it["id"] for it in site.cluster.run_json("sso", "show")["saml_keys"])
     ids, metadata = {"NEW_ID": new, "OLD_ID": old}, f"{site.cluster.issuer}/saml/metadata"
+    [present], [following] = (certificates(f"{metadata}?key={key}") for key in (old, new))
+    expect("the app's metadata URL shows the next certificate", certificates(crm.metadata_url), [present, following])
+    refreshed = site.read(crm.metadata_url)
     expect("a successor changes nothing for an app", fails(log_in, PermissionError), False)
     site.follow("quorid app add crm --saml-key", ids)
     expect("a switched app needs the new certificate", fails(log_in, PermissionError), True)
-    crm.trust(site.read(metadata))
-    expect("which the metadata has", fails(log_in, PermissionError), False)
+    crm.trust(refreshed)
+    expect("which its metadata had before the switch", fails(log_in, PermissionError), False)
+    expect("now that has no other", certificates(crm.metadata_url), [following])
     expect("a key in use stays", fails(lambda: site.follow("quorid sso saml-key remove", ids), RuntimeError), True)
     for line in site.run("app", "list", "--output", "json").splitlines():
         site.run("app", "add", json.loads(line)["name"], "--saml-key", new)
@@ -133,7 +142,10 @@ def replace_key(site: Site, crm: PythonSaml, log_in: Callable[[], object]) -> No
 
 def presets(site: Site) -> None:
     site.run("group", "create", "engineers", "--member", "ana")
-    site.run("app", "add", "aws", "--preset", "aws", "--tenant", "999")
+    aws = ("app", "add", "aws", "--preset", "aws", "--tenant")
+    for tenant in ("999", "1111-1111-1111"):
+        refused = site.attempt(*aws, tenant)
+        expect(f"{tenant} is no account of AWS", (refused.returncode, "12 digits" in refused.stderr), (2, True))
     site.follow("quorid app add aws")
     sent = site.cluster.run_json("app", "preview", "aws", "ana")["assertion"]
     role = "arn:aws:iam::123456789012:role/ReadOnly,arn:aws:iam::123456789012:saml-provider/quorid"
@@ -141,6 +153,16 @@ def presets(site: Site) -> None:
     expect(
         "AWS gets its role", sent, {"NameID": site.ana, f"{prefix}/Role": [role], f"{prefix}/RoleSessionName": ["ana"]}
     )
+    expect("the same tenant again causes no warning", "replaces" in site.attempt(*aws, "123456789012").stderr, False)
+    second_role = role.replace("123456789012", "210987654321")
+    warned = re.findall(r"replaces the attribute (\S+);", site.attempt(*aws, "210987654321").stderr)
+    former = f"{prefix}/Role={role.replace('ReadOnly', '{roles}')}"
+    expect("a second tenant warns that it replaces the first", warned, [former])
+    sent = site.cluster.run_json("app", "preview", "aws", "ana")["assertion"]
+    expect("and does so", sent[f"{prefix}/Role"], [second_role])
+    site.run(*aws, "210987654321", "--saml-attribute", former)
+    sent = site.cluster.run_json("app", "preview", "aws", "ana")["assertion"]
+    expect("the warning's advice keeps both", sorted(sent[f"{prefix}/Role"]), [role, second_role])
     for name, attribute in [("github", "emails"), ("sentry", "email")]:
         for tenant in ("mistyped", "example"):
             added = site.cluster.run_json("app", "add", name, "--preset", name, "--tenant", tenant)

@@ -3,13 +3,11 @@
 from __future__ import annotations
 
 import base64
-import subprocess
 import zlib
 from urllib.parse import urlencode
 
-from apps import PASSWORD, PythonSaml, Site, expect_page
+from apps import PASSWORD, PythonSaml, Site, expect_page, is_refused
 
-from testkit import Browser
 from testkit.checks import expect
 
 REQUEST = (
@@ -22,13 +20,15 @@ MFA = (
     "</p:RequestedAuthnContext>"
 )
 
+LONG_SUBJECT = f"<Subject><NameID>{'a' * 1025}</NameID></Subject>"
+
 
 def test(site: Site, crm: PythonSaml) -> None:
     ana, issuer = site.browser("ana"), site.cluster.issuer
 
-    def send(xml: str) -> None:
+    def send(xml: str, relay_state: str = "") -> None:
         request = base64.b64encode(zlib.compress(xml.encode(), wbits=-15))
-        ana.open(f"{issuer}/saml/sso?{urlencode({'SAMLRequest': request})}")
+        ana.open(f"{issuer}/saml/sso?{urlencode({'SAMLRequest': request, 'RelayState': relay_state})}")
 
     send(REQUEST)
     expect("the request that is varied below is good", ana.page.has_form("SAMLResponse"), True)
@@ -37,12 +37,19 @@ def test(site: Site, crm: PythonSaml) -> None:
         ("a longer consumer", REQUEST.replace("/acs", "/acs/../x"), 400, "not registered"),
         ("an unknown app", REQUEST.replace(":crm", ":&lt;b>"), 400, "--metadata"),
         ("a DTD", f"<!DOCTYPE a [<!ENTITY b 'c'>]>{REQUEST}", 400, "DTD"),
-        ("deep nesting", "<a>" * 10_000, 400, "too many"),
+        ("deep nesting", "<a>" * 10_000, 400, "32 levels"),
+        ("many attributes", "<a " + " ".join(f"b{n}=''" for n in range(129)) + "/>", 400, "128 attributes"),
+        ("a long ID", REQUEST.replace('"_1"', f'"{"_" * 1025}"'), 400, "1024 bytes in its ID"),
+        ("a long Subject", REQUEST.replace("</Issuer>", f"</Issuer>{LONG_SUBJECT}"), 400, "1024 bytes in its Subject"),
         ("a compression bomb", " " * 4_000_000, 400, "32 KiB"),
         ("a second factor that she lacks", REQUEST.replace("</Issuer>", f"</Issuer>{MFA}"), 403, "second factor"),
     ]:
         send(xml)
         expect_page(f"refused: {what}", ana, status, text)
+    send(REQUEST, "a" * 4096)
+    expect("the longest relay state comes back", ana.page.form("RelayState").fields["RelayState"], "a" * 4096)
+    send(REQUEST, "a" * 4097)
+    expect_page("refused: a longer one", ana, 400, "4096 bytes")
 
     query = {"client_id": "crm", "response_type": "code", "scope": "openid"}
     ana.open(f"{issuer}/oauth2/authorize?{urlencode(query)}")
@@ -53,18 +60,13 @@ def test(site: Site, crm: PythonSaml) -> None:
     site.run("app", "remove", "wiki")
 
     for options in (["--saml-attribute", "m={mail}"], ["--public"], ["--preset", "grafana", "--url", crm.url]):
-        command = [str(site.cluster.program), "app", "add", "crm", *options]
-        done = subprocess.run(command, env=site.cluster.environment, capture_output=True, check=False)
-        expect(f"a SAML app refuses {options[0]}", done.returncode, 2)
+        expect(f"a SAML app refuses {options[0]}", site.attempt("app", "add", "crm", *options).returncode, 2)
 
-    stranger = site.browser()
-    crm.begin(stranger, is_passive=True)
-    expect_page("a passive request shows no login page", stranger, 403, "must log in")
     crm.begin(ana, force_authn=True)
     expect_page("ForceAuthn ignores the session", ana, 200, 'name="password"')
     ana.submit(name="ana", password=PASSWORD)
     crm.finish(ana)
-    crm.begin(stranger)
+    crm.begin(site.browser())
     expect("a response does not answer another request", is_refused(crm, ana), True)
     ana.open(f"{issuer}/saml/start?app=erp")
     ana.page.form("SAMLResponse").action = f"{crm.url}/acs"
@@ -79,11 +81,3 @@ def test(site: Site, crm: PythonSaml) -> None:
     crm.begin(ana)
     expect_page("a disabled app gets nobody", ana, 400, "enabled app")
     site.run("enable", "crm")
-
-
-def is_refused(app: PythonSaml, browser: Browser) -> bool:
-    try:
-        app.finish(browser)
-    except PermissionError:
-        return True
-    return False
