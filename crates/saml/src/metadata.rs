@@ -2,7 +2,7 @@
 
 use crate::{
     Certificate, ForbiddenCharacter, LOGIN_PATH, METADATA, METADATA_PATH, NameFormat, POST_BINDING,
-    PROTOCOL, REDIRECT_BINDING,
+    PROTOCOL, REDIRECT_BINDING, Registration,
     reader::{Error, children, flag, parse, text},
     writer::{Element, MD, SHIBMD},
 };
@@ -103,12 +103,18 @@ impl ServiceProvider {
     }
 }
 
-/// Writes the metadata of the identity provider whose paths are below the URL `origin`. `scope` may be empty.
+/// Writes the metadata of the identity provider whose paths are below the URL `origin`.
+///
+/// For an `app`, it has the app's scope, and only its format of names: libraries ask for the first one that is listed.
 pub fn identity_provider(
     origin: &str,
     certificates: &[&Certificate],
-    scope: &str,
+    app: Option<&Registration<'_>>,
 ) -> Result<String, ForbiddenCharacter> {
+    let scope = app.map_or("", |app| app.scope);
+    let formats = NameFormat::ALL
+        .into_iter()
+        .filter(|format| app.is_none_or(|app| app.format == *format));
     let md = |name| Element::new(MD, name);
     let key = |it: &&Certificate| {
         md("KeyDescriptor")
@@ -131,7 +137,7 @@ pub fn identity_provider(
         .attribute("protocolSupportEnumeration", PROTOCOL)
         .children(extensions)
         .children(certificates.iter().map(key))
-        .children(NameFormat::ALL.map(|it| md("NameIDFormat").text(it.uri())))
+        .children(formats.map(|it| md("NameIDFormat").text(it.uri())))
         .children([REDIRECT_BINDING, POST_BINDING].map(service));
     md("EntityDescriptor")
         .attribute("entityID", &format!("{origin}{METADATA_PATH}"))
@@ -170,7 +176,7 @@ mod tests {
         let app = SERVICE_PROVIDER.split_once("?>").unwrap().1;
         for (xml, cause) in [
             (
-                identity_provider("https://id.example.org", &[], "").unwrap(),
+                identity_provider("https://id.example.org", &[], None).unwrap(),
                 "no service provider",
             ),
             (format!("<all>{app}{app}</all>"), "several"),

@@ -26,7 +26,7 @@ use crate::html::{
 /// Maximum number of characters of an unknown entity id that a page repeats.
 const SHOWN_MAX: usize = 200;
 
-/// The metadata, with all certificates or with the one that `key` names. For an `app`, it has its scope, and its certificate
+/// The metadata, with all certificates or with the one that `key` names. For an `app`, it has its settings, and its certificate
 /// before the newer ones.
 pub(super) async fn metadata(request: &SsoHttpRequest) -> Result<Response, ServiceError> {
     let name = request.parameter("app");
@@ -48,8 +48,12 @@ pub(super) async fn metadata(request: &SsoHttpRequest) -> Result<Response, Servi
             .position(|certificate| certificate.id() == app.key)
     });
     certificates.drain(..own.unwrap_or(0));
-    let scope = settings.map_or("", |app| app.scope);
-    let xml = identity_provider(request.sso.issuer.as_str(), &certificates, scope).ok();
+    let xml = identity_provider(
+        request.sso.issuer.as_str(),
+        &certificates,
+        settings.as_ref(),
+    )
+    .ok();
     Ok(document(
         "application/samlmetadata+xml",
         xml.filter(|_| !certificates.is_empty()),
@@ -267,7 +271,8 @@ pub(super) fn denied(
     asked: &AuthorizationRequest,
     why: &str,
 ) -> BrowserReply {
-    let text = "Nobody can be logged in without a question.";
+    // python3-saml shows the message instead of the status.
+    let text = "NoPassive: nobody can be logged in without a question.";
     if is_passive(asked)
         && let Ok(xml) =
             request
