@@ -144,7 +144,8 @@ def test_vanished_keys(agents: Agents) -> None:
 def test_huge_keys(agents: Agents) -> None:
     agents.documents.by_path[keys_path("huge")] = {"keys": [agents.key.jwk()], "padding": "x" * MIB}
     agent = agents.add_signing("huge")
-    expect_cause("a key set over 1 MiB is refused, with the limit", lambda: agents.log_in(agent), f"{MIB} bytes")
+    log_in = partial(agents.log_in, agent)
+    expect_cause("a key set over 1 MiB is refused, with the limit", log_in, "invalid_client", f"{MIB} bytes")
 
 
 def test_foreign_host(agents: Agents) -> None:
@@ -163,12 +164,13 @@ def test_listed_keys(agents: Agents) -> None:
     expect("both keys of a document's jwks work", [refusal(old), refusal(new)], [None, None])
 
     cluster = agents.cluster
-    agents.documents.by_path[urlsplit(agent.name).path]["jwks"] = key_set(agents.next_key)
     add = ["app", "add", "listing", "--document", agent.name]
     clear = "account modify listing --clear client_key --clear client_keys_address"
-    # `Cluster.run` does not return warnings.
-    added = subprocess.run([cluster.program, *add], env=cluster.environment, capture_output=True, text=True, check=True)
-    expect("`app add` says how to take a document's changed keys", clear in added.stderr, True)
+    for change, keys in ("emptied", key_set()), ("changed", key_set(agents.next_key)):
+        agents.documents.by_path[urlsplit(agent.name).path]["jwks"] = keys
+        # `Cluster.run` does not return warnings.
+        added = subprocess.run([cluster.program, *add], env=cluster.environment, capture_output=True, check=True)
+        expect(f"`app add` says how to follow a document's {change} keys", clear in added.stderr.decode(), True)
     cluster.run(*clear.split())
     cluster.run(*add)
     expect("a key that has left the document is then refused", agents.refusals(old), {"invalid_client"})

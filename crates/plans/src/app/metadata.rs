@@ -152,6 +152,7 @@ impl Document {
             None | Some(Some("none")) => None,
             Some(Some("private_key_jwt")) => {
                 match Keys::parse(url, field("jwks"), field("jwks_uri")) {
+                    Err(DocumentError::Keys(_)) if has_key => Some(Keys::Listed(Vec::new())),
                     Err(_) if has_key => None,
                     keys => Some(keys?),
                 }

@@ -8,7 +8,7 @@ use http::{Method, header};
 use parking_lot::Mutex;
 use quorid_directory::{CLIENT_KEYS_ADDRESS, DirectoryObject, ObjectId, Revision, Time};
 use quorid_oidc::provider::{KeySet, Metadata, Request, github};
-use quorid_runtime::http_client::Client;
+use quorid_runtime::http_client::{self, Answer, Client};
 use zeroize::Zeroizing;
 
 use super::{Error, Preset, ProtocolError, Provider, Providers, Settings, invalid};
@@ -98,6 +98,10 @@ impl Cached {
     }
 }
 
+fn failure(url: &str, why: &http_client::Error) -> String {
+    format!("the request to {url} has failed: {why}")
+}
+
 impl Remote {
     pub(crate) fn new(client: Client) -> Self {
         Self {
@@ -128,11 +132,14 @@ impl Remote {
 
     /// Fetches the keys that a client publishes. An error of the protocol means that there are none.
     async fn fetch_keys(&self, url: &str) -> Result<Documents, Error> {
-        match self.send(Request::keys(url)).await? {
-            (200, body) => Ok(Documents {
+        let answer = self.answer(&Request::keys(url)).await?;
+        match (answer.status.as_u16(), answer.body) {
+            (200, Ok(body)) => Ok(Documents {
                 keys: KeySet::parse(&body)?,
                 ..Documents::default()
             }),
+            (200, Err(why @ http_client::Error::TooLarge)) => invalid(failure(url, &why)),
+            (200, Err(why)) => Err(Error::Unreachable(failure(url, &why))),
             (status @ (404 | 410), _) => {
                 invalid(format!("{url} answered with the status {status}"))
             }
@@ -155,6 +162,14 @@ impl Remote {
 
     /// Sends a request, and returns status and body.
     pub(super) async fn send(&self, request: Request) -> Result<(u16, Zeroizing<Vec<u8>>), Error> {
+        let answer = self.answer(&request).await?;
+        let body = answer
+            .body
+            .map_err(|why| Error::Unreachable(failure(&request.url, &why)))?;
+        Ok((answer.status.as_u16(), Zeroizing::new(body)))
+    }
+
+    async fn answer(&self, request: &Request) -> Result<Answer, Error> {
         // GitHub refuses requests without a user agent.
         let mut head = http::Request::get(&request.url)
             .header(header::ACCEPT, request.accept)
@@ -169,10 +184,7 @@ impl Remote {
         }
         let body = request.form.as_deref().cloned().unwrap_or_default();
         let answer = self.client.session().send(head, body.into()).await;
-        let answer = answer.and_then(|it| Ok((it.status.as_u16(), Zeroizing::new(it.body?))));
-        answer.map_err(|why| {
-            Error::Unreachable(format!("the request to {} has failed: {why}", request.url))
-        })
+        answer.map_err(|why| Error::Unreachable(failure(&request.url, &why)))
     }
 
     fn cached(&self, source: Source<'_>) -> Cached {

@@ -135,7 +135,7 @@ impl Stored<'_> {
             {
                 let name = &spec.name;
                 spec.warnings.push(format!(
-                    "`{name}` keeps its keys, though its document has others; to take those, run \
+                    "`{name}` keeps its keys, though they differ from its document's; to replace them, run \
                      `quorid account modify {name} --clear client_key --clear client_keys_address` and this command again"
                 ));
             }
