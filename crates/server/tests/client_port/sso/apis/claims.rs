@@ -93,7 +93,7 @@ async fn each_service_gets_its_own_claims_as_the_preview_shows_them() {
         (
             shown.access_token,
             access_token,
-            "exp grant_id iat jti rev sid",
+            "acr auth_time exp grant_id iat jti rev sid",
         ),
     ] {
         let mut real = real.as_object().unwrap().clone();

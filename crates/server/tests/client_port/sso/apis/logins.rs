@@ -82,7 +82,7 @@ async fn an_app_without_apis_may_send_any_scope_and_resource_but_not_a_registere
             .collect();
         assert_eq!(
             names.join(" "),
-            "aud client_id exp grant_id iat iss jti scope sid sub"
+            "acr aud auth_time client_id exp grant_id iat iss jti scope sid sub"
         );
         assert_eq!(claims["scope"], "openid");
         assert_eq!(

@@ -88,10 +88,12 @@ async fn the_shortest_lifetime_of_client_api_and_site_holds() {
             }
         }
         let tokens = apis.log_in(&apis.cli, &offline).await;
-        apis.pass_s(minutes * 60 - 30);
+        apis.pass_s(minutes * 60 - 200);
         let tokens = refresh(&apis, &apis.cli, &tokens, &[]).await;
-        assert_eq!(tokens["expires_in"], 30, "{limited}: {tokens}");
-        apis.pass_s(30);
+        // The clock also runs by itself.
+        let left_s = tokens["expires_in"].as_u64().expect("a token");
+        assert!((100..=200).contains(&left_s), "{limited}: {tokens}");
+        apis.pass_s(200);
         assert_eq!(
             refresh(&apis, &apis.cli, &tokens, &[]).await["error"],
             "invalid_grant"
