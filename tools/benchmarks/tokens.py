@@ -11,6 +11,7 @@ person and machine are in five groups. Any unexpected answer ends the run.
 Kinds:
     healthz               /healthz, the cheapest request
     client-credentials    a machine gets a token for an API, by its client secret
+    dpop                  the same with a DPoP proof by ES256, which openssl signs. No server remembers a proof
     refresh               an app with a client secret gets an access token and an ID token
     introspection         an API asks about the same token of a person again and again
     first-introspection   it asks about each token once. The server issues them before each turn, which is not counted
@@ -40,11 +41,12 @@ from testkit import Cluster, Processes
 from testkit.oidc_client import FORM, PASSWORD, REDIRECT_URI, Fields, LoginClient, Provider
 
 HERE = Path(__file__).resolve().parent
-KINDS = ["healthz", "client-credentials", "refresh", "introspection", "first-introspection", "forward-auth"]
+KINDS = ["healthz", "client-credentials", "dpop", "refresh", "introspection", "first-introspection", "forward-auth"]
 CONNECTIONS = 32
 GROUPS = ["staff", "engineers", "accounting", "berlin", "on-call"]
 SCOPES = "openid profile email groups"
 APP_OPTIONS = ("--redirect-uri", REDIRECT_URI, "--signing-algorithm", "ES256")
+MACHINE_FORM = {"grant_type": "client_credentials", "scope": "billing:read"}
 WARM_UP_S = 1
 # Length of a turn with --keep.
 KEEP_S = 20
@@ -172,8 +174,10 @@ class Server:
             case "healthz":
                 return Load([self.request("GET /healthz", {})], "alive")
             case "client-credentials":
-                form = {"grant_type": "client_credentials", "scope": "billing:read"}
-                return Load([self.post("/oauth2/token", self.machine, form)], '"access_token":')
+                return Load([self.post("/oauth2/token", self.machine, MACHINE_FORM)], '"access_token":')
+            case "dpop":
+                proof = dpop_proof(self.folder / "dpop.pem", f"{self.cluster.issuer}/oauth2/token")
+                return Load([self.post("/oauth2/token", self.machine, MACHINE_FORM, DPoP=proof)], '"DPoP"')
             case "refresh":
                 return self.refreshes(self.provider)
             case "introspection":
@@ -252,15 +256,36 @@ class Server:
         callback = {**page, "X-Forwarded-Uri": target(authorized.location()), "Cookie": begun.session()}
         return {**page, "Cookie": client.send("GET", "/forward-auth?app=wiki", headers=callback).session()}
 
-    def post(self, path: str, client: dict[str, Any], form: Fields) -> str:
+    def post(self, path: str, client: dict[str, Any], form: Fields, **more: str) -> str:
         secret = base64.b64encode(f"{client['client_id']}:{client['client_secret']}".encode()).decode()
         body = urlencode(form)
         headers = {"Authorization": f"Basic {secret}", "Content-Type": FORM, "Content-Length": str(len(body))}
-        return self.request(f"POST {path}", headers) + body
+        return self.request(f"POST {path}", headers | more) + body
 
     def request(self, method_and_path: str, headers: Fields) -> str:
         lines = "".join(f"{name}: {value}\r\n" for name, value in {"Host": self.host, **headers}.items())
         return f"{method_and_path} HTTP/1.1\r\n{lines}\r\n"
+
+
+def dpop_proof(key: Path, url: str) -> str:
+    """Returns a proof for a POST to `url`, by a new key that is saved in the file `key`."""
+
+    def openssl(*arguments: str | Path, typed: bytes = b"") -> bytes:
+        return subprocess.check_output(["openssl", *arguments], input=typed)
+
+    def encoded(data: bytes) -> str:
+        return base64.urlsafe_b64encode(data).decode().rstrip("=")
+
+    openssl("genpkey", "-algorithm", "EC", "-pkeyopt", "ec_paramgen_curve:P-256", "-out", key)
+    point = openssl("pkey", "-in", key, "-pubout", "-outform", "DER")[-64:]
+    jwk = {"kty": "EC", "crv": "P-256", "x": encoded(point[:32]), "y": encoded(point[32:])}
+    header = {"typ": "dpop+jwt", "alg": "ES256", "jwk": jwk}
+    claims = {"jti": encoded(point[:12]), "htm": "POST", "htu": url, "iat": int(time.time())}
+    signed = ".".join(encoded(json.dumps(part).encode()) for part in (header, claims))
+    # openssl writes the two numbers of a signature in DER, and a JWT has 32 bytes for each.
+    der = openssl("dgst", "-sha256", "-sign", key, typed=signed.encode())
+    r, s = der[4 : 4 + der[3]], der[6 + der[3] :]
+    return f"{signed}.{encoded(b''.join(int.from_bytes(it).to_bytes(32) for it in (r, s)))}"
 
 
 def target(url: str) -> str:
