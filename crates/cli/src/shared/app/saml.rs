@@ -11,7 +11,10 @@ use crate::shared::record::Fields;
 #[derive(Debug, Serialize)]
 pub(crate) struct Settings {
     entity_id: String,
+    /// Metadata with the app's present certificate alone.
     metadata_url: String,
+    /// Metadata with the app's settings, and with the next certificate too.
+    app_metadata_url: String,
     login_url: String,
     certificate_url: String,
     /// Link that logs a person in to the app.
@@ -27,7 +30,8 @@ impl Settings {
         let (key, issuer) = (&chosen.or(sso.saml_keys.first())?.id, &sso.issuer);
         Some(Self {
             entity_id: format!("{issuer}{METADATA_PATH}"),
-            metadata_url: format!("{issuer}{METADATA_PATH}?app={}", app.id),
+            metadata_url: format!("{issuer}{METADATA_PATH}?key={key}"),
+            app_metadata_url: format!("{issuer}{METADATA_PATH}?app={}", app.id),
             login_url: format!("{issuer}{LOGIN_PATH}"),
             certificate_url: format!("{issuer}{CERTIFICATE_PATH}?key={key}"),
             start_url: format!("{issuer}{START_PATH}?app={}", app.id),
@@ -36,7 +40,7 @@ impl Settings {
 
     pub(crate) fn to_text(&self) -> String {
         let mut rows = Fields::default();
-        rows.push("metadata URL", &self.metadata_url);
+        rows.push("metadata URL", &self.app_metadata_url);
         rows.push("our entity id", &self.entity_id);
         rows.push("login URL", &self.login_url);
         rows.push("certificate URL", &self.certificate_url);
