@@ -640,7 +640,7 @@ def check_apis(chromium, cluster, issuer, pictures):
         ana.follow("All apps")
     ana.follow("billing")
     ana.page.get_by_label("Scope", exact=True).select_option("write")
-    ana.page.get_by_label("For the group").select_option("writers")
+    ana.page.locator("#scope-group").select_option("writers")
     ana.press("Grant scope")
     ana.unfold("Preview")
     ana.press("Preview")
