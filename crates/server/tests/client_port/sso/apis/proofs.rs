@@ -1,7 +1,10 @@
 //! Tokens that are bound to a key (DPoP).
 
 use base64::{Engine as _, prelude::BASE64_URL_SAFE_NO_PAD};
-use quorid_oidc::{JwtSigningAlgorithm, JwtSigningKey, SignatureNonces, generate_key};
+use quorid_oidc::{
+    JwtSigningAlgorithm, JwtSigningKey, OidcIssuerUrl, ProofKey, ProofTarget, SignatureNonces,
+    generate_key,
+};
 use ring::digest::{SHA256, digest};
 use serde_json::{Value, json};
 
@@ -98,6 +101,27 @@ async fn machine_token(apis: &Apis, proofs: &[&str]) -> Value {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_proof_holds_for_exactly_a_minute_before_and_after_its_time() {
+    let apis = Apis::start().await;
+    let proof = Key::new(1).changed_proof(&apis, TOKEN, json!({}), json!({"iat": 1_000}));
+    let issuer = OidcIssuerUrl::parse(ISSUER).expect("an issuer");
+    for (now_ms, holds) in [
+        (939_999, false),
+        (940_000, true),
+        (1_060_000, true),
+        (1_060_001, false),
+    ] {
+        let target = ProofTarget {
+            method: "POST",
+            path: TOKEN,
+            access_token: None,
+        };
+        let verified = ProofKey::verify(&[proof.as_bytes()], &issuer, target, now_ms);
+        assert_eq!(verified.is_ok(), holds, "{now_ms}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn only_a_fresh_proof_for_this_request_binds_a_token() {
     let apis = Apis::start().await;
     let key = Key::new(1);
@@ -105,7 +129,7 @@ async fn only_a_fresh_proof_for_this_request_binds_a_token() {
     for claims in [
         json!({}),
         json!({"htu": "HTTPS://ID.example.org:443/oauth2/token?a#b"}),
-        json!({"iat": now_s - 55}),
+        json!({"iat": now_s - 20}),
     ] {
         let tokens = machine_token(
             &apis,
@@ -134,7 +158,7 @@ async fn only_a_fresh_proof_for_this_request_binds_a_token() {
             "htu",
         ),
         (json!({}), json!({"iat": now_s - 62}), "60 seconds"),
-        (json!({}), json!({"iat": now_s + 62}), "60 seconds"),
+        (json!({}), json!({"iat": now_s + 300}), "60 seconds"),
         (json!({}), json!({"jti": null}), "jti"),
         (json!({}), json!({"jti": "a".repeat(9_000)}), "8192 bytes"),
         (json!({"typ": "JWT"}), json!({}), "dpop+jwt"),
