@@ -127,7 +127,7 @@ impl SignedAssertion {
         let is_addressed = !audiences.is_empty() && audiences.iter().all(is_own);
         if audiences != [issuer.as_str()] && !(allows_endpoint && is_addressed) {
             let advice = if is_addressed {
-                " An operator allows an endpoint by --endpoint-audience."
+                ". An operator allows an endpoint by --endpoint-audience."
             } else {
                 ""
             };

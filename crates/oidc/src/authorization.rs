@@ -425,7 +425,7 @@ impl OauthAuthorizationRequest {
                 .get("dpop_jkt")
                 .ok()
                 .flatten()
-                .and_then(ProofKey::parse),
+                .and_then(|thumbprint| ProofKey::parse(thumbprint.trim_end_matches('='))),
             saml: None,
         })
     }

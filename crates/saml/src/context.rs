@@ -11,8 +11,21 @@ const TWO_FACTORS: [&str; 2] = [
     "http://schemas.microsoft.com/claims/multipleauthn",
 ];
 
-/// The contexts that a login can meet, among the requested ones or, if `is_better`, above them. Each is listed once.
-pub(crate) fn possible(requested: &[String], is_better: bool) -> Vec<String> {
+/// The way in which a login must compare with the requested contexts.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Comparison {
+    /// It meets one of them. That is also enough for `minimum`.
+    #[default]
+    Exact,
+    /// It is stronger than one of them.
+    Better,
+    /// It is as strong as possible, but no stronger than all of them.
+    Maximum,
+}
+
+/// The contexts that a login can meet, in the order of preference. Each is listed once.
+pub(crate) fn possible(requested: &[String], comparison: Comparison) -> Vec<String> {
+    let is_better = comparison == Comparison::Better;
     let mut possible = Vec::new();
     for context in requested.iter().map(String::as_str) {
         let is_weak = ONE_FACTOR.contains(&context);
@@ -27,6 +40,12 @@ pub(crate) fn possible(requested: &[String], is_better: bool) -> Vec<String> {
         };
         if !possible.iter().any(|listed| listed == met) {
             possible.push(met.to_owned());
+        }
+    }
+    if comparison == Comparison::Maximum {
+        possible.sort_by_key(|context| ONE_FACTOR.contains(&context.as_str()));
+        if wants_second_factor(&possible) {
+            possible.push(ONE_FACTOR[0].to_owned());
         }
     }
     possible

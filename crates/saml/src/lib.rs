@@ -20,7 +20,7 @@ mod writer;
 pub use self::{
     attributes::{SCOPED_ATTRIBUTES, usual_value},
     certificate::Certificate,
-    context::{authn_context, wants_second_factor},
+    context::{Comparison, authn_context, wants_second_factor},
     metadata::{RequestedAttribute, ServiceProvider, identity_provider},
     reader::Error,
     registration::{Demands, Registration, UnknownIndex, Unmet},

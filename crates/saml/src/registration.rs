@@ -1,6 +1,6 @@
 //! Compares a request with the registration of its app: it is met, or refused with the cause.
 
-use crate::{AuthnRequest, NameFormat, Status, context};
+use crate::{AuthnRequest, Comparison, NameFormat, Status, context};
 
 /// Maximum number of characters of a request that a message repeats.
 const QUOTED_MAX: usize = 200;
@@ -91,8 +91,12 @@ impl<'a> Registration<'a> {
     ///
     /// Anybody can change a request, so it never chooses another lasting name than the app's subject.
     pub fn meet(&self, request: &AuthnRequest) -> Result<Demands, Unmet> {
-        let is_better = self.is_strict && request.wants_better_context;
-        let contexts = context::possible(&request.contexts, is_better);
+        let comparison = if self.is_strict {
+            request.comparison
+        } else {
+            Comparison::Exact
+        };
+        let contexts = context::possible(&request.contexts, comparison);
         if !self.is_strict {
             return Ok(Demands {
                 contexts,
@@ -156,18 +160,22 @@ mod tests {
 
     #[test]
     fn a_strict_app_gets_a_requested_context_or_a_refusal() {
-        for (asked, is_better, met) in [
-            (&[][..], false, Some(&[][..])),
-            (&[CARD, TRANSPORT, TRANSPORT], false, Some(&[TRANSPORT])),
-            (&[CARD, MFA], false, Some(&[MFA])),
-            (&[CARD], false, None),
-            (&[PASSWORD], true, Some(&[TRANSPORT])),
-            (&[TRANSPORT], true, Some(&[MFA])),
-            (&[MFA], true, None),
+        use Comparison::{Better, Exact, Maximum};
+        for (asked, comparison, met) in [
+            (&[][..], Exact, Some(&[][..])),
+            (&[CARD, TRANSPORT, TRANSPORT], Exact, Some(&[TRANSPORT])),
+            (&[CARD, MFA], Exact, Some(&[MFA])),
+            (&[CARD], Exact, None),
+            (&[PASSWORD], Better, Some(&[TRANSPORT])),
+            (&[TRANSPORT], Better, Some(&[MFA])),
+            (&[MFA], Better, None),
+            (&[MFA], Maximum, Some(&[MFA, TRANSPORT])),
+            (&[TRANSPORT, MFA], Maximum, Some(&[MFA, TRANSPORT])),
+            (&[TRANSPORT], Maximum, Some(&[TRANSPORT])),
         ] {
             let request = AuthnRequest {
                 contexts: asked.iter().map(ToString::to_string).collect(),
-                wants_better_context: is_better,
+                comparison,
                 ..AuthnRequest::default()
             };
             let contexts = app(true, &[])

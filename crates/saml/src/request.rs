@@ -4,6 +4,7 @@ use base64::{Engine as _, prelude::BASE64_STANDARD};
 use miniz_oxide::inflate::{TINFLStatus, decompress_to_vec_with_limit};
 use roxmltree::Node;
 
+use crate::context::Comparison;
 use crate::{
     ASSERTION, POST_BINDING, PROTOCOL,
     reader::{Error, children, flag, parse, text},
@@ -32,8 +33,8 @@ pub struct AuthnRequest {
     pub is_passive: bool,
     /// Authentication contexts, in the order of preference.
     pub contexts: Vec<String>,
-    /// Whether the login must be stronger than one of the `contexts`.
-    pub wants_better_context: bool,
+    /// The way in which the login must compare with the `contexts`.
+    pub comparison: Comparison,
     /// URI of the format that the `NameID` must have.
     pub name_format: Option<String>,
     /// Entity in whose namespace the `NameID` must be.
@@ -123,8 +124,11 @@ impl AuthnRequest {
                 .attribute("AssertionConsumerServiceIndex")
                 .map(|index| index.trim().to_owned()),
             contexts: contexts.map(text).filter(|name| !name.is_empty()).collect(),
-            wants_better_context: context.and_then(|context| context.attribute("Comparison"))
-                == Some("better"),
+            comparison: match context.and_then(|context| context.attribute("Comparison")) {
+                Some("better") => Comparison::Better,
+                Some("maximum") => Comparison::Maximum,
+                Some(_) | None => Comparison::Exact,
+            },
             name_format: policy("Format"),
             name_qualifier: policy("SPNameQualifier"),
             subject: subject.filter(|name| !name.is_empty()),

@@ -7,13 +7,17 @@ use quorid_directory::{DirectorySetting, duration_ms, provider::is_provider};
 use super::{
     attribute::{
         ACCESS_TOKEN_LIFETIME, ALLOWS_ENDPOINT_AUDIENCE, ALLOWS_REGISTRATION, CLIENT_ALIAS,
-        CLIENT_KEYS_ADDRESS, REDIRECT_URI, REFRESH_TOKEN_LIFETIME,
+        CLIENT_KEYS_ADDRESS, NEEDS_DPOP, NEEDS_PUSHED_REQUESTS, REDIRECT_URI,
+        REFRESH_TOKEN_LIFETIME,
     },
     groups::AppGroups,
     spec::CheckedSpec,
     stored::{is_client, to_service, values},
 };
 use crate::{Result, names::Names};
+
+/// End of the redirect URI of an app with forward authentication.
+const PROXY_CALLBACK_PATH: &str = "/.quorid/callback";
 
 /// Names the mixtures from below feature level 14 that a client is part of.
 pub fn of_stored(app: &Account, services: &[Account]) -> Vec<String> {
@@ -59,6 +63,19 @@ pub(crate) async fn of_request(
         warnings.push(format!(
             "the servers will fetch the keys of `{name}` from {address}"
         ));
+    }
+    let is_behind_proxy = redirect_uris
+        .iter()
+        .any(|uri| uri.ends_with(PROXY_CALLBACK_PATH));
+    for (attribute, effect) in [
+        (NEEDS_PUSHED_REQUESTS, "locks everybody out"),
+        (NEEDS_DPOP, "has no effect"),
+    ] {
+        if is_behind_proxy && !spec.values(attribute).is_empty() {
+            warnings.push(format!(
+                "{attribute} {effect} where a proxy asks for `{name}`"
+            ));
+        }
     }
     let is_new_url = |alias: &String| {
         alias.starts_with("https://") && !values(stored, CLIENT_ALIAS).contains(alias)

@@ -51,6 +51,13 @@ impl Source<'_> {
         }
     }
 
+    fn origin(self) -> Origin {
+        match self {
+            Self::Provider(provider) => Origin::Settings(provider.account.version),
+            Self::Client(client) => Origin::Address(client.text(CLIENT_KEYS_ADDRESS).to_owned()),
+        }
+    }
+
     fn key(self) -> CacheKey {
         (self.account().id, matches!(self, Self::Client(_)))
     }
@@ -63,10 +70,17 @@ pub(super) struct Documents {
     pub(super) keys: KeySet,
 }
 
-/// The results of the fetches for one version of a provider's settings.
+/// All that decides which documents are fetched: the version of a provider's settings, or the address of a client's keys.
+#[derive(Clone, PartialEq, Eq)]
+enum Origin {
+    Settings(Revision),
+    Address(String),
+}
+
+/// The results of the fetches for one origin.
 #[derive(Clone, Default)]
 struct Cached {
-    version: Revision,
+    origin: Option<Origin>,
     documents: Option<(Arc<Documents>, Time)>,
     failure: Option<(String, Time)>,
     /// Whether the failure is an answer that shows no keys any more.
@@ -188,15 +202,15 @@ impl Remote {
     }
 
     fn cached(&self, source: Source<'_>) -> Cached {
-        let version = source.account().version;
+        let origin = Some(source.origin());
         let cached = self
             .cache
             .lock()
             .get(&source.key())
-            .filter(|it| it.version == version)
+            .filter(|cached| cached.origin == origin)
             .cloned();
         cached.unwrap_or(Cached {
-            version,
+            origin,
             ..Cached::default()
         })
     }

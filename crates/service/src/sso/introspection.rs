@@ -19,6 +19,9 @@ impl Sso<'_> {
         text: &str,
     ) -> Result<Result<Value, GrantRefusal>, ServiceError> {
         if let Some(refresh) = RefreshToken::parse(sso, text) {
+            if refresh.key.is_some() && client.credential.is_none() {
+                return Ok(Err(GrantRefusal::Bound));
+            }
             return self
                 .introspect_refresh_token(sso, client, &refresh.presented)
                 .await;

@@ -176,7 +176,13 @@ pub(super) async fn user_info(request: &SsoHttpRequest) -> Result<Json, GrantErr
         sso.user_info(&verified).await.map(Json::Object)
     };
     let user = user.await;
-    user.inspect_err(|error| audit(request, "introspect_token", &verified.client_id, error))
+    user.map_err(|error| {
+        audit(request, "introspect_token", &verified.client_id, &error);
+        match errors::oauth_error(&error) {
+            Ok(refusal) if is_dpop => refusal.about_dpop().into(),
+            Ok(_) | Err(_) => error,
+        }
+    })
 }
 
 /// Waits for the current state of the directory, for a request that only checks a token. With `sso.stale_reads`, this

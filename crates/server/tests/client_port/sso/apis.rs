@@ -215,7 +215,7 @@ impl Apis {
     }
 
     /// The claims of the access token in an answer of the token endpoint.
-    async fn claims(&self, tokens: &Value) -> Value {
+    pub(super) async fn claims(&self, tokens: &Value) -> Value {
         assert!(tokens["access_token"].is_string(), "{tokens}");
         self.verify(&tokens["access_token"]).await.1
     }

@@ -77,9 +77,15 @@ impl Sso<'_> {
             return Err(GrantError::Scopes);
         }
         let narrowed = Some(of_api).filter(|scopes| !scopes.is_empty());
-        let api = self.api_of_grant(&active, allowed, narrowed, refused)?;
+        let mut api = self.api_of_grant(&active, allowed, narrowed, refused)?;
         if api.is_none() {
             self.target(client, request, [].into_iter())?;
+        }
+        if api.is_none() && !active.grant.further_apis.is_empty() {
+            api = self.remaining_api(client, &active)?;
+            if api.is_none() && scopes.is_empty() {
+                return Err(GrantError::OtherTarget);
+            }
         }
         let mut expected = token.digest;
         if app.registration.is_public {
@@ -100,6 +106,23 @@ impl Sso<'_> {
             refresh_token,
         };
         Ok((redeemed, api))
+    }
+
+    /// The first API of a login that the person may still call.
+    fn remaining_api(
+        self,
+        client: &AuthenticatedClient,
+        active: &ActiveGrant,
+    ) -> Result<Option<ScopedApi>, GrantError> {
+        for allowed in active.token.apis() {
+            if let Some(scoped) =
+                self.api_of_grant(active, Some(allowed), None, GrantError::RefreshToken)?
+            {
+                client.check_proof_for(&scoped.api)?;
+                return Ok(Some(scoped));
+            }
+        }
+        Ok(None)
     }
 
     /// Proposes that `next` replaces the presented secret. Returns the grant as it is afterwards.

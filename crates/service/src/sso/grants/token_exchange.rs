@@ -3,13 +3,15 @@
 //! **Invariant:** the new token has the subject and the origin of the old one, expires no later, and has no scope that the
 //! old one lacks. It always names the API that got it as its actor.
 
-use quorid_directory::{API_SCOPE, Time, exchangeable_scopes};
-use quorid_oidc::{Actor, ApiRequest, OauthScope, OauthScopeSet, OauthTokenResponse};
+use quorid_directory::{API_SCOPE, LoginMethod, Time, exchangeable_scopes};
+use quorid_oidc::{Actor, ApiRequest, OauthScope, OauthScopeSet, OauthTokenResponse, acr};
 
 use super::error::{GrantError, GrantRefusal};
 use crate::{
     Caller,
-    sso::{AuthenticatedClient, CurrentIssuer, Sso, access::Access, apis::choose_api},
+    sso::{
+        AuthenticatedClient, CurrentIssuer, Sso, access::Access, apis::choose_api, apps::to_sso_app,
+    },
 };
 
 /// Maximum number of exchanges in a row. Each makes the token longer, and its check dearer.
@@ -53,6 +55,17 @@ impl Sso<'_> {
             wanted.scopes = allowed;
         }
         let api = self.grant_scopes(&view, held.exchange_by(from), wanted)??;
+        // Whether a factor that is not confirmed counts is each receiver's own choice.
+        let person = &held.profile.account().id;
+        let counts = held.login.is_some_and(LoginMethod::is_trusted)
+            || self
+                .service
+                .factors()
+                .count_as_mfa(&to_sso_app(api.api.clone()), person)?;
+        let mut authentication = old.authentication;
+        if let Some(login) = authentication.as_mut().filter(|_| !counts) {
+            acr(&[]).clone_into(&mut login.acr);
+        }
         let access = Access {
             scopes: if request.scopes.is_empty() {
                 allowed_identity
@@ -61,7 +74,7 @@ impl Sso<'_> {
             },
             until: held.until.min(Time(old.expires_at_ms)),
             api: Some(api),
-            authentication: old.authentication,
+            authentication,
             actor: Some(Actor {
                 sub: from.id.to_string(),
                 client_id: client.app.registration.client_id.clone(),

@@ -267,3 +267,21 @@ async fn below_level_14_a_login_has_one_api_and_discovery_promises_nothing_new()
     let tokens = apis.log_in(&apis.gitea, &BOTH[..1]).await;
     assert_eq!(text(&tokens["token_type"]), "Bearer");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_refresh_that_names_no_api_gets_one_that_the_person_still_has() {
+    let apis = Apis::start().await;
+    let app = &apis.gitea;
+    let tokens = apis
+        .log_in(app, &[BOTH[1], BOTH[0], ("scope", "read billing:read")])
+        .await;
+    apis.replace_of_group("readers", "grants", &["billing:read"])
+        .await;
+    let refreshed = refresh(&apis, app, &tokens, &[]).await;
+    assert_eq!(apis.claims(&refreshed).await["aud"], BILLING);
+    apis.replace_of_group("readers", "grants", &[]).await;
+    assert_eq!(
+        refresh(&apis, app, &tokens, &[]).await["error"],
+        "invalid_target"
+    );
+}

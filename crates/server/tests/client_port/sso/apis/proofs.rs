@@ -243,6 +243,18 @@ async fn userinfo_takes_a_bound_token_only_with_the_proof_of_its_key_at_any_serv
             error.is_some()
         );
     }
+
+    apis.set("ana", "disabled", "true").await;
+    let headers = [
+        ("authorization", &*format!("DPoP {bound}")),
+        ("dpop", &proof(&key, bound)),
+    ];
+    let response = apis.http[2].send("GET", USERINFO, &headers, "").await;
+    assert!(
+        response.headers()["www-authenticate"]
+            .as_bytes()
+            .starts_with(b"DPoP ")
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -346,6 +358,11 @@ async fn neither_a_retry_nor_an_introspection_gets_around_the_key_of_a_public_ap
     );
     assert_eq!(
         apis.introspect(app, &tokens).await,
+        json!({"active": false})
+    );
+    let refresh_token = json!({"access_token": tokens["refresh_token"]});
+    assert_eq!(
+        apis.introspect(app, &refresh_token).await,
         json!({"active": false})
     );
     assert_eq!(

@@ -14,6 +14,7 @@ use super::{
 use crate::{
     console::mail,
     sso::{
+        apis::Apis,
         browser::{SsoTestBrowser, between},
         testbed::{ISSUER, SsoTestbed},
     },
@@ -87,6 +88,20 @@ async fn the_password_alone_gives_no_step_up_however_factors_are_added() {
         assert_eq!(browser.press(&page, button, &[]).await.page().0, 200);
         assert_no_step_up(&testbed, &mut browser).await;
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_exchange_does_not_make_an_unconfirmed_factor_count_at_another_api() {
+    let apis = Apis::start().await;
+    apis.set("orders", "needs_second_factor", "true").await;
+    let mut browser = apis.browser_of_ana().await;
+    TestTotpApp::add(&apis, &mut browser, "/console/factors/totp").await;
+    let received = apis
+        .tokens(&apis.gitea, &mut browser, &[("scope", "openid read")])
+        .await;
+    assert_eq!(apis.claims(&received).await["acr"], "mfa");
+    let exchanged = apis.exchange(&apis.orders, &received, &[]).await;
+    assert_eq!(apis.claims(&exchanged).await["acr"], "pwd");
 }
 
 #[tokio::test]
