@@ -20,7 +20,7 @@
 //! | 11 | a long history is redacted in steps; a group with very many groups as members is not deleted |
 //! | 12 | settings for privacy and confirmations; the day of the last login; unused invitations are deleted |
 //! | 13 | staged changes of members; states of grants; unconfirmed second factors; marks of strangers; links end with an address; APIs and claims; passkeys instead of passwords; deadlines; deliveries; providers; imported credentials |
-//! | 14 | an app stays closed without groups; flows and PKCE of clients; unique client ids; every loss of access ends a grant; accounts are bound to their provider; confirmed login names; evidence and checklists for receipts, options of SCIM receivers, headers of webhooks; options of tokens, of SAML apps and of providers; several APIs in a login |
+//! | 14 | an app stays closed without groups; flows and PKCE of clients; unique client ids; every loss of access ends a grant; accounts are bound to their provider; confirmed login names; evidence and checklists for receipts, options of SCIM receivers, headers of webhooks; options of tokens, of SAML apps and of providers; several APIs in a login; tokens in Keycloak's format, tried addresses, further hashes |
 //!
 //! Every new field or operation of commands needs the next level. So does every change in the effect of an existing
 //! command.
@@ -42,6 +42,9 @@ use crate::{
 /// Beginnings of the password hashes that servers below feature level 10 cannot verify.
 const FURTHER_HASH_PREFIXES: [&str; 7] =
     ["$5$", "$y$", "$P$", "$H$", "$S$", "$wp$", "$bcrypt_sha256$"];
+
+/// Most memory of an Argon2 hash that servers below feature level 14 verify, in KiB.
+const USUAL_ARGON2_KIB_MAX: u32 = 256 * 1024;
 
 /// A feature level of the directory. It determines the features that commands may use.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -161,6 +164,8 @@ impl FeatureLevel {
     pub const EVIDENCE: Self = Self(14);
     /// Options of tokens, of SAML apps and of providers; proofs of possession, pushed requests, and several APIs in a login.
     pub const APP_OPTIONS: Self = Self(14);
+    /// Tokens in Keycloak's format, tried addresses, the state of migrated groups and clients, and further hashes.
+    pub const MIGRATIONS: Self = Self(14);
     /// The highest feature level that this program version supports.
     pub const SUPPORTED: Self = Self(14);
 
@@ -379,6 +384,15 @@ fn of_verifier(change: &HashChange) -> FeatureLevel {
 }
 
 fn of_hash(hash: &StoredHash) -> FeatureLevel {
+    let memory = hash
+        .as_str()
+        .split(['$', ','])
+        .find_map(|part| part.strip_prefix("m="));
+    let memory_kib = memory.and_then(|kib| kib.parse::<u32>().ok());
+    let is_large = hash.as_str().starts_with("$argon2") && memory_kib > Some(USUAL_ARGON2_KIB_MAX);
+    if is_large || hash.as_str().starts_with("$apr1$") {
+        return FeatureLevel::MIGRATIONS;
+    }
     if hash.as_str().starts_with("$pbkdf2-sha1$") {
         return FeatureLevel::IMPORTS;
     }

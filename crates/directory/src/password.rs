@@ -12,7 +12,11 @@ use crate::profile::{compose_hangul, until_stable};
 /// significant. The `Debug` output does not contain the password, and its memory is wiped when it is dropped.
 /// (Temporary copies on the heap from normalising are not wiped.)
 #[derive(Clone, PartialEq, Eq)]
-pub struct ClearTextPassword(Zeroizing<String>);
+pub struct ClearTextPassword {
+    normal: Zeroizing<String>,
+    /// The text of a login, if normalising has changed it.
+    typed: Option<Zeroizing<String>>,
+}
 
 impl ClearTextPassword {
     /// Maximum length of a normalised password in bytes.
@@ -37,17 +41,38 @@ impl ClearTextPassword {
             let bytes = normal.len();
             return Err(MalformedPasswordReason::TooLong { bytes });
         }
-        Ok(Self(normal))
+        Ok(Self {
+            normal,
+            typed: None,
+        })
+    }
+
+    /// Parses the password of a login, and keeps it as it was typed: other servers hash that text. It may have characters
+    /// that no new password has, such as the variation selector of an emoji.
+    pub fn presented(text: &str) -> Result<Self, MalformedPasswordReason> {
+        let typed = Zeroizing::new(text.to_owned());
+        let is_text = text.len() <= Self::BYTES_MAX && !text.contains(char::is_control);
+        match Self::parse(text) {
+            Ok(Self { normal, .. }) => Ok(Self {
+                typed: (normal != typed).then_some(typed),
+                normal,
+            }),
+            Err(_) if is_text && !text.is_empty() => Ok(Self {
+                normal: typed,
+                typed: None,
+            }),
+            Err(why) => Err(why),
+        }
     }
 
     /// Checks the strength of a new password: it needs at least `chars_min` characters, and must not be one of the most
     /// common passwords. There are no rules about kinds of characters.
     pub fn strength(&self, chars_min: usize) -> Result<(), WeakPasswordReason> {
-        let chars = self.0.chars().count();
+        let chars = self.normal.chars().count();
         if chars < chars_min {
             return Err(WeakPasswordReason::Short { chars_min });
         }
-        let lower_case = Zeroizing::new(self.0.to_lowercase());
+        let lower_case = Zeroizing::new(self.normal.to_lowercase());
         match COMMON.binary_search(&lower_case.as_str()) {
             Ok(_) => Err(WeakPasswordReason::Common),
             Err(_) => Ok(()),
@@ -57,7 +82,7 @@ impl ClearTextPassword {
     /// Refuses a new password that equals the account's login name in any case, or contains a login name of at least
     /// four characters. Shorter names occur in many good passwords by chance.
     pub fn check_without_login_name(&self, login_name: &str) -> Result<(), WeakPasswordReason> {
-        let (password, name) = (fold_case(&self.0), fold_case(login_name));
+        let (password, name) = (fold_case(&self.normal), fold_case(login_name));
         let is_long = login_name.chars().count() >= CONTAINED_NAME_CHARS_MIN;
         if password == name || is_long && password.contains(name.as_str()) {
             Err(WeakPasswordReason::LoginName)
@@ -69,7 +94,7 @@ impl ClearTextPassword {
     /// Refuses a new password that is the account's real name, in any case and with or without its spaces.
     pub fn check_not_real_name(&self, real_name: &str) -> Result<(), WeakPasswordReason> {
         let letters = |text: &str| Zeroizing::new(fold_case(text).replace(' ', ""));
-        if letters(&self.0) == letters(real_name) {
+        if letters(&self.normal) == letters(real_name) {
             Err(WeakPasswordReason::RealName)
         } else {
             Ok(())
@@ -82,7 +107,7 @@ impl ClearTextPassword {
     /// The whole password is compared: it repeats a short text, follows the alphabet or the keyboard, or has no other
     /// letters than those of a common password, the product's name or the login name.
     pub fn check_not_predictable(&self, login_name: &str) -> Result<(), WeakPasswordReason> {
-        let password = fold_case(&self.0);
+        let password = fold_case(&self.normal);
         let letters = password.chars().filter(|it| it.is_alphabetic());
         let letters = Zeroizing::new(letters.collect::<String>());
         let is_common = |text: &str| COMMON.binary_search(&text).is_ok();
@@ -101,7 +126,18 @@ impl ClearTextPassword {
 
     /// The password as clear text, for hashing and checking only.
     pub fn expose(&self) -> &str {
-        &self.0
+        &self.normal
+    }
+
+    /// The texts of which a stored hash may be: the normal one, and the typed one if it differs.
+    pub fn spellings(&self) -> impl Iterator<Item = &str> {
+        let spellings = [&self.normal].into_iter().chain(&self.typed);
+        spellings.map(|text| text.as_str())
+    }
+
+    /// The password as it was typed, for checking only.
+    pub fn as_typed(&self) -> &str {
+        self.typed.as_ref().unwrap_or(&self.normal)
     }
 }
 

@@ -45,6 +45,10 @@ pub struct ParsedAccount {
     pub replaces_password: bool,
     /// Second factors and links. `None` leaves those of an existing account as they are.
     pub credentials: Option<Credentials>,
+    /// Whether the line is a record of another identity server. Its `former_subject` then selects the account.
+    pub is_foreign: bool,
+    /// Whether the person had a second factor there, which does not come along.
+    pub has_lost_factor: bool,
     /// Names of attributes that an existing account loses; `password` stands for its password.
     pub cleared: Vec<String>,
     /// Names of groups that get the account as a member.

@@ -59,7 +59,7 @@ pub(super) fn line(
     columns: &ImportColumnRules<'_>,
 ) -> Result<ParsedAccount, InvalidImportLine> {
     let mut line = ParsedAccount::default();
-    let advice = foreign::rewrite(&mut members, columns, &mut line.left_out);
+    let advice = foreign::rewrite(&mut members, columns, &mut line);
     let login_name = members.login_name(columns);
     let bad = |message: String| InvalidImportLine::invalid(&login_name, message);
     let advice = advice.map_err(bad)?;

@@ -87,7 +87,7 @@ pub fn login(header: &str) -> Result<LoginCredentials, AccessDenied> {
     // password.
     match (
         LoginName::parse(&login_name),
-        ClearTextPassword::parse(&password),
+        ClearTextPassword::presented(&password),
     ) {
         (Ok(login_name), Ok(password)) => Ok(LoginCredentials::new(login_name, password)),
         (Err(_), _) | (_, Err(_)) => Err(AccessDenied::WrongPassword),

@@ -14,8 +14,9 @@ use prost_types::{FieldMask, Timestamp};
 use quorid_api::proto;
 use quorid_directory::{
     AttributeEdit, AttributeValue, ChangeAuthor, ChangeMetadata, ClearTextPassword, EditAction,
-    GROUP_NAME, LOGIN_NAME, LoginName, ObjectKind, ObjectSelector, REAL_NAME, RequestId, Revision,
-    Schema, SchemaAttribute, SearchFilter, StoredHash, Time, ValueError,
+    GROUP_NAME, LOGIN_NAME, LoginName, MalformedPasswordReason, ObjectKind, ObjectSelector,
+    REAL_NAME, RequestId, Revision, Schema, SchemaAttribute, SearchFilter, StoredHash, Time,
+    ValueError,
 };
 use quorid_passwords::given_hash;
 use quorid_service::{
@@ -151,7 +152,7 @@ pub(super) fn account_change(
         edits,
         members: None,
         password,
-        current_password: self::password(&mut request.current_password)?,
+        current_password: presented_password(&mut request.current_password)?,
         request: request_id(&request.request_id)?,
     })
 }
@@ -163,7 +164,7 @@ pub(super) fn account_removal(
     Ok(DeleteRequest {
         target: account_name(&request.name)?,
         expected_version: expected_version(&request.etag)?,
-        current_password: password(&mut request.current_password)?,
+        current_password: presented_password(&mut request.current_password)?,
         request: request_id(&request.request_id)?,
     })
 }
@@ -265,11 +266,23 @@ fn value(attribute: &SchemaAttribute, text: &str) -> Result<AttributeValue, Requ
 
 /// Removes the password from a gRPC message, so that the message keeps no copy. `None` if the field is empty.
 fn password(field: &mut String) -> Result<Option<ClearTextPassword>, RequestError> {
+    take_password(field, ClearTextPassword::parse)
+}
+
+/// Like [`password`], for one that is checked against a stored hash.
+fn presented_password(field: &mut String) -> Result<Option<ClearTextPassword>, RequestError> {
+    take_password(field, ClearTextPassword::presented)
+}
+
+fn take_password(
+    field: &mut String,
+    parse: fn(&str) -> Result<ClearTextPassword, MalformedPasswordReason>,
+) -> Result<Option<ClearTextPassword>, RequestError> {
     let typed = Zeroizing::new(std::mem::take(field));
     if typed.is_empty() {
         return Ok(None);
     }
-    ClearTextPassword::parse(&typed)
+    parse(&typed)
         .map(Some)
         .map_err(|error| RequestError::Password(error.to_string()))
 }
@@ -289,7 +302,8 @@ fn password_hash(password: &str, field: &mut String) -> Result<Option<StoredHash
 
 /// Removes a required password from a gRPC message. Fails if the field is empty.
 pub(super) fn needed_password(field: &mut String) -> Result<ClearTextPassword, RequestError> {
-    password(field)?.ok_or_else(|| RequestError::Password("the password is missing".to_owned()))
+    presented_password(field)?
+        .ok_or_else(|| RequestError::Password("the password is missing".to_owned()))
 }
 
 /// Parses a request id, by which the server recognizes a repeated request. `None` if the client sent none.

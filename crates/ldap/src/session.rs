@@ -421,7 +421,7 @@ impl LdapServerSession {
                 return Err(LdapError::new(LdapResultCode::UnwillingToPerform, why).into());
             }
             LdapBindCred::Simple(password) => {
-                let password = ClearTextPassword::parse(&password).map_err(|_| wrong())?;
+                let password = ClearTextPassword::presented(&password).map_err(|_| wrong())?;
                 let login_name = self.ldap.settings.tree.login_name(&parse(&asked.dn)?);
                 let login = LoginCredentials::new(login_name.ok_or_else(wrong)?, password);
                 let caller = caller(&self.remote, Interface::Ldap)?.with_login(Some(login));

@@ -41,9 +41,11 @@ pub use self::{
     },
 };
 
-/// Maximum memory of one Argon2 hash, in KiB. Hashes that need more are neither created nor
-/// verified.
+/// Maximum memory of an Argon2 hash that a server creates, in KiB.
 pub const MEMORY_KIB_MAX: u32 = 256 * 1024;
+/// Maximum memory of an imported Argon2 hash, in KiB. It was the default of Authelia. Above [`MEMORY_KIB_MAX`], a hash has
+/// fewer iterations, so that no check takes longer.
+const IMPORTED_MEMORY_KIB_MAX: u32 = 1024 * 1024;
 /// Maximum number of iterations of one Argon2 hash.
 pub const ITERATIONS_MAX: u32 = 16;
 /// Maximum parallelism (lanes) of one Argon2 hash.
@@ -270,14 +272,18 @@ impl HashPool {
         let fits = part(
             "password",
             self.on_pool(&self.checks, key, asker, memory_kib, move |workspace| {
-                let fits = verify(password.expose().as_bytes(), &verifier, workspace)?;
-                if foreign && !fits {
-                    // Verifying a cheap imported hash is faster than verifying the dummy hash for
-                    // an unknown account. So the dummy hash is verified too, or the duration would
-                    // reveal that the account exists.
-                    verify(password.expose().as_bytes(), &nobody, workspace)?;
+                for text in password.spellings() {
+                    if verify(text.as_bytes(), &verifier, workspace)? {
+                        return Ok(true);
+                    }
+                    if foreign {
+                        // Verifying a cheap imported hash is faster than verifying the dummy hash for
+                        // an unknown account. So the dummy hash is verified too, or the duration would
+                        // reveal that the account exists.
+                        verify(text.as_bytes(), &nobody, workspace)?;
+                    }
                 }
-                Ok::<_, Fault>(fits)
+                Ok::<_, Fault>(false)
             }),
         );
         Ok(fits.await? && somebody)
@@ -305,7 +311,12 @@ impl HashPool {
     /// Whether checking a password against this hash can fit into the server's memory. Logs a warning if not. The client
     /// is not told, because the reason would reveal that the account exists.
     fn has_memory_for(&self, verifier: &StoredHash) -> bool {
-        let (needed, has) = (memory_kib_of(verifier), self.server_memory_kib);
+        let has = self.server_memory_kib;
+        let mut needed = memory_kib_of(verifier);
+        // Anybody can cause the check, so the largest hashes leave half of the memory to the server.
+        if needed > MEMORY_KIB_MAX {
+            needed *= 2;
+        }
         if needed >= has {
             warn!(
                 event = "password_hash_too_large",
@@ -323,7 +334,7 @@ impl HashPool {
         let fields = [
             scope.account,
             verifier.as_bytes(),
-            password.expose().as_bytes(),
+            password.as_typed().as_bytes(),
         ];
         let [account, _, input] = fields.map(|field| {
             digest.update(&field.len().to_be_bytes());
@@ -433,7 +444,7 @@ fn verify(
 }
 
 fn within_bounds(params: &Params) -> Result<(), Fault> {
-    match over_bounds(params) {
+    match over_bounds(params, MEMORY_KIB_MAX) {
         None => Ok(()),
         Some((what, value, most)) => {
             let why = format!("{what}: {value} is more than {most}");
@@ -443,10 +454,11 @@ fn within_bounds(params: &Params) -> Result<(), Fault> {
 }
 
 /// Returns the first Argon2 parameter that exceeds its limit: name, value and limit.
-fn over_bounds(params: &Params) -> Option<(&'static str, u32, u32)> {
+fn over_bounds(params: &Params, memory_kib_max: u32) -> Option<(&'static str, u32, u32)> {
+    let iterations_max = ITERATIONS_MAX / params.m_cost().div_ceil(MEMORY_KIB_MAX);
     let bounds = [
-        ("memory in KiB", params.m_cost(), MEMORY_KIB_MAX),
-        ("number of iterations", params.t_cost(), ITERATIONS_MAX),
+        ("memory in KiB", params.m_cost(), memory_kib_max),
+        ("number of iterations", params.t_cost(), iterations_max),
         ("parallelism", params.p_cost(), PARALLELISM_MAX),
     ];
     bounds.into_iter().find(|(_, value, most)| value > most)

@@ -4,6 +4,7 @@
 //! The parameters in a stored hash determine the cost of a password check, and any client can cause
 //! a check by sending a password. So each scheme has a maximum cost.
 
+mod apr1;
 mod django;
 mod phpass;
 mod recognize;
@@ -24,9 +25,9 @@ use sha2::{Sha256, Sha384, Sha512};
 use subtle::ConstantTimeEq as _;
 use zeroize::Zeroizing;
 
-use self::phpass::PhpassHash;
 pub use self::recognize::is_hash;
-use super::{over_bounds, workspace::Workspace};
+use self::{apr1::Apr1Hash, phpass::PhpassHash};
+use super::{IMPORTED_MEMORY_KIB_MAX, over_bounds, workspace::Workspace};
 
 /// Maximum cost parameter of an accepted bcrypt hash. The number of rounds is 2 to the power of the
 /// cost.
@@ -52,7 +53,7 @@ pub enum UnsupportedHash {
     /// The format of the password hash is not supported.
     #[error(
         "this format of password hashes is not supported; supported are $argon2id$, \
-         $argon2i$, $argon2d$, $2a$, $2b$ and $2y$ (bcrypt), $5$ and $6$ (sha-crypt), $y$ (yescrypt), \
+         $argon2i$, $argon2d$, $2a$, $2b$ and $2y$ (bcrypt), $5$ and $6$ (sha-crypt), $y$ (yescrypt), $apr1$, \
          $pbkdf2-sha1$, $pbkdf2-sha256$, $pbkdf2-sha512$, {{PBKDF2-SHA256}}, {{PBKDF2-SHA512}}, $scrypt$, {{SSHA}}, \
          {{SSHA256}}, {{SSHA512}}, {{SHA512}}, and those of Django, Drupal and WordPress"
     )]
@@ -166,6 +167,7 @@ pub(super) enum ParsedPasswordHash<'t> {
         hash: Vec<u8>,
     },
     Phpass(PhpassHash<'t>),
+    Apr1(Apr1Hash<'t>),
     Pbkdf2 {
         function: ShaVariant,
         iterations: u32,
@@ -365,6 +367,7 @@ impl<'t> ParsedPasswordHash<'t> {
             ("6", rest) => sha_crypt(rest, ShaVariant::Sha512),
             ("scrypt", rest) => scrypt(rest),
             ("y", rest) => yescrypt(rest),
+            ("apr1", rest) => Apr1Hash::parse(rest).map(Self::Apr1),
             (id @ ("P" | "H" | "S"), rest) => PhpassHash::parse(id, rest).map(Self::Phpass),
             _ => Err(UnsupportedHash::Unknown),
         }
@@ -394,6 +397,7 @@ impl<'t> ParsedPasswordHash<'t> {
             Self::Bcrypt { .. }
             | Self::ShaCrypt { .. }
             | Self::Phpass(_)
+            | Self::Apr1(_)
             | Self::Pbkdf2 { .. }
             | Self::Plain { .. } => 0,
         }
@@ -447,6 +451,7 @@ impl<'t> ParsedPasswordHash<'t> {
                 yescrypt::yescrypt(password, salt, params, &mut made).is_ok() && same(&made, hash)
             }
             Self::Phpass(phpass) => phpass.verify(password),
+            Self::Apr1(apr1) => apr1.verify(password),
             Self::Pbkdf2 {
                 function,
                 iterations,
@@ -518,7 +523,7 @@ fn argon2(text: &str) -> Result<ParsedPasswordHash<'_>, UnsupportedHash> {
         return Err(malformed());
     }
     let params = Params::try_from(&phc).map_err(|_| malformed())?;
-    if let Some((what, value, most)) = over_bounds(&params) {
+    if let Some((what, value, most)) = over_bounds(&params, IMPORTED_MEMORY_KIB_MAX) {
         ARGON2.bounded(what, value.into(), most.into())?;
     }
     Ok(ParsedPasswordHash::Argon2(Box::new((phc, params))))

@@ -109,7 +109,7 @@ impl WrongPasswordDigest {
     pub(super) fn of(target: LoginTarget, password: &ClearTextPassword) -> Self {
         let digest = Sha256::new_with_prefix(b"quorid wrong password")
             .chain_update(target.0)
-            .chain_update(password.expose())
+            .chain_update(password.as_typed())
             .finalize();
         let mark = u64::from_be_bytes(std::array::from_fn(|byte| digest[byte]));
         // In messages between servers, a digest of zero means that there is no digest.

@@ -288,7 +288,7 @@ impl<'a> LoginForms<'a> {
         // An invalid login name or password cannot belong to an account, so the visitor gets the same error as for a
         // wrong password. Phones add a space after a word that they have completed.
         let parsed = service.resolve_login_name(caller, name.trim()).await?;
-        let parsed = parsed.zip(ClearTextPassword::parse(password).ok());
+        let parsed = parsed.zip(ClearTextPassword::presented(password).ok());
         let (login_name, password) =
             parsed.ok_or(ServiceError::from(AccessDenied::WrongPassword))?;
         let by_password = caller

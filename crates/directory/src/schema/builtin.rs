@@ -88,7 +88,7 @@ pub const SIGNING_ALGORITHM: AttributeNumber = AttributeNumber(35);
 /// Number of the attribute that lists the kinds of second factors that a person has.
 pub const SECOND_FACTORS: AttributeNumber = AttributeNumber(36);
 /// Number of the attribute of apps and groups that require a second factor.
-pub(crate) const NEEDS_SECOND_FACTOR: AttributeNumber = AttributeNumber(37);
+pub const NEEDS_SECOND_FACTOR: AttributeNumber = AttributeNumber(37);
 /// Number of the attribute of apps and groups that require a fresh login.
 pub(crate) const NEEDS_FRESH_LOGIN: AttributeNumber = AttributeNumber(38);
 /// Number of the attribute for the audience of an API. A service account with one is an API.

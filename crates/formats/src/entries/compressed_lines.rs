@@ -172,6 +172,8 @@ impl From<EncodedAccount> for ParsedAccount {
             id: it.id.map(uuid::Uuid::from_bytes),
             credentials: it.totp_seed.map(Credentials::of_seed),
             cleared: Vec::new(),
+            is_foreign: false,
+            has_lost_factor: false,
             attributes: attributes
                 .map(|(name, values)| Attribute { name, values })
                 .collect(),

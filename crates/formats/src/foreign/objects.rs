@@ -4,16 +4,18 @@ use serde::Deserialize as _;
 use serde_json::{Map, Value};
 
 use super::member;
-use crate::{columns::ImportColumnRules, json::JsonObjectMembers, keycloak};
+use crate::{
+    account::ParsedAccount, columns::ImportColumnRules, json::JsonObjectMembers, keycloak,
+};
 
 /// Beginning of each message about a file of Keycloak.
 pub(crate) const KEYCLOAK: &str =
     "this is an export of Keycloak, which `quorid migrate keycloak` reads whole; ";
 
 /// Keys that only describe Auth0's or Okta's own records.
-const BOOKKEEPING: &str = "_embedded _id _links _tmp_is_unique activated alt_id connection created created_at email_verified \
+const BOOKKEEPING: &str = "_ID _embedded _id _links _tmp_is_unique activated alt_id connection created created_at email_verified \
     identifiers identities lastLogin lastUpdated last_ip last_login last_password_reset logins_count nickname passwordChanged \
-    password_set_date picture realmId statusChanged tenant transitioningToStatus type updated_at version";
+    password_set_date phone_verified picture realmId statusChanged tenant transitioningToStatus type updated_at version";
 
 /// Whether a JSON text begins like a realm of Keycloak.
 pub(crate) fn is_realm(ahead: &[u8]) -> bool {
@@ -26,17 +28,20 @@ pub(crate) fn is_realm(ahead: &[u8]) -> bool {
 pub(crate) fn rewrite(
     JsonObjectMembers(members): &mut JsonObjectMembers,
     columns: &ImportColumnRules<'_>,
-    left_out: &mut Vec<String>,
+    line: &mut ParsedAccount,
 ) -> Result<&'static str, String> {
     let has = |key: &str| members.iter().any(|(it, _)| it == key);
+    let has_auth0_id = members
+        .iter()
+        .any(|(key, id)| key == "user_id" && id.as_str().is_some_and(|id| id.contains('|')));
     let convert = if has("login_name") {
         return Ok("");
     } else if has("username")
         && (has("disableableCredentialTypes") || has("createdTimestamp") && has("credentials"))
     {
-        return from_keycloak(members, columns, left_out).map(|()| KEYCLOAK);
-    } else if has("user_id") && (has("email_verified") || has("identities"))
-        || has("_id") && has("tenant")
+        return from_keycloak(members, columns, &mut line.left_out).map(|()| KEYCLOAK);
+    } else if has("user_id") && (has("email_verified") || has("identities") || has_auth0_id)
+        || (has("_id") || has("_ID")) && (has("tenant") || has("connection"))
     {
         from_auth0
     } else if has("profile") && has("status") && has("id") {
@@ -49,7 +54,8 @@ pub(crate) fn rewrite(
         .into_iter()
         .partition(|(key, _)| is_named(key));
     let mut own: Map<_, _> = own.into_iter().collect();
-    let converted = convert(&mut own, left_out);
+    let converted = convert(&mut own, line);
+    line.is_foreign = true;
     own.retain(|key, value| !value.is_null() && !BOOKKEEPING.split(' ').any(|it| it == key));
     let is_mapped = |key: &str| {
         named
@@ -65,7 +71,8 @@ pub(crate) fn rewrite(
     Ok("")
 }
 
-fn from_auth0(user: &mut Map<String, Value>, left_out: &mut Vec<String>) -> Vec<(String, Value)> {
+fn from_auth0(user: &mut Map<String, Value>, line: &mut ParsedAccount) -> Vec<(String, Value)> {
+    let left_out = &mut line.left_out;
     let mut take = |key: &str| user.remove(key).filter(|it| !it.is_null());
     let identifiers = take("identifiers").unwrap_or_default();
     let listed = identifiers
@@ -89,9 +96,21 @@ fn from_auth0(user: &mut Map<String, Value>, left_out: &mut Vec<String>) -> Vec<
         .flatten()
         .any(|it| it.as_array().is_none_or(|all| !all.is_empty()));
     if has_factor {
-        left_out.push("the second factors were left out, and the password, which would work alone; invite this person".to_owned());
+        line.has_lost_factor = true;
+        left_out.push(
+            "the second factors were left out, so no password works alone; invite this person"
+                .to_owned(),
+        );
     }
-    let id = take("alt_id").or(take("_id").map(|it| it["$oid"].clone()));
+    for key in ["app_metadata", "user_metadata"] {
+        let has_values =
+            take(key).is_some_and(|data| data.as_object().is_none_or(|all| !all.is_empty()));
+        left_out
+            .extend(has_values.then(|| format!("{key} was left out; --ignore {key} accepts that")));
+    }
+    // The file of hashes has the id as `{"$oid": …}`, or as a text.
+    let stored_id = take("_id").or(take("_ID"));
+    let id = take("alt_id").or(stored_id.map(|id| id.get("$oid").cloned().unwrap_or(id)));
     let subject =
         take("user_id").or(id.and_then(|it| Some(format!("auth0|{}", it.as_str()?).into())));
     vec![
@@ -107,7 +126,7 @@ fn from_auth0(user: &mut Map<String, Value>, left_out: &mut Vec<String>) -> Vec<
     ]
 }
 
-fn from_okta(user: &mut Map<String, Value>, _: &mut Vec<String>) -> Vec<(String, Value)> {
+fn from_okta(user: &mut Map<String, Value>, _: &mut ParsedAccount) -> Vec<(String, Value)> {
     // Okta exports no hashes.
     user.remove("credentials");
     if let Some(Value::Object(profile)) = user.remove("profile") {

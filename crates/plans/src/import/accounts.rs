@@ -2,14 +2,17 @@
 
 use std::{
     collections::HashSet,
+    pin::pin,
     sync::atomic::{AtomicBool, Ordering},
 };
 
+use futures_util::TryStreamExt as _;
 use parking_lot::Mutex;
 use quorid_api::{
-    Account, AccountName, Attribute, Client, Error as ApiError, NewAccount, Password, Read, Reason,
+    Account, AccountName, Attribute, Client, Error as ApiError, GroupName, MemberChanges,
+    MemberName, NewAccount, NewGroup, Password, Read, Reason,
 };
-use quorid_directory::{AttributeSyntax, Schema};
+use quorid_directory::{AttributeSyntax, FORMER_SUBJECT, NEEDS_SECOND_FACTOR, Schema};
 use quorid_formats::{
     SERVICE,
     account::{POSIX_NUMBER_NAME, ParsedAccount},
@@ -24,10 +27,12 @@ use super::{
     pace::PasswordRequestLimit,
     report::{Effect, Imported, Rejection},
 };
-use crate::{Error, ErrorKind, Result};
+use crate::{Error, ErrorKind, Result, members::change_members, names::values};
 
 /// Maximum number of attempts to import a line whose account is changed by other clients at the same time.
 const TRIES: usize = 8;
+/// Name of the group of those whose second factors have not come along.
+const FACTOR_GROUP: &str = "imported: needs a second factor";
 
 /// Result of importing one line.
 pub enum LineOutcome {
@@ -57,6 +62,8 @@ pub struct AccountImporter {
     /// Whether the account of the last imported line existed already. Then the next account probably exists too, so it
     /// is looked up first. This saves the server from hashing a password that is not needed.
     last_existed: AtomicBool,
+    /// Whether the [`FACTOR_GROUP`] is known to exist.
+    has_factor_group: tokio::sync::Mutex<bool>,
 }
 
 impl AccountImporter {
@@ -72,6 +79,7 @@ impl AccountImporter {
             namesakes: Mutex::default(),
             passwords: PasswordRequestLimit::up_to(import.in_flight),
             last_existed: AtomicBool::new(false),
+            has_factor_group: tokio::sync::Mutex::default(),
         }
     }
 
@@ -118,6 +126,9 @@ impl AccountImporter {
         } else {
             self.create(line).await?
         };
+        if line.has_lost_factor && !self.client.is_dry_run() {
+            self.require_factor(&account).await?;
+        }
         if effect == Effect::Unchanged {
             // An import that was interrupted has created the account, but not set its references.
             let missing = line
@@ -146,6 +157,45 @@ impl AccountImporter {
             });
         }
         Ok((object, references))
+    }
+
+    /// Adds an account to the group that needs a second factor. Its password may come with another file.
+    async fn require_factor(&self, account: &Account) -> Result {
+        let flag = Attribute {
+            name: self.schema.name(NEEDS_SECOND_FACTOR).name.into_owned(),
+            values: vec!["true".to_owned()],
+        };
+        let group = NewGroup {
+            group_name: FACTOR_GROUP.to_owned(),
+            attributes: vec![flag.clone()],
+            ..NewGroup::default()
+        };
+        let name = GroupName::Name(FACTOR_GROUP.to_owned());
+        let mut is_checked = self.has_factor_group.lock().await;
+        if !*is_checked {
+            let group = match self.client.get_group(&name, Read::Linearizable).await {
+                Err(ApiError::Rejected(why)) if why.reason == Reason::GroupNotFound => {
+                    self.client.create_group(group).await?
+                }
+                found => found?,
+            };
+            if !group.attributes.contains(&flag) {
+                return Err(Error::input(format!(
+                    "the group `{FACTOR_GROUP}` does not need a second factor"
+                ))
+                .hint(format!(
+                    "quorid group modify '{FACTOR_GROUP}' --set {}=true",
+                    flag.name
+                )));
+            }
+            *is_checked = true;
+        }
+        drop(is_checked);
+        let joining = MemberChanges {
+            add: vec![MemberName::Account(AccountName::meant_by(&account.id))],
+            remove: Vec::new(),
+        };
+        Ok(change_members(&self.client, FACTOR_GROUP, joining).await?)
     }
 
     /// Removes the attributes from a line that refer to an account which does not exist, and returns them.
@@ -317,12 +367,21 @@ impl AccountImporter {
         }
     }
 
-    /// Finds the account that a line of the import file describes, by its id or else by its login name.
+    /// Finds the account that a line of the import file describes, by its id, by its id at another server, or else by its login name.
     async fn find(&self, line: &ParsedAccount) -> Result<Option<Account>> {
         if let Some(id) = line.id
             && let Some(account) = self.account(&AccountName::Id(id)).await?
         {
             return Ok(Some(account));
+        }
+        if let Some(subject) = self.foreign_subject(line) {
+            let attribute = self.schema.name(FORMER_SUBJECT).name;
+            let filter = format!("{attribute}={}", serde_json::Value::from(subject));
+            let mut found = pin!(self.client.accounts_where(&filter, Read::Linearizable));
+            if let Some(account) = found.try_next().await? {
+                self.check_subject(line, &account)?;
+                return Ok(Some(account));
+            }
         }
         if line.login_name.is_empty() {
             return Ok(None);
@@ -330,7 +389,36 @@ impl AccountImporter {
         let name = AccountName::Login(line.login_name.clone());
         let account = self.account(&name).await?;
         self.check_spelling(line, account.as_ref())?;
+        if let Some(account) = &account {
+            self.check_subject(line, account)?;
+        }
         Ok(account)
+    }
+
+    /// The id that a record has at another identity server.
+    fn foreign_subject<'a>(&self, line: &'a ParsedAccount) -> Option<&'a str> {
+        let subjects = values(&line.attributes, &self.schema.name(FORMER_SUBJECT).name);
+        subjects
+            .first()
+            .filter(|_| line.is_foreign)
+            .map(|subject| subject.trim())
+    }
+
+    /// Rejects a foreign record for an account that does not come from it. Anybody may have signed up there with the name.
+    fn check_subject(&self, line: &ParsedAccount, account: &Account) -> Result {
+        let attribute = self.schema.name(FORMER_SUBJECT).name;
+        let stored = values(&account.attributes, &attribute);
+        let Some(subject) = self
+            .foreign_subject(line)
+            .filter(|subject| stored != [*subject])
+        else {
+            return Ok(());
+        };
+        let why = format!(
+            "the account `{}` does not come from the record `{subject}`; only if they are the same person, give it that {attribute}",
+            account.login_name
+        );
+        Err(Error::new(ErrorKind::Refused(Reason::LoginNameTaken), why))
     }
 
     /// Rejects a line whose login name the account has in another spelling. Where the file comes from, `İnci` and `inci`

@@ -32,7 +32,7 @@ pub(super) fn caller(visit: &Visit) -> Result<Caller, ServiceError> {
         return Ok(visit.caller.clone());
     }
     let login_name = LoginName::parse(user.account.login_name()).ok();
-    let password = ClearTextPassword::parse(visit.form.get("password")).ok();
+    let password = ClearTextPassword::presented(visit.form.get("password")).ok();
     let (login_name, password) = login_name
         .zip(password)
         .ok_or(AccessDenied::WrongPassword)?;

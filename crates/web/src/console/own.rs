@@ -93,7 +93,7 @@ pub(super) async fn change_password(
     let account = &visit.visitor.account;
     let change = ChangeRequest {
         password: PasswordChange::Set(new.clone()),
-        current_password: ClearTextPassword::parse(form.get("password"))
+        current_password: ClearTextPassword::presented(form.get("password"))
             .ok()
             .filter(|_| visit.has_password()),
         ..ChangeRequest::new(ObjectSelector::AccountId(account.id), Vec::new())
