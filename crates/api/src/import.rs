@@ -54,7 +54,16 @@ impl Client {
             account: app.to_string(),
             secret: secret.to_owned(),
             label: label.to_owned(),
+            ..ImportClientSecretRequest::default()
         };
+        self.import_client_secret_with(request).await
+    }
+
+    /// Like [`import_client_secret`](Self::import_client_secret), for a secret that expires or is short.
+    pub async fn import_client_secret_with(
+        &self,
+        request: ImportClientSecretRequest,
+    ) -> Result<(), Error> {
         let plan = self.plan(CallTargetServers::Leader, true);
         self.call(&plan, request, &mut FailedCallTries::default())
             .await

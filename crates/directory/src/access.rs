@@ -5,13 +5,14 @@
 //! **Invariant:** a stored or signed list of scopes is only an upper bound. [`decide`] reduces it at each use.
 
 mod applicant;
+pub mod entitlements;
 mod opening;
 
 use std::collections::BTreeMap;
 
 use crate::api::{called_apis, grants_scope, is_api};
 use crate::claim::Subject;
-use crate::client::{Flow, FlowRefusal};
+use crate::client::{Flow, FlowRefusal, has_own_tokens};
 use crate::factor::{LoginMethod, LoginRequirement};
 use crate::id::ObjectId;
 use crate::model::Time;
@@ -49,6 +50,8 @@ pub enum Target<'a> {
         /// The scopes that the token may have at most.
         scopes: &'a [String],
     },
+    /// A machine's token in Keycloak's format, which names no API. The groups of the service are for people.
+    Machine,
     /// An active user at the SCIM receiver of this service. Disabling the service deactivates nobody there.
     Receiver(&'a DirectoryObject),
 }
@@ -124,6 +127,7 @@ pub fn decide<O: ObjectView>(
             factor.applies_at_app(view, &applicant.account.id, app)?,
         ),
         Target::Api { api, login, .. } => (api, login.is_some() && factor.is_set_by(api)),
+        Target::Machine => (&applicant.account, false),
         Target::Receiver(app) => (app, false),
     };
     let case = Case {
@@ -181,6 +185,15 @@ impl Case<'_> {
                 self.add_scopes(&mut admission, scopes)?;
                 self.add_roles(&mut admission);
                 admission.end_by(api.expires().min(client.expires()));
+                Ok(admission)
+            }
+            Target::Machine => {
+                self.check_client(self.service, Flow::ClientCredentials)?;
+                require(has_own_tokens(self.service), Refusal::NotCalled)?;
+                require(!self.applicant.is_stranger, Refusal::Stranger)?;
+                let mut admission = Admission::UNLIMITED;
+                self.add_roles(&mut admission);
+                admission.end_by(self.service.expires());
                 Ok(admission)
             }
             Target::Receiver(_) => {

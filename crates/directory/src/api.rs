@@ -3,6 +3,7 @@
 //! An API is a service account with an `api_address`. A client names its APIs in `calls_api`, and groups give their
 //! members scopes by `grants`.
 
+use crate::client::has_keycloak_format;
 use crate::id::ObjectId;
 use crate::object::{DirectoryObject, ObjectKind};
 use crate::schema::{API_ADDRESS, API_SCOPE, CALLS_API};
@@ -32,7 +33,10 @@ pub fn is_api(object: &DirectoryObject) -> bool {
 
 /// Whether an object is an app, an API or a machine, and so may use the endpoints of OAuth.
 pub fn is_oauth_client(object: &DirectoryObject) -> bool {
-    is_app(object) || is_api(object) || !object.values(CALLS_API).is_empty()
+    is_app(object)
+        || is_api(object)
+        || !object.values(CALLS_API).is_empty()
+        || has_keycloak_format(object)
 }
 
 /// Ids of the APIs for which a client may get tokens. They may have been deleted.

@@ -6,11 +6,11 @@ use crate::edit::{AttributeEdit, EditAction};
 use crate::execute::{ExecutionError, reject};
 use crate::filter::WildcardTextPattern;
 use crate::level::FeatureLevel;
-use crate::object::{DirectoryObject, ObjectKind, SchemaViolation};
+use crate::object::{DirectoryObject, ObjectKind, SchemaViolation, UniqueValueKey};
 use crate::rejection::Rejection;
 use crate::schema::{
-    AttributeNumber, CLAIM, FORMER_SUBJECT, GROUP_FILTER, MAIL, ReadAccess, STAFF_CLAIM, SUBJECT,
-    Schema, SchemaAttribute,
+    AttributeNumber, CLAIM, FORMER_SUBJECT, GROUP_FILTER, MACHINE_SUBJECT, MAIL, ReadAccess,
+    STAFF_CLAIM, SUBJECT, Schema, SchemaAttribute,
 };
 use crate::syntax::referenced;
 use crate::value::AttributeValue;
@@ -46,7 +46,7 @@ impl Subject {
         Self::parse(service.text(SUBJECT)).unwrap_or_default()
     }
 
-    /// The value for an account; `None` if it lacks the attribute. A service always has its id, so that it cannot pass for
+    /// The value for an account; `None` if it lacks the attribute. A service has no name or address here, so that it cannot pass for
     /// a person (RFC 9700, section 4.15).
     pub fn of(self, account: &DirectoryObject) -> Option<String> {
         match self {
@@ -58,6 +58,9 @@ impl Subject {
             }
             Self::Former if !account.values(FORMER_SUBJECT).is_empty() => {
                 Some(account.text(FORMER_SUBJECT).to_owned())
+            }
+            Self::Former if !account.values(MACHINE_SUBJECT).is_empty() => {
+                Some(account.text(MACHINE_SUBJECT).to_owned())
             }
             Self::Id | Self::Mail | Self::LoginName | Self::Former => Some(account.id.to_string()),
         }
@@ -73,17 +76,33 @@ pub(crate) fn changeable_subject(
     (chosen != Subject::Id).then(|| chosen.of(account))?
 }
 
-/// Refuses a new `former_subject` that is the id of another account: both would have the same `sub`.
+/// Refuses a new `former_subject` or `machine_subject` that is the `sub` of another account.
 pub(crate) fn check_former_subject<O: ObjectView>(
     view: &O,
     account: &DirectoryObject,
     edits: &[AttributeEdit],
 ) -> Result<(), ExecutionError<O::Error>> {
-    if edits.iter().any(|edit| edit.attribute == FORMER_SUBJECT)
-        && let [value] = account.values(FORMER_SUBJECT)
-        && let Some(id) = referenced(value).filter(|id| *id != account.id)
+    let (own, other) = if account.kind == ObjectKind::Person {
+        (FORMER_SUBJECT, MACHINE_SUBJECT)
+    } else {
+        (MACHINE_SUBJECT, FORMER_SUBJECT)
+    };
+    if edits.iter().any(|edit| edit.attribute == own)
+        && let [value] = account.values(own)
         && view.level()? >= FeatureLevel::STATED_ACCESS
     {
+        let syntax = view
+            .schema()
+            .by_number(other)
+            .expect("it is built in")
+            .syntax;
+        let holder = view.unique_value_owner(&UniqueValueKey {
+            attribute: other,
+            key: syntax.key(value),
+        })?;
+        let Some(id) = holder.or(referenced(value)).filter(|id| *id != account.id) else {
+            return Ok(());
+        };
         let deleted = view
             .tombstone(&id)?
             .map(|tombstone| (tombstone.object.kind, OwnershipReason::Deleted));
@@ -92,7 +111,7 @@ pub(crate) fn check_former_subject<O: ObjectView>(
             .map(|other| (other.kind, OwnershipReason::Current));
         if let Some((kind, held)) = current.or(deleted) {
             return reject(Rejection::ValueTaken {
-                attribute: view.schema().name(FORMER_SUBJECT),
+                attribute: view.schema().name(own),
                 value: value.clone(),
                 kind,
                 holder: id,
@@ -101,6 +120,48 @@ pub(crate) fn check_former_subject<O: ObjectView>(
         }
     }
     Ok(())
+}
+
+/// Data that a template can name in braces, beside the claims of its service.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Source<'a> {
+    /// The shared roles of the whole site.
+    RealmRoles,
+    /// The shared roles of the client with this id, or of all clients.
+    ClientRoles(Option<&'a str>),
+    /// An object with a member `{"roles": […]}` for each client.
+    ResourceAccess,
+    /// The paths of the direct groups.
+    GroupPaths,
+    /// The last names in these paths.
+    DirectGroups,
+    /// The client id of a machine.
+    Machine,
+    /// The first value of an attribute.
+    First(&'a str),
+    /// All values of an attribute.
+    All(&'a str),
+    /// The first value of an attribute, read as JSON.
+    Json(&'a str),
+}
+
+impl<'a> Source<'a> {
+    /// Parses the text between the braces.
+    pub fn parse(text: &'a str) -> Option<Self> {
+        Some(match text.split_once(':').unwrap_or((text, "")) {
+            ("realm_roles", "") => Self::RealmRoles,
+            ("client_roles", id) => Self::ClientRoles(Some(id).filter(|id| !id.is_empty())),
+            ("resource_access", "") => Self::ResourceAccess,
+            ("group_paths", "") => Self::GroupPaths,
+            ("direct_groups", "") => Self::DirectGroups,
+            ("machine", "") => Self::Machine,
+            (_, "") => return None,
+            ("first", attribute) => Self::First(attribute),
+            ("all", attribute) => Self::All(attribute),
+            ("json", attribute) => Self::Json(attribute),
+            _ => return None,
+        })
+    }
 }
 
 /// The claims that an app or an API has chosen, each with the attribute that it copies.

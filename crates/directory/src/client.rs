@@ -1,22 +1,27 @@
 //! Clients of OAuth, and the flows that each may use.
 
 mod rules;
+mod tried;
 
 use std::fmt;
 
 pub(crate) use rules::{check_change, check_removed_flows};
 use strum::IntoStaticStr;
+pub use tried::{AddressKind, TriedAddress};
 
 use crate::{
-    api::{is_api, is_oauth_client},
+    api::is_api,
     object::DirectoryObject,
     provider::is_provider,
     schema::{
-        ALLOWS_REGISTRATION, CALLS_API, CLIENT_ALIAS, CLIENT_FLOW, NEEDS_PKCE, PUBLIC_CLIENT,
-        SAML_ENTITY,
+        ALLOWS_REGISTRATION, CALLS_API, CLIENT_ALIAS, CLIENT_FLOW, NEEDS_PKCE, PKCE_OPTIONAL,
+        PUBLIC_CLIENT, REDIRECT_PATTERN, SAML_ENTITY, TOKEN_FORMAT,
     },
     sso::is_app,
 };
+
+/// Value of `token_format` for the access tokens of Keycloak.
+pub const KEYCLOAK: &str = "keycloak";
 
 /// A way in which a client gets tokens.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, IntoStaticStr)]
@@ -79,7 +84,9 @@ impl Flow {
                 }
             }
             Self::ClientCredentials | Self::TokenExchange => {
-                if is_public(client) || client.values(CALLS_API).is_empty() {
+                let has_target = !client.values(CALLS_API).is_empty()
+                    || self == Self::ClientCredentials && has_own_tokens(client);
+                if is_public(client) || !has_target {
                     return Err(FlowRefusal::NoMachine);
                 }
             }
@@ -112,9 +119,9 @@ pub fn flows(client: &DirectoryObject) -> impl Iterator<Item = Flow> {
 
 /// The names of the parts that a service has. One from below feature level 14 may be a provider and a client at once.
 pub fn kinds(service: &DirectoryObject) -> impl Iterator<Item = &'static str> {
-    let only_calls = is_oauth_client(service) && !is_app(service) && !is_api(service);
+    let only_calls = !service.values(CALLS_API).is_empty() && !is_app(service) && !is_api(service);
     let kinds = [
-        ("app", is_app(service)),
+        ("app", is_app(service) || awaits_address(service)),
         ("agent", is_agent(service)),
         ("api", is_api(service)),
         (
@@ -130,7 +137,31 @@ pub fn kinds(service: &DirectoryObject) -> impl Iterator<Item = &'static str> {
 
 /// Whether an app's logins need PKCE (RFC 7636).
 pub fn needs_pkce(app: &DirectoryObject) -> bool {
-    is_public(app) || app.text(NEEDS_PKCE) == "true"
+    is_public(app) && app.text(PKCE_OPTIONAL) != "true" || app.text(NEEDS_PKCE) == "true"
+}
+
+/// Whether a client's access tokens without an API have Keycloak's form.
+pub fn has_keycloak_format(client: &DirectoryObject) -> bool {
+    client.text(TOKEN_FORMAT) == KEYCLOAK
+}
+
+/// Whether a client gets tokens for itself that name no API. Its flows must say so.
+pub fn has_own_tokens(client: &DirectoryObject) -> bool {
+    let flow = Flow::ClientCredentials.as_str();
+    has_keycloak_format(client) && client.texts(CLIENT_FLOW).any(|name| name == flow)
+}
+
+/// Whether a migrated client becomes an app with its first exact redirect URI.
+pub fn awaits_address(client: &DirectoryObject) -> bool {
+    !is_app(client) && !client.values(REDIRECT_PATTERN).is_empty()
+}
+
+/// The client id by which a service knows itself: its first alias, or its login name.
+pub fn usual_id(client: &DirectoryObject) -> &str {
+    client
+        .texts(CLIENT_ALIAS)
+        .next()
+        .unwrap_or(client.login_name())
 }
 
 /// Whether an app stands for other people's programs: it has a metadata document, or allows registration.

@@ -6,6 +6,7 @@ use std::fmt;
 
 use crate::account_invitation::InvitationStep;
 use crate::assertion::Assertion;
+use crate::client::TriedAddress;
 use crate::definition::Definition;
 use crate::deleted::Tombstone;
 use crate::delivery::{ControlRequest, Question, Report, Tick};
@@ -243,6 +244,8 @@ pub enum Operation {
     Import(Box<Import>),
     /// Changes a provider's secret or a link, or acts on a login by a provider.
     Provider(Box<provider::Step>),
+    /// Lists an address that an app has sent in vain. Only servers propose this operation; clients cannot.
+    ListAddress(TriedAddress),
     /// Raises the feature level of the directory: from then on, commands may use the features of that level.
     RaiseLevel {
         /// The new feature level of the directory. A level below the current one is refused.

@@ -318,6 +318,7 @@ fn id_is_in_use<V: StateView>(view: &V, command: &Command) -> Result<bool, V::Er
         | Operation::RevokeTokens { .. }
         | Operation::NoteTokenUse { .. }
         | Operation::NoteLogin { .. }
+        | Operation::ListAddress(_)
         | Operation::DeleteUnusedInvitation { .. }
         | Operation::ReplaceRefreshToken { .. }
         | Operation::RedeemGrant { .. }

@@ -254,6 +254,8 @@ impl<V: StateView> OperationExecution<'_, V> {
             Operation::NoteTokenUse { token } => self.store_token_use(token),
             // Storing a login needs no rights: the server has verified the password.
             Operation::NoteLogin { account } => self.store_login(*account),
+            // Listing an address needs no rights: it opens nothing.
+            Operation::ListAddress(tried) => self.list_address(tried),
             Operation::DeleteUnusedInvitation { account } => {
                 self.delete_unused_invitation(*account)
             }

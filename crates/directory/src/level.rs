@@ -341,6 +341,7 @@ impl Operation {
                 levels.max().unwrap_or(FeatureLevel::SSO)
             }
             Operation::DeleteUnusedInvitation { account: _ } => FeatureLevel::UNUSED_INVITATIONS,
+            Operation::ListAddress(_) => FeatureLevel::MIGRATIONS,
             Operation::NoteLogin { account: _ } => FeatureLevel::LAST_LOGINS,
             Operation::RevokeTokens { tokens: _ } | Operation::NoteTokenUse { token: _ } => {
                 FeatureLevel::TOKENS

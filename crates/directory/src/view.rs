@@ -17,11 +17,14 @@ use crate::members::GroupMembership;
 use crate::model::{Revision, StoredHash, Time};
 use crate::object::{DirectoryObject, ObjectKind, SearchKey, UniqueValueKey};
 use crate::revocation::HolderName;
-use crate::schema::{GRANTS, GROUP_NAME, Schema};
+use crate::schema::{AttributeNumber, GRANTS, GROUP_NAME, GROUP_PATH, SHARED_ROLE, Schema};
 use crate::settings::DirectorySetting;
 use crate::sso::{LogoutNotice, SsoConfiguration};
 use crate::staged::{StagedChange, StagedChangeId};
 use crate::token::{AccountToken, TokenId};
+
+/// The attributes of groups that tokens may have.
+pub const CLAIMED_ATTRIBUTES: [AttributeNumber; 4] = [GROUP_NAME, GRANTS, SHARED_ROLE, GROUP_PATH];
 
 /// Read access to the objects, groups and tokens in the directory's state.
 pub trait ObjectView {
@@ -135,11 +138,11 @@ pub trait StateView: DirectoryHistoryReader {
         Ok(true)
     }
 
-    /// The values of a group's `group_name` and `grants`. A state can read them faster than the whole group.
-    fn name_and_grants(&self, group: &ObjectId) -> Result<[Vec<String>; 2], Self::Error> {
+    /// The values of a group that tokens may have: those of [`CLAIMED_ATTRIBUTES`], in this order.
+    fn claimed_texts(&self, group: &ObjectId) -> Result<[Vec<String>; 4], Self::Error> {
         let group = self.object(group)?;
         let texts = |attribute| group.iter().flat_map(move |group| group.texts(attribute));
-        Ok([GROUP_NAME, GRANTS].map(|attribute| texts(attribute).map(str::to_owned).collect()))
+        Ok(CLAIMED_ATTRIBUTES.map(|attribute| texts(attribute).map(str::to_owned).collect()))
     }
 
     /// The first deadlines, in ascending order, at most `limit`.

@@ -53,10 +53,19 @@ impl GrpcCall<'_> {
         );
         let label = TokenLabel::parse(&request.label)
             .map_err(|why| RequestError::Message(format!("label: {why}")))?;
+        let lifetime_ms =
+            (request.lifetime_s > 0).then(|| request.lifetime_s.saturating_mul(1_000));
         Ok(self
             .service
             .factors()
-            .import_client_secret(self.caller, &app, &secret, label)
+            .import_client_secret(
+                self.caller,
+                &app,
+                &secret,
+                label,
+                lifetime_ms,
+                request.allow_short,
+            )
             .await?)
     }
 }

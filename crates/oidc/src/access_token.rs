@@ -4,11 +4,11 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 
 use crate::{
-    ACCESS_TOKEN_TYPE, JwtVerificationKey, OauthError, OauthErrorCode, OauthScope, OauthScopeSet,
-    OidcIssuerUrl, ProofKey, USERINFO_PATH, claims::to_map, verify,
+    ACCESS_TOKEN_TYPE, ID_TOKEN_TYPE, JwtVerificationKey, OauthError, OauthErrorCode, OauthScope,
+    OauthScopeSet, OidcIssuerUrl, ProofKey, USERINFO_PATH, claims::to_map, jwt::audiences, verify,
 };
 
-/// Content of an access token, without the data of its account. It is signed with the type [`ACCESS_TOKEN_TYPE`].
+/// Content of an access token, without the data of its account. It is signed with its [`header_type`](Self::header_type).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct OauthAccessTokenClaims {
     /// Client id of the app, machine or API that got the token.
@@ -25,6 +25,8 @@ pub struct OauthAccessTokenClaims {
     pub origin: TokenOrigin,
     /// The further claims of a token for an API.
     pub api: Option<ApiClaims>,
+    /// The further claims of a token in Keycloak's format. One for an API has none.
+    pub keycloak: Option<KeycloakClaims>,
     /// The login of the person; `None` for a machine.
     pub authentication: Option<Authentication>,
     /// The key to which the token is bound.
@@ -68,6 +70,15 @@ pub struct ApiClaims {
     pub actor: Option<Actor>,
 }
 
+/// Claims that only a token in Keycloak's format has.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct KeycloakClaims {
+    /// The claim `aud`, which is left out if there is none.
+    pub audiences: Vec<String>,
+    /// Scopes that are not those of OpenID Connect.
+    pub scopes: Vec<String>,
+}
+
 /// The claim `act` (RFC 8693, section 4.1).
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Actor {
@@ -90,13 +101,10 @@ impl Actor {
 impl OauthAccessTokenClaims {
     /// All scopes of the token, separated by spaces.
     pub fn scope(&self) -> String {
-        let of_api = self
-            .api
-            .iter()
-            .flat_map(|api| &api.scopes)
-            .map(String::as_str);
+        let of_api = self.api.iter().flat_map(|api| &api.scopes);
+        let of_client = self.keycloak.iter().flat_map(|claims| &claims.scopes);
         let mut scopes: Vec<_> = self.scopes.iter().map(OauthScope::as_str).collect();
-        scopes.extend(of_api);
+        scopes.extend(of_api.chain(of_client).map(String::as_str));
         scopes.join(" ")
     }
 
@@ -105,11 +113,28 @@ impl OauthAccessTokenClaims {
         if self.key.is_some() { "DPoP" } else { "Bearer" }
     }
 
+    /// The type in the header. Programs that were set up for Keycloak refuse that of RFC 9068, so its format has the type of
+    /// ID tokens. The claim `typ`, which no ID token has, tells them apart.
+    pub fn header_type(&self) -> &'static str {
+        if self.keycloak.is_some() {
+            ID_TOKEN_TYPE
+        } else {
+            ACCESS_TOKEN_TYPE
+        }
+    }
+
     /// Claims of the access token.
     pub fn claims(&self, issuer: &OidcIssuerUrl) -> Map<String, Value> {
         let api = self.api.as_ref();
         let login = self.authentication.as_ref();
-        let audience = api.map_or_else(|| issuer.url(USERINFO_PATH), |it| it.audience.clone());
+        let keycloak = self.keycloak.as_ref();
+        let audience = match (api, keycloak.map(|claims| claims.audiences.as_slice())) {
+            (Some(api), _) => json!(api.audience),
+            (None, None) => json!(issuer.url(USERINFO_PATH)),
+            (None, Some([])) => Value::Null,
+            (None, Some([only])) => json!(only),
+            (None, Some(several)) => json!(several),
+        };
         to_map(vec![
             ("iss", json!(issuer.as_str())),
             ("sub", json!(self.subject)),
@@ -117,7 +142,9 @@ impl OauthAccessTokenClaims {
                 "account_id",
                 json!(Some(&self.account_id).filter(|id| **id != self.subject)),
             ),
-            ("aud", Value::String(audience)),
+            ("aud", audience),
+            ("typ", json!(keycloak.map(|_| self.token_type()))),
+            ("azp", json!(keycloak.map(|_| &self.client_id))),
             ("client_id", json!(self.client_id)),
             ("scope", Value::String(self.scope())),
             ("sid", json!(self.session_id)),
@@ -147,6 +174,7 @@ impl OauthAccessTokenClaims {
         keys: &[JwtVerificationKey],
     ) -> Result<Self, OauthError> {
         let claims = verify(text, ACCESS_TOKEN_TYPE, keys)
+            .or_else(|| verify(text, ID_TOKEN_TYPE, keys).filter(is_access_token))
             .ok_or_else(|| invalid("The access token is invalid."))?;
         Self::from_claims(&claims, issuer)
             .ok_or_else(|| invalid("The access token is for another service."))
@@ -163,17 +191,29 @@ impl OauthAccessTokenClaims {
     fn from_claims(claims: &Map<String, Value>, issuer: &OidcIssuerUrl) -> Option<Self> {
         let text = |name| claims.get(name).and_then(Value::as_str).map(str::to_owned);
         let time_ms = |name| claims.get(name).and_then(Value::as_u64)?.checked_mul(1_000);
-        let (audience, scope) = (text("aud")?, text("scope")?);
-        let is_of_api = |name: &&str| !name.is_empty() && OauthScopeSet::parse(name).is_empty();
+        let scope = text("scope")?;
+        let is_further = |name: &&str| !name.is_empty() && OauthScopeSet::parse(name).is_empty();
+        let further_scopes = || {
+            scope
+                .split(' ')
+                .filter(is_further)
+                .map(str::to_owned)
+                .collect()
+        };
+        let keycloak = is_access_token(claims).then(|| KeycloakClaims {
+            audiences: audiences(claims)
+                .iter()
+                .filter_map(Value::as_str)
+                .map(str::to_owned)
+                .collect(),
+            scopes: further_scopes(),
+        });
         let api = match claims.get("rev") {
-            None if audience == issuer.url(USERINFO_PATH) => None,
+            _ if keycloak.is_some() => None,
+            None if text("aud")? == issuer.url(USERINFO_PATH) => None,
             revision => Some(ApiClaims {
-                audience,
-                scopes: scope
-                    .split(' ')
-                    .filter(is_of_api)
-                    .map(str::to_owned)
-                    .collect(),
+                audience: text("aud")?,
+                scopes: further_scopes(),
                 revision: revision?.as_u64()?,
                 actor: claims.get("act").map(Actor::deserialize).transpose().ok()?,
             }),
@@ -187,6 +227,7 @@ impl OauthAccessTokenClaims {
             session_id: text("sid"),
             origin: grant.or_else(|| text("credential_id").map(TokenOrigin::Credential))?,
             api,
+            keycloak,
             authentication: text("acr")
                 .zip(time_ms("auth_time"))
                 .map(|(acr, time_ms)| Authentication { acr, time_ms }),
@@ -214,6 +255,11 @@ impl OauthAccessTokenClaims {
         answer.insert("username".to_owned(), json!(login_name));
         Value::Object(answer)
     }
+}
+
+/// Whether a token with the type of ID tokens is an access token in Keycloak's format.
+pub(crate) fn is_access_token(claims: &Map<String, Value>) -> bool {
+    claims.contains_key("typ")
 }
 
 fn invalid(description: &str) -> OauthError {

@@ -13,9 +13,9 @@ pub struct OidcAppRegistration {
     /// Addresses to which a browser may return after a logout (`post_logout_redirect_uri`).
     pub logout_uris: Vec<String>,
     /// Whether the app is a public OAuth client, which runs on its users' devices. Such an app has
-    /// no client secret and must use PKCE (RFC 7636).
+    /// no client secret.
     pub is_public: bool,
-    /// Whether the app must use PKCE even if it has a secret.
+    /// Whether the app must use PKCE (RFC 7636).
     pub needs_pkce: bool,
     /// Whether the app gets refresh tokens.
     pub may_refresh: bool,

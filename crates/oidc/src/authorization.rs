@@ -88,6 +88,9 @@ pub struct AuthorizationRequest {
     pub has_redirect_uri: bool,
     /// Requested scopes of OpenID Connect.
     pub scopes: OauthScopeSet,
+    /// Requested scopes among the `optional_scope` of the app. The caller chooses them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub optional_scopes: Vec<String>,
     /// The API for the access token. The caller chooses it by [`OauthAuthorizationRequest::api`].
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub api: Option<ChosenApi>,
@@ -145,6 +148,7 @@ impl AuthorizationRequest {
             target: OauthRedirectTarget::new(consumer, OauthResponseMode::FormPost, relay_state),
             has_redirect_uri: true,
             scopes: OauthScopeSet::parse("openid profile email groups"),
+            optional_scopes: Vec::new(),
             api: None,
             further_apis: Vec::new(),
             nonce: None,
@@ -166,9 +170,7 @@ impl AuthorizationRequest {
         app.redirect_uris
             .iter()
             .any(|it| redirect_uri_matches(it, sent))
-            && (!(app.is_public || app.needs_pkce)
-                || self.code_challenge.is_some()
-                || self.saml.is_some())
+            && (!app.needs_pkce || self.code_challenge.is_some() || self.saml.is_some())
     }
 
     /// Makes the login need a second factor.
@@ -410,6 +412,7 @@ impl OauthAuthorizationRequest {
             target,
             has_redirect_uri,
             scopes: app.possible_scopes(scopes),
+            optional_scopes: Vec::new(),
             api: None,
             further_apis: Vec::new(),
             nonce: parameters.text("nonce")?,
@@ -465,7 +468,7 @@ impl OauthAuthorizationRequest {
         app: &OidcAppRegistration,
     ) -> Result<Option<PkceCodeChallenge>, OauthError> {
         let Some(challenge) = self.parameters.get("code_challenge")? else {
-            return if app.is_public {
+            return if app.needs_pkce && app.is_public {
                 Err(invalid(
                     "The app has no client secret, so it must send a code_challenge (PKCE).",
                 ))

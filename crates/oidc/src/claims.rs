@@ -4,7 +4,10 @@ use base64::{Engine as _, prelude::BASE64_URL_SAFE_NO_PAD};
 use serde_json::{Map, Value, json};
 use sha2::{Digest as _, Sha256};
 
-use crate::{ID_TOKEN_TYPE, JwtVerificationKey, OauthScope, OauthScopeSet, OidcIssuerUrl, verify};
+use crate::{
+    ID_TOKEN_TYPE, JwtVerificationKey, OauthScope, OauthScopeSet, OidcIssuerUrl,
+    access_token::is_access_token, verify,
+};
 
 /// Claims that an app can receive, for the discovery document.
 pub(crate) const CLAIM_NAMES: [&str; 25] = [
@@ -69,6 +72,8 @@ pub struct OidcUserClaims {
     pub chosen: Map<String, Value>,
     /// Claims that an operator has made of the others. They need no scope, and replace those with their names; `null` removes one.
     pub mapped: Map<String, Value>,
+    /// Further data that the templates of the service name. They are no claims.
+    pub sources: Map<String, Value>,
     /// Whether one of the `mapped` claims has the names of groups.
     pub maps_groups: bool,
 }
@@ -209,7 +214,7 @@ pub struct IdTokenHintClaims {
 impl IdTokenHintClaims {
     /// Verifies an ID token that this issuer signed. Its expiry is ignored.
     pub fn verify(text: &str, issuer: &OidcIssuerUrl, keys: &[JwtVerificationKey]) -> Option<Self> {
-        let claims = verify(text, ID_TOKEN_TYPE, keys)?;
+        let claims = verify(text, ID_TOKEN_TYPE, keys).filter(|claims| !is_access_token(claims))?;
         let claim = |name| claims.get(name).and_then(Value::as_str).map(str::to_owned);
         (claim("iss")? == issuer.as_str()).then_some(())?;
         Some(Self {

@@ -72,6 +72,9 @@ pub struct AuthorizationCode {
     pub has_redirect_uri: bool,
     /// Scopes that the app receives.
     pub scopes: OauthScopeSet,
+    /// The app's own scopes that it has asked for.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub optional_scopes: Vec<String>,
     /// The API for the access token, with the scopes that the person has allowed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub api: Option<ChosenApi>,
@@ -136,6 +139,7 @@ impl AuthorizationCode {
             redirect_uri: request.target.redirect_uri.clone(),
             has_redirect_uri: request.has_redirect_uri,
             scopes: request.scopes,
+            optional_scopes: request.optional_scopes.clone(),
             api: None,
             further_apis: Vec::new(),
             nonce: request.nonce.clone(),

@@ -330,6 +330,7 @@ fn check_registration(body: &[u8]) {
     let public = OidcAppRegistration {
         client_id: "public".to_owned(),
         is_public: true,
+        needs_pkce: true,
         ..app()
     };
     let apps = [app(), public];

@@ -44,7 +44,9 @@ mod secret;
 mod secret_text;
 mod token;
 
-pub use access_token::{Actor, ApiClaims, Authentication, OauthAccessTokenClaims, TokenOrigin};
+pub use access_token::{
+    Actor, ApiClaims, Authentication, KeycloakClaims, OauthAccessTokenClaims, TokenOrigin,
+};
 pub use api::{ApiRequest, ChosenApi};
 pub use app::OidcAppRegistration;
 pub use assertion::{ClientAssertion, SignedAssertion, VerifiedAssertion};

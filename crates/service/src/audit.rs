@@ -431,6 +431,10 @@ fn operation_line(operation: &Operation, schema: &Schema, by: AuditLine) -> Audi
             ("revoke_tokens", line)
         }
         Operation::NoteTokenUse { token } => ("use_token", named(&token.to_string())),
+        Operation::ListAddress(tried) => (
+            "list_address",
+            selector_line(&ObjectSelector::AccountId(tried.app)),
+        ),
         Operation::NoteLogin { account } => (
             "note_login",
             selector_line(&ObjectSelector::AccountId(*account)),

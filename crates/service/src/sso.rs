@@ -15,6 +15,7 @@ mod forward_auth;
 mod grants;
 mod introspection;
 mod issuer;
+mod keycloak;
 mod logout_notices;
 mod mapped_claims;
 mod memo;
@@ -26,6 +27,7 @@ mod refresh_text;
 mod revocation;
 mod stale_logins;
 mod tokens;
+mod tried_addresses;
 
 use std::sync::Arc;
 

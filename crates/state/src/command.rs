@@ -4,6 +4,7 @@ use prost::Message as _;
 use quorid_directory::{
     AttributeEdit, Command, EditAction, FeatureLevel, GroupMemberEdits, HashChange, Operation,
     Principal, SettingChange, Time, TokenSelector,
+    client::{AddressKind, TriedAddress},
 };
 use quorid_storage::{Fault, IntoStorageFault as _};
 
@@ -84,6 +85,13 @@ pub fn decode_command(bytes: &[u8]) -> Result<Command, Fault> {
     PartlyDecodedLogCommand::read(bytes)?.decode()
 }
 
+stored_struct! { TriedAddress as TriedAddress { app as app_id, kind as logout, address } }
+
+stored! {
+    AddressKind as bool:
+        |kind| *kind == AddressKind::Logout, |logout| Ok(if logout { Self::Logout } else { Self::Login });
+}
+
 stored_oneof! {
     Operation as command::Operation, required as "command.operation" {
         Create { id, kind, edits, verifier, members } => Create(proto::Create { id, kind, edits, verifier, members }),
@@ -109,6 +117,7 @@ stored_oneof! {
         ReportDeliveries(report) => ReportDeliveries(report),
         AskReceivers(question) => AskReceivers(question),
         TickOff(tick) => TickOff(tick),
+        ListAddress(tried) => ListAddress(tried),
         NoteTokenUse { token } => NoteTokenUse(token),
         NoteLogin { account } => NoteLogin(account),
         DeleteUnusedInvitation { account } => DeleteUnusedInvitation(account),

@@ -158,8 +158,8 @@ macro_rules! uncached_lookups {
             Ok(self.rows().count(&$crate::deadline::ENDS)? > 0)
         }
 
-        fn name_and_grants(&self, group: &ObjectId) -> Result<[Vec<String>; 2], Fault> {
-            let attributes = [quorid_directory::GROUP_NAME, quorid_directory::GRANTS];
+        fn claimed_texts(&self, group: &ObjectId) -> Result<[Vec<String>; 4], Fault> {
+            let attributes = quorid_directory::CLAIMED_ATTRIBUTES;
             Ok($crate::object::texts_of(self.rows(), group, attributes)?.unwrap_or_default())
         }
 

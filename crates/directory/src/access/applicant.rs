@@ -20,6 +20,10 @@ pub struct Applicant {
     names: Vec<(String, Time)>,
     /// Values of `grants` of the groups, likewise.
     grants: Vec<(String, Time)>,
+    /// Values of `shared_role` of the groups.
+    shared_roles: Vec<String>,
+    /// Values of `group_path` of the direct groups.
+    group_paths: Vec<String>,
 }
 
 impl Applicant {
@@ -31,10 +35,14 @@ impl Applicant {
     ) -> Result<Self, V::Error> {
         let mut applicant = Self::without_grants(view, account, now)?;
         for reach in &applicant.groups {
-            let [name, grants] = view.name_and_grants(&reach.group)?;
+            let [name, grants, shared_role, path] = view.claimed_texts(&reach.group)?;
             let with_end = |text| (text, reach.until);
             applicant.names.extend(name.into_iter().map(with_end));
             applicant.grants.extend(grants.into_iter().map(with_end));
+            applicant.shared_roles.extend(shared_role);
+            if reach.member == applicant.account.id {
+                applicant.group_paths.extend(path);
+            }
         }
         Ok(applicant)
     }
@@ -51,12 +59,23 @@ impl Applicant {
             account,
             names: Vec::new(),
             grants: Vec::new(),
+            shared_roles: Vec::new(),
+            group_paths: Vec::new(),
         })
     }
 
     /// The names of the groups, the nearest first, each with the end of the membership.
     pub fn group_names(&self) -> &[(String, Time)] {
         &self.names
+    }
+
+    pub(super) fn shared_roles(&self) -> &[String] {
+        &self.shared_roles
+    }
+
+    /// The paths of the groups that the account is in directly, with [escaped](super::entitlements::escape) names.
+    pub fn group_paths(&self) -> &[String] {
+        &self.group_paths
     }
 
     /// The time at which the account loses the first of its groups, or [`Time::NEVER`].

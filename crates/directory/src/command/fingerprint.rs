@@ -124,6 +124,11 @@ impl Command {
                 TokenSelector::AllOfAccount(account) => hash.tag(16).tag(2).selector(account),
             },
             Operation::NoteTokenUse { token } => hash.tag(17).bytes(token.as_bytes()),
+            Operation::ListAddress(tried) => hash
+                .tag(52)
+                .bytes(tried.app.as_bytes())
+                .number(tried.kind.listed().0.into())
+                .bytes(tried.address.as_bytes()),
             Operation::NoteLogin { account } => hash.tag(25).bytes(account.as_bytes()),
             Operation::DeleteUnusedInvitation { account } => hash.tag(26).bytes(account.as_bytes()),
             Operation::ReplaceRefreshToken {

@@ -8,7 +8,7 @@ use crate::id::ObjectId;
 use crate::model::{Revision, Time};
 use crate::object::ObjectKind;
 use crate::recorded::{DirectoryWideChange, HistoryRecord};
-use crate::schema::{GRANTS, OPENS_APP};
+use crate::schema::{GRANTS, OPENS_APP, TRIED_LOGOUT_URI, TRIED_REDIRECT_URI};
 use crate::view::ObjectView;
 
 /// Progress of the leader's search, from which the next leader continues.
@@ -61,8 +61,15 @@ pub fn concerned_by<O: ObjectView>(
                 false
             }
             ObjectKind::Person => return Ok(vec![Concerned::Account(record.id)]),
-            // It may be an app, an API or a provider. A change of its secrets ends no login.
-            ObjectKind::Service => record.tokens.is_empty() || !record.attributes.is_empty(),
+            // It may be an app, an API or a provider. A change of its secrets or its tried addresses ends no login.
+            ObjectKind::Service if record.attributes.is_empty() => record.tokens.is_empty(),
+            ObjectKind::Service => {
+                let tried = [TRIED_REDIRECT_URI, TRIED_LOGOUT_URI];
+                record
+                    .attributes
+                    .keys()
+                    .any(|number| !tried.contains(number))
+            }
         },
         HistoryRecord::Directory(record) => match record.change {
             DirectoryWideChange::Settings(_) | DirectoryWideChange::LevelRaised { .. } => true,

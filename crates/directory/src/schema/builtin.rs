@@ -8,7 +8,7 @@ use std::borrow::Cow;
 
 use super::{AttributeNumber, ReadAccess, SchemaAttribute, WriteAccess};
 use crate::api::ApiAccess;
-use crate::client::Flow;
+use crate::client::{Flow, TriedAddress};
 use crate::level::FeatureLevel;
 use crate::object::ObjectKind;
 use crate::rights::Role;
@@ -215,6 +215,40 @@ pub const ALLOWS_ENDPOINT_AUDIENCE: AttributeNumber = AttributeNumber(98);
 pub const NEEDS_DPOP: AttributeNumber = AttributeNumber(99);
 /// Number of the attribute that requires an app to push its authorization requests.
 pub const NEEDS_PUSHED_REQUESTS: AttributeNumber = AttributeNumber(100);
+/// Number of the attribute that gives a client the access tokens of another identity server.
+pub const TOKEN_FORMAT: AttributeNumber = AttributeNumber(101);
+/// Number of the attribute for the shared roles that a client learns.
+pub const ROLE_FILTER: AttributeNumber = AttributeNumber(102);
+/// Number of the attribute for the shared roles that everybody has at a client.
+pub const FIXED_ROLE: AttributeNumber = AttributeNumber(103);
+/// Number of the attribute for the scopes that a client gets without asking.
+pub const DEFAULT_SCOPE: AttributeNumber = AttributeNumber(104);
+/// Number of the attribute for the scopes that a client gets if it asks.
+pub const OPTIONAL_SCOPE: AttributeNumber = AttributeNumber(105);
+/// Number of the attribute for the audiences of a client's access tokens.
+pub const TOKEN_AUDIENCE: AttributeNumber = AttributeNumber(106);
+/// Number of the attribute for the patterns of redirect URIs that an earlier identity server accepted.
+pub const REDIRECT_PATTERN: AttributeNumber = AttributeNumber(107);
+/// Number of the attribute like [`REDIRECT_PATTERN`] for the addresses after a logout.
+pub const LOGOUT_PATTERN: AttributeNumber = AttributeNumber(108);
+/// Number of the attribute for the refused redirect URIs that a pattern matches.
+pub const TRIED_REDIRECT_URI: AttributeNumber = AttributeNumber(109);
+/// Number of the attribute like [`TRIED_REDIRECT_URI`] for the addresses after a logout.
+pub const TRIED_LOGOUT_URI: AttributeNumber = AttributeNumber(110);
+/// Number of the attribute that lets a public app log people in without PKCE.
+pub const PKCE_OPTIONAL: AttributeNumber = AttributeNumber(111);
+/// Number of the attribute that replaces [`REFRESH_TOKEN_LIFETIME`] for logins with `offline_access`.
+pub const OFFLINE_TOKEN_LIFETIME: AttributeNumber = AttributeNumber(112);
+/// Number of the attribute for the `sub` that a machine had at an earlier identity server.
+pub const MACHINE_SUBJECT: AttributeNumber = AttributeNumber(113);
+/// Number of the group attribute for a role that any client can learn.
+pub const SHARED_ROLE: AttributeNumber = AttributeNumber(114);
+/// Number of the group attribute for its path at an earlier identity server.
+pub const GROUP_PATH: AttributeNumber = AttributeNumber(115);
+/// Number of the attribute for the id that a group or a service has at the source of a migration.
+pub const SOURCE_ID: AttributeNumber = AttributeNumber(116);
+/// Number of the attribute for digests of the values that the last migration has set.
+pub const MIGRATED_VALUES: AttributeNumber = AttributeNumber(117);
 
 /// The built-in attributes, in the order of their numbers.
 pub(super) fn rows() -> Vec<SchemaAttribute> {
@@ -562,7 +596,7 @@ pub(super) fn rows() -> Vec<SchemaAttribute> {
             Oauth(OauthSyntax::RefreshLifetime),
             1,
         ),
-        app_option(96, "mapped_claim", Oauth(OauthSyntax::MappedClaim), 32),
+        app_option(96, "mapped_claim", Oauth(OauthSyntax::MappedClaim), 128),
         app_option(
             97,
             "client_keys_address",
@@ -572,7 +606,86 @@ pub(super) fn rows() -> Vec<SchemaAttribute> {
         app_option(98, "allows_endpoint_audience", AttributeSyntax::Flag, 1),
         app_option(99, "needs_dpop", AttributeSyntax::Flag, 1),
         app_option(100, "needs_pushed_requests", AttributeSyntax::Flag, 1),
+        SchemaAttribute {
+            indexed: true,
+            ..migrated(101, "token_format", Oauth(OauthSyntax::TokenFormat), 1)
+        },
+        migrated(102, "role_filter", Oauth(OauthSyntax::Verbatim), 256),
+        migrated(103, "fixed_role", Oauth(OauthSyntax::Verbatim), 64),
+        migrated(104, "default_scope", Oauth(OauthSyntax::Verbatim), 128),
+        migrated(105, "optional_scope", Oauth(OauthSyntax::Verbatim), 128),
+        migrated(106, "token_audience", Oauth(OauthSyntax::Verbatim), 64),
+        migrated(107, "redirect_pattern", Oauth(OauthSyntax::Verbatim), 64),
+        migrated(108, "logout_pattern", Oauth(OauthSyntax::Verbatim), 64),
+        tried_addresses(109, "tried_redirect_uri"),
+        tried_addresses(110, "tried_logout_uri"),
+        migrated(111, "pkce_optional", AttributeSyntax::Flag, 1),
+        migrated(
+            112,
+            "offline_token_lifetime",
+            Oauth(OauthSyntax::RefreshLifetime),
+            1,
+        ),
+        SchemaAttribute {
+            unique: true,
+            ..migrated(
+                113,
+                "machine_subject",
+                AttributeSyntax::Line { bytes_max: 255 },
+                1,
+            )
+        },
+        SchemaAttribute {
+            kinds: ObjectKind::GROUPS,
+            ..migrated(114, "shared_role", Oauth(OauthSyntax::Verbatim), 1)
+        },
+        SchemaAttribute {
+            kinds: ObjectKind::GROUPS,
+            ..migrated(115, "group_path", Oauth(OauthSyntax::Verbatim), 1)
+        },
+        migration_state(116, "source_id", Oauth(OauthSyntax::Verbatim)),
+        migration_state(
+            117,
+            "migrated_values",
+            AttributeSyntax::Text { bytes_max: 16_384 },
+        ),
     ]
+}
+
+/// An attribute by which a service behaves as it did at another identity server.
+fn migrated(
+    number: u32,
+    name: &'static str,
+    syntax: AttributeSyntax,
+    values_max: usize,
+) -> SchemaAttribute {
+    SchemaAttribute {
+        values_max,
+        level: FeatureLevel::MIGRATIONS,
+        ..of_apps(number, name, syntax)
+    }
+}
+
+/// A list of addresses from strangers' requests. Only staff read it.
+fn tried_addresses(number: u32, name: &'static str) -> SchemaAttribute {
+    SchemaAttribute {
+        read_by: ReadAccess::Staff,
+        ..migrated(
+            number,
+            name,
+            AttributeSyntax::RedirectUri,
+            TriedAddress::LISTED_MAX,
+        )
+    }
+}
+
+/// An attribute in which a migration keeps its state for a group or a service. Only staff read it.
+fn migration_state(number: u32, name: &'static str, syntax: AttributeSyntax) -> SchemaAttribute {
+    SchemaAttribute {
+        kinds: &[ObjectKind::Group, ObjectKind::Service],
+        read_by: ReadAccess::Staff,
+        ..migrated(number, name, syntax, 1)
+    }
 }
 
 /// An option of apps, APIs and machines that needs feature level 14.

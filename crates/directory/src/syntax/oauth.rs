@@ -5,9 +5,9 @@ use strum::IntoStaticStr;
 
 use super::{AttributeSyntax, ValueError, all, app_tokens, provider, shape, uri, within};
 use crate::{
-    access::{EVERYBODY, GROUPS},
+    access::{EVERYBODY, GROUPS, entitlements::split_condition},
     claim::{Subject, claim_path},
-    client::Flow,
+    client::{Flow, KEYCLOAK},
     delivery::{Feature, UserName},
     name::LoginName,
 };
@@ -121,10 +121,14 @@ pub enum OauthSyntax {
     MappedClaim,
     /// A URL with `https`.
     SecureAddress,
+    /// `keycloak`.
+    TokenFormat,
+    /// A line whose case and spelling matter.
+    Verbatim,
 }
 
 impl OauthSyntax {
-    pub(super) const ALL: [Self; 24] = [
+    pub(super) const ALL: [Self; 26] = [
         Self::ApiAddress,
         Self::Scope,
         Self::Grant,
@@ -149,6 +153,8 @@ impl OauthSyntax {
         Self::RefreshLifetime,
         Self::MappedClaim,
         Self::SecureAddress,
+        Self::TokenFormat,
+        Self::Verbatim,
     ];
 
     pub(super) fn name(self) -> &'static str {
@@ -161,6 +167,7 @@ impl OauthSyntax {
             | Self::ProviderPreset
             | Self::OpenTo
             | Self::ScimUserName
+            | Self::TokenFormat
             | Self::RefreshLifetime => 16,
             Self::Scope | Self::Flow | Self::ScimFeature | Self::ProviderQuirk => 64,
             Self::ApiAddress
@@ -173,6 +180,7 @@ impl OauthSyntax {
             | Self::LinkingClaim
             | Self::ProviderClaim
             | Self::Workload
+            | Self::Verbatim
             | Self::Link => 512,
             Self::SamlScope => 127,
             Self::PublicKey | Self::SamlConsumer | Self::SecureAddress => 2048,
@@ -253,16 +261,25 @@ impl OauthSyntax {
             Self::RefreshLifetime => app_tokens::refresh_lifetime(text),
             Self::MappedClaim => {
                 all(text, MAPPED_CLAIM, |c| !c.is_control())?;
-                let (name, _) = text.split_once('=').unwrap_or_default();
+                let (_, claim) = split_condition(text);
+                let (name, _) = claim.split_once('=').unwrap_or_default();
                 let path = claim_path(name);
                 let is_path = name.bytes().all(|byte| byte.is_ascii_graphic())
                     && path.len() <= PATH_MAX
                     && !path.contains(&String::new());
-                shape(is_path && is_template(text), MAPPED_CLAIM)?;
+                shape(is_path && is_template(claim), MAPPED_CLAIM)?;
                 shape(
                     !is_registered(&path[0]) || REPLACEABLE_CLAIMS.contains(&name),
                     FREE_CLAIM,
                 )?;
+                Ok(text.to_owned())
+            }
+            Self::TokenFormat => {
+                shape(text == KEYCLOAK, KEYCLOAK)?;
+                Ok(text.to_owned())
+            }
+            Self::Verbatim => {
+                all(text, "one line of text", |c| !c.is_control())?;
                 Ok(text.to_owned())
             }
             Self::SecureAddress => {

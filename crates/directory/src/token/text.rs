@@ -67,8 +67,12 @@ impl PresentedToken {
 
     /// Whether an operator may choose this text as a client secret.
     pub fn can_be_chosen(secret: &str) -> bool {
-        (Self::CHOSEN_CHARS_MIN..=512).contains(&secret.len())
-            && secret.bytes().all(|it| it.is_ascii_graphic())
+        secret.len() >= Self::CHOSEN_CHARS_MIN && Self::can_be_imported(secret)
+    }
+
+    /// Whether a client secret can be stored, if an operator accepts that it is short.
+    pub fn can_be_imported(secret: &str) -> bool {
+        (1..=512).contains(&secret.len()) && secret.bytes().all(|byte| byte.is_ascii_graphic())
     }
 
     /// The token that stores a client secret which an operator has chosen for an app. `None` if the text cannot be one.
@@ -79,7 +83,7 @@ impl PresentedToken {
                 .chain_update(secret)
                 .finalize()
         };
-        Self::can_be_chosen(secret).then(|| {
+        Self::can_be_imported(secret).then(|| {
             let id = derive("chosen id");
             Self {
                 id: TokenId::from_bytes(std::array::from_fn(|at| id[at])),

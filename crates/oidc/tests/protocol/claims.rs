@@ -29,6 +29,7 @@ fn access_token() -> OauthAccessTokenClaims {
         subject: "0198".to_owned(),
         origin: TokenOrigin::Grant("grant".to_owned()),
         api: None,
+        keycloak: None,
         authentication: None,
         key: None,
         id: "1".to_owned(),

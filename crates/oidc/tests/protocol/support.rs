@@ -49,6 +49,7 @@ pub(crate) fn app() -> OidcAppRegistration {
 pub(crate) fn public_app() -> OidcAppRegistration {
     OidcAppRegistration {
         is_public: true,
+        needs_pkce: true,
         ..app()
     }
 }

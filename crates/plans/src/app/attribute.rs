@@ -40,6 +40,7 @@ pub const SAML_STRICT: &str = "saml_strict";
 pub(crate) const SAML_CONSUMER_INDEX: &str = "saml_consumer_index";
 pub const SAML_REQUESTED_ATTRIBUTE: &str = "saml_requested_attribute";
 pub const SAML_SCOPE: &str = "saml_scope";
+pub(crate) const TOKEN_FORMAT: &str = "token_format";
 pub const SAML_RELAY_STATE: &str = "saml_relay_state";
 /// Name of the group attribute that lists the apps to which the group's members may log in.
 pub const OPENS_APP: &str = "opens_app";

@@ -11,7 +11,7 @@ use super::{
         CLIENT_KEYS_ADDRESS, GROUP_FILTER, ID_TOKEN_LIFETIME, LOGOUT_NOTICE_ADDRESS, LOGOUT_URI,
         MAPPED_CLAIM, NEEDS_DPOP, NEEDS_PKCE, NEEDS_PUSHED_REQUESTS, PUBLIC_CLIENT, REDIRECT_URI,
         REFRESH_TOKEN_LIFETIME, SAML_ATTRIBUTE, SAML_ENTITY, SAML_RELAY_STATE, SAML_SCOPE,
-        SAML_STRICT, SIGNING_ALGORITHM, STAFF_CLAIM, SUBJECT, WORKLOAD,
+        SAML_STRICT, SIGNING_ALGORITHM, STAFF_CLAIM, SUBJECT, TOKEN_FORMAT, WORKLOAD,
     },
     groups::{AppGroups, Grants},
     spec::{AppSpec, address},
@@ -41,7 +41,9 @@ impl Exporter {
         let one = |attribute| values(&app, attribute).first().cloned();
         let flag = |attribute| (values(&app, attribute) == ["true"]).then_some(true);
         let Grants { api_scopes, roles } = Grants::read(&app, &self.0);
-        let is_opened = list(REDIRECT_URI).or(list(API_ADDRESS)).is_some();
+        let is_opened = [REDIRECT_URI, API_ADDRESS, TOKEN_FORMAT]
+            .into_iter()
+            .any(|attribute| list(attribute).is_some());
         let calls = call_names(&app, services);
         let url = one(APP_ADDRESS).and_then(|stored| {
             address(&stored)

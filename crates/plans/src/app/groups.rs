@@ -13,7 +13,7 @@ use quorid_directory::{access::OpenTo, grant_value};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::{
-    attribute::{API_ADDRESS, API_SCOPE, GRANTS, OPEN_TO, OPENS_APP, REDIRECT_URI},
+    attribute::{API_ADDRESS, API_SCOPE, GRANTS, OPEN_TO, OPENS_APP, REDIRECT_URI, TOKEN_FORMAT},
     stored::values,
 };
 use crate::{
@@ -96,7 +96,10 @@ impl Grants {
             }
         };
         let mut roles = BTreeSet::new();
-        if !values(account, REDIRECT_URI).is_empty() || !values(account, API_ADDRESS).is_empty() {
+        if [REDIRECT_URI, API_ADDRESS, TOKEN_FORMAT]
+            .iter()
+            .any(|attribute| !values(account, attribute).is_empty())
+        {
             roles.extend(access.granted(service).map(|(_, value)| value));
         }
         let mut api_scopes = Vec::new();

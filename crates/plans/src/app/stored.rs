@@ -4,7 +4,9 @@ use quorid_api::{Account, AccountName, Client, Code, Error as ApiError, Read};
 use quorid_directory::{AttributeValue, DirectoryObject, Schema};
 use quorid_formats::SERVICE;
 
-use super::attribute::{CALLS_API, CLIENT_ALIAS, CLIENT_KEY, CLIENT_KEYS_ADDRESS, ENABLING};
+use super::attribute::{
+    CALLS_API, CLIENT_ALIAS, CLIENT_KEY, CLIENT_KEYS_ADDRESS, ENABLING, TOKEN_FORMAT,
+};
 use crate::{
     Error, Result,
     names::{self, Names},
@@ -84,6 +86,7 @@ pub fn is_client(account: &Account) -> bool {
     account.kind == SERVICE
         && ENABLING
             .iter()
+            .chain([&TOKEN_FORMAT])
             .any(|attribute| !values(account, attribute).is_empty())
 }
 

@@ -12,7 +12,11 @@ use quorid_directory::{AttributeNumber, AttributeSyntax, MANAGED_BY, Schema, Sch
 use crate::{Result, names::Names, schema};
 
 /// Attributes that other parts of a file or other programs set, by their usual names.
-const FOREIGN: [&str; 17] = [
+const FOREIGN: [&str; 21] = [
+    "source_id",
+    "migrated_values",
+    "tried_redirect_uri",
+    "tried_logout_uri",
     "login_name",
     "group_name",
     "managed_by",

@@ -157,6 +157,8 @@ impl Factors<'_> {
         app: &ObjectSelector,
         secret: &str,
         label: TokenLabel,
+        lifetime_ms: Option<u64>,
+        allows_short: bool,
     ) -> Result<AtRevision<()>, ImportError> {
         let service = self.service;
         let operator = service.operator(caller, IMPORTING).await?;
@@ -164,17 +166,22 @@ impl Factors<'_> {
         let operation = {
             let view = service.node.read()?;
             // An older server would store the secret, and then refuse it.
-            if view.level()? < FeatureLevel::IMPORTS {
+            let level = if allows_short || lifetime_ms.is_some() {
+                FeatureLevel::MIGRATIONS
+            } else {
+                FeatureLevel::IMPORTS
+            };
+            if view.level()? < level {
                 return Err(ImportError::Invalid(format!(
-                    "chosen client secrets need feature level {}",
-                    FeatureLevel::IMPORTS
+                    "chosen client secrets need feature level {level}"
                 )));
             }
             let app = view
                 .find(app)?
                 .map_err(|why| ServiceError::rejected(why, service.revision()))?;
-            let Some(PresentedToken { id, digest }) = PresentedToken::chosen(&app.id, secret)
-            else {
+            let chosen = PresentedToken::chosen(&app.id, secret)
+                .filter(|_| allows_short || PresentedToken::can_be_chosen(secret));
+            let Some(PresentedToken { id, digest }) = chosen else {
                 let why = format!(
                     "a client secret needs {} to 512 ASCII characters without spaces",
                     PresentedToken::CHOSEN_CHARS_MIN
@@ -192,7 +199,7 @@ impl Factors<'_> {
                     purpose: TokenPurpose::ClientSecret,
                     scope: TokenScope::Read,
                     label,
-                    lifetime_ms: None,
+                    lifetime_ms,
                     grant: None,
                     api: None,
                 },

@@ -4,7 +4,10 @@ use std::sync::Arc;
 
 use quorid_directory::{
     API_ADDRESS, DirectoryObject, GROUP_FILTER, LoginMethod, MAPPED_CLAIM, ObjectId,
-    ObjectView as _, Time, ValidGrant, client::Flow, exchangeable_scopes,
+    ObjectView as _, Time, ValidGrant,
+    access::{self, Refusal, Target},
+    client::Flow,
+    exchangeable_scopes,
 };
 use quorid_oidc::{
     Actor, ApiClaims, Authentication, OauthAccessTokenClaims, OauthScope, OauthScopeSet,
@@ -17,6 +20,7 @@ use serde_json::{Map, Value};
 use super::{
     ActiveGrant, AuthenticatedClient, Sso,
     apis::{ApiCall, ScopedApi},
+    keycloak,
     profile::Profile,
 };
 use crate::ServiceError;
@@ -41,6 +45,8 @@ pub(super) struct Access {
     pub(super) origin: TokenOrigin,
     /// Scopes of OpenID Connect.
     pub(super) scopes: OauthScopeSet,
+    /// All scopes of the request, which choose among the client's optional ones.
+    pub(super) asked: Vec<String>,
     pub(super) api: Option<ScopedApi>,
     pub(super) actor: Option<Actor>,
     /// The accounts of all actors, the earliest first.
@@ -74,6 +80,7 @@ impl Access {
             authentication: None,
             origin: TokenOrigin::Grant(active.token.id.to_string()),
             scopes,
+            asked: keycloak::words(&active.grant.scopes),
             api: None,
             actor: None,
             actors: Vec::new(),
@@ -93,6 +100,7 @@ impl Access {
             authentication: None,
             origin: TokenOrigin::Credential(credential),
             scopes: OauthScopeSet::default(),
+            asked: Vec::new(),
             api: None,
             actor: None,
             actors: Vec::new(),
@@ -153,7 +161,7 @@ impl Access {
                 let readers = self.actors.iter().chain([&*self.app]);
                 self.profile.for_api(&scoped.api, &scoped.roles, readers)
             }
-            None => self.profile.for_app(&self.app, &self.roles),
+            None => self.profile.for_app(&self.app, &self.roles, &self.asked),
         }
     }
 
@@ -162,8 +170,25 @@ impl Access {
         self.user().claims(&self.scopes)
     }
 
+    /// The data that the APIs of a token in Keycloak's format get. The app's own roles would pass for theirs.
+    pub(super) fn claims_for_apis(&self) -> Map<String, Value> {
+        let mut user = self.user();
+        user.chosen.remove("roles");
+        // Hundreds of groups would not fit into a header.
+        user.claims(
+            &self
+                .scopes
+                .iter()
+                .filter(|scope| *scope != OauthScope::Groups)
+                .collect(),
+        )
+    }
+
     /// The data of the account that the token itself has, and the first end of a membership in the groups that it names.
     pub(super) fn signed_data(&self) -> (Map<String, Value>, Time) {
+        if self.is_keycloak() {
+            return (self.claims_for_apis(), self.profile.applicant.first_end());
+        }
         if self.api.is_none() && self.roles.is_empty() && self.app.values(MAPPED_CLAIM).is_empty() {
             return (Map::new(), Time::NEVER);
         }
@@ -191,8 +216,12 @@ impl Access {
     }
 
     /// The claims of a token for this client. Its id and its times are still to be set.
-    pub(super) fn token_claims(&self, client: &AuthenticatedClient) -> OauthAccessTokenClaims {
-        OauthAccessTokenClaims {
+    pub(super) fn token_claims(
+        &self,
+        view: &ReadView,
+        client: &AuthenticatedClient,
+    ) -> Result<OauthAccessTokenClaims, Fault> {
+        Ok(OauthAccessTokenClaims {
             client_id: client.app.registration.client_id.clone(),
             subject: self.profile.subject(self.receiver()),
             account_id: self.profile.account().id.to_string(),
@@ -205,12 +234,13 @@ impl Access {
                 revision: client.revision.0,
                 actor: self.actor.clone(),
             }),
+            keycloak: self.keycloak_claims(view)?,
             authentication: self.authentication.clone(),
             key: client.proof_key.clone(),
             id: String::new(),
             issued_at_ms: 0,
             expires_at_ms: 0,
-        }
+        })
     }
 }
 
@@ -285,14 +315,37 @@ impl Sso<'_> {
             }
             TokenOrigin::Credential(id) => {
                 let view = &self.service.node.read()?;
-                match find_account(view, &claims.account_id)? {
-                    Some(machine) if self.has_credential(view, &machine, id)? => Ok(Some(
-                        Access::of_machine(self.profile(view, machine)?, id.clone()),
-                    )),
-                    Some(_) | None => Ok(None),
+                let machine = match find_account(view, &claims.account_id)? {
+                    Some(machine) if self.has_credential(view, &machine, id)? => machine,
+                    Some(_) | None => return Ok(None),
+                };
+                let access = Access::of_machine(self.profile(view, machine)?, id.clone());
+                if claims.api.is_some() {
+                    return Ok(Some(access));
                 }
+                let access = Access {
+                    scopes: claims.scopes,
+                    asked: keycloak::words(&claims.scope()),
+                    ..access
+                };
+                Ok(self.admit_machine(view, access)?.ok())
             }
         }
+    }
+
+    /// Decides the access of a machine that names no API.
+    pub(super) fn admit_machine(
+        self,
+        view: &ReadView,
+        access: Access,
+    ) -> Result<Result<Access, Refusal>, Fault> {
+        let now = self.service.clock.now();
+        let decision = access::decide(view, &access.profile.applicant, Target::Machine, now)?;
+        Ok(decision.map(|admission| Access {
+            until: access.until.min(admission.until),
+            roles: admission.roles,
+            ..access
+        }))
     }
 }
 

@@ -8,14 +8,14 @@ use quorid_directory::{
     LoginName, ObjectId, ObjectSelector, ObjectView as _, Time,
     access::{self, Refusal, Target},
     called_apis,
-    client::Flow,
+    client::{Flow, has_keycloak_format},
     is_api,
 };
 use quorid_oidc::{ApiRequest, AuthorizationRequest, ChosenApi, OauthAuthorizationRequest};
 use quorid_state::ReadView;
 use quorid_storage::Fault;
 
-use super::{GrantError, Sso, SsoApp, apps::to_sso_app, profile::Profile};
+use super::{GrantError, Sso, SsoApp, apps::to_sso_app, keycloak::Requested, profile::Profile};
 use crate::ServiceError;
 
 /// Stands for a login whose strength is checked later.
@@ -113,7 +113,8 @@ impl Sso<'_> {
         request: &ApiRequest,
     ) -> Result<Option<ChosenApi>, GrantError> {
         flow.check(&app.account)?;
-        let has_identity = !request.identity_scopes().is_empty();
+        let has_identity =
+            !request.identity_scopes().is_empty() || has_keycloak_format(&app.account);
         let Some(chosen) = choose_api(&self.service.node.read()?, &app.account, request)? else {
             return if has_identity {
                 Ok(None)
@@ -138,7 +139,11 @@ impl Sso<'_> {
     ) -> Result<(), GrantError> {
         let flow = Flow::AuthorizationCode;
         flow.check(&app.account)?;
-        let asked = sent.api();
+        let requested = Requested::new(app, &sent.api());
+        requested.check_length()?;
+        request.scopes = requested.identity;
+        request.optional_scopes = requested.optional;
+        let asked = requested.rest;
         let apis = named_apis(&self.service.node.read()?, &app.account, &asked)?;
         if apis.len() < 2 || !self.has_app_options()? {
             request.api = self.choose_login_api(app, flow, &asked)?;

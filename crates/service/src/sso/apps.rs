@@ -4,12 +4,12 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use quorid_directory::{
     API_ADDRESS, APP_ADDRESS, APP_NAME, ASKS_CONSENT, AttributeNumber, AttributeValue, CALLS_API,
-    CLIENT_ALIAS, DEFAULT_ID_TOKEN_LIFETIME_MS, DirectoryObject, GRANTS, ID_TOKEN_LIFETIME,
-    LOGOUT_URI, LoginRequirement, OPEN_TO, OPENS_APP, ObjectId, ObjectKind, ObjectView as _,
-    PUBLIC_CLIENT, REDIRECT_URI, SAML_ENTITY, SIGNING_ALGORITHM, SearchFilter, Subject,
+    DEFAULT_ID_TOKEN_LIFETIME_MS, DirectoryObject, GRANTS, ID_TOKEN_LIFETIME, LOGOUT_URI,
+    LoginRequirement, OPEN_TO, OPENS_APP, ObjectId, ObjectKind, ObjectView as _, PUBLIC_CLIENT,
+    REDIRECT_URI, SAML_ENTITY, SIGNING_ALGORITHM, SearchFilter, Subject, TOKEN_FORMAT,
     WildcardTextPattern,
     access::{self, Admission, OpenTo, Refusal, Target},
-    client::{Flow, is_agent, needs_pkce},
+    client::{Flow, is_agent, needs_pkce, usual_id},
     is_api, token_lifetime_ms,
 };
 use quorid_oidc::{AuthorizationRequest, ChosenApi, JwtSigningAlgorithm, OidcAppRegistration};
@@ -91,7 +91,7 @@ impl Reader {
 
     /// Returns up to `limit` apps, APIs and machines, sorted by name.
     pub async fn clients(&self, limit: usize) -> Result<Vec<SsoAppListItem>, ServiceError> {
-        self.services_with(&[REDIRECT_URI, API_ADDRESS, CALLS_API], limit)
+        self.services_with(&[REDIRECT_URI, API_ADDRESS, CALLS_API, TOKEN_FORMAT], limit)
             .await
     }
 
@@ -279,11 +279,6 @@ pub(super) fn signing_algorithm(app: &DirectoryObject) -> JwtSigningAlgorithm {
         .unwrap_or_default()
 }
 
-/// The client id by which a service knows itself: its first alias, or its login name.
-pub(super) fn usual_client_id(app: &DirectoryObject) -> &str {
-    app.texts(CLIENT_ALIAS).next().unwrap_or(app.login_name())
-}
-
 pub(crate) fn to_sso_app(app: DirectoryObject) -> SsoApp {
     let app = Arc::new(app);
     let all = |attribute| app.texts(attribute).map(str::to_owned).collect();
@@ -295,7 +290,7 @@ pub(crate) fn to_sso_app(app: DirectoryObject) -> SsoApp {
         signing_algorithm: signing_algorithm(&app),
         needs_fresh_login: LoginRequirement::FreshLogin.is_set_by(&app),
         registration: OidcAppRegistration {
-            client_id: usual_client_id(&app).to_owned(),
+            client_id: usual_id(&app).to_owned(),
             name: app
                 .texts(APP_NAME)
                 .next()

@@ -41,7 +41,7 @@ impl Sso<'_> {
     }
 
     /// Finds an enabled client.
-    fn client(self, view: &ReadView, client_id: &str) -> Result<Option<SsoApp>, Fault> {
+    pub(super) fn client(self, view: &ReadView, client_id: &str) -> Result<Option<SsoApp>, Fault> {
         let (memo, revision) = (&self.service.sso.clients, view.revision()?);
         let mut client = memo.get(revision, client_id);
         if client.is_none() {

@@ -29,6 +29,7 @@ use super::{
     AuthenticatedClient, CurrentIssuer, LoginApi, Sso, SsoApp,
     apis::{ApiCall, ScopedApi, api_scopes, named_api, stored_access},
     apps::to_sso_app,
+    keycloak::{self, Requested},
     profile::Profile,
 };
 use crate::{Caller, ServiceError};
@@ -96,6 +97,7 @@ impl Sso<'_> {
                 (redeemed, api)
             }
             OauthGrantToRedeem::RefreshToken { token, scopes } => {
+                let request = &Requested::new(app, request).rest;
                 self.redeem_refresh_token(caller, sso, client, token, scopes, request)
                     .await?
             }
@@ -158,13 +160,15 @@ impl Sso<'_> {
     fn grant_lifetime_ms<'a>(
         self,
         app: &SsoApp,
+        grant: &OauthAppGrant,
         apis: impl Iterator<Item = &'a ApiAccess>,
     ) -> Result<Option<u64>, Fault> {
         let view = self.service.node.read()?;
         let apis: Vec<_> = apis
             .filter_map(|access| view.object(&access.api).transpose())
             .collect::<Result<_, _>>()?;
-        lifetime::of_refresh_token(&view, &Vec::from_iter(apis.iter().chain([&*app.account])))
+        let services = Vec::from_iter(apis.iter().chain([&*app.account]));
+        lifetime::of_refresh_token(&view, &services, grant.outlives_session())
     }
 
     /// Returns an API of a grant with the scopes that the person has there now: of those that the login allowed, or of
@@ -320,7 +324,11 @@ impl Sso<'_> {
             Err(invalid) => return Ok(Err(invalid)),
         };
         let active = Arc::new(ActiveGrant {
-            user: profile.for_app(&valid.app, &valid.admission.roles),
+            user: profile.for_app(
+                &valid.app,
+                &valid.admission.roles,
+                &keycloak::words(&grant.scopes),
+            ),
             app: Arc::new(valid.app.clone()),
             profile: Arc::new(profile),
             token,

@@ -6,7 +6,8 @@ use quorid_oidc::{OauthAccessTokenClaims, OauthScope};
 use serde_json::{Map, Value, json};
 
 use super::{
-    AuthenticatedClient, CurrentIssuer, GrantError, GrantRefusal, Sso, refresh_text::RefreshToken,
+    AuthenticatedClient, CurrentIssuer, GrantError, GrantRefusal, Sso, keycloak,
+    refresh_text::RefreshToken,
 };
 use crate::ServiceError;
 
@@ -32,7 +33,9 @@ impl Sso<'_> {
         let Some(access) = self.access_of(&claims).await? else {
             return Ok(Err(GrantRefusal::Ended));
         };
-        if !access.is_held_by(&client.app.id) && !access.is_addressed_to(client) {
+        let is_shared = claims.keycloak.is_some()
+            && keycloak::may_introspect(&client.app.account, client.credential.is_some());
+        if !access.is_held_by(&client.app.id) && !access.is_addressed_to(client) && !is_shared {
             return Ok(Err(GrantRefusal::OtherAudience));
         }
         // Anybody can pose as a public app, and would get the data that userinfo gives only for a proof.
@@ -42,12 +45,22 @@ impl Sso<'_> {
         if let (Some(signed), Some(now)) = (&mut claims.api, &access.api) {
             signed.scopes.clone_from(&now.scopes);
         }
+        if let Some(signed) = &mut claims.keycloak {
+            let Some(now) = access.keycloak_claims(&self.service.node.read()?)? else {
+                return Ok(Err(GrantRefusal::Ended));
+            };
+            signed.scopes.retain(|scope| now.scopes.contains(scope));
+            signed
+                .audiences
+                .retain(|audience| now.audiences.contains(audience));
+        }
+        let data = if claims.keycloak.is_some() {
+            access.claims_for_apis()
+        } else {
+            access.account_claims()
+        };
         let login_name = access.profile.account().login_name();
-        Ok(Ok(claims.introspection(
-            &sso.issuer,
-            login_name,
-            access.account_claims(),
-        )))
+        Ok(Ok(claims.introspection(&sso.issuer, login_name, data)))
     }
 
     async fn introspect_refresh_token(

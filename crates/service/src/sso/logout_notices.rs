@@ -2,14 +2,11 @@
 
 use quorid_directory::{
     LOGOUT_NOTICE_ADDRESS, LogoutNotice, NoticeSubject, ObjectId, ObjectView as _, Operation,
-    Subject, TokenId,
+    Subject, TokenId, client::usual_id,
 };
 use quorid_oidc::{LOGOUT_TOKEN_TYPE, logout_token_claims};
 
-use super::{
-    CurrentIssuer, Sso,
-    apps::{signing_algorithm, usual_client_id},
-};
+use super::{CurrentIssuer, Sso, apps::signing_algorithm};
 use crate::ServiceError;
 
 /// Back-channel logout notice, signed and ready for sending. It tells an app that a person's
@@ -48,11 +45,7 @@ impl Sso<'_> {
         // its delivery fails.
         let view = self.service.node.read()?;
         let app = view.object(&notice.app)?;
-        let client_id = app
-            .as_ref()
-            .map(usual_client_id)
-            .unwrap_or_default()
-            .to_owned();
+        let client_id = app.as_ref().map(usual_id).unwrap_or_default().to_owned();
         let chosen = app.as_ref().map(Subject::chosen_by).unwrap_or_default();
         let subject = match &notice.subject {
             NoticeSubject::Known(subject) => Some(subject.clone()),

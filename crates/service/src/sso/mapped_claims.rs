@@ -1,27 +1,110 @@
 //! Claims under other names, nested ones, and constants.
 
-use quorid_directory::{DirectoryObject, MAPPED_CLAIM, claim_path, fill_template};
-use quorid_oidc::{OauthScope, OidcUserClaims};
-use serde_json::{Map, Value};
+use std::collections::BTreeSet;
 
-/// Adds the claims of a service's `mapped_claim` to the data that it gets.
-pub(super) fn add(user: &mut OidcUserClaims, service: &DirectoryObject) {
-    if service.values(MAPPED_CLAIM).is_empty() {
+use quorid_directory::{
+    DirectoryObject, MAPPED_CLAIM, ObjectKind, SAML_ATTRIBUTE, Source,
+    access::entitlements::{Entitlements, unescape},
+    claim_path,
+    client::usual_id,
+    fill_template,
+};
+use quorid_oidc::{OauthScope, OidcUserClaims};
+use serde_json::{Map, Value, json};
+
+use super::profile::Profile;
+
+/// Adds the claims of a service's `mapped_claim` to the data that it gets, and the sources that its templates name.
+pub(super) fn add(
+    user: &mut OidcUserClaims,
+    profile: &Profile,
+    service: &DirectoryObject,
+    asked: &[String],
+) {
+    if service.values(MAPPED_CLAIM).is_empty() && service.values(SAML_ATTRIBUTE).is_empty() {
         return;
     }
-    let mut sources = user.claims(&OauthScope::ALL.into_iter().collect());
+    let entitlements = Entitlements::new(&profile.applicant, service, asked);
+    let mapped: Vec<_> = entitlements.select(service.texts(MAPPED_CLAIM)).collect();
+    let templates = mapped.iter().copied().chain(service.texts(SAML_ATTRIBUTE));
+    for name in templates.filter_map(|template| template.split(['{', '}']).nth(1)) {
+        if let Some(source) = Source::parse(name) {
+            // Groups that the template names end the token, as those of `groups` do.
+            user.maps_groups |= !matches!(
+                source,
+                Source::Machine | Source::First(_) | Source::All(_) | Source::Json(_)
+            );
+            let value = read(source, profile, &entitlements);
+            user.sources
+                .extend(value.map(|value| (name.to_owned(), value)));
+        }
+    }
+    // A claim that an operator has chosen keeps its name.
+    let mut sources = user.sources.clone();
+    sources.extend(user.claims(&OauthScope::ALL.into_iter().collect()));
     // Programs that read roles at a path fail without the list.
     sources.entry("roles").or_insert(Value::Array(Vec::new()));
-    for (name, template) in service
-        .texts(MAPPED_CLAIM)
-        .filter_map(|pair| pair.split_once('='))
-    {
+    for (name, template) in mapped.iter().filter_map(|pair| pair.split_once('=')) {
         user.maps_groups |= template.contains("{groups}");
         insert(
             &mut user.mapped,
             &claim_path(name),
             value(template, &sources),
         );
+    }
+}
+
+/// The value of a source; `None` if it is empty.
+fn read(source: Source<'_>, profile: &Profile, entitlements: &Entitlements) -> Option<Value> {
+    let account = profile.account();
+    let list = |texts: BTreeSet<String>| (!texts.is_empty()).then(|| json!(texts));
+    let roles = |is_wanted: &dyn Fn(Option<&str>) -> bool| {
+        let roles = entitlements
+            .roles
+            .iter()
+            .filter(|role| is_wanted(role.client.as_deref()));
+        list(roles.map(|role| role.name.clone()).collect())
+    };
+    let paths = profile.applicant.group_paths().iter();
+    let values = |name| {
+        let row = profile.schema.by_name(name).ok();
+        row.into_iter()
+            .flat_map(|row| account.values(row.number))
+            .map(ToString::to_string)
+    };
+    match source {
+        Source::RealmRoles => roles(&|client| client.is_none()),
+        Source::ClientRoles(None) => roles(&|client| client.is_some()),
+        Source::ClientRoles(id) => roles(&|client| client == id),
+        Source::ResourceAccess => {
+            let ids: BTreeSet<_> = entitlements
+                .roles
+                .iter()
+                .filter_map(|role| role.client.as_deref())
+                .collect();
+            let access = ids.into_iter().map(|id| {
+                (
+                    id.to_owned(),
+                    json!({ "roles": roles(&|client| client == Some(id)) }),
+                )
+            });
+            Some(Map::from_iter(access))
+                .filter(|access| !access.is_empty())
+                .map(Value::Object)
+        }
+        Source::GroupPaths => list(paths.map(|path| unescape(path)).collect()),
+        Source::DirectGroups => list(
+            paths
+                .filter_map(|path| path.rsplit('/').next())
+                .map(unescape)
+                .collect(),
+        ),
+        Source::Machine => (account.kind == ObjectKind::Service).then(|| json!(usual_id(account))),
+        Source::First(name) => values(name).next().map(Value::from),
+        Source::All(name) => Some(Vec::from_iter(values(name)))
+            .filter(|all| !all.is_empty())
+            .map(Value::from),
+        Source::Json(name) => serde_json::from_str(&values(name).next()?).ok(),
     }
 }
 
@@ -38,7 +121,7 @@ fn value(template: &str, sources: &Map<String, Value>) -> Value {
     }
 }
 
-/// The values of a name that is given several times form one list. Where a value and an object collide, the first stays.
+/// The values of a name that is given several times form one list, unless they are equal. Where a value and an object collide, the first stays.
 fn insert(claims: &mut Map<String, Value>, path: &[String], value: Value) {
     let Some((name, rest)) = path.split_first() else {
         return;
@@ -47,8 +130,12 @@ fn insert(claims: &mut Map<String, Value>, path: &[String], value: Value) {
         let present = claims.entry(name).or_insert(Value::Null);
         if present.is_null() {
             *present = value;
-        } else if !present.is_object() {
-            *present = [items(present.take()), items(value)].concat().into();
+        } else if !present.is_object() && !value.is_null() && *present != value {
+            let mut all = items(present.take());
+            let mut more = items(value);
+            more.retain(|item| !all.contains(item));
+            all.append(&mut more);
+            *present = all.into();
         }
     } else if !value.is_null()
         && let Value::Object(inner) = claims.entry(name).or_insert_with(|| Map::new().into())

@@ -16,7 +16,7 @@ use serde_json::{Map, Value, json};
 
 use super::{
     AuthenticatedClient, GrantError, LoginRefusal, Sso, SsoApp, access::Access, apps::to_sso_app,
-    grants::saml,
+    grants::saml, keycloak::Requested,
 };
 use crate::{AtRevision, Caller, ServiceError};
 
@@ -105,7 +105,7 @@ impl Sso<'_> {
                 .machine_access(&client, &ApiRequest::new(&request.scope, &request.resource))
             {
                 Err(GrantError::Api(why @ Refusal::ClientDisabled)) => Ok(explain(why, &name, app)),
-                access => Ok(claims(issuer, &client, &access?)),
+                access => claims(view, issuer, &client, &access?),
             };
         }
         let flow = [Flow::AuthorizationCode, Flow::DeviceCode]
@@ -114,7 +114,8 @@ impl Sso<'_> {
             .unwrap_or(Flow::AuthorizationCode);
         let scope = Some(request.scope.as_str()).filter(|it| !it.is_empty());
         let asked = ApiRequest::new(scope.unwrap_or(USUAL_SCOPES), &request.resource);
-        let chosen = match self.choose_login_api(app, flow, &asked) {
+        let requested = Requested::new(app, &asked);
+        let chosen = match self.choose_login_api(app, flow, &requested.rest) {
             Err(GrantError::Flow(why)) => return Ok(explain(why.into(), &name, app)),
             chosen => chosen?,
         };
@@ -135,14 +136,15 @@ impl Sso<'_> {
             session: None,
             authentication: None,
             origin: TokenOrigin::Grant(String::new()),
-            scopes: asked.identity_scopes(),
+            scopes: requested.identity,
+            asked: asked.scopes,
             api,
             actor: None,
             actors: Vec::new(),
         };
         Ok(Preview {
             requirements: requirements(view, &access)?,
-            ..claims(issuer, &client, &access)
+            ..claims(view, issuer, &client, &access)?
         })
     }
 }
@@ -164,35 +166,43 @@ fn explain(why: Refusal, account: &str, app: &SsoApp) -> Preview {
     })
 }
 
-fn claims(issuer: &OidcIssuerUrl, client: &AuthenticatedClient, access: &Access) -> Preview {
+fn claims(
+    view: &ReadView,
+    issuer: &OidcIssuerUrl,
+    client: &AuthenticatedClient,
+    access: &Access,
+) -> Result<Preview, GrantError> {
     if client.app.saml_entity().is_some() {
         let assertion = Some(saml::preview(
             &access.app,
-            &access.profile.for_app(&access.app, &access.roles),
+            &access
+                .profile
+                .for_app(&access.app, &access.roles, &access.asked),
             &access.profile.account().id,
         ));
-        return Preview {
+        return Ok(Preview {
             assertion,
             ..Preview::default()
-        };
+        });
     }
     let mut access_token = access.signed_data().0;
-    access_token.extend(access.token_claims(client).claims(issuer));
+    access_token.extend(access.token_claims(view, client)?.claims(issuer));
     access_token.retain(|name, _| !VARYING_CLAIMS.contains(&name.as_str()));
-    let id_token = access.scopes.contains(OauthScope::Openid).then(|| {
+    let is_person = access.profile.account().id != access.app.id;
+    let id_token = (is_person && access.scopes.contains(OauthScope::Openid)).then(|| {
         let mut claims = access
             .profile
-            .for_app(&access.app, &access.roles)
+            .for_app(&access.app, &access.roles, &access.asked)
             .claims(&access.scopes);
         claims.insert("iss".to_owned(), json!(issuer.as_str()));
         claims.insert("aud".to_owned(), json!(client.app.registration.client_id));
         claims
     });
-    Preview {
+    Ok(Preview {
         id_token,
         access_token: Some(access_token),
         ..Preview::default()
-    }
+    })
 }
 
 fn requirements(view: &ReadView, access: &Access) -> Result<Vec<String>, GrantError> {

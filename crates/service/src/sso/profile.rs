@@ -3,7 +3,10 @@
 use quorid_directory::{
     AttributeSyntax, AttributeValue, DirectoryObject, FAMILY_NAME, GIVEN_NAME, LOCALE, MAIL,
     ObjectView as _, PHONE, REAL_NAME, Schema, SchemaAttribute, Subject, Time, ZONE,
-    access::Applicant, attribute_claims, filter_groups, is_held_by_stranger,
+    access::Applicant,
+    attribute_claims,
+    client::{has_keycloak_format, usual_id},
+    filter_groups, is_held_by_stranger,
 };
 use quorid_oidc::OidcUserClaims;
 use quorid_state::ReadView;
@@ -16,7 +19,7 @@ use super::{Sso, mapped_claims};
 #[derive(Debug)]
 pub(super) struct Profile {
     pub(super) applicant: Applicant,
-    schema: Schema,
+    pub(super) schema: Schema,
 }
 
 impl Sso<'_> {
@@ -55,9 +58,14 @@ impl Profile {
         chosen.unwrap_or_else(|| self.account().id.to_string())
     }
 
-    /// The data for the ID token and the userinfo endpoint of an app.
-    pub(super) fn for_app(&self, app: &DirectoryObject, roles: &[String]) -> OidcUserClaims {
-        self.for_api(app, roles, [].into_iter())
+    /// The data for the ID token and the userinfo endpoint of an app. `asked` has the scopes of its request.
+    pub(super) fn for_app(
+        &self,
+        app: &DirectoryObject,
+        roles: &[String],
+        asked: &[String],
+    ) -> OidcUserClaims {
+        self.complete(self.for_service(app), app, roles, asked)
     }
 
     /// The data for the access token of an API. Each of the `readers` has had the token or an earlier one, so its filter
@@ -70,10 +78,21 @@ impl Profile {
     ) -> OidcUserClaims {
         let mut user = self.for_service(api);
         readers.for_each(|reader| filter_groups(reader, &mut user.groups));
+        self.complete(user, api, roles, &[])
+    }
+
+    /// Adds the roles and the mapped claims.
+    fn complete(
+        &self,
+        mut user: OidcUserClaims,
+        service: &DirectoryObject,
+        roles: &[String],
+        asked: &[String],
+    ) -> OidcUserClaims {
         if !roles.is_empty() {
             user.chosen.insert("roles".to_owned(), json!(roles));
         }
-        mapped_claims::add(&mut user, api);
+        mapped_claims::add(&mut user, self, service, asked);
         user
     }
 
@@ -95,7 +114,11 @@ impl Profile {
         }
         OidcUserClaims {
             sub: self.subject(service),
-            preferred_username: account.login_name().to_owned(),
+            preferred_username: if account.id == service.id && has_keycloak_format(service) {
+                format!("service-account-{}", usual_id(service).to_lowercase())
+            } else {
+                account.login_name().to_owned()
+            },
             name: text(REAL_NAME),
             given_name: text(GIVEN_NAME),
             family_name: text(FAMILY_NAME),

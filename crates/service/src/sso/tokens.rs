@@ -6,9 +6,8 @@ use data_encoding::HEXLOWER;
 use parking_lot::Mutex;
 use quorid_directory::{LoginMethod, SecondFactorKind, Time, client::Flow, lifetime};
 use quorid_oidc::{
-    ACCESS_TOKEN_TYPE, Authentication, ID_TOKEN_TYPE, IdTokenClaims, IdTokenHintClaims,
-    OauthAccessTokenClaims, OauthError, OauthScope, OauthScopeSet, OauthTokenResponse,
-    SecretFromOauthClient, acr,
+    Authentication, ID_TOKEN_TYPE, IdTokenClaims, IdTokenHintClaims, OauthAccessTokenClaims,
+    OauthError, OauthScope, OauthScopeSet, OauthTokenResponse, SecretFromOauthClient, acr,
 };
 use sha2::{Digest as _, Sha256};
 
@@ -120,17 +119,19 @@ impl Sso<'_> {
         client.check_proof_for(access.receiver())?;
         let now_ms = self.service.clock.now().0;
         let services = [&*client.app.account, access.receiver()];
-        let lifetime_ms = lifetime::of_access_token(&self.service.node.read()?, &services)?;
+        let view = self.service.node.read()?;
+        let lifetime_ms = lifetime::of_access_token(&view, &services)?;
         let (mut all, claimed_until) = access.signed_data();
         let claims = OauthAccessTokenClaims {
             id: self.new_token_id(),
             issued_at_ms: now_ms,
             expires_at_ms: access.end().min(claimed_until).0.min(now_ms + lifetime_ms),
-            ..access.token_claims(client)
+            ..access.token_claims(&view, client)?
         };
+        drop(view);
         all.extend(claims.claims(&sso.issuer));
         let key = sso.signing_key(signing_algorithm(access.receiver()));
-        let token = key.sign(ACCESS_TOKEN_TYPE, &all);
+        let token = key.sign(claims.header_type(), &all);
         let response = OauthTokenResponse {
             access_token: SecretFromOauthClient::new(token),
             token_type: claims.token_type(),

@@ -13,13 +13,16 @@ pub(super) mod plan;
 mod presets;
 pub(super) mod preview;
 mod saml;
+pub(super) mod tried;
 
 use http::StatusCode;
 use quorid_directory::{
     API_ADDRESS, API_SCOPE, APP_ADDRESS, APP_NAME, AttributeEdit, AttributeNumber, AttributeValue,
-    CALLS_API, CLIENT_ALIAS, CLIENT_KEY, CLIENT_KEYS_ADDRESS, DirectoryObject, EditAction,
-    ObjectId, ObjectKind, ObjectSelector, PUBLIC_CLIENT, REDIRECT_URI, TokenPurpose,
-    access::OpenTo, is_api, is_app,
+    CLIENT_KEY, CLIENT_KEYS_ADDRESS, DirectoryObject, EditAction, ObjectId, ObjectKind,
+    ObjectSelector, PUBLIC_CLIENT, TokenPurpose,
+    access::OpenTo,
+    client::{awaits_address, usual_id},
+    is_api, is_app, is_oauth_client,
 };
 use quorid_oidc::{
     AUTHORIZE_PATH, INTROSPECT_PATH, JWKS_PATH, LOGOUT_PATH, OPENID_CONFIGURATION_PATH, TOKEN_PATH,
@@ -29,10 +32,7 @@ use quorid_service::{ChangeRequest, Reader, ServiceError, SsoAppListItem, SsoAva
 
 use self::group_picker::GroupPicker;
 use super::{
-    Reply, confirmation,
-    fields::{self, WebFormWithErrors},
-    own_apps::APPS_MAX,
-    subject, tokens,
+    Reply, confirmation, fields::WebFormWithErrors, own_apps::APPS_MAX, subject, tokens,
     visit::Visit,
 };
 use crate::{
@@ -59,7 +59,9 @@ impl Kind {
         match (is_app(service), is_api(service)) {
             (true, true) => &[Self::App, Self::Api],
             (false, true) => &[Self::Api],
-            (false, false) if !service.values(CALLS_API).is_empty() => &[Self::Machine],
+            (false, false) if is_oauth_client(service) && !awaits_address(service) => {
+                &[Self::Machine]
+            }
             (_, false) => &[Self::App],
         }
     }
@@ -193,11 +195,6 @@ fn display_name(app: &DirectoryObject) -> &str {
     }
 }
 
-/// The client id for the program's settings: the first alias, or else the login name.
-fn client_id(app: &DirectoryObject) -> &str {
-    app.texts(CLIENT_ALIAS).next().unwrap_or(app.login_name())
-}
-
 fn reference(app: &ObjectId) -> AttributeValue {
     AttributeValue::Text(app.to_string())
 }
@@ -264,7 +261,7 @@ fn settings(
     let mut section = section
         .setting("Issuer", issuer.as_str())
         .setting("Discovery address", issuer.url(OPENID_CONFIGURATION_PATH))
-        .setting("Client ID", client_id(app));
+        .setting("Client ID", usual_id(app));
     if let Some(secret) = secret {
         section = section.setting("Client secret", secret);
     }
@@ -315,6 +312,7 @@ pub(super) async fn page(
 
     let picker = GroupPicker::read(visit, &reading).await?;
     let kinds = Kind::all_of(&app);
+    page.sections.extend(tried::section(&app));
     let mut rest = Vec::new();
     if kinds == [Kind::Machine] {
         page = page.section(apis(&reading, &app)?);
@@ -418,27 +416,4 @@ pub(super) async fn change_secrets(
     } else {
         with_secret(visit, named).await
     }
-}
-
-/// Adds a redirect URI to an app's registration. An operator triggers this with a button on the
-/// error page for an unregistered URI.
-pub(super) async fn allow_redirect_uri(
-    visit: &Visit,
-    named: &ObjectSelector,
-) -> Result<Reply, ServiceError> {
-    let parsed = fields::parse(&visit.reading().await?, REDIRECT_URI, visit.form.get("add"));
-    let Ok(uri) = parsed else {
-        let text = "This is not a valid redirect URI. Nothing was changed.";
-        let page = page(visit, named, None).await?;
-        return Ok(Reply::Page(
-            page.error(StatusCode::UNPROCESSABLE_ENTITY, text),
-        ));
-    };
-    let edit = AttributeEdit {
-        attribute: REDIRECT_URI,
-        action: EditAction::Add(vec![uri]),
-    };
-    let change = ChangeRequest::new(named.clone(), vec![edit]);
-    visit.service().modify(&visit.caller, change).await?;
-    Ok(Reply::To(subject::path_here(visit, named).done("saved")))
 }

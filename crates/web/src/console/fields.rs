@@ -134,6 +134,28 @@ const SECTIONS: [(&str, &[&str]); 10] = [
             "provider_confirms_names",
         ],
     ),
+    (
+        "Migration",
+        &[
+            "token_format",
+            "role_filter",
+            "fixed_role",
+            "default_scope",
+            "optional_scope",
+            "token_audience",
+            "redirect_pattern",
+            "logout_pattern",
+            "tried_redirect_uri",
+            "tried_logout_uri",
+            "pkce_optional",
+            "offline_token_lifetime",
+            "machine_subject",
+            "shared_role",
+            "group_path",
+            "source_id",
+            "migrated_values",
+        ],
+    ),
     ("Other", &[]),
 ];
 

@@ -152,7 +152,7 @@ routes! {
     App for Operators { GET: objects::show(visit, named).await?, POST: objects::change(visit, named).await? }
     Secrets for Operators { POST: apps::change_secrets(visit, named).await? }
     AppGroups for Operators { POST: apps::access::change(visit, named).await? }
-    RedirectUris for Operators { POST: apps::allow_redirect_uri(visit, named).await? }
+    RedirectUris for Operators { POST: apps::tried::change(visit, named).await? }
     Grants for Operators { POST: apps::grants::change(visit, named).await? }
     Preview for Operators { POST: apps::preview::show(visit, named).await? }
     SetIcon for Operators { GET | POST: apps::icon::show(visit)? }

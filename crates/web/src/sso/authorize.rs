@@ -1,7 +1,7 @@
 //! Authorization endpoint: a browser comes from an app, and returns to it with a code or an error.
 
 use http::StatusCode;
-use quorid_directory::{LoginRequirement, MAIL, has_second_factor};
+use quorid_directory::{LoginRequirement, MAIL, client::AddressKind, has_second_factor};
 use quorid_languages::Language;
 use quorid_oidc::{
     AuthorizationRequest, AuthorizationResponse, NonRedirectableError, OauthAuthorizationError,
@@ -36,6 +36,10 @@ pub(super) async fn begin(request: &SsoHttpRequest) -> Result<BrowserReply, Serv
     request.barrier().await?;
     let Some(app) = request.service().sso().app(parsed.client_id())? else {
         let client_id = parsed.client_id().to_owned();
+        let sent = request.parameter("redirect_uri");
+        if let Some(page) = awaited(request, &client_id, &sent).await? {
+            return Ok(page);
+        }
         return Ok(refused(
             request,
             &NonRedirectableError::UnknownClient { client_id },
@@ -63,6 +67,30 @@ pub(super) async fn begin(request: &SsoHttpRequest) -> Result<BrowserReply, Serv
         Ok(()) => accept(request, valid, &app).await,
         Err(error) => reject(request, &valid, error),
     }
+}
+
+/// Lists the redirect URI of a migrated client that has none yet. Returns the page that refuses it, if it is listed.
+pub(super) async fn awaited(
+    request: &SsoHttpRequest,
+    client_id: &str,
+    sent: &str,
+) -> Result<Option<BrowserReply>, ServiceError> {
+    let sso = request.service().sso();
+    if !sso
+        .list_address(&request.caller, client_id, AddressKind::Login, sent)
+        .await?
+    {
+        return Ok(None);
+    }
+    let fault = NonRedirectableError::UnregisteredRedirectUri {
+        sent: sent.to_owned(),
+        closest: None,
+    };
+    let language = request.language(None);
+    let advice = PageSection::default().lead(language.text("refusal-invalid-address-advice"));
+    Ok(Some(BrowserReply::Page(
+        refusal(language, &fault).section(advice),
+    )))
 }
 
 /// Handles a request that refers to one which its app has pushed.
@@ -520,6 +548,12 @@ pub(super) async fn refused_with_advice(
     app: &SsoApp,
     fault: &NonRedirectableError,
 ) -> Result<BrowserReply, ServiceError> {
+    if let NonRedirectableError::UnregisteredRedirectUri { sent, .. } = fault {
+        let client_id = app.saml_entity().unwrap_or(&app.registration.client_id);
+        let sso = request.service().sso();
+        sso.list_address(&request.caller, client_id, AddressKind::Login, sent)
+            .await?;
+    }
     let visitor = login::visitor(request).await?;
     let is_operator = visitor
         .as_ref()

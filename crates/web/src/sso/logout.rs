@@ -1,6 +1,6 @@
 //! Logout that an app begins (OpenID Connect RP-Initiated Logout).
 
-use quorid_directory::TokenId;
+use quorid_directory::{TokenId, client::AddressKind};
 use quorid_languages::Language;
 use quorid_oidc::OidcLogoutRequest;
 use quorid_service::{ServiceError, SsoApp};
@@ -48,6 +48,11 @@ pub(super) async fn answer(request: &SsoHttpRequest) -> Result<BrowserReply, Ser
         return_address(&asked, app.as_ref())
     };
     let client_id = client_id.unwrap_or_default().to_owned();
+    if let Err(Refusal::Unregistered { address, .. }) = &next {
+        let sso = request.service().sso();
+        sso.list_address(&request.caller, &client_id, AddressKind::Logout, address)
+            .await?;
+    }
     let finish = |page| {
         if let Err(refusal) = &next {
             let reason = refusal.text(Language::ENGLISH);

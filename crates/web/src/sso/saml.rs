@@ -101,6 +101,10 @@ pub(super) async fn begin(request: &SsoHttpRequest) -> Result<BrowserReply, Serv
     };
     request.barrier().await?;
     let Some(app) = request.service().sso().saml_app(&asked.issuer)? else {
+        let sent = asked.consumer.as_deref().unwrap_or_default();
+        if let Some(page) = authorize::awaited(request, &asked.issuer, sent).await? {
+            return Ok(page);
+        }
         let entity: String = asked.issuer.chars().take(SHOWN_MAX).collect();
         let why = format!(
             "no enabled app has the entity id `{entity}`; an operator adds one by `quorid app add NAME --metadata FILE`"

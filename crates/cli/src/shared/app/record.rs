@@ -4,8 +4,9 @@ use std::collections::BTreeMap;
 
 use quorid_api::Account;
 use quorid_directory::{
+    REDIRECT_PATTERN, TOKEN_FORMAT,
     access::OpenTo,
-    client::{self, Flow},
+    client::{self, AddressKind, Flow, TriedAddress},
     is_api, is_app,
 };
 use quorid_plans::app::{
@@ -95,6 +96,13 @@ pub(crate) struct SsoAppCliOutput {
     dpop: bool,
     /// Whether it must push its authorization requests.
     pushed_requests: bool,
+    /// `keycloak`, or empty.
+    token_format: String,
+    /// Patterns of an earlier identity server. They accept nothing.
+    redirect_patterns: Vec<String>,
+    /// Refused addresses that a pattern matches, for an operator to accept.
+    tried_redirect_uris: Vec<String>,
+    tried_logout_uris: Vec<String>,
 }
 
 impl SsoAppCliOutput {
@@ -111,6 +119,7 @@ impl SsoAppCliOutput {
         });
         let open_to = access.open_to(&account);
         let service = to_service(&account);
+        let tried = |kind: AddressKind| kind.waiting(&service).map(str::to_owned).collect();
         let mut attributes = by_name(account.attributes);
         let mut all = |name: &str| attributes.remove(name).unwrap_or_default();
         let mut first = |name: &str| all(name).into_iter().next().unwrap_or_default();
@@ -148,8 +157,13 @@ impl SsoAppCliOutput {
             workloads: all(WORKLOAD),
             redirect_uris: all(REDIRECT_URI),
             logout_uris: all(LOGOUT_URI),
+            token_format: service.text(TOKEN_FORMAT).to_owned(),
+            redirect_patterns: service.texts(REDIRECT_PATTERN).map(str::to_owned).collect(),
+            tried_redirect_uris: tried(AddressKind::Login),
+            tried_logout_uris: tried(AddressKind::Logout),
             groups: open_to.groups().to_vec(),
-            everybody: open_to == OpenTo::Everybody && (is_app(&service) || is_api(&service)),
+            everybody: open_to == OpenTo::Everybody
+                && (is_app(&service) || is_api(&service) || client::awaits_address(&service)),
             kinds: client::kinds(&service).collect(),
             flows: client::flows(&service).map(Flow::as_str).collect(),
             pkce: client::needs_pkce(&service),
@@ -160,8 +174,30 @@ impl SsoAppCliOutput {
         }
     }
 
+    /// The advice for the addresses that the app has tried, if there are any.
+    pub(crate) fn acceptance(&self) -> Option<String> {
+        let name = &self.name;
+        let tried = [&self.tried_redirect_uris, &self.tried_logout_uris];
+        let full = if tried
+            .iter()
+            .any(|list| list.len() == TriedAddress::LISTED_MAX)
+        {
+            format!(
+                "\nthe list is full; to empty it: quorid modify {name} --clear tried_redirect_uri --clear tried_logout_uri"
+            )
+        } else {
+            String::new()
+        };
+        tried.iter().any(|list| !list.is_empty()).then(|| {
+            format!("anybody can try an address, so accept only the app's own: quorid app add {name} --redirect-uri URI, or --logout-uri URI{full}")
+        })
+    }
+
     /// Describes who may open the app.
     pub(crate) fn open_to(&self) -> String {
+        if self.redirect_uris.is_empty() && !self.redirect_patterns.is_empty() {
+            return "nobody: it has no redirect URI yet".to_owned();
+        }
         if self.redirect_uris.is_empty() && self.api.is_empty() {
             return "nobody: a machine".to_owned();
         }
@@ -186,10 +222,14 @@ impl SsoAppCliOutput {
         rows.push("address", &self.address);
         rows.all("redirect URI", &self.redirect_uris);
         rows.all("logout URI", &self.logout_uris);
+        rows.all("former pattern", &self.redirect_patterns);
+        rows.all("tried redirect URI", &self.tried_redirect_uris);
+        rows.all("tried logout URI", &self.tried_logout_uris);
         rows.push("logout notice", &self.logout_notice_address);
         rows.push("open to", &self.open_to());
         rows.push("kind", &self.kinds.join(", "));
         rows.push("flows", &self.flows.join(", "));
+        rows.push("token format", &self.token_format);
         rows.push("needs PKCE", yes(self.pkce));
         rows.push("needs DPoP", yes(self.dpop));
         rows.push("needs PAR", yes(self.pushed_requests));

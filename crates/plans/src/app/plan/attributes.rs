@@ -18,7 +18,8 @@ use crate::{
             CLIENT_KEY, CLIENT_KEYS_ADDRESS, GROUP_FILTER, LOGOUT_URI, MAPPED_CLAIM, NEEDS_DPOP,
             NEEDS_PKCE, NEEDS_PUSHED_REQUESTS, OPEN_TO, PUBLIC_CLIENT, REDIRECT_URI,
             REFRESH_TOKEN_LIFETIME, SAML_ATTRIBUTE, SAML_ENTITY, SAML_KEY, SAML_RELAY_STATE,
-            SAML_SCOPE, SAML_STRICT, SIGNING_ALGORITHM, STAFF_CLAIM, SUBJECT, WORKLOAD,
+            SAML_SCOPE, SAML_STRICT, SIGNING_ALGORITHM, STAFF_CLAIM, SUBJECT, TOKEN_FORMAT,
+            WORKLOAD,
         },
         keys,
         metadata::{Keys, Source},
@@ -205,7 +206,8 @@ impl Stored<'_> {
         let is_set = |attribute| self.after(spec, attribute) == ["true"];
         let asks = |attribute| !spec.values(attribute).is_empty();
         let refuse = |why: String, hint: &str| Err(Error::invalid(why).hint(hint));
-        let is_app = has(REDIRECT_URI);
+        // A migrated client has the properties of an app before its first redirect URI.
+        let is_app = has(REDIRECT_URI) || has(TOKEN_FORMAT);
         let is_api = has(API_ADDRESS);
         let redirect = "--redirect-uri, as the app's documentation names it";
         if asks(API_SCOPE) && !is_api {
@@ -354,7 +356,9 @@ impl Stored<'_> {
             .values(attribute)
             .iter()
             .filter_map(|text| text.split(['{', '}']).nth(1));
-        match named.find(|name| !known.contains(name)) {
+        match named
+            .find(|name| !known.contains(name) && quorid_directory::Source::parse(name).is_none())
+        {
             Some(claim) => Err(
                 Error::invalid(format!("`{}` has no claim `{claim}`", spec.name))
                     .hint(format!("one of {}; --claim adds others", known.join(", "))),

@@ -9,8 +9,8 @@ use quorid_directory::{
     is_planted,
 };
 use quorid_oidc::{
-    AuthorizationCode, AuthorizationRequest, ChosenApi, OauthError, PendingAuthorization, ProofKey,
-    SecretFromOauthClient,
+    AuthorizationCode, AuthorizationRequest, ChosenApi, OauthError, OauthScopeSet,
+    PendingAuthorization, ProofKey, SecretFromOauthClient,
 };
 
 use super::{
@@ -127,10 +127,12 @@ impl Sso<'_> {
             account,
         };
         let logged_in = Time(code.authenticated_at_ms);
-        let mut grant = OauthAppGrant::new(app.id, session, code.scopes.to_string(), logged_in);
+        let scopes = self.scopes_of_grant(app, &account, code.scopes, &code.optional_scopes)?;
+        let mut grant = OauthAppGrant::new(app.id, session, scopes, logged_in);
         let api = code.api.as_ref().and_then(stored_access);
         grant.further_apis = code.further_apis.iter().filter_map(stored_access).collect();
-        let lifetime_ms = self.grant_lifetime_ms(app, api.iter().chain(&grant.further_apis))?;
+        let lifetime_ms =
+            self.grant_lifetime_ms(app, &grant, api.iter().chain(&grant.further_apis))?;
         let operation = create_grant(account, app, id, &secret, grant, api, lifetime_ms);
         self.service
             .propose_any(caller, principal, Some(request), operation)
@@ -149,8 +151,8 @@ impl Sso<'_> {
             return Err(GrantError::OtherKey);
         }
         Ok(Redeemed {
+            scopes: OauthScopeSet::parse(&active.grant.scopes),
             active,
-            scopes: code.scopes,
             nonce: code.nonce.clone(),
             refresh_token: self.refresh_text(sso, id, &secret)?,
         })

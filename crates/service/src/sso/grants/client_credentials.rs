@@ -1,12 +1,15 @@
 //! The client credentials grant (RFC 6749, section 4.4): a machine gets a token for itself. Nothing is stored.
 
-use quorid_directory::client::{Flow, FlowRefusal};
-use quorid_oidc::{ApiRequest, OauthTokenResponse};
+use quorid_directory::client::{Flow, FlowRefusal, has_own_tokens};
+use quorid_oidc::{ApiRequest, OauthScope, OauthTokenResponse};
 
 use super::error::GrantError;
 use crate::{
     Caller,
-    sso::{AuthenticatedClient, CurrentIssuer, Sso, access::Access, apis::choose_api},
+    sso::{
+        AuthenticatedClient, CurrentIssuer, Sso, access::Access, apis::choose_api,
+        keycloak::Requested,
+    },
 };
 
 impl Sso<'_> {
@@ -29,7 +32,7 @@ impl Sso<'_> {
         Ok(response)
     }
 
-    /// Decides the access of a machine. Scopes of OpenID Connect are left out: there is no person.
+    /// Decides the access of a machine. For an API, scopes of OpenID Connect are left out: there is no person.
     pub(in crate::sso) fn machine_access(
         self,
         client: &AuthenticatedClient,
@@ -39,8 +42,24 @@ impl Sso<'_> {
         Flow::ClientCredentials.check(machine)?;
         let credential = client.credential.clone().ok_or(FlowRefusal::NoMachine)?;
         let view = self.service.node.read()?;
-        let wanted = choose_api(&view, machine, request)?.ok_or(GrantError::NoTarget)?;
+        let requested = Requested::new(&client.app, request);
+        let wanted = choose_api(&view, machine, &requested.rest)?;
         let access = Access::of_machine(self.profile(&view, machine.clone())?, credential);
+        let Some(wanted) = wanted else {
+            if !has_own_tokens(machine) {
+                return Err(GrantError::NoTarget);
+            }
+            let scopes = requested.identity.iter();
+            let access = Access {
+                until: client.credential_until,
+                scopes: scopes
+                    .filter(|scope| *scope != OauthScope::OfflineAccess)
+                    .collect(),
+                asked: request.scopes.clone(),
+                ..access
+            };
+            return Ok(self.admit_machine(&view, access)??);
+        };
         let api = self.grant_scopes(&view, access.first_call(), wanted.or_all_scopes())??;
         Ok(Access {
             api: Some(api),

@@ -28,7 +28,7 @@ use crate::{
     failure_counters::LoginTarget,
     sso::{
         AuthenticatedClient, CurrentIssuer, LoginApi, Sso, SsoApp, apis::stored_access,
-        apps::to_sso_app, tokens::Redeemed,
+        apps::to_sso_app, keycloak::Requested, tokens::Redeemed,
     },
 };
 
@@ -100,8 +100,9 @@ impl Sso<'_> {
         app: &SsoApp,
         request: &ApiRequest,
     ) -> Result<(DeviceLoginUserCode, SecretFromOauthClient), GrantError> {
-        let api = self.choose_login_api(app, Flow::DeviceCode, request)?;
-        let scopes = app.registration.possible_scopes(request.identity_scopes());
+        let requested = Requested::new(app, request);
+        let api = self.choose_login_api(app, Flow::DeviceCode, &requested.rest)?;
+        let scopes = requested.identity;
         let code = DeviceLoginUserCode::from_random(self.service.random_bytes());
         let digest = TokenSecret::new(self.service.random_bytes()).digest();
         let token = NewTokenSpec {
@@ -196,7 +197,8 @@ impl Sso<'_> {
         };
         let (pending, has_states) = (device.token.id, self.has_grant_states()?);
         if allow {
-            let scopes = device.token.label.as_str().to_owned();
+            let asked = OauthScopeSet::parse(device.token.label.as_str());
+            let scopes = self.scopes_of_grant(&device.app, &user.account.id, asked, &[])?;
             let grant = OauthAppGrant::new(device.app.id, user.session, scopes, user.logged_in);
             let (grant, seed) = if has_states {
                 (
@@ -208,7 +210,7 @@ impl Sso<'_> {
             };
             let (id, secret) = derived_grant(sso, seed);
             let api = api.map(LoginApi::access);
-            let lifetime_ms = self.grant_lifetime_ms(&device.app, api.iter())?;
+            let lifetime_ms = self.grant_lifetime_ms(&device.app, &grant, api.iter())?;
             let operation = create_grant(
                 user.account.id,
                 &device.app,

@@ -6,7 +6,7 @@ use std::{
 };
 
 use quorid_directory::{
-    AttributeEdit, CALLS_API, DirectoryObject, EditAction, LOGIN_NAME, Schema, is_api, is_app,
+    AttributeEdit, DirectoryObject, EditAction, LOGIN_NAME, Schema, is_oauth_client,
 };
 use quorid_plans::{
     Change, Files,
@@ -81,7 +81,7 @@ pub(in crate::console) async fn of_edits(
         });
     let attributes: Vec<_> = attributes.collect();
     let changes_any = |names: &[&str]| attributes.iter().any(|(name, _)| names.contains(name));
-    let is_checked = if is_app(app) || is_api(app) || !app.values(CALLS_API).is_empty() {
+    let is_checked = if is_oauth_client(app) {
         changes_any(KEYED_ATTRIBUTES)
     } else {
         changes_any(&ENABLING)

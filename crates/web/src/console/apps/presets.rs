@@ -2,13 +2,13 @@
 
 use quorid_directory::{
     APP_ADDRESS, DirectoryObject, ID_TOKEN_LIFETIME, LOGOUT_NOTICE_ADDRESS, REDIRECT_URI,
+    client::usual_id,
 };
 use quorid_presets::{
     HIDDEN_SECRET, PRESETS, PUBLIC_AUTHORITIES, Snippet, SnippetValues, SsoAppPreset, plain_address,
 };
 use quorid_service::{ServiceError, SsoAvailability};
 
-use super::client_id;
 use crate::{
     console::visit::Visit,
     html::page::{AppLinkTile, PageSection},
@@ -47,7 +47,7 @@ pub(super) fn settings(
     };
     let values = SnippetValues {
         name: app.login_name(),
-        client_id: client_id(app),
+        client_id: usual_id(app),
         url: plain_address(app.text(APP_ADDRESS)).unwrap_or_default(),
         secret,
         id_token_lifetime: app.texts(ID_TOKEN_LIFETIME).next(),

@@ -33,11 +33,14 @@ impl<'a> Attributes<'a> {
                 .filter(|(name, _)| !UNUSUAL_CLAIMS.contains(&name.as_str()));
             values.extend(usual.map(|(name, value)| (name.clone(), texts(value))));
         }
-        let mut has_groups = app.values(SAML_ATTRIBUTE).is_empty();
+        let mut has_groups = app.values(SAML_ATTRIBUTE).is_empty() || user.maps_groups;
         for (name, template) in templates(app) {
             has_groups |= template.contains("{groups}");
             let filled = fill_template(&template, |claim| {
-                claims.get(claim).map_or_else(Vec::new, texts)
+                claims
+                    .get(claim)
+                    .or(user.sources.get(claim))
+                    .map_or_else(Vec::new, texts)
             });
             let values = values.entry(name.to_owned()).or_default();
             let is_usual = app.values(SAML_ATTRIBUTE).is_empty() && *values == filled;

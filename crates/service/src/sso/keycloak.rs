@@ -1,0 +1,145 @@
+//! The scopes and audiences of a client whose tokens have Keycloak's format.
+
+use quorid_directory::{
+    API_ADDRESS, DEFAULT_SCOPE, DirectoryObject, OPTIONAL_SCOPE, OauthAppGrant, ObjectId,
+    ObjectView as _,
+    access::entitlements::{Entitlements, split_condition},
+    client::has_keycloak_format,
+};
+use quorid_oidc::{
+    ApiRequest, KeycloakClaims, OauthError, OauthErrorCode, OauthScope, OauthScopeSet,
+};
+use quorid_state::ReadView;
+use quorid_storage::Fault;
+
+use super::{GrantError, Sso, SsoApp, access::Access};
+
+/// The scopes of a request, sorted by what they mean for its client.
+pub(super) struct Requested {
+    /// Those of OpenID Connect, with the client's default ones.
+    pub(super) identity: OauthScopeSet,
+    /// Those among the client's `optional_scope`.
+    pub(super) optional: Vec<String>,
+    /// The request without the client's own scopes, which name no API.
+    pub(super) rest: ApiRequest,
+}
+
+impl Requested {
+    pub(super) fn new(app: &SsoApp, request: &ApiRequest) -> Self {
+        let names = |attribute| {
+            let values = app.account.texts(attribute);
+            values
+                .filter(|_| has_keycloak_format(&app.account))
+                .map(|value| split_condition(value).1)
+        };
+        let is_further = |name: &str| OauthScopeSet::parse(name).is_empty();
+        let mut rest = request.clone();
+        let mut optional = rest.scopes.clone();
+        optional.retain(|scope| is_further(scope) && names(OPTIONAL_SCOPE).any(|own| own == scope));
+        optional.sort();
+        optional.dedup();
+        rest.scopes.retain(|scope| {
+            !is_further(scope)
+                || names(DEFAULT_SCOPE)
+                    .chain(names(OPTIONAL_SCOPE))
+                    .all(|own| own != scope)
+        });
+        let defaults = names(DEFAULT_SCOPE).flat_map(|name| OauthScopeSet::parse(name).iter());
+        // The others would give more than the data that Keycloak's scopes of these names have.
+        let defaults = defaults.filter(|scope| {
+            [OauthScope::Profile, OauthScope::Email, OauthScope::Phone].contains(scope)
+        });
+        let identity = request.identity_scopes().iter().chain(defaults).collect();
+        Self {
+            identity: app.registration.possible_scopes(identity),
+            optional,
+            rest,
+        }
+    }
+
+    /// Fails if a grant has no room for the scopes.
+    pub(super) fn check_length(&self) -> Result<(), GrantError> {
+        let most = OauthAppGrant::SCOPES_BYTES_MAX;
+        if joined(self.identity, &self.optional).len() > most {
+            let text = format!("The scopes have more than {most} bytes.");
+            return Err(OauthError::new(OauthErrorCode::InvalidScope, &text).into());
+        }
+        Ok(())
+    }
+}
+
+impl Sso<'_> {
+    /// The scopes that a new grant stores. In Keycloak's format, `offline_access` must be one of the client's scopes.
+    pub(super) fn scopes_of_grant(
+        self,
+        app: &SsoApp,
+        person: &ObjectId,
+        mut identity: OauthScopeSet,
+        optional: &[String],
+    ) -> Result<String, Fault> {
+        let offline = OauthScope::OfflineAccess;
+        if identity.contains(offline) && has_keycloak_format(&app.account) {
+            let view = self.service.node.read()?;
+            let profile = view
+                .object(person)?
+                .map(|person| self.profile(&view, person));
+            let is_allowed = profile.transpose()?.is_some_and(|profile| {
+                let asked = [offline.as_str().to_owned()];
+                let entitlements = Entitlements::new(&profile.applicant, &app.account, &asked);
+                entitlements.scopes.contains(offline.as_str())
+            });
+            identity = identity
+                .iter()
+                .filter(|scope| is_allowed || *scope != offline)
+                .collect();
+        }
+        Ok(joined(identity, optional))
+    }
+}
+
+impl Access {
+    /// Whether the token has Keycloak's format.
+    pub(super) fn is_keycloak(&self) -> bool {
+        self.api.is_none() && has_keycloak_format(&self.app)
+    }
+
+    /// The audiences and scopes that the token has now, if it has Keycloak's format.
+    pub(super) fn keycloak_claims(&self, view: &ReadView) -> Result<Option<KeycloakClaims>, Fault> {
+        if !self.is_keycloak() {
+            return Ok(None);
+        }
+        let entitlements = Entitlements::new(&self.profile.applicant, &self.app, &self.asked);
+        let mut audiences = Vec::new();
+        for audience in entitlements.audiences {
+            // A token for a registered API needs that API's own decision.
+            if view.holder_of(API_ADDRESS, &audience)?.is_none() {
+                audiences.push(audience);
+            }
+        }
+        // The request has decided those of OpenID Connect.
+        let scopes = entitlements.scopes.into_iter();
+        let scopes =
+            scopes.filter(|name| !name.contains(' ') && OauthScopeSet::parse(name).is_empty());
+        Ok(Some(KeycloakClaims {
+            audiences,
+            scopes: scopes.collect(),
+        }))
+    }
+}
+
+/// The names in the scopes of a grant or a token.
+pub(super) fn words(scopes: &str) -> Vec<String> {
+    scopes.split_whitespace().map(str::to_owned).collect()
+}
+
+/// Whether a client may introspect any token in Keycloak's format, as every client with a secret could there.
+pub(super) fn may_introspect(client: &DirectoryObject, has_credential: bool) -> bool {
+    has_credential && has_keycloak_format(client)
+}
+
+fn joined(identity: OauthScopeSet, optional: &[String]) -> String {
+    let names = identity.iter().map(OauthScope::as_str);
+    let mut names: Vec<&str> = names.collect();
+    names.extend(optional.iter().map(String::as_str));
+    names.join(" ")
+}

@@ -1,0 +1,94 @@
+//! The addresses that a migrated app has sent in vain, and the buttons that accept an address.
+
+use http::StatusCode;
+use quorid_directory::{
+    AttributeEdit, DirectoryObject, EditAction, ObjectSelector,
+    client::{AddressKind, TriedAddress, awaits_address},
+};
+use quorid_service::{ChangeRequest, ServiceError};
+
+use super::page;
+use crate::{
+    console::{Reply, fields, subject, visit::Visit},
+    html::page::{ButtonForm, HtmlTable, HtmlTableCell, PageSection},
+    url::Url,
+};
+
+const LOGOUT: &str = "logout";
+
+/// Creates the section, if there is an address to accept or the app has none yet.
+pub(super) fn section(app: &DirectoryObject) -> Option<PageSection> {
+    let mut rows = Vec::new();
+    let mut is_full = false;
+    for kind in AddressKind::ALL {
+        let (name, title) = match kind {
+            AddressKind::Login => ("login", "after a login"),
+            AddressKind::Logout => (LOGOUT, "after a logout"),
+        };
+        is_full |= kind.waiting(app).count() == TriedAddress::LISTED_MAX;
+        for address in kind.waiting(app) {
+            let button = |label, field| {
+                HtmlTableCell::button(Some(ButtonForm {
+                    name: label,
+                    about: address.to_owned(),
+                    to: Url::RedirectUris(app.id).to_string(),
+                    hidden: vec![("kind", name.to_owned()), (field, address.to_owned())],
+                }))
+            };
+            rows.push(vec![
+                HtmlTableCell::text(address),
+                HtmlTableCell::text(title),
+                button("Accept", "add"),
+                button("Dismiss", "dismiss"),
+            ]);
+        }
+    }
+    if rows.is_empty() && !awaits_address(app) {
+        return None;
+    }
+    let mut lead = "A pattern of the earlier identity server allowed these addresses. Anybody can put one on this list, so \
+                    accept only the app's own: whoever has the address gets people's logins."
+        .to_owned();
+    if is_full {
+        lead += " The list is full. Dismiss an address to make room.";
+    }
+    let table = HtmlTable::new(
+        &["Address", "Use", "Accept", "Dismiss"],
+        "The app has no redirect URI yet. Begin a login there, and reload this page.",
+        rows.into_iter(),
+    );
+    Some(
+        PageSection::new("Addresses that the app has tried")
+            .lead(lead)
+            .table(table),
+    )
+}
+
+/// Accepts or dismisses an address. The page that refuses an unregistered redirect URI has such a button too.
+pub(in crate::console) async fn change(
+    visit: &Visit,
+    named: &ObjectSelector,
+) -> Result<Reply, ServiceError> {
+    let kind = if visit.form.get("kind") == LOGOUT {
+        AddressKind::Logout
+    } else {
+        AddressKind::Login
+    };
+    let dismissed = visit.form.find("dismiss");
+    let text = dismissed.unwrap_or(visit.form.get("add"));
+    let parsed = fields::parse(&visit.reading().await?, kind.registered(), text);
+    let Ok(address) = parsed else {
+        let text = "This is not a valid redirect URI. Nothing was changed.";
+        let page = page(visit, named, None).await?;
+        return Ok(Reply::Page(
+            page.error(StatusCode::UNPROCESSABLE_ENTITY, text),
+        ));
+    };
+    let (attribute, action) = match dismissed {
+        Some(_) => (kind.listed(), EditAction::Remove(vec![address])),
+        None => (kind.registered(), EditAction::Add(vec![address])),
+    };
+    let change = ChangeRequest::new(named.clone(), vec![AttributeEdit { attribute, action }]);
+    visit.service().modify(&visit.caller, change).await?;
+    Ok(Reply::To(subject::path_here(visit, named).done("saved")))
+}
