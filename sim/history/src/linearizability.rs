@@ -203,7 +203,15 @@ fn step(
     effect: &impl Fn(RequestId) -> Option<UnacknowledgedChangeEffect>,
 ) -> Option<porcupine_rs::Operation<SequentialDirectoryModel>> {
     let mut returned = operation.returned_at;
-    let step = match (&operation.request, &operation.answer) {
+    // The answer to a retry after a purge has no values. The replay checks it, and the log supplies them here.
+    let is_erased = operation.request.request().is_some()
+        && matches!(&operation.answer, TestClientResponse::Account { account, .. } if *account == account.erased());
+    let answer = if is_erased {
+        &TestClientResponse::Unavailable { unknown: true }
+    } else {
+        &operation.answer
+    };
+    let step = match (&operation.request, answer) {
         // The sequential model of the linearizability check has no groups, schema or feature level. Only the replay of
         // the committed log checks them.
         (

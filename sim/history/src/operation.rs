@@ -278,6 +278,19 @@ pub struct AccountOrGroupSeenByTestClient {
     pub attributes: BTreeMap<String, Vec<String>>,
 }
 
+impl AccountOrGroupSeenByTestClient {
+    /// What a purge leaves of it.
+    pub(crate) fn erased(&self) -> Self {
+        Self {
+            id: self.id.clone(),
+            login_name: String::new(),
+            real_name: String::new(),
+            version: self.version.clone(),
+            attributes: BTreeMap::new(),
+        }
+    }
+}
+
 /// Converts an account from the client library into the form that the checks compare.
 pub fn shown(account: quorid_api::Account) -> AccountOrGroupSeenByTestClient {
     AccountOrGroupSeenByTestClient {

@@ -91,6 +91,15 @@ impl DirectoryModelFromCommittedLog {
         Ok(())
     }
 
+    /// Whether the log has purged an object up to this revision. A retry then gets its outcome without the values.
+    fn was_purged(&self, id: &str, revision: u64) -> bool {
+        let mut records = self
+            .changes
+            .range(..=revision)
+            .filter_map(|(_, record)| record.object());
+        records.any(|record| record.done == ObjectChangeKind::Purged && record.id.to_string() == id)
+    }
+
     fn explains_change(
         &self,
         request: RequestId,
@@ -148,7 +157,11 @@ impl DirectoryModelFromCommittedLog {
                     made.done,
                     ObjectChangeKind::Deleted | ObjectChangeKind::Purged
                 );
-                there && *account == shown(&made.object)
+                let made = shown(&made.object);
+                there
+                    && (*account == made
+                        || *account == made.erased()
+                            && self.was_purged(&made.id, operation.committed))
             }
             (TestClientResponse::Deleted { .. }, Ok(Some(change))) => {
                 matches!(
