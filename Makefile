@@ -240,7 +240,7 @@ long-tests: ## Run the tests of `make test` with new seeds and more repetitions,
 	@echo "SEED=$(SEED)"
 	PROPTEST_RNG_SEED=$(SEED) QUORID_TEST_SEED=$(SEED) QUORID_TEST_KILLS=20 QUORID_TEST_FLIPS=12 \
 		QUORID_TEST_OLD_PASSWORDS=30 QUORID_TEST_TRIES=100 $(MAKE) --no-print-directory test
-	$(TEST) --test commands --test client_port -- --ignored unread:: large_changes:: traces::
+	$(TEST) --test commands --test client_port -- --ignored drift:: unread:: large_changes:: traces::
 
 proof: long-tests one-machine-test sim torture hosts-torture flips old-passwords fuzz ## All of the proof, for hours: see docs/testing.md (needs root and Docker)
 

@@ -2,14 +2,22 @@
 //!
 //! [`read`] streams the users, because they need not fit into memory. [`Site`] translates the rest of a realm, and
 //! [`Person`] one user.
+//!
+//! **Invariant:** nobody gets more than Keycloak gave. Each key is translated, known to be harmless (`keys.rs`), or
+//! reported. A client with a restriction that is not translated is closed.
 
 mod clients;
 mod credentials;
+mod flows;
 mod groups;
+mod keys;
 mod person;
 mod providers;
 mod realm;
+mod record;
+mod roles;
 mod site;
+mod survey;
 
 use std::{
     cell::Cell,
@@ -24,13 +32,15 @@ use serde::{
 };
 
 pub use self::{
-    clients::Client,
+    clients::{Client, Secret},
     credentials::Password,
-    groups::Group,
-    person::{Person, PersonRules},
+    groups::{Group, numbered},
+    person::{CLAIMED_VALUES_MAX, Person, PersonRules},
     providers::Provider,
     realm::{Realm, User},
+    record::{Note, Record, digest},
     site::Site,
+    survey::Survey,
 };
 use crate::{FilePosition, text::TextDecodingReader, without_hashes};
 

@@ -9,13 +9,13 @@ mod directory;
 pub mod export;
 pub mod file;
 mod members;
+pub mod migration;
 mod object;
 pub mod plan;
 mod providers;
 mod receivers;
+mod secrets;
 mod site;
-
-pub use self::object::SUPPLIED;
 
 /// JSON Schema of the file. A test generates it from [`Document`](file::Document).
 pub const SCHEMA: &str = include_str!("document/schema.json");

@@ -40,6 +40,12 @@ pub struct AttributeSpec {
     read_by: String,
 }
 
+impl AttributeSpec {
+    pub(crate) fn name(&self) -> &str {
+        &self.name
+    }
+}
+
 impl Default for AttributeSpec {
     fn default() -> Self {
         Self {

@@ -1,12 +1,13 @@
 //! `quorid apply`: makes the configuration of the directory equal to a file.
 
-use std::path::PathBuf;
+use std::{path::PathBuf, time::SystemTime};
 
 use clap::Args;
 use quorid_api::Change;
 use quorid_plans::document::{
     authors,
     difference::{Action, Difference},
+    file::Document,
     plan::{Options, Plan},
 };
 use serde_json::json;
@@ -14,8 +15,9 @@ use serde_json::json;
 use crate::{
     commands::changes,
     shared::{
+        app::settings::change_lines,
         context::Context,
-        document,
+        document::{self, Printer},
         errors::{Cause, CommandFailure, CommandResult},
         files::LocalFiles,
         record::time,
@@ -27,25 +29,34 @@ pub(crate) const EXAMPLES: &str = "\
 Examples:
   quorid export --format toml > quorid.toml  a first file
   quorid apply quorid.toml --dry-run
-  quorid apply quorid.toml --prune
+  quorid apply quorid.toml teams/*.toml --prune
   quorid apply quorid.toml --check           exit code 1 if somebody has changed something
   quorid apply --schema > quorid.schema.json for editors
 
 The file has [settings] and [sso], and lists of attribute, group, service, provider, app and receiver. Persons come by
 `quorid import` or SCIM. With managed_by = \"NAME\" in its first line, the file owns its objects: --prune deletes those that
-it no longer has, and its groups and services lose the attributes that it leaves out.";
+it no longer has. With whole = \"entries\" or \"directory\", a line that is removed revokes.";
+
+const EQUAL: &str = "the directory equals the file";
+const NEVER_COMPARED: &str =
+    "not compared: the persons of groups without `members`, passwords and tokens";
+const PARTLY_COMPARED: &str = "not compared: what the file leaves out, members with an end, passwords and tokens; \
+    whole = \"directory\" compares more";
 
 #[derive(Args, Debug)]
 pub(crate) struct ApplyArgs {
-    /// TOML or JSON file; `-` is standard input
+    /// TOML or JSON files, which count as one; `-` is standard input
     #[arg(required_unless_present = "schema")]
-    file: Option<PathBuf>,
+    file: Vec<PathBuf>,
     /// Change nothing, and print what would be done
     #[arg(long)]
     dry_run: bool,
     /// Delete the objects that the file owns and no longer has
     #[arg(long)]
     prune: bool,
+    /// Apply a whole file although it takes much away, or locks out the last operator or this command
+    #[arg(long)]
+    force: bool,
     /// Change nothing, name who made each difference, and fail if there is one
     #[arg(long, conflicts_with = "dry_run")]
     check: bool,
@@ -55,7 +66,10 @@ pub(crate) struct ApplyArgs {
 }
 
 pub(crate) async fn run(args: ApplyArgs, context: &Context) -> CommandResult {
-    let mut document = document::read(&args.file.unwrap_or_default())?;
+    let mut document = Document::default();
+    for path in &args.file {
+        document = document.merge(document::read(path)?, &format!("`{}`", path.display()))?;
+    }
     if args.prune && document.managed_by.is_none() {
         return Err(CommandFailure::usage(
             "--prune deletes only what the file owns, and it owns nothing",
@@ -63,43 +77,92 @@ pub(crate) async fn run(args: ApplyArgs, context: &Context) -> CommandResult {
         .hint("managed_by = \"git\" as its first line"));
     }
     document::load(&mut document)?;
-    let plan = Plan::new(
-        &document,
-        Options {
-            prunes: args.prune,
-            is_migration: false,
-        },
-        &context.client,
-        &LocalFiles,
-    )
-    .await?;
+    let options = Options {
+        prunes: args.prune,
+        now: SystemTime::now(),
+    };
+    let plan = Plan::new(&document, options, &context.client, &LocalFiles).await?;
+    for name in plan.absent_persons() {
+        context
+            .out
+            .warn(&format!("there is no person `{name}`, whom the file lists"));
+    }
+    if args.check || document.managed_by.is_some() {
+        context.out.warn_all(plan.uncompared());
+    }
     if args.check {
-        return check(&plan, context).await;
+        return check(&plan, &document, context).await;
     }
-    document::validate(&plan, context).await?;
+    plan.validate(&context.client).await?;
+    context.out.warn_all(plan.warnings());
+    for difference in plan.leftovers() {
+        context.out.warn(&document::to_text(
+            difference,
+            "the file does not have this, which stays:",
+        ));
+    }
     if plan.differences().next().is_none() {
-        context.out.note("the directory equals the file");
+        context.out.note(if plan.leftovers().is_empty() {
+            EQUAL
+        } else {
+            "there is nothing to apply"
+        });
+        return Ok(());
     }
-    document::execute(&plan, args.dry_run, context).await
+    if args.dry_run {
+        plan.differences()
+            .try_for_each(|difference| document::show_planned(difference, context))?;
+        context.out.flush()?;
+    }
+    let dangers = plan
+        .dangers(context.login_name().await?.as_deref(), &context.client)
+        .await?;
+    if document.whole.is_some() && !args.force && !dangers.is_empty() {
+        return Err(
+            CommandFailure::input(format!("nothing was changed: {}", dangers.join("; ")))
+                .hint("the same command with --force, if that is meant"),
+        );
+    }
+    context.out.warn_all(&dangers);
+    if args.dry_run {
+        return Ok(());
+    }
+    let executed = plan.execute(&context.client, &mut Printer(context)).await;
+    executed.map_err(|failure| {
+        if failure.hints.is_empty() {
+            failure.hint("the same command again; it continues where it stopped")
+        } else {
+            failure
+        }
+    })
 }
 
-async fn check(plan: &Plan<'_>, context: &Context) -> CommandResult {
-    for difference in plan.differences() {
+async fn check(plan: &Plan<'_>, document: &Document, context: &Context) -> CommandResult {
+    let differences: Vec<_> = plan.differences().chain(plan.leftovers()).collect();
+    for difference in &differences {
         let change = authors::last_change(difference, &context.client).await?;
         show_found(difference, change.as_ref(), context)?;
     }
     context.out.flush()?;
-    match plan.differences().count() {
-        0 => {
-            context.out.note("the directory equals the file");
-            Ok(())
-        }
-        count => Err(CommandFailure::check_failed(
-            Cause::Differs,
-            format!("the directory differs from the file in {count} of its parts"),
-        )
-        .hint("the same command without --check; or change the file")),
+    context.out.note(if document.whole.is_some() {
+        NEVER_COMPARED
+    } else {
+        PARTLY_COMPARED
+    });
+    if differences.is_empty() {
+        context.out.note(EQUAL);
+        return Ok(());
     }
+    let why = format!(
+        "the directory differs from the file in {} of its parts",
+        differences.len()
+    );
+    let hint = if plan.differences().next().is_some() {
+        "the same command without --check; or change the file"
+    } else {
+        "change the file, or undo these changes by hand"
+    };
+    Err(CommandFailure::check_failed(Cause::Differs, why).hint(hint))
 }
 
 /// Prints a difference with the change that has made it.
@@ -116,7 +179,7 @@ fn show_found(
         "actor_login_name": change.actor_login_name,
     })));
     let state = match difference.action {
-        Action::Create => "missing:",
+        Action::Create | Action::Restore => "missing:",
         Action::Change => "different:",
         Action::Delete => "surplus:",
     };
@@ -129,6 +192,6 @@ fn show_found(
         ),
         None => "the history has no such change, so the file has changed".to_owned(),
     };
-    let text = document::to_text(difference, state);
+    let text = document::to_text(difference, state) + &change_lines(&difference.changes);
     context.out.result(&json, format!("{text}\n  {author}"))
 }

@@ -1,11 +1,12 @@
 //! Fuzz target for the files of `quorid migrate keycloak`.
 
-use std::{collections::BTreeSet, ops::ControlFlow};
+use std::{collections::BTreeSet, ops::ControlFlow, sync::Arc};
 
 use quorid_directory::{LoginName, Schema};
 use quorid_formats::{
     columns::ImportColumnRules,
-    keycloak::{self, PersonRules, Realm, Site, User},
+    entries::normal_name,
+    keycloak::{self, PersonRules, Realm, Record, Site, Survey, User},
 };
 use serde_json::{Value, json};
 
@@ -18,50 +19,81 @@ pub fn check(data: &[u8]) {
     });
     match realms {
         Err(why) => assert_ne!(why, ""),
-        Ok(realms) => realms.iter().for_each(|it| check_realm(it, &users)),
+        Ok(realms) => realms
+            .iter()
+            .for_each(|realm| check_realm(realm, &survey(data), &users)),
     }
 }
 
-/// Checks that each client and provider gets a valid login name that nobody else has.
-fn check_realm(realm: &Realm, users: &[User]) {
-    let mut names = BTreeSet::from_iter(users.iter().map(|it| it.username.clone()));
-    let site = Site::new(realm, &|name| names.contains(name));
-    let of_providers = site.providers.iter().map(|it| &it.settings.name);
-    for name in site.clients.iter().map(|it| &it.name).chain(of_providers) {
+fn survey(data: &[u8]) -> Survey {
+    let mut survey = Survey::default();
+    let read = keycloak::read(data, &mut |_, _, user| {
+        survey.add(user);
+        ControlFlow::Continue(())
+    });
+    assert!(read.is_ok());
+    survey
+}
+
+/// Checks that each client and provider gets a valid login name that nobody else has, and values that the servers take.
+fn check_realm(realm: &Realm, survey: &Survey, users: &[User]) {
+    let persons = users.iter().filter(|user| user.is_person());
+    let mut names = BTreeSet::from_iter(persons.map(|user| normal_name(&user.username)));
+    let columns = ImportColumnRules::new(Schema::builtin(), Vec::new(), Vec::new(), true)
+        .expect("there are no options");
+    let site = Site::new(realm, survey, &columns);
+    let providers = site.providers.iter().map(|provider| &provider.record);
+    for Record {
+        name, attributes, ..
+    } in site
+        .clients
+        .iter()
+        .map(|client| &client.record)
+        .chain(providers.clone())
+    {
         assert!(LoginName::parse(name).is_ok(), "`{name}` is invalid");
         assert!(names.insert(name.clone()), "`{name}` is taken");
+        for (number, values) in attributes {
+            let row = Schema::builtin().by_number(*number).expect("built in");
+            assert!(
+                values.len() <= row.values_max
+                    && values.iter().all(|value| row.syntax.parse(value).is_ok())
+            );
+        }
     }
     let rules = PersonRules {
-        columns: ImportColumnRules::new(Schema::builtin(), Vec::new(), Vec::new(), true)
-            .expect("there are no options"),
+        columns,
         owner: "keycloak:office".to_owned(),
         trusts_addresses: false,
-        passkeys_work: [true; 2],
-        providers: site
-            .providers
-            .iter()
-            .map(|it| (it.alias.clone(), it.settings.name.clone()))
+        other_passkey_hosts: [None, None],
+        claimed_attributes: site.claimed_attributes.clone(),
+        providers: providers
+            .map(|record| (record.source_name.clone(), record.name.clone()))
             .collect(),
-        site,
+        site: Arc::new(site),
     };
-    users.iter().for_each(|it| check_user(it, &rules));
+    users.iter().for_each(|user| check_user(user, &rules));
 }
 
 /// Checks that a second migration of the same user changes nothing.
 fn check_user(user: &User, rules: &PersonRules) {
-    let (Ok(first), Ok(second)) = (rules.person(user), rules.person(user)) else {
-        return;
-    };
+    let first = rules.person(user);
     let groups = rules.site.groups().len();
     assert!(first.groups.iter().all(|index| *index < groups));
-    let line = second.into_line(rules, Some(&first.state()));
+    let line = rules.person(user).into_line(rules, Some(&first.state()));
     assert!(line.password.is_none() && line.password_hash.is_none());
     assert!(line.credentials.is_none() && line.cleared.is_empty());
 }
 
 /// Initial inputs for the fuzzer: a realm for each part of an export, and a list of realms.
 pub fn seeds() -> Vec<Vec<u8>> {
-    let realms = [groups_and_roles(), clients(), providers(), credentials()];
+    let realms = [
+        groups_and_roles(),
+        clients(),
+        flows_and_mappers(),
+        providers(),
+        credentials(),
+    ];
     let list = Value::from(realms.to_vec());
     let all = realms.iter().chain([&list]);
     all.map(|it| it.to_string().into_bytes()).collect()
@@ -98,6 +130,35 @@ fn clients() -> Value {
             {"clientId": "other", "protocol": "saml"},
         ],
         "users": [{"username": "ana"}, {"username": "service-account-ana", "serviceAccountClientId": "Ana"}],
+    })
+}
+
+fn flows_and_mappers() -> Value {
+    let mapper = |kind: &str, config: Value| json!({"protocolMapper": format!("oidc-{kind}-mapper"), "config": config});
+    json!({
+        "realm": "office",
+        "browserFlow": "own",
+        "authenticationFlows": [
+            {"alias": "own", "authenticationExecutions": [
+                {"requirement": "REQUIRED", "authenticator": "auth-username-password-form"},
+                {"requirement": "CONDITIONAL", "flowAlias": "second"},
+            ]},
+            {"alias": "second", "authenticationExecutions": [
+                {"requirement": "REQUIRED", "authenticator": "conditional-level-of-authentication"},
+                {"requirement": "REQUIRED", "authenticator": "auth-otp-form"},
+            ]},
+        ],
+        "clientScopes": [{"name": "read", "protocolMappers": [
+            mapper("audience", json!({"included.custom.audience": "api", "access.token.claim": "true"})),
+            mapper("usermodel-attribute", json!({"claim.name": "a.b", "user.attribute": "Pet", "id.token.claim": "true"})),
+            mapper("hardcoded-role", json!({"role": "wiki.admin"})),
+        ]}],
+        "scopeMappings": [{"clientScope": "read", "roles": ["reader"]}],
+        "clients": [{
+            "clientId": "wiki", "redirectUris": ["/*"], "fullScopeAllowed": false, "optionalClientScopes": ["read"],
+            "attributes": {"minimum.acr.value": "2", "access.token.lifespan": "90"},
+        }],
+        "users": [{"username": "ana", "attributes": {"Pet": ["cat"]}, "realmRoles": ["reader", "default-roles-office"]}],
     })
 }
 

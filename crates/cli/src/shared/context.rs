@@ -10,10 +10,13 @@ use std::{
     time::Duration,
 };
 
+use futures_util::TryStreamExt as _;
 use quorid_api::{
-    Client, ClientConfig, Credentials, Obstacle, OnDelay,
+    Client, ClientConfig, Credentials, Obstacle, OnDelay, Read,
     tls::{self, ClientTls, ClientTlsFiles},
 };
+use quorid_directory::PresentedToken;
+use quorid_formats::entries::normal_name;
 use serde::Serialize;
 use serde_json::json;
 
@@ -47,6 +50,25 @@ struct RecordWithRevision<T> {
 }
 
 impl Context {
+    /// The login name of the account by whose password or token this client has its rights.
+    pub(crate) async fn login_name(&self) -> CommandResult<Option<String>> {
+        let Some(credentials) = &self.config.credentials else {
+            return Ok(None);
+        };
+        let Some(token) = PresentedToken::parse(credentials.password.reveal()) else {
+            return Ok(Some(normal_name(&credentials.login_name)));
+        };
+        let tokens: Vec<_> = self
+            .client
+            .tokens(None, Read::Linearizable)
+            .try_collect()
+            .await?;
+        let own = tokens
+            .into_iter()
+            .find(|stored| stored.id == token.id.to_string());
+        Ok(own.map(|stored| stored.login_name))
+    }
+
     /// Reads the certificate files, asks for a password if one is needed, and creates the client. Does not connect to
     /// the cluster yet.
     pub(crate) fn open(settings: &ResolvedCliClientSettings) -> CommandResult<Self> {

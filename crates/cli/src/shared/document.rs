@@ -1,19 +1,17 @@
 //! Reads the file of `quorid apply`, executes its plan, and prints the results.
 
 use std::{
-    fs, io,
+    fs::File,
+    io::{self, Read as _},
     path::{Path, PathBuf},
 };
 
 use quorid_api::Password;
+use quorid_directory::SsoConfiguration;
 use quorid_formats::text::read_text;
 use quorid_plans::{
     Files as _,
-    document::{
-        difference::Difference,
-        file::Document,
-        plan::{Plan, Progress},
-    },
+    document::{difference::Difference, file::Document, plan::Progress},
 };
 use serde_json::{Value, json};
 
@@ -57,7 +55,16 @@ pub(crate) fn load(document: &mut Document) -> CommandResult {
         && let Some(logo) = &sso.value.logo
     {
         let doing = format!("{}: cannot read `{}`", sso.place, logo.display());
-        sso.value.image = Some(fs::read(logo).or_failure(CommandFailure::input, doing)?);
+        let mut image = Vec::new();
+        let most = SsoConfiguration::LOGO_BYTES_MAX;
+        let read =
+            File::open(logo).and_then(|file| file.take(most as u64 + 1).read_to_end(&mut image));
+        if read.or_failure(CommandFailure::input, &doing)? > most {
+            return Err(CommandFailure::input(format!(
+                "{doing}: it has more than {most} bytes"
+            )));
+        }
+        sso.value.image = Some(image);
     }
     Ok(())
 }
@@ -69,37 +76,18 @@ fn read_secret(file: Option<&PathBuf>, place: &str) -> CommandResult<Option<Pass
     Ok(secret.map(|secret| Password::from(secret.reveal().trim())))
 }
 
-/// Lets the servers validate a plan, and prints its warnings.
-pub(crate) async fn validate(plan: &Plan<'_>, context: &Context) -> CommandResult {
-    plan.validate(&context.client).await?;
-    context.out.warn_all(plan.warnings());
-    Ok(())
+/// Prints a difference that a run would remove.
+pub(crate) fn show_planned(difference: &Difference, context: &Context) -> CommandResult {
+    let mut json = to_json(difference);
+    json["dry_run"] = json!(true);
+    let text = to_text(difference, &format!("would {}", difference.action.verb()));
+    context
+        .out
+        .result(&json, text + &change_lines(&difference.changes))
 }
 
-/// Executes a plan, or only prints what it would do.
-pub(crate) async fn execute(plan: &Plan<'_>, dry_run: bool, context: &Context) -> CommandResult {
-    if dry_run {
-        for difference in plan.differences() {
-            let mut json = to_json(difference);
-            json["dry_run"] = json!(true);
-            let text = to_text(difference, &format!("would {}", difference.action.verb()));
-            context
-                .out
-                .result(&json, text + &change_lines(&difference.changes))?;
-        }
-        return context.out.flush();
-    }
-    let executed = plan.execute(&context.client, &mut Printer(context)).await;
-    executed.map_err(|failure| {
-        if failure.hints.is_empty() {
-            failure.hint("the same command again; it continues where it stopped")
-        } else {
-            failure
-        }
-    })
-}
-
-struct Printer<'a>(&'a Context);
+/// Prints the results of a run.
+pub(crate) struct Printer<'a>(pub(crate) &'a Context);
 
 impl Progress for Printer<'_> {
     type Error = CommandFailure;
@@ -132,6 +120,7 @@ pub(crate) fn to_json(difference: &Difference) -> Value {
         "action": difference.action.verb(),
         "fields": difference.fields(),
         "changes": difference.changes,
+        "members": difference.members,
     })
 }
 
@@ -140,6 +129,11 @@ pub(crate) fn to_text(difference: &Difference, beginning: &str) -> String {
     let mut text = text.trim_end().to_owned();
     if !difference.changes.is_empty() {
         text += &format!(": {}", difference.fields().join(", "));
+    }
+    match difference.members {
+        0 => {}
+        1 => text += ", with 1 member",
+        count => text += &format!(", with {count} members"),
     }
     escape(&text).into_owned()
 }

@@ -1,5 +1,8 @@
 //! Tests of `quorid apply`, and of the file that `quorid export` writes for it.
 
+mod drift;
+mod whole;
+
 use std::{
     io::{BufRead as _, BufReader},
     process::Stdio,

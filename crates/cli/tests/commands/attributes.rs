@@ -37,7 +37,7 @@ impl TestAccountIdsByLoginName {
 
 /// Two valid test values of an attribute, in normal form; they differ if the attribute can have
 /// several values. Values of a reference attribute are login names.
-fn samples(attribute: &SchemaAttribute) -> Vec<String> {
+pub(crate) fn samples(attribute: &SchemaAttribute) -> Vec<String> {
     let key: String = CLIENT_KEY
         .lines()
         .filter(|it| !it.starts_with("--"))
@@ -90,6 +90,8 @@ fn samples(attribute: &SchemaAttribute) -> Vec<String> {
             OauthSyntax::LinkingClaim => ["oid=entra-scim", "sub=okta"],
             OauthSyntax::ProviderClaim => ["gitlab:groups=acme/web", "entra:roles=a, b"],
             OauthSyntax::Workload => ["k8s:system:serviceaccount:a:b", "ci:repo:Acme/web"],
+            OauthSyntax::TokenFormat => ["keycloak", "keycloak"],
+            OauthSyntax::Verbatim => ["Orders, All", "a=b"],
             OauthSyntax::Link => panic!("no client sets a link"),
         },
     };
@@ -283,7 +285,7 @@ async fn the_attributes_of_apps_and_apis_are_exported_and_imported() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_attributes_of_providers_are_exported_and_imported() {
-    export_and_import_service(&["redirect_uri", "api_address", "calls_api"]).await;
+    export_and_import_service(&["redirect_uri", "api_address", "calls_api", "token_format"]).await;
 }
 
 /// Tries all attributes of services but the omitted ones, since none is both a client and a provider.

@@ -18,20 +18,21 @@ impl CliTestCluster {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_htpasswd_file_keeps_strong_hashes_and_no_message_prints_one() {
+async fn an_htpasswd_file_keeps_its_hashes_and_no_message_prints_one() {
     let directory = CliTestCluster::start().await;
-    let text =
-        format!("# The wiki\r\nana:{BCRYPT}\r\nben:{APR1}\r\ncleo:{BCRYPT}:1:2:3\r\n{BCRYPT}\r\n");
+    let text = format!(
+        "# The wiki\r\nana:{BCRYPT}\r\nben:{APR1}\r\ndora:rqXexS6ZhobKA\r\ncleo:{BCRYPT}:1:2:3\r\n{BCRYPT}\r\n"
+    );
     let (exit, summary, errors) = directory.import_text(".htpasswd", &text, &[]);
-    assert_eq!((exit, counts(&summary)), (7, [2, 0, 0, 2]), "{errors}");
+    assert_eq!((exit, counts(&summary)), (7, [3, 0, 0, 2]), "{errors}");
     assert!(errors.contains("invite this person"), "{errors}");
     assert_eq!(directory.lookup("ana")["real_name"], "ana");
     assert_eq!(
-        ["ana", "ben", "cleo"].map(|it| directory.accepts_password(it)),
-        [true, false, false]
+        ["ana", "ben", "cleo", "dora"].map(|it| directory.accepts_password(it)),
+        [true, true, false, false]
     );
     let (_, summary, _) = directory.import_text(".htpasswd", &text.replace('\n', ""), &[]);
-    assert_eq!(counts(&summary), [0, 0, 2, 2]);
+    assert_eq!(counts(&summary), [0, 0, 3, 2]);
     let (_, _, of_csv) = directory.import_text("no-header.csv", &format!("ana,{BCRYPT}\n"), &[]);
     for message in [errors, of_csv] {
         assert!(
@@ -103,6 +104,46 @@ async fn people_of_auth0_and_okta_keep_their_subjects_and_stay_blocked() {
         assert_eq!(attributes["former_subject"][0], subject);
         assert_eq!(attributes["disabled"][0] == "true", is_disabled, "{name}");
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_hash_of_auth0_goes_only_to_the_user_with_its_id_and_needs_the_lost_factor() {
+    let directory = CliTestCluster::start().await;
+    directory.set_up_sso();
+    let user = |id: &str, name: &str| json!({"user_id": id, "email": format!("{name}@example.org"), "email_verified": true});
+    let mut users = [
+        user("google-oauth2|1", "ana"),
+        user("auth0|b", "ben"),
+        user("auth0|c", "cleo"),
+    ];
+    users[1]["multifactor"] = json!(["guardian"]);
+    users[2]["phone_verified"] = json!(true);
+    users[2]["app_metadata"] = json!({"plan": "free"});
+    let hashes = [("a", "ana"), ("b", "ben"), ("c", "cleo")].map(|(id, name)| {
+        json!({"_ID": {"$oid": id}, "connection": "people", "email": format!("{name}@example.org"), "email_verified": true, "passwordHash": BCRYPT})
+    });
+    directory.import_text(
+        "users.json",
+        &users.map(|user| format!("{user}\n")).concat(),
+        &[],
+    );
+    let (_, summary, errors) = directory.import_text(
+        "hashes.json",
+        &hashes.map(|hash| format!("{hash}\n")).concat(),
+        &["--update"],
+    );
+    assert_eq!(counts(&summary), [0, 2, 0, 1], "{errors}");
+    for (name, gets_in) in [("ana", false), ("ben", false), ("cleo", true)] {
+        assert_eq!(
+            directory.accepts_password(&format!("{name}@example.org")),
+            gets_in,
+            "{name}"
+        );
+    }
+    assert_eq!(
+        directory.lookup("ana@example.org")["attributes"]["former_subject"][0],
+        "google-oauth2|1"
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -1,12 +1,16 @@
 //! Tests of `quorid migrate keycloak`, with a small export in Keycloak's form.
 
+mod apps;
 mod export;
+mod later_runs;
 mod logins;
+mod model;
+mod sequences;
 
-use quorid_test_support::browser::PASSWORD;
+use quorid_test_support::browser::{PASSWORD, between};
 use serde_json::{Value, json};
 
-use self::export::{ANA, realm, user, users};
+use self::export::{realm, user, users};
 use crate::{directory::CliTestCluster, import::counts};
 
 /// Exit code of a migration whose report is not empty.
@@ -48,6 +52,13 @@ impl CliTestCluster {
         }
     }
 
+    /// Runs the command that follows a part of a report, as it is printed.
+    fn follow_advice(&self, report: &str, part: &str) {
+        let advice = between(report, part, "\n").split_once("quorid ");
+        let (_, advice) = advice.expect("a command");
+        self.succeed(&Vec::from_iter(advice.trim_end_matches("\"}").split(' ')));
+    }
+
     /// All changes of the directory so far.
     pub(crate) fn all_changes(&self) -> String {
         self.succeed(&["changes", "--since", "0", "--output", "json"])
@@ -80,9 +91,9 @@ async fn the_report_names_all_that_is_left_out_and_a_dry_run_changes_nothing() {
         assert_eq!((exit, counts(&summary)), (PARTLY, [3, 0, 0, 0]), "{text}");
         for part in [
             "`smtpServer` is left out",
-            "it uses SAML",
+            "uses SAML, and needs Quorid's metadata",
             "`shop` needs a new secret",
-            "loses the redirect URIs `https://shop.example.org/*`",
+            "needs exact addresses for `https://shop.example.org/*`",
             "loses a second factor, an authenticator app",
             "it is temporary",
             "the export does not have it",
@@ -176,7 +187,6 @@ async fn a_second_run_takes_what_has_changed_there_and_keeps_what_has_changed_he
 #[tokio::test(flavor = "multi_thread")]
 async fn a_bad_export_is_refused_before_the_first_change() {
     let directory = CliTestCluster::with_sso().await;
-    directory.succeed(&["create", "zoe", "Another Zoe"]);
     let before = directory.all_changes();
     let with = |change: &dyn Fn(&mut Value)| {
         let mut realm = realm();
@@ -192,22 +202,6 @@ async fn a_bad_export_is_refused_before_the_first_change() {
             ["realm.json", "line"],
         ),
         (format!("[{whole},{other}]"), ["office, shop", "--realm"]),
-        (
-            with(&|it| it["users"] = json!([])),
-            ["no users", "kc.sh export"],
-        ),
-        (
-            with(&|it| it["users"][2] = user("zoe", 9)),
-            ["(zoe): its name is taken", "line"],
-        ),
-        (
-            with(&|it| it["users"][2]["groups"] = json!(["/gone"])),
-            ["no group `/gone`", "line"],
-        ),
-        (
-            with(&|it| it["users"][2]["id"] = json!(ANA)),
-            ["(cleo)", "nothing was changed"],
-        ),
         ("login_name\nana\n".to_owned(), ["realm.json", "line 1"]),
     ] {
         directory.write_file("realm.json", &text);

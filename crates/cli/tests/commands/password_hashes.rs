@@ -254,7 +254,7 @@ async fn a_hash_under_the_name_password_never_becomes_the_password() {
     let rows = [
         (HASHES[6].1, Some(PASSWORD)),
         (&django, Some(PASSWORD)),
-        ("$apr1$saltsalt$0123456789abcdefghijkl", None),
+        ("$md5$saltsalt$0123456789abcdefghijkl", None),
         ("!$1$saltsalt$0123456789abcdefghijkl", None),
         ("md5$salt$0123456789abcdef0123456789abcdef", None),
         ("3|$argon2id$v=19$saltsalt$0123456789abcdefghijkl", None),
@@ -277,4 +277,23 @@ async fn a_hash_under_the_name_password_never_becomes_the_password() {
             assert_eq!(checked.status.success(), password.is_some(), "{name}");
         }
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_old_password_works_as_it_was_typed_and_its_weak_hash_is_replaced() {
+    let directory = CliTestCluster::start().await;
+    let typed = "cafe\u{301}\u{a0}over quiet water";
+    // `openssl passwd -apr1` has computed it.
+    directory.import_text(".htpasswd", "ana:$apr1$s4lt$CK0txCg9gzzJtYSo5McDf1\n", &[]);
+    let accepts = |password| {
+        directory
+            .run_as("ana", password, &["lookup", "ana"])
+            .status
+            .success()
+    };
+    let normal = "caf\u{e9} over quiet water";
+    assert!(!accepts(normal) && !accepts("cafe over quiet water"));
+    assert!(accepts(typed));
+    assert_eq!(directory.logged("password hashed anew"), 1);
+    assert!(accepts(typed) && accepts(normal));
 }

@@ -114,6 +114,8 @@ struct EncodedAccount {
     password: Option<String>,
     password_hash: Option<String>,
     replaces_password: bool,
+    is_foreign: bool,
+    has_lost_factor: bool,
     totp_seed: Option<Vec<u8>>,
     groups: Vec<String>,
     left_out: Vec<String>,
@@ -159,6 +161,8 @@ impl From<ParsedAccount> for EncodedAccount {
             password: it.password,
             password_hash: it.password_hash,
             replaces_password: it.replaces_password,
+            is_foreign: it.is_foreign,
+            has_lost_factor: it.has_lost_factor,
             groups: it.groups,
             left_out: it.left_out,
         }
@@ -172,8 +176,6 @@ impl From<EncodedAccount> for ParsedAccount {
             id: it.id.map(uuid::Uuid::from_bytes),
             credentials: it.totp_seed.map(Credentials::of_seed),
             cleared: Vec::new(),
-            is_foreign: false,
-            has_lost_factor: false,
             attributes: attributes
                 .map(|(name, values)| Attribute { name, values })
                 .collect(),
@@ -184,6 +186,8 @@ impl From<EncodedAccount> for ParsedAccount {
             password: it.password,
             password_hash: it.password_hash,
             replaces_password: it.replaces_password,
+            is_foreign: it.is_foreign,
+            has_lost_factor: it.has_lost_factor,
             groups: it.groups,
             left_out: it.left_out,
         }
@@ -213,6 +217,8 @@ mod tests {
             replaces_password: number.is_multiple_of(5),
             groups: vec![text("group")],
             left_out: vec![text("left out")],
+            is_foreign: number.is_multiple_of(11),
+            has_lost_factor: number.is_multiple_of(13),
         };
         ParsedImportLine {
             number,

@@ -1,14 +1,24 @@
-//! Clients of a realm. Each becomes a service account, which is an app if it has an exact redirect URI.
+//! Clients of a realm. Each becomes a service account, which is an app once it has an exact redirect URI.
 
-use std::collections::BTreeMap;
+mod addresses;
+mod mappers;
+mod saml;
+mod scopes;
 
-use quorid_directory::{PresentedToken, Schema};
-use serde_json::Value;
+use quorid_directory::{
+    ACCESS_TOKEN_LIFETIME, ALLOWS_ENDPOINT_AUDIENCE, APP_NAME, ASKS_CONSENT, AttributeSyntax,
+    CLIENT_FLOW, CLIENT_KEYS_ADDRESS, ID_TOKEN_LIFETIME, MACHINE_SUBJECT, MAIL, NEEDS_DPOP,
+    NEEDS_PKCE, NEEDS_PUSHED_REQUESTS, NEEDS_SECOND_FACTOR, OFFLINE_TOKEN_LIFETIME, OauthSyntax,
+    PKCE_OPTIONAL, PUBLIC_CLIENT, PresentedToken, REDIRECT_PATTERN, REDIRECT_URI,
+    REFRESH_TOKEN_LIFETIME, SAML_ENTITY, SIGNING_ALGORITHM, SUBJECT, TOKEN_FORMAT,
+    client::{Flow, KEYCLOAK},
+};
 
 use super::{
-    Realm,
-    realm::{self, is_placeholder, text},
-    site::Names,
+    Realm, Record, User, flows, keys,
+    realm::{self, OIDC, SAML, is_placeholder, text},
+    roles,
+    site::{Context, Names},
 };
 
 /// The clients of Keycloak's own pages and APIs.
@@ -21,23 +31,36 @@ const OWN: [&str; 7] = [
     "realm-management",
     "security-admin-console",
 ];
+const DAY_S: u64 = 24 * 60 * 60;
+/// Longest lifetime of refresh tokens, which stands for none.
+const UNLIMITED_S: u64 = 3_650 * DAY_S;
 
-/// A client of OpenID Connect.
+/// A client of OpenID Connect or SAML.
 pub struct Client {
-    /// Its client id in Keycloak.
-    pub id: String,
-    /// Login name of its service account.
-    pub name: String,
-    /// Its attributes, by their usual names. An empty list clears one.
-    pub attributes: BTreeMap<&'static str, Vec<String>>,
-    /// Its secret, if that can be kept.
-    pub secret: Option<String>,
-    /// The beginnings of its redirect URIs that end with `*`.
-    pub wildcards: Vec<String>,
-    /// Whether a flow of its own has decided who gets in, so that it must begin disabled.
-    pub has_flow: bool,
-    /// The roles of the realm that it learns; `None` for all.
-    pub(super) realm_roles: Option<Vec<String>>,
+    /// Its service account. `source_name` is its client id.
+    pub record: Record,
+    /// The client id, if requests can have it.
+    pub alias: Option<String>,
+    /// Its secret.
+    pub secret: Secret,
+    /// Whether it is disabled in Keycloak.
+    pub is_disabled: bool,
+    /// The restrictions that are not translated. Each new one disables it.
+    pub restrictions: Vec<String>,
+    /// A digest of the flows and policies behind the restrictions. If it changes, they count as new.
+    pub rules: String,
+    /// Whether it gets tokens for itself.
+    pub(super) is_machine: bool,
+}
+
+/// The secret of a client.
+pub enum Secret {
+    /// Keycloak accepts none, or one that cannot be stored.
+    None,
+    /// The export does not have it.
+    Hidden,
+    /// Its text, and the time at which it expires, in seconds since 1970.
+    Known(String, Option<u64>),
 }
 
 /// Whether a client is a part of Keycloak. The realm `master` has one for each realm.
@@ -46,209 +69,358 @@ pub(super) fn is_own(realm: &Realm, client_id: &str) -> bool {
 }
 
 pub(super) fn translate(
-    realm: &Realm,
+    context: &mut Context<'_>,
     names: &mut Names<'_>,
     notes: &mut Vec<String>,
 ) -> Vec<Client> {
+    let realm = context.realm;
     let mut clients = Vec::new();
-    for client in realm
+    for source in realm
         .clients
         .iter()
-        .filter(|it| !is_own(realm, &it.client_id))
+        .filter(|client| !is_own(realm, &client.client_id))
     {
-        let id = &client.client_id;
-        match text(&client.rest, "protocol") {
-            "" | "openid-connect" => {
-                let name = names.give(id, "app");
-                let mut note = |text: String| notes.push(format!("the client `{id}` {text}"));
-                clients.push(Client::new(realm, client, name, &mut note));
-            }
-            "saml" => notes.push(format!("the client `{id}` is left out: it uses SAML; add it by `quorid app add NAME --metadata FILE`")),
-            other => notes.push(format!("the client `{id}` is left out: its protocol is `{other}`")),
+        let id = &source.client_id;
+        if [OIDC, SAML].contains(&source.protocol()) {
+            clients.push(Client::new(context, source, names.give(id, "app")));
+        } else {
+            notes.push(format!(
+                "the client `{id}` is left out: its protocol is `{}`",
+                source.protocol()
+            ));
         }
     }
     clients
 }
 
 impl Client {
-    fn new(
-        realm: &Realm,
-        client: &realm::Client,
-        name: String,
-        note: &mut dyn FnMut(String),
-    ) -> Self {
-        let (id, root) = (
-            client.client_id.clone(),
-            text(&client.rest, "rootUrl").trim_end_matches('/'),
-        );
-        let absolute = |uri: &str| {
-            if uri.starts_with('/') {
-                format!("{root}{uri}")
-            } else {
-                uri.to_owned()
-            }
+    fn new(context: &mut Context<'_>, source: &realm::Client, name: String) -> Self {
+        let realm = context.realm;
+        let id = &source.client_id;
+        let mut client = Self {
+            record: Record {
+                source_id: realm.source_id(Some(text(&source.rest, "id")), "client", id),
+                source_name: id.clone(),
+                name,
+                ..Record::default()
+            },
+            alias: None,
+            secret: Secret::None,
+            is_disabled: !source.flag("enabled", true),
+            restrictions: context.restrictions.clone(),
+            rules: context.rules.clone(),
+            is_machine: false,
         };
-        let has_logins =
-            client.flag("standardFlowEnabled", true) && !client.flag("bearerOnly", false);
-        let uris = client
-            .redirect_uris
-            .iter()
-            .filter(|_| has_logins)
-            .map(|it| absolute(it));
-        let (patterns, uris): (Vec<_>, Vec<_>) = uris.partition(|it| it.contains('*'));
-        if !patterns.is_empty() {
-            note(format!(
-                "loses the redirect URIs `{}`; give exact ones: quorid app add {name} --redirect-uri URL",
-                patterns.join("`, `")
-            ));
+        client.record.put(TOKEN_FORMAT, KEYCLOAK);
+        let title = text(&source.rest, "name");
+        client
+            .record
+            .put(APP_NAME, if title.starts_with("${") { "" } else { title });
+        client
+            .record
+            .put_flag(ASKS_CONSENT, source.flag("consentRequired", false));
+        let has_logins = if source.protocol() == SAML {
+            saml::translate(source, &mut client.record);
+            // Without its entity id, it would be a client of OAuth.
+            !client.record.values(SAML_ENTITY).is_empty()
+        } else {
+            client.translate_oidc(context, source)
+        };
+        addresses::translate(source, has_logins, &mut client.record);
+        if has_logins {
+            client.translate_flow(realm, source);
         }
-        let logouts = text(&client.attributes, "post.logout.redirect.uris").split("##");
-        let logouts = logouts.flat_map(|it| {
-            if it == "+" {
-                uris.clone()
-            } else {
-                vec![absolute(it)]
+        scopes::translate(context, source, &mut client);
+        if client.record.values(SUBJECT).is_empty() {
+            client.record.put(SUBJECT, "former_subject");
+        }
+        client.report_keys(source);
+        client
+    }
+
+    /// Returns whether people log in to the client.
+    fn translate_oidc(&mut self, context: &Context<'_>, source: &realm::Client) -> bool {
+        match AttributeSyntax::Oauth(OauthSyntax::ClientId).parse(&source.client_id) {
+            Ok(id) if id.to_string() == source.client_id => {
+                self.alias = Some(source.client_id.clone())
             }
-        });
-        let flag = |is_set: bool| Vec::from_iter(is_set.then(|| "true".to_owned()));
-        let one = |text: &str| vec![text.to_owned()];
-        let is_public = client.flag("publicClient", false);
-        let mut attributes = BTreeMap::new();
-        for (attribute, values) in [
-            ("client_alias", one(if id == name { "" } else { &id })),
-            (
-                "app_name",
-                one(Some(text(&client.rest, "name"))
-                    .filter(|it| !it.starts_with("${"))
-                    .unwrap_or_default()),
+            Ok(_) | Err(_) => self.record.advise(
+                "gets another client id, because its own has spaces or is not ASCII",
+                "app show",
+                "",
             ),
-            ("app_address", one(&absolute(text(&client.rest, "baseUrl")))),
+        }
+        let is_api = source.flag("bearerOnly", false);
+        let is_public = source.flag("publicClient", false);
+        let user = context.survey.service_accounts.get(&source.client_id);
+        let has_codes = !is_api
+            && source.flag(
+                "standardFlowEnabled",
+                !source.flag("directGrantsOnly", false),
+            );
+        let has_devices = !is_api && source.has("oauth2.device.authorization.grant.enabled");
+        let has_logins = has_codes || has_devices;
+        self.is_machine = !is_api
+            && !is_public
+            && source.flag("serviceAccountsEnabled", false)
+            && user.is_none_or(|user| user.enabled);
+        let flows = [
+            (Flow::AuthorizationCode, has_codes),
+            (Flow::DeviceCode, has_devices),
             (
-                "logout_uri",
-                logouts
-                    .filter(|it| !it.contains('*') && it != "-")
-                    .collect(),
+                Flow::RefreshToken,
+                has_logins
+                    && !source
+                        .attribute("use.refresh.tokens")
+                        .eq_ignore_ascii_case("false"),
             ),
-            ("redirect_uri", uris.clone()),
-            (
-                "logout_notice_address",
-                one(text(&client.attributes, "backchannel.logout.url")),
-            ),
-            (
-                "signing_algorithm",
-                one(text(&client.attributes, "id.token.signed.response.alg")),
-            ),
-            ("public_client", flag(is_public)),
-            ("asks_consent", flag(client.flag("consentRequired", false))),
-            ("disabled", flag(!client.flag("enabled", true))),
-            ("subject", one("former_subject")),
-        ] {
-            let row = Schema::builtin()
-                .by_name(attribute)
-                .expect("the attribute is built in");
-            let mut kept = Vec::new();
-            for value in values.into_iter().filter(|it| !it.is_empty()) {
-                match row.syntax.parse(&value) {
-                    Ok(_) if kept.contains(&value) => {}
-                    Ok(_) if kept.len() == row.values_max => {
-                        note(format!("loses the {attribute} `{value}`: it has too many"))
-                    }
-                    Ok(_) => kept.push(value),
-                    Err(why) => note(format!("loses the {attribute} `{value}`: {why}")),
-                }
+            (Flow::ClientCredentials, self.is_machine),
+            // A client without a list has all flows. This one needs an API and `calls_api`, which only an operator sets.
+            (Flow::TokenExchange, !has_logins && !self.is_machine),
+        ];
+        let record = &mut self.record;
+        for (flow, _) in flows.into_iter().filter(|(_, is_allowed)| *is_allowed) {
+            record.put(CLIENT_FLOW, flow.as_str());
+        }
+        if has_devices && source.redirect_uris.is_empty() {
+            record.advise(
+                "logs devices in only when it has a redirect URI",
+                "app add",
+                "--redirect-uri http://localhost",
+            );
+        }
+        match user.filter(|user| !user.id.is_empty()) {
+            Some(user) if self.is_machine => record.put(MACHINE_SUBJECT, &user.id),
+            None if self.is_machine => record
+                .note("gets another `sub` for itself: the export has no id of its service account"),
+            Some(_) | None => {}
+        }
+        if let Some(user) = user.filter(|_| self.is_machine) {
+            put_service_account(context, user, record);
+        }
+
+        let pkce = source.attribute("pkce.code.challenge.method");
+        record.put_flag(PUBLIC_CLIENT, is_public);
+        record.put_flag(NEEDS_PKCE, !pkce.is_empty());
+        if !["", "S256"].contains(&pkce.as_str()) {
+            record.note(format!("must use PKCE by S256 instead of `{pkce}`"));
+        }
+        if is_public && has_codes && pkce.is_empty() {
+            record.put_flag(PKCE_OPTIONAL, true);
+            record.advise(
+                "is public and needs no PKCE, as in Keycloak; to require it",
+                "app add",
+                "--pkce",
+            );
+        }
+        record.put_flag(
+            NEEDS_PUSHED_REQUESTS,
+            source.has("require.pushed.authorization.requests"),
+        );
+        record.put_flag(NEEDS_DPOP, source.has("dpop.bound.access.tokens"));
+        put_algorithm(context.realm, source, record);
+        put_lifetimes(context.realm, source, has_logins, record);
+        if !is_public {
+            self.secret = credential(source, record);
+        }
+        has_logins
+    }
+
+    fn translate_flow(&mut self, realm: &Realm, source: &realm::Client) {
+        let demand = flows::demand(realm, source);
+        let record = &mut self.record;
+        if record.values(REDIRECT_URI).is_empty()
+            && record.values(REDIRECT_PATTERN).is_empty()
+            && self.is_machine
+        {
+            // Nobody can log in, so the flow must not close the service account. An operator's redirect URI opens no login.
+            let logins = [
+                Flow::AuthorizationCode,
+                Flow::DeviceCode,
+                Flow::RefreshToken,
+            ]
+            .map(Flow::as_str);
+            if demand.needs_factor || demand.unknown.is_some() {
+                record
+                    .attributes
+                    .entry(CLIENT_FLOW)
+                    .or_default()
+                    .retain(|flow| !logins.contains(&flow.as_str()));
             }
-            attributes.insert(attribute, kept);
+            return;
         }
-        let has_flow = client
-            .rest
-            .get("authenticationFlowBindingOverrides")
-            .is_some_and(|it| it["browser"].as_str().is_some_and(|it| !it.is_empty()));
-        if has_flow {
-            note(format!(
-                "loses the flow that decided who gets in, so give it groups. A new app begins disabled: quorid enable {name}"
-            ));
+        if demand.needs_factor {
+            record.put_flag(NEEDS_SECOND_FACTOR, true);
+            record.note("needs a second factor, as in Keycloak");
         }
-        note_features(client, &name, note);
-        let mapped = realm
-            .list("scopeMappings")
-            .filter(|it| it["client"] == id.as_str());
-        let mapped = mapped
-            .filter_map(|it| it["roles"].as_array())
-            .flatten()
-            .filter_map(Value::as_str);
-        Self {
-            secret: (!is_public).then(|| secret(client, &name, note)).flatten(),
-            wildcards: patterns
-                .iter()
-                .filter_map(|it| it.strip_suffix('*'))
-                .map(str::to_owned)
-                .collect(),
-            realm_roles: (!client.flag("fullScopeAllowed", true))
-                .then(|| mapped.map(str::to_owned).collect()),
-            id,
-            name,
-            attributes,
-            has_flow,
+        if let Some(why) = demand.unknown {
+            self.restrictions.push(why);
+            self.rules += &demand.digest;
+        }
+    }
+
+    fn report_keys(&mut self, source: &realm::Client) {
+        let members = keys::others(&source.rest, keys::CLIENT)
+            .map(|key| (key, keys::loss(&keys::CLIENT_LOSSES, key)));
+        let attributes = keys::others(&source.attributes, keys::CLIENT_ATTRIBUTES)
+            .map(|key| (key, keys::loss(&keys::CLIENT_ATTRIBUTE_LOSSES, key)));
+        for (key, loss) in members.chain(attributes) {
+            match loss {
+                Some(loss) => self.record.note(format!("loses {loss}")),
+                None => self
+                    .restrictions
+                    .push(format!("it has `{key}`, which Quorid cannot enforce")),
+            }
         }
     }
 }
 
-fn secret(client: &realm::Client, name: &str, note: &mut dyn FnMut(String)) -> Option<String> {
-    let kind = text(&client.rest, "clientAuthenticatorType");
-    if !["", "client-secret"].contains(&kind) {
-        note(format!(
-            "has used `{kind}`; give it a key or a secret: quorid app add {name} --client-key FILE"
-        ));
-        return None;
+fn put_service_account(context: &Context<'_>, user: &User, record: &mut Record) {
+    // Older versions have made up an address. Another one may be a person's.
+    let mail = user.email.as_deref().unwrap_or_default();
+    if mail.ends_with("@placeholder.org") {
+        record.put(MAIL, mail);
+    } else if !mail.is_empty() {
+        record.note("loses the mail address of its service account");
     }
-    let is_kept = PresentedToken::can_be_chosen(&client.secret) && !is_placeholder(&client.secret);
-    if !is_kept && !client.flag("bearerOnly", false) {
-        let least = PresentedToken::CHOSEN_CHARS_MIN;
-        note(format!(
-            "needs a new secret, because the export has none of {least} characters: quorid app secret {name}"
-        ));
+    if !user.attributes.is_empty() {
+        record.note("loses the attributes of its service account");
     }
-    is_kept.then(|| client.secret.clone())
+    let held = context.roles.expand(roles::of_user(user));
+    if held.iter().any(|role| context.roles.administers(role)) {
+        record.note("has administered Keycloak, and has no role here");
+    }
 }
 
-fn note_features(client: &realm::Client, name: &str, note: &mut dyn FnMut(String)) {
-    for (key, text) in [
-        (
-            "serviceAccountsEnabled",
-            format!(
-                "gets tokens for itself only for an API, and without its old roles: quorid app add {name} --calls API"
-            ),
-        ),
-        (
-            "bearerOnly",
-            format!("is an API, which needs an address: quorid app add {name} --api URL"),
-        ),
-        (
-            "directAccessGrantsEnabled",
-            "loses the password grant".to_owned(),
-        ),
-        ("implicitFlowEnabled", "loses the implicit flow".to_owned()),
-        (
-            "authorizationServicesEnabled",
-            "loses its authorization services".to_owned(),
-        ),
-    ] {
-        if client.flag(key, false) {
-            note(text);
-        }
+/// One algorithm signs both kinds of tokens here.
+fn put_algorithm(realm: &Realm, source: &realm::Client, record: &mut Record) {
+    let [of_id, of_access] = [
+        "id.token.signed.response.alg",
+        "access.token.signed.response.alg",
+    ]
+    .map(|key| {
+        let names = [
+            source.attribute(key),
+            text(&realm.rest, "defaultSignatureAlgorithm").to_owned(),
+        ];
+        names
+            .into_iter()
+            .find(|name| !name.is_empty())
+            .unwrap_or_else(|| "RS256".to_owned())
+    });
+    if of_access != of_id {
+        record.note(format!(
+            "gets access tokens that are signed like its ID tokens, not by {of_access}"
+        ));
     }
-    let mappers = client
-        .rest
-        .get("protocolMappers")
-        .and_then(Value::as_array)
+    if of_id != "RS256" {
+        record.put(SIGNING_ALGORITHM, &of_id);
+    }
+}
+
+/// The defaults are those of Keycloak.
+fn put_lifetimes(realm: &Realm, source: &realm::Client, has_logins: bool, record: &mut Record) {
+    let session_s = [
+        source
+            .seconds("client.session.max.lifespan")
+            .or(realm.seconds("clientSessionMaxLifespan")),
+        realm.seconds("ssoSessionMaxLifespan").or(Some(36_000)),
+    ];
+    let session_s = session_s.into_iter().flatten().min().unwrap_or_default();
+    let access_s = match source.attribute("access.token.lifespan").as_str() {
+        "-1" => session_s,
+        _ => source
+            .seconds("access.token.lifespan")
+            .or(realm.seconds("accessTokenLifespan"))
+            .unwrap_or(300),
+    };
+    let has_offline_limit =
+        realm.rest.get("offlineSessionMaxLifespanEnabled") == Some(&true.into());
+    let offline_s = [
+        source
+            .seconds("client.offline.session.max.lifespan")
+            .or(realm.seconds("clientOfflineSessionMaxLifespan")),
+        realm
+            .seconds("offlineSessionMaxLifespan")
+            .or(Some(60 * DAY_S)),
+    ];
+    let offline_s = offline_s
         .into_iter()
-        .flatten();
-    let mappers = mappers.filter(|it| it["protocolMapper"] != "oidc-usersessionmodel-note-mapper");
-    let mappers = Vec::from_iter(mappers.filter_map(|it| it["name"].as_str()));
-    if !mappers.is_empty() {
-        note(format!(
-            "loses the mappers `{}`; `quorid app preview {name} PERSON` shows its claims",
-            mappers.join("`, `")
-        ));
+        .flatten()
+        .min()
+        .filter(|_| has_offline_limit)
+        .unwrap_or(UNLIMITED_S);
+    let access_s = access_s.min(session_s).min(DAY_S);
+    let of_logins = [
+        (ID_TOKEN_LIFETIME, access_s),
+        (REFRESH_TOKEN_LIFETIME, session_s),
+        (OFFLINE_TOKEN_LIFETIME, offline_s),
+    ];
+    for (attribute, seconds) in of_logins
+        .into_iter()
+        .filter(|_| has_logins)
+        .chain([(ACCESS_TOKEN_LIFETIME, access_s)])
+    {
+        if seconds < 60 {
+            record.note("gets tokens for a minute, which is the least here");
+        }
+        record.put(
+            attribute,
+            &format!("{}m", (seconds.min(UNLIMITED_S) / 60).max(1)),
+        );
+    }
+    let idle = [
+        "client.session.idle.timeout",
+        "client.offline.session.idle.timeout",
+    ];
+    if idle.iter().any(|key| source.seconds(key).is_some()) {
+        record.note("loses its own time-out for logins that are not used");
+    }
+}
+
+/// Translates the way in which a confidential client proves its identity.
+fn credential(source: &realm::Client, record: &mut Record) -> Secret {
+    match text(&source.rest, "clientAuthenticatorType") {
+        "" | "client-secret" => {}
+        "client-jwt" if source.has("use.jwks.url") => {
+            record.put(CLIENT_KEYS_ADDRESS, &source.attribute("jwks.url"));
+            record.put_flag(ALLOWS_ENDPOINT_AUDIENCE, true);
+            return Secret::None;
+        }
+        kind => {
+            record.advise(
+                format!("has used `{kind}`; give it a key or a secret"),
+                "app add",
+                "--client-key FILE --endpoint-audience",
+            );
+            return Secret::None;
+        }
+    }
+    if !source.attribute("client.secret.rotated").is_empty() {
+        record.note("loses its previous secret");
+    }
+    let is_hidden = source.secret.is_empty() || is_placeholder(&source.secret);
+    if !is_hidden && PresentedToken::can_be_imported(&source.secret) {
+        return Secret::Known(
+            source.secret.clone(),
+            source.seconds("client.secret.expiration.time"),
+        );
+    }
+    if !source.flag("bearerOnly", false) {
+        let why = if is_hidden {
+            "the export does not have its own"
+        } else {
+            "its own has spaces or is not ASCII"
+        };
+        record.advise(
+            format!("needs a new secret, because {why}"),
+            "app secret",
+            "",
+        );
+    }
+    if is_hidden {
+        Secret::Hidden
+    } else {
+        Secret::None
     }
 }

@@ -1,181 +1,185 @@
-//! Groups and roles of a realm. A role becomes a group that grants it, and whoever has the role becomes a member.
+//! Groups and roles of a realm. A role becomes a group with that `shared_role`, and whoever has the role becomes a member.
 
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
-use quorid_directory::{AttributeSyntax, GroupName, OauthSyntax, Schema, grant_value};
-
-use super::{
-    Client, Realm, User, clients,
-    realm::{self, Role},
+use quorid_directory::{
+    AttributeSyntax, DESCRIPTION, GRANTS, GROUP_PATH, GroupName, NEEDS_SECOND_FACTOR, OauthSyntax,
+    ROLE_FILTER, SHARED_ROLE, Schema,
+    access::entitlements::{ALL_ROLES, Role, escape},
+    grant_value,
 };
 
-/// Roles that only Keycloak itself looks at.
-const OWN_ROLES: [&str; 3] = ["offline_access", "uma_authorization", "uma_protection"];
+use super::{
+    Client, Realm, Record, Survey, User, realm,
+    roles::{self, Roles},
+};
 
 /// A group, or a role.
 #[derive(Debug, Default)]
 pub struct Group {
-    /// Its name here.
-    pub name: String,
-    /// Its description; may be empty.
-    pub description: String,
-    /// Names of the groups whose members belong to it too.
-    pub member_groups: Vec<String>,
-    /// Values of the attribute `grants`; `None` unless it is a role.
-    pub grants: Option<Vec<String>>,
+    /// Its id, name and attributes.
+    pub record: Record,
+    /// Indexes of the groups whose members belong to it too.
+    pub member_groups: Vec<usize>,
+    /// Indexes of the clients whose service accounts are members.
+    pub member_clients: Vec<usize>,
+    /// Indexes of clients, each with a name for its claim `roles`.
+    pub grants: Vec<(usize, String)>,
 }
-
-/// A role: the id of its client, which is empty for the realm, and its name.
-type RoleKey = (String, String);
 
 #[derive(Default)]
 pub(super) struct Groups {
+    /// The last one is for those who must add a second factor.
     pub(super) all: Vec<Group>,
+    /// Ids of Keycloak's own roles that need no group.
+    pub(super) spare_roles: HashSet<String>,
     by_path: HashMap<String, usize>,
-    /// `None` for a role that is left out.
-    by_role: HashMap<RoleKey, Option<usize>>,
+    by_role: BTreeMap<Role, usize>,
     /// Roles that administer Keycloak.
-    administrators: HashSet<RoleKey>,
+    administrators: BTreeSet<Role>,
     /// The names of all groups, in lower case.
     names: HashSet<String>,
 }
 
 impl Groups {
-    pub(super) fn new(realm: &Realm, clients: &[Client], notes: &mut Vec<String>) -> Self {
+    pub(super) fn new(
+        realm: &Realm,
+        roles: &Roles<'_>,
+        clients: &[Client],
+        survey: &Survey,
+    ) -> Self {
         let mut groups = Self::default();
-        groups.add_roles(realm, clients, notes);
+        groups.add_roles(realm, roles, clients, survey);
         let mut counts = HashMap::new();
         count_names(&realm.groups, &mut counts);
-        groups.add_groups(&realm.groups, ("", None), &counts, notes);
+        groups.add_groups(realm, &realm.groups, None, &counts);
+        for (index, client) in clients
+            .iter()
+            .enumerate()
+            .filter(|(_, client)| client.is_machine)
+        {
+            let joined = match survey.service_accounts.get(&client.record.source_name) {
+                Some(user) => groups.of(user, &mut Vec::new()),
+                None => Vec::from_iter(groups.by_role.get(&roles.default()).copied()),
+            };
+            joined
+                .into_iter()
+                .for_each(|group| groups.all[group].member_clients.push(index));
+        }
+        let name = format!("{}: needs a second factor", realm.name);
+        let index = groups.add(realm.source_id(None, "factor", ""), &name, &name, None);
+        groups.all[index].record.put_flag(NEEDS_SECOND_FACTOR, true);
         groups
     }
 
     /// Adds a group. It gets a number if another one has its name in any case.
-    fn add(&mut self, name: &str, description: Option<&str>, notes: &mut Vec<String>) -> usize {
-        let valid = GroupName::parse(name).map_or_else(|_| "group".to_owned(), |it| it.to_string());
-        let short: String = valid.chars().take(30).collect();
-        let mut candidates = [valid]
-            .into_iter()
-            .chain((2..).map(|number| format!("{short} ({number})")));
-        let free = candidates
-            .find(|it| self.names.insert(it.to_ascii_lowercase()))
+    fn add(
+        &mut self,
+        source_id: String,
+        source_name: &str,
+        name: &str,
+        description: Option<&str>,
+    ) -> usize {
+        let valid =
+            GroupName::parse(name).map_or_else(|_| "group".to_owned(), |name| name.to_string());
+        let free = numbered(&valid)
+            .find(|name| self.names.insert(name.to_ascii_lowercase()))
             .expect("the numbers do not end");
-        notes.extend((free != name).then(|| format!("the group `{name}` is called `{free}`")));
-        let syntax = Schema::builtin()
-            .by_name("description")
-            .expect("it is built in")
-            .syntax;
-        let description =
-            description.filter(|it| !it.starts_with("${") && syntax.parse(it).is_ok());
-        self.all.push(Group {
+        let mut record = Record {
+            source_id,
+            source_name: source_name.to_owned(),
             name: free,
-            description: description.unwrap_or_default().to_owned(),
+            ..Record::default()
+        };
+        let description = description
+            .filter(|text| !text.starts_with("${"))
+            .unwrap_or_default();
+        if record.try_put(DESCRIPTION, description).is_err() {
+            record.note("loses its description, which is too long or has control characters");
+        }
+        if record.name != name {
+            record.note(format!("stands for `{name}`"));
+        }
+        self.all.push(Group {
+            record,
             ..Group::default()
         });
         self.all.len() - 1
     }
 
-    fn nest(&mut self, inner: usize, outer: usize) {
-        let name = self.all[inner].name.clone();
-        self.all[outer].member_groups.push(name);
-    }
-
-    fn add_roles(&mut self, realm: &Realm, clients: &[Client], notes: &mut Vec<String>) {
-        let of_clients = realm
-            .roles
-            .client
-            .iter()
-            .flat_map(|(id, all)| all.iter().map(move |it| (id.as_str(), it)));
-        let roles: Vec<(&str, &Role)> = realm
-            .roles
-            .realm
-            .iter()
-            .map(|it| ("", it))
-            .chain(of_clients)
-            .collect();
-        let is_own = |client: &str, name: &str| {
-            clients::is_own(realm, client)
-                || OWN_ROLES.contains(&name)
-                || client.is_empty()
-                    && realm.name == "master"
-                    && ["admin", "create-realm"].contains(&name)
-        };
-        for (client, role) in &roles {
-            let key = ((*client).to_owned(), role.name.clone());
-            // Everybody has the default role. It matters only if it leads to a role of the site.
-            let is_default = client.is_empty() && role.name.starts_with("default-roles-");
-            if is_own(client, &role.name)
-                || is_default
-                    && role_keys(&role.composites.realm, &role.composites.client)
-                        .all(|it| is_own(&it.0, &it.1))
-            {
-                if !["account", "broker"].contains(client)
-                    && !OWN_ROLES.contains(&role.name.as_str())
-                    && !is_default
-                {
-                    self.administrators.insert(key.clone());
-                }
-                self.by_role.insert(key, None);
+    fn add_roles(&mut self, realm: &Realm, roles: &Roles<'_>, clients: &[Client], survey: &Survey) {
+        let mut held = Vec::from_iter(survey.roles.iter().cloned());
+        collect_roles(&realm.groups, &mut held);
+        let held = roles.expand(held.into_iter());
+        for (role, definition) in roles.iter() {
+            if roles.administers(role) {
+                self.administrators.insert(role.clone());
                 continue;
             }
-            let app = clients
-                .iter()
-                .find(|it| it.id == *client)
-                .map_or(*client, |it| &it.name);
-            let name = if client.is_empty() {
-                format!("role:{}", role.name)
-            } else {
-                format!("role:{app}:{}", role.name)
+            let id = definition.and_then(|definition| definition.id.as_deref());
+            let source_id = realm.source_id(id, "role", &role.text());
+            let leads_further = || {
+                !roles
+                    .expand([role.clone()].into_iter())
+                    .iter()
+                    .all(roles::is_own)
             };
-            let index = self.add(&name, role.description.as_deref(), notes);
-            self.all[index].grants = Some(if is_default {
-                Vec::new()
-            } else {
-                grants(realm, clients, &key, notes)
-            });
-            self.by_role.insert(key, Some(index));
-        }
-        for (client, role) in roles {
-            if let Some(holder) = self.by_role[&(client.to_owned(), role.name.clone())] {
-                self.give_roles(
-                    holder,
-                    role_keys(&role.composites.realm, &role.composites.client),
-                    notes,
-                );
+            if roles::is_own(role)
+                && (roles.common.contains(role) || !held.contains(role))
+                && !leads_further()
+            {
+                self.spare_roles.insert(source_id);
+                continue;
             }
+            let name = match &role.client {
+                None => format!("role:{}", role.name),
+                Some(id) => {
+                    let client = clients
+                        .iter()
+                        .find(|client| client.record.source_name == *id);
+                    format!(
+                        "role:{}:{}",
+                        client.map_or(id, |client| &client.record.name),
+                        role.name
+                    )
+                }
+            };
+            let description = definition.and_then(|definition| definition.description.as_deref());
+            let index = self.add(source_id, &role.text(), &name, description);
+            self.all[index].record.put(SHARED_ROLE, &role.text());
+            if !roles::is_own(role) {
+                self.all[index].grants = grants(role, roles, clients);
+            }
+            self.by_role.insert(role.clone(), index);
+        }
+        for (role, holder) in self.by_role.clone() {
+            self.give_roles(holder, roles.composites(&role).into_iter());
         }
     }
 
-    fn give_roles(
-        &mut self,
-        holder: usize,
-        roles: impl Iterator<Item = RoleKey>,
-        notes: &mut Vec<String>,
-    ) {
-        let mut administers = false;
-        for key in roles {
-            administers |= self.administrators.contains(&key);
-            if let Some(Some(role)) = self.by_role.get(&key) {
-                self.nest(holder, *role);
+    fn give_roles(&mut self, holder: usize, roles: impl Iterator<Item = Role>) {
+        for role in roles {
+            if self.administrators.contains(&role) {
+                self.all[holder]
+                    .record
+                    .note("has administered Keycloak, and has no role here");
+            }
+            if let Some(&group) = self.by_role.get(&role).filter(|group| **group != holder) {
+                self.all[group].member_groups.push(holder);
             }
         }
-        notes.extend(administers.then(|| {
-            format!(
-                "the group `{}` has administered Keycloak, and has no role here",
-                self.all[holder].name
-            )
-        }));
     }
 
     /// A group keeps its name, unless another one has it too. Then it is named by its path.
     fn add_groups(
         &mut self,
+        realm: &Realm,
         groups: &[realm::Group],
-        (above, parent): (&str, Option<usize>),
+        parent: Option<&Parent>,
         counts: &HashMap<String, usize>,
-        notes: &mut Vec<String>,
     ) {
         for group in groups {
+            let above = parent.map_or("", |parent| &parent.path);
             let path = group
                 .path
                 .clone()
@@ -185,58 +189,80 @@ impl Groups {
             } else {
                 path.trim_start_matches('/')
             };
-            let index = self.add(name, group.description.as_deref(), notes);
-            notes.extend(
-                (!group.attributes.is_empty())
-                    .then(|| format!("the group `{name}` loses its attributes")),
+            let escaped = format!(
+                "{}/{}",
+                parent.map_or("", |parent| &parent.escaped),
+                escape(&group.name)
             );
+            let source_id = realm.source_id(group.id.as_deref(), "group", &escaped);
+            let index = self.add(source_id, &group.name, name, group.description.as_deref());
+            self.all[index].record.put(GROUP_PATH, &escaped);
+            if !group.attributes.is_empty() {
+                self.all[index]
+                    .record
+                    .note("loses its attributes, which no claim of its members has here");
+            }
             if let Some(parent) = parent {
-                self.nest(index, parent);
+                self.all[parent.index].member_groups.push(index);
             }
             self.give_roles(
                 index,
-                role_keys(&group.realm_roles, &group.client_roles),
-                notes,
+                roles::listed(&group.realm_roles, &group.client_roles),
             );
-            self.add_groups(&group.sub_groups, (&path, Some(index)), counts, notes);
             self.by_path
                 .insert(path.trim_start_matches('/').to_owned(), index);
+            self.add_groups(
+                realm,
+                &group.sub_groups,
+                Some(&Parent {
+                    index,
+                    path,
+                    escaped,
+                }),
+                counts,
+            );
         }
     }
 
-    pub(super) fn of(&self, user: &User, remarks: &mut Vec<String>) -> Result<Vec<usize>, String> {
-        let find = |path: &String| {
-            self.by_path
-                .get(path.trim_start_matches('/'))
-                .copied()
-                .ok_or_else(|| format!("the realm has no group `{path}`"))
-        };
-        let mut groups = user
-            .groups
-            .iter()
-            .map(find)
-            .collect::<Result<Vec<_>, _>>()?;
-        let mut administers = false;
-        for key in role_keys(&user.realm_roles, &user.client_roles) {
-            administers |= self.administrators.contains(&key);
-            match self.by_role.get(&key) {
-                Some(group) => groups.extend(group),
-                None if key.1.starts_with("default-roles-")
-                    || OWN_ROLES.contains(&key.1.as_str())
-                    || key.0 == "account" => {}
+    /// The indexes of a user's groups and roles, in ascending order.
+    pub(super) fn of(&self, user: &User, remarks: &mut Vec<String>) -> Vec<usize> {
+        let mut groups = Vec::new();
+        for path in &user.groups {
+            match self.by_path.get(path.trim_start_matches('/')) {
+                Some(group) => groups.push(*group),
                 None => remarks.push(format!(
-                    "the role `{}` was left out: the realm does not define it",
-                    key.1
+                    "a membership was left out: the realm has no group `{path}`"
                 )),
             }
+        }
+        let mut administers = false;
+        for role in roles::of_user(user) {
+            administers |= self.administrators.contains(&role);
+            groups.extend(self.by_role.get(&role));
         }
         remarks.extend(
             administers.then(|| "the roles that administer Keycloak were left out".to_owned()),
         );
         groups.sort_unstable();
         groups.dedup();
-        Ok(groups)
+        groups
     }
+}
+
+/// The group above some subgroups.
+struct Parent {
+    index: usize,
+    path: String,
+    /// Its value of `group_path`.
+    escaped: String,
+}
+
+/// A name of a group, and then the same with each number.
+pub fn numbered(name: &str) -> impl Iterator<Item = String> {
+    let short: String = name.chars().take(30).collect();
+    [name.to_owned()]
+        .into_iter()
+        .chain((2..).map(move |number| format!("{short} ({number})")))
 }
 
 fn count_names(groups: &[realm::Group], counts: &mut HashMap<String, usize>) {
@@ -246,57 +272,41 @@ fn count_names(groups: &[realm::Group], counts: &mut HashMap<String, usize>) {
     }
 }
 
-fn role_keys<'a>(
-    of_realm: &'a [String],
-    of_clients: &'a BTreeMap<String, Vec<String>>,
-) -> impl Iterator<Item = RoleKey> + 'a {
-    let of_clients = of_clients
-        .iter()
-        .flat_map(|(id, all)| all.iter().map(|it| (id.clone(), it.clone())));
-    of_realm
-        .iter()
-        .map(|it| (String::new(), it.clone()))
-        .chain(of_clients)
+fn collect_roles(groups: &[realm::Group], roles: &mut Vec<Role>) {
+    for group in groups {
+        roles.extend(roles::listed(&group.realm_roles, &group.client_roles));
+        collect_roles(&group.sub_groups, roles);
+    }
 }
 
-/// The grants by which apps see a role in their claim `roles`.
-fn grants(
-    realm: &Realm,
-    clients: &[Client],
-    (owner, role): &RoleKey,
-    notes: &mut Vec<String>,
-) -> Vec<String> {
-    let learns = |it: &&Client| {
-        if owner.is_empty() {
-            it.realm_roles.as_ref().is_none_or(|all| all.contains(role))
-        } else {
-            it.id == *owner
+/// The clients that see a role in their claim `roles`, as far as a value of `grants` can have its name.
+fn grants(role: &Role, roles: &Roles<'_>, clients: &[Client]) -> Vec<(usize, String)> {
+    let learns = |client: &Client| {
+        let id = &client.record.source_name;
+        let filter = client.record.values(ROLE_FILTER);
+        match &role.client {
+            Some(owner) => owner == id,
+            // One claim has both kinds, so the realm's role would pass for the client's.
+            None if roles.has(&roles::named(Some(id), &role.name)) => false,
+            None => filter == [ALL_ROLES] || filter.contains(&role.text()),
         }
     };
+    let is_valid = |client: &Client| {
+        let value = format!("{}:{}", client.record.name, role.name);
+        let parsed = AttributeSyntax::Oauth(OauthSyntax::Grant).parse(&value);
+        grant_value(&client.record.name, &role.name) == value
+            && parsed.is_ok_and(|parsed| parsed.to_string() == value)
+    };
     let most = Schema::builtin()
-        .by_name("grants")
+        .by_number(GRANTS)
         .expect("it is built in")
         .values_max;
-    let mut grants = Vec::new();
-    for client in clients.iter().filter(learns) {
-        let value = grant_value(&client.name, role);
-        let mut own = realm.roles.client.get(&client.id).into_iter().flatten();
-        let why = match AttributeSyntax::Oauth(OauthSyntax::Grant).parse(&value) {
-            // One claim has both kinds here, so the realm's role would pass for the client's.
-            _ if owner.is_empty() && own.any(|it| it.name == *role) => {
-                "it has a role of the same name".to_owned()
-            }
-            Ok(_) if grants.len() == most => "too many clients get it".to_owned(),
-            Ok(_) => {
-                grants.push(value);
-                continue;
-            }
-            Err(why) => why.to_string(),
-        };
-        notes.push(format!(
-            "the client `{}` does not get the role `{role}`: {why}",
-            client.id
-        ));
-    }
-    grants
+    let learning = clients
+        .iter()
+        .enumerate()
+        .filter(|(_, client)| learns(client) && is_valid(client));
+    learning
+        .map(|(index, _)| (index, role.name.clone()))
+        .take(most)
+        .collect()
 }

@@ -1,38 +1,53 @@
 //! A user as an account, and what has changed of it since an earlier migration.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, sync::Arc};
 
 use quorid_api::{
     Attribute,
     proto::{ImportedCredentials, ImportedLink},
 };
 use quorid_directory::{
-    AttributeNumber, DirectoryLimit, FORMER_SUBJECT, MANAGED_BY, MIGRATED_STATE,
+    AttributeNumber, AttributeSyntax, DirectoryLimit, FORMER_SUBJECT, MANAGED_BY, MIGRATED_STATE,
+    RealName,
 };
 use serde_json::Value;
 use sha2::{Digest as _, Sha256};
 
 use super::{Password, Site, User};
 use crate::{
-    account::{Credentials, ParsedAccount},
+    account::{Credentials, ParsedAccount, left_out},
     columns::{AccountField, ImportColumnRules},
 };
 
 /// Attributes that a person loses here when Keycloak no longer has them.
 const MIRRORED: [&str; 3] = ["given_name", "family_name", "mail"];
 
+/// Required actions that decide how an account arrives.
+const TRANSLATED_ACTIONS: [&str; 4] = [
+    "VERIFY_EMAIL",
+    "UPDATE_PASSWORD",
+    "CONFIGURE_TOTP",
+    "webauthn-register",
+];
+/// Beginning of the names of the attributes that are added for claims.
+pub(super) const ADDED_PREFIX: &str = "keycloak_";
+/// Maximum number of values of such an attribute.
+pub const CLAIMED_VALUES_MAX: usize = 64;
+
 /// All that decides how users become accounts.
 pub struct PersonRules {
     /// The translated realm.
-    pub site: Site,
+    pub site: Arc<Site>,
     /// The schema, and the options `--map` and `--ignore` for the attributes of users.
     pub columns: ImportColumnRules<'static>,
     /// Value of `managed_by`.
     pub owner: String,
     /// Whether addresses are taken that Keycloak has not verified.
     pub trusts_addresses: bool,
-    /// Whether security keys, and whether passkeys without a password, work at the issuer's host.
-    pub passkeys_work: [bool; 2],
+    /// The hosts of security keys and of passkeys without a password, unless they are the issuer's.
+    pub other_passkey_hosts: [Option<String>; 2],
+    /// The attributes of users that claims need, with their names here. A dry run lacks those that it would add.
+    pub claimed_attributes: BTreeMap<String, String>,
     /// Names of the providers that exist here, by their aliases.
     pub providers: BTreeMap<String, String>,
 }
@@ -47,7 +62,7 @@ pub struct Person {
     pub groups: Vec<usize>,
     /// Whether the person had a second factor or had to add one, and has none here.
     pub needs_factor: bool,
-    /// Names of the user's attributes that were not read.
+    /// The user's attributes and required actions that were not read.
     pub unread: Vec<String>,
     is_enabled: bool,
     credentials: ImportedCredentials,
@@ -62,16 +77,35 @@ impl User {
 }
 
 impl PersonRules {
-    /// Translates a user. Fails if the realm lacks one of its groups.
-    pub fn person(&self, user: &User) -> Result<Person, String> {
+    /// Whether an attribute of the site was added for a claim, by this run or an earlier one.
+    fn is_added(&self, name: &str) -> bool {
+        let row = self.columns.schema.by_name(name);
+        name.starts_with(ADDED_PREFIX) && row.is_ok_and(|row| row.values_max == CLAIMED_VALUES_MAX)
+    }
+
+    /// Translates a user.
+    pub fn person(&self, user: &User) -> Person {
         let mut account = ParsedAccount {
             login_name: user.username.clone(),
             service: Some(false),
             ..ParsedAccount::default()
         };
-        let groups = self.site.memberships(user, &mut account.left_out)?;
-        let unread = self.put_attributes(user, &mut account);
-        account.real_name = Some(account.new_real_name());
+        // A login name must not look like the id of an account.
+        if uuid::Uuid::try_parse(&user.username).is_ok() {
+            account.login_name = format!("user-{}", user.username);
+            account.left_out.push(format!(
+                "the login name is `{}`, because no name here is a UUID",
+                account.login_name
+            ));
+        }
+        let groups = self.site.memberships(user, &mut account.left_out);
+        let mut unread = self.put_attributes(user, &mut account);
+        let others = user
+            .required_actions
+            .iter()
+            .filter(|action| !TRANSLATED_ACTIONS.contains(&action.as_str()));
+        unread.extend(others.map(|action| format!("the required action {action}")));
+        account.real_name = Some(real_name(&mut account));
         match user.password() {
             Ok(Some(Password::Hash(hash))) => account.password_hash = Some(hash),
             Ok(Some(Password::Clear(text))) => account.password = Some(text),
@@ -83,13 +117,17 @@ impl PersonRules {
         // Anybody may have registered such an account, and Keycloak has not let them in.
         let is_held = user.enabled
             && !user.email_verified
+            && user
+                .email
+                .as_ref()
+                .is_some_and(|address| !address.is_empty())
             && !self.trusts_addresses
             && (self.site.verifies_mail || must("VERIFY_EMAIL"));
         account.left_out.extend(is_held.then(|| {
             "the account is disabled: Keycloak waited for its address to be verified".to_owned()
         }));
         let wants_factor = user.has_factor() || must("CONFIGURE_TOTP") || must("webauthn-register");
-        Ok(Person {
+        Person {
             subject: user.id.clone(),
             needs_factor: wants_factor
                 && credentials.totp_seed.is_empty()
@@ -99,10 +137,10 @@ impl PersonRules {
             groups,
             unread,
             credentials,
-        })
+        }
     }
 
-    /// Returns the names of the attributes that have no place here.
+    /// Returns the attributes that have no place here.
     fn put_attributes(&self, user: &User, account: &mut ParsedAccount) -> Vec<String> {
         let schema = self.columns.schema;
         let mut put = |field, texts: Vec<String>| {
@@ -125,6 +163,7 @@ impl PersonRules {
             );
         }
         let mut unread = Vec::new();
+        let mut claimed = Vec::new();
         for (name, value) in user
             .attributes
             .iter()
@@ -154,13 +193,18 @@ impl PersonRules {
                 row.filter(|_| fields.is_empty() && is_harmless)
                     .map(AccountField::Attribute),
             );
-            if fields.is_empty() {
-                unread.push(name.clone());
+            if let Some(added) = self.claimed_attributes.get(name) {
+                claimed.push((added, texts.clone()));
+            } else if fields.is_empty() && !self.site.claimed_attributes.contains_key(name) {
+                unread.push(format!("the attribute {name}"));
             }
             fields
                 .into_iter()
                 .filter(|_| !texts.is_empty())
                 .for_each(|field| put(field, texts.clone()));
+        }
+        for (name, texts) in claimed {
+            put_claimed(name, texts, account);
         }
         if mail.is_some() && !is_verified {
             account.left_out.push(
@@ -190,8 +234,10 @@ impl PersonRules {
                 ),
                 kind @ ("webauthn" | "webauthn-passwordless") => (
                     "a passkey",
-                    if !self.passkeys_work[usize::from(kind != "webauthn")] {
-                        Err("it works only at the host of Keycloak".to_owned())
+                    if let Some(host) = &self.other_passkey_hosts[usize::from(kind != "webauthn")] {
+                        Err(format!(
+                            "it is registered for {host}, and passkeys here are for the issuer's host"
+                        ))
                     } else if taken.passkeys.len() == DirectoryLimit::Passkeys.max() {
                         Err("the person has too many".to_owned())
                     } else {
@@ -223,7 +269,65 @@ impl PersonRules {
     }
 }
 
+/// Adds an attribute that was added for a claim.
+fn put_claimed(name: &str, texts: Vec<String>, account: &mut ParsedAccount) {
+    let mut values = Vec::new();
+    for text in texts {
+        let is_known = |value: &String| value.eq_ignore_ascii_case(&text);
+        match (AttributeSyntax::Line { bytes_max: 256 }).parse(&text) {
+            Ok(_) if values.len() < CLAIMED_VALUES_MAX && !values.iter().any(is_known) => {
+                values.push(text)
+            }
+            Ok(_) => {
+                account
+                    .left_out
+                    .push(left_out(name, &text, "it is repeated, or one too many"))
+            }
+            Err(why) => account.left_out.push(left_out(name, &text, why)),
+        }
+    }
+    account
+        .attributes
+        .extend((!values.is_empty()).then(|| Attribute {
+            name: name.to_owned(),
+            values,
+        }));
+}
+
+/// The given and the family name, without the characters that join emojis. It is the login name if they are no real name.
+fn real_name(account: &mut ParsedAccount) -> String {
+    let stated = account.new_real_name();
+    let plain = stated.replace(['\u{200d}', '\u{fe0f}'], "");
+    let mut names = [stated.clone(), plain].into_iter();
+    names
+        .find(|name| RealName::parse(name).is_ok())
+        .unwrap_or_else(|| {
+            if stated != account.login_name {
+                account.left_out.push(left_out(
+                    "real_name",
+                    &stated,
+                    "it has characters that no name has here",
+                ));
+            }
+            account.login_name.clone()
+        })
+}
+
 impl Person {
+    /// Whether Keycloak has disabled the person since the run that has stored this `migrated_state`.
+    #[must_use]
+    pub fn was_disabled_since(&self, stored: &str) -> bool {
+        !self.is_enabled && stored.split(' ').nth(1) != self.state().split(' ').nth(1)
+    }
+
+    /// Keeps the login name that the account has here, because another account has the new one.
+    pub fn keep_name(&mut self, login_name: &str) {
+        let new = std::mem::replace(&mut self.account.login_name, login_name.to_owned());
+        self.account.left_out.push(format!(
+            "the new login name `{new}` was left out: another account has it"
+        ));
+    }
+
     /// The mail address, if the account gets one.
     pub fn mail(&self) -> Option<&str> {
         self.account
@@ -244,7 +348,8 @@ impl Person {
     }
 
     /// Value of `migrated_state`: short digests of the names and attributes, of `enabled`, of the password, and of the
-    /// other credentials. A password in clear text is not in it, because the digest would help to guess it.
+    /// other credentials. A password in clear text is not in it, because the digest would help to guess it. A fifth part has a
+    /// letter for each of the names and the address that the person lacks.
     pub fn state(&self) -> String {
         let (account, credentials) = (&self.account, &self.credentials);
         let mut passkeys = Vec::from_iter(credentials.passkeys.iter().map(|it| &it.id));
@@ -271,7 +376,16 @@ impl Person {
                 u32::from_be_bytes([digest[0], digest[1], digest[2], digest[3]])
             )
         };
-        parts.map(digest).join(" ")
+        let lacking = MIRRORED.iter().filter(|name| {
+            account
+                .attributes
+                .iter()
+                .all(|attribute| attribute.name != **name)
+        });
+        let lacking: String = lacking.map(|name| &name[..1]).collect();
+        format!("{} {lacking}", parts.map(digest).join(" "))
+            .trim_end()
+            .to_owned()
     }
 
     /// The line that creates the account, or that brings an existing one up to date. `stored` is that one's
@@ -286,8 +400,22 @@ impl Person {
             (line.login_name, line.real_name, line.attributes) = Default::default();
         } else if was_migrated {
             let is_gone = |name: &&str| line.attributes.iter().all(|it| it.name != *name);
+            // A value that no run has set is somebody else's, such as an address from LDAP.
+            let lacked = stored
+                .and_then(|state| state.split(' ').nth(4))
+                .unwrap_or_default();
             line.cleared = MIRRORED
                 .into_iter()
+                .filter(|name| !lacked.contains(&name[..1]))
+                .chain(
+                    rules
+                        .columns
+                        .schema
+                        .site_attributes()
+                        .iter()
+                        .map(|row| &*row.name)
+                        .filter(|name| rules.is_added(name)),
+                )
                 .filter(is_gone)
                 .map(str::to_owned)
                 .collect();

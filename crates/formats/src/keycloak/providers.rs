@@ -3,16 +3,16 @@
 use quorid_api::proto::ProviderSettings;
 
 use super::{
-    Realm,
+    Realm, Record,
     realm::{self, is_placeholder, text},
     site::Names,
 };
 
 /// A provider whose subjects are those of Keycloak's links.
 pub struct Provider {
-    /// Its name in Keycloak.
-    pub alias: String,
-    /// Its settings. It creates no accounts.
+    /// Its service account. `source_name` is its alias.
+    pub record: Record,
+    /// Its settings, without a name. It creates no accounts.
     pub settings: ProviderSettings,
     /// Its client secret.
     pub secret: String,
@@ -28,15 +28,21 @@ pub(super) fn translate(
         let alias = provider.alias.clone();
         match settings(provider) {
             Ok(settings) => {
-                let name = names.give(&alias, "provider");
-                notes.push(format!(
-                    "the provider `{name}` needs a further redirect URI there, which `quorid provider show {name}` prints; it creates no accounts yet"
-                ));
-                let secret = text(&provider.config, "clientSecret").to_owned();
+                let mut record = Record {
+                    source_id: realm.source_id(provider.internal_id.as_deref(), "provider", &alias),
+                    name: names.give(&alias, "provider"),
+                    source_name: alias,
+                    ..Record::default()
+                };
+                record.advise(
+                    "creates no accounts yet, and needs a further redirect URI there",
+                    "provider show",
+                    "",
+                );
                 providers.push(Provider {
-                    alias,
-                    settings: ProviderSettings { name, ..settings },
-                    secret,
+                    record,
+                    settings,
+                    secret: text(&provider.config, "clientSecret").to_owned(),
                 });
             }
             Err(why) => notes.push(format!(

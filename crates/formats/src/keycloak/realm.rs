@@ -8,7 +8,10 @@ use serde::{
 };
 use serde_json::{Map, Value};
 
-use super::credentials::Credential;
+use super::{credentials::Credential, record::digest};
+
+pub(super) const OIDC: &str = "openid-connect";
+pub(super) const SAML: &str = "saml";
 
 /// A realm without its users.
 #[derive(Default)]
@@ -59,14 +62,43 @@ impl Realm {
         Some(text(&self.rest, key)).filter(|it| !it.is_empty())
     }
 
+    /// A number of seconds, if it is positive.
+    pub(super) fn seconds(&self, key: &str) -> Option<u64> {
+        self.rest.get(key)?.as_u64().filter(|seconds| *seconds > 0)
+    }
+
+    /// Whether the export is of a version before 4.6, whose tokens had their roles without mappers.
+    pub(super) fn is_before_role_mappers(&self) -> bool {
+        let mut numbers = text(&self.rest, "keycloakVersion")
+            .split('.')
+            .map(str::parse::<u32>);
+        matches!((numbers.next(), numbers.next()), (Some(Ok(major)), Some(Ok(minor))) if (major, minor) < (4, 6))
+    }
+
+    /// The id of a record. One without an id, as in files that were written by hand, is known by its kind and name.
+    pub(super) fn source_id(&self, id: Option<&str>, kind: &str, name: &str) -> String {
+        match id.filter(|id| {
+            (1..=128).contains(&id.len()) && id.bytes().all(|byte| byte.is_ascii_graphic())
+        }) {
+            Some(id) => id.to_owned(),
+            None => format!("{kind}:{}", digest(&[&self.name, name], 16)),
+        }
+    }
+
     /// The elements of a member that is a list.
     pub(super) fn list(&self, key: &str) -> impl Iterator<Item = &Value> {
-        self.rest
-            .get(key)
-            .and_then(Value::as_array)
-            .into_iter()
-            .flatten()
+        list(self.rest.get(key))
     }
+}
+
+/// The elements of a value that is a list.
+pub(super) fn list(value: Option<&Value>) -> impl Iterator<Item = &Value> {
+    value.and_then(Value::as_array).into_iter().flatten()
+}
+
+/// The texts in a value that is a list.
+pub(super) fn texts(value: Option<&Value>) -> impl Iterator<Item = &str> {
+    list(value).filter_map(Value::as_str)
 }
 
 /// The text of a member; empty if there is none.
@@ -101,6 +133,8 @@ pub struct User {
     pub(super) groups: Vec<String>,
     pub(super) realm_roles: Vec<String>,
     pub(super) client_roles: BTreeMap<String, Vec<String>>,
+    /// The client roles in exports before version 1.2.
+    pub(super) application_roles: BTreeMap<String, Vec<String>>,
 }
 
 impl User {
@@ -121,6 +155,7 @@ pub(super) struct Link {
 #[derive(Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub(super) struct Group {
+    pub(super) id: Option<String>,
     pub(super) name: String,
     pub(super) path: Option<String>,
     pub(super) description: Option<String>,
@@ -140,6 +175,7 @@ pub(super) struct Roles {
 #[derive(Default, Deserialize)]
 #[serde(default)]
 pub(super) struct Role {
+    pub(super) id: Option<String>,
     pub(super) name: String,
     pub(super) description: Option<String>,
     pub(super) composites: Composites,
@@ -167,7 +203,40 @@ pub(super) struct Client {
 impl Client {
     /// A boolean member, which has this value if it is absent.
     pub(super) fn flag(&self, key: &str, usual: bool) -> bool {
-        self.rest.get(key).and_then(Value::as_bool).unwrap_or(usual)
+        match self.rest.get(key) {
+            Some(Value::Bool(flag)) => *flag,
+            Some(Value::String(text)) if !text.is_empty() => text.eq_ignore_ascii_case("true"),
+            Some(_) | None => usual,
+        }
+    }
+
+    /// An attribute as Keycloak reads it, which turns numbers and booleans into texts. Empty if it is absent.
+    pub(super) fn attribute(&self, key: &str) -> String {
+        match self.attributes.get(key) {
+            Some(Value::String(text)) => text.trim().to_owned(),
+            Some(Value::Null) | None => String::new(),
+            Some(other) => other.to_string(),
+        }
+    }
+
+    /// Whether an attribute is `true`.
+    pub(super) fn has(&self, key: &str) -> bool {
+        self.attribute(key).eq_ignore_ascii_case("true")
+    }
+
+    /// An attribute that is a number of seconds, if it is positive.
+    pub(super) fn seconds(&self, key: &str) -> Option<u64> {
+        self.attribute(key)
+            .parse()
+            .ok()
+            .filter(|seconds| *seconds > 0)
+    }
+
+    pub(super) fn protocol(&self) -> &str {
+        match text(&self.rest, "protocol") {
+            "" => OIDC,
+            protocol => protocol,
+        }
     }
 }
 
@@ -175,6 +244,7 @@ impl Client {
 #[serde(default, rename_all = "camelCase")]
 pub(super) struct Provider {
     pub(super) alias: String,
+    pub(super) internal_id: Option<String>,
     pub(super) display_name: Option<String>,
     pub(super) provider_id: String,
     pub(super) enabled: Option<bool>,

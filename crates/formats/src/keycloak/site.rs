@@ -1,69 +1,83 @@
 //! All that a realm becomes besides its persons, and a list of what it does not.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use quorid_directory::LoginName;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::{
-    Client, Group, Provider, Realm, clients,
+    Client, Group, Provider, Realm, Survey, clients, flows,
     groups::Groups,
+    keys,
+    person::ADDED_PREFIX,
     providers,
-    realm::{User, text},
+    realm::{User, list},
+    record::digest,
+    roles::Roles,
 };
-
-/// Client scopes that every realm has.
-const USUAL_SCOPES: &str = "AuthnContextClassRef acr address basic email microprofile-jwt offline_access organization phone \
-    profile role_list roles saml_organization service_account web-origins";
-
-/// Members of a realm that are left out if they have a value, each with what to do instead.
-const LEFT_OUT: [(&str, &str); 11] = [
-    ("smtpServer", "set `mail` in each server's configuration"),
-    (
-        "passwordPolicy",
-        "set `password` in each server's configuration",
-    ),
-    ("loginTheme", "`quorid sso set` takes name, colour and logo"),
-    (
-        "registrationAllowed",
-        "invite people, or let a provider create their accounts",
-    ),
-    (
-        "bruteForceProtected",
-        "wrong passwords are always limited; see `quorid cluster settings`",
-    ),
-    (
-        "ssoSessionMaxLifespan",
-        "the times of sessions are in `quorid cluster settings`",
-    ),
-    ("defaultGroups", "new people join no group by themselves"),
-    (
-        "identityProviderMappers",
-        "a group can follow a claim, by `follows_claim`",
-    ),
-    ("organizations", "use groups"),
-    ("localizationTexts", "the texts of pages are fixed"),
-    (
-        "userFederationProviders",
-        "`quorid migrate ldap` copies an LDAP server",
-    ),
-];
+use crate::columns::{AccountField, ImportColumnRules};
 
 /// The groups, clients and providers of a realm.
 pub struct Site {
-    /// The clients of OpenID Connect.
+    /// The clients of OpenID Connect and SAML.
     pub clients: Vec<Client>,
     /// The providers that can be used.
     pub providers: Vec<Provider>,
-    /// A sentence for each thing that is left out, or needs a further step.
+    /// A sentence for each part of the realm itself that is left out.
     pub notes: Vec<String>,
+    /// The attributes of users that claims need, each with the name of the attribute that is added for it.
+    pub claimed_attributes: BTreeMap<String, String>,
+    /// Longest time of a session without a request, and longest time in all, in seconds.
+    pub session_limits_s: [Option<u64>; 2],
     pub(super) verifies_mail: bool,
     groups: Groups,
 }
 
+/// All that the translation of a client reads.
+pub(super) struct Context<'a> {
+    pub(super) realm: &'a Realm,
+    pub(super) survey: &'a Survey,
+    pub(super) roles: &'a Roles<'a>,
+    /// The restrictions of all clients that are not translated.
+    pub(super) restrictions: Vec<String>,
+    /// A digest of the policies behind them.
+    pub(super) rules: String,
+    columns: &'a ImportColumnRules<'a>,
+    claimed_attributes: BTreeMap<String, String>,
+}
+
+impl Context<'_> {
+    /// The attribute from which a claim gets an attribute of users; `None` if nobody has that.
+    pub(super) fn claim_attribute(&mut self, name: &str) -> Result<Option<String>, String> {
+        if !self.survey.attributes.contains(name) {
+            return Ok(None);
+        }
+        if self.columns.ignores(name) {
+            return Err(format!("the attribute `{name}` is ignored"));
+        }
+        if let [AccountField::Attribute(row), ..] = self.columns.mapped(name)[..] {
+            return Ok(Some(row.name.to_string()));
+        }
+        let is_plain = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '_';
+        let mut plain: String = name
+            .to_ascii_lowercase()
+            .chars()
+            .filter(|c| is_plain(*c))
+            .take(40)
+            .collect();
+        if plain != name {
+            plain = format!("{plain}_{}", digest(&[name], 3));
+        }
+        let added = format!("{ADDED_PREFIX}{plain}");
+        self.claimed_attributes
+            .insert(name.to_owned(), added.clone());
+        Ok(Some(added))
+    }
+}
+
 /// The login names that clients and providers have got.
 pub(super) struct Names<'a> {
-    is_person: &'a dyn Fn(&str) -> bool,
+    survey: &'a Survey,
     given: BTreeSet<String>,
 }
 
@@ -85,7 +99,7 @@ impl Names<'_> {
             .chain(numbered);
         let is_free = |name: &String| {
             LoginName::parse(name).is_ok()
-                && !(self.is_person)(name)
+                && !self.survey.has_person(name)
                 && self.given.insert(name.clone())
         };
         names.find(is_free).expect("the numbers do not end")
@@ -93,128 +107,146 @@ impl Names<'_> {
 }
 
 impl Site {
-    /// Translates a realm. `is_person` says whether one of its users has a login name.
-    pub fn new(realm: &Realm, is_person: &dyn Fn(&str) -> bool) -> Self {
-        let (mut notes, mut names) = (
-            Vec::new(),
-            Names {
-                is_person,
-                given: BTreeSet::new(),
-            },
-        );
+    /// Translates a realm. `columns` has the options `--map` and `--ignore`.
+    #[must_use]
+    pub fn new(realm: &Realm, survey: &Survey, columns: &ImportColumnRules<'_>) -> Self {
+        let mut notes = Vec::new();
+        let mut names = Names {
+            survey,
+            given: BTreeSet::new(),
+        };
+        let roles = Roles::new(realm, survey);
+        let mut context = Context {
+            realm,
+            survey,
+            roles: &roles,
+            restrictions: restrictions(realm),
+            rules: digest(
+                &[
+                    &json!(["clientPolicies", "clientProfiles"].map(|key| realm.rest.get(key)))
+                        .to_string(),
+                ],
+                8,
+            ),
+            columns,
+            claimed_attributes: BTreeMap::new(),
+        };
         let providers = providers::translate(realm, &mut names, &mut notes);
-        let clients = clients::translate(realm, &mut names, &mut notes);
-        let groups = Groups::new(realm, &clients, &mut notes);
+        let clients = clients::translate(&mut context, &mut names, &mut notes);
         note_rest(realm, &mut notes);
         Self {
+            groups: Groups::new(realm, &roles, &clients, survey),
             clients,
             providers,
             notes,
-            groups,
+            claimed_attributes: context.claimed_attributes,
+            session_limits_s: ["ssoSessionIdleTimeout", "ssoSessionMaxLifespan"]
+                .map(|key| realm.seconds(key)),
             verifies_mail: realm.rest.get("verifyEmail") == Some(&true.into()),
         }
     }
 
-    /// The groups, and one for each role.
+    /// The groups, one for each role, and the [`factor_group`](Self::factor_group).
+    #[must_use]
     pub fn groups(&self) -> &[Group] {
         &self.groups.all
     }
 
-    /// The indexes of a user's groups, and remarks on roles that are left out. Fails if the realm lacks one of the groups.
-    pub(super) fn memberships(
-        &self,
-        user: &User,
-        remarks: &mut Vec<String>,
-    ) -> Result<Vec<usize>, String> {
+    /// Index of the group of those who have lost their second factors. They add one at their next login.
+    #[must_use]
+    pub fn factor_group(&self) -> usize {
+        self.groups.all.len() - 1
+    }
+
+    /// Whether the realm has a role with this id that needs no group, because all or none have it.
+    #[must_use]
+    pub fn has_spare_role(&self, source_id: &str) -> bool {
+        self.groups.spare_roles.contains(source_id)
+    }
+
+    /// The indexes of a user's groups, and remarks on those that are left out.
+    pub(super) fn memberships(&self, user: &User, remarks: &mut Vec<String>) -> Vec<usize> {
         self.groups.of(user, remarks)
     }
 }
 
+/// The restrictions of a realm that hold for all its clients, and are not translated.
+fn restrictions(realm: &Realm) -> Vec<String> {
+    let mut restrictions = Vec::new();
+    if realm.rest.get("enabled") == Some(&false.into()) {
+        restrictions.push("the realm is disabled".to_owned());
+    }
+    if !flows::accepts_secrets(realm) {
+        restrictions
+            .push("the realm had its own flow for the authentication of clients".to_owned());
+    }
+    let policies = list(
+        realm
+            .rest
+            .get("clientPolicies")
+            .and_then(|all| all.get("policies")),
+    );
+    let enabled = policies.filter(|policy| policy["enabled"] != false);
+    restrictions.extend(enabled.map(|policy| {
+        format!(
+            "the client policy `{}` may have restricted it",
+            policy["name"].as_str().unwrap_or_default()
+        )
+    }));
+    restrictions
+}
+
 fn note_rest(realm: &Realm, notes: &mut Vec<String>) {
-    let is_set = |value: &Value| match value {
-        Value::Null => false,
-        Value::Bool(flag) => *flag,
-        Value::Number(_) => true,
-        Value::String(text) => !text.is_empty(),
-        Value::Array(all) => !all.is_empty(),
-        Value::Object(all) => !all.is_empty(),
-    };
-    let set = LEFT_OUT
-        .iter()
-        .filter(|(key, _)| realm.rest.get(*key).is_some_and(is_set));
-    notes.extend(set.map(|(key, advice)| format!("the realm's `{key}` is left out: {advice}")));
-    let mut list = |what: &str, names: Vec<&Value>, advice: &str| {
-        let names = Vec::from_iter(names.into_iter().filter_map(Value::as_str));
+    let mut unknown = Vec::new();
+    for key in keys::others(&realm.rest, keys::REALM) {
+        match keys::loss(&keys::REALM_LOSSES, key) {
+            Some(advice) => notes.push(format!("the realm's `{key}` is left out: {advice}")),
+            None => unknown.push(key),
+        }
+    }
+    if let Some(Value::Object(attributes)) = realm.rest.get("attributes") {
+        unknown.extend(
+            keys::others(attributes, keys::REALM_ATTRIBUTES)
+                .filter(|key| !keys::has(keys::REALM, key)),
+        );
+    }
+    let mut name_all = |what: &str, names: Vec<&str>, advice: &str| {
         notes.extend(
             (!names.is_empty())
                 .then(|| format!("the {what} `{}` are left out: {advice}", names.join("`, `"))),
         );
     };
-    let flows = realm
-        .list("authenticationFlows")
-        .filter(|it| it["builtIn"] == false && it["topLevel"] == true);
-    list(
-        "flows",
-        flows.map(|it| &it["alias"]).collect(),
-        "groups open apps, and require second factors",
-    );
-    let scopes = realm.list("clientScopes").map(|it| &it["name"]);
-    list(
-        "client scopes",
-        scopes
-            .filter(|name| !USUAL_SCOPES.split(' ').any(|it| *name == it))
-            .collect(),
-        "APIs have scopes, and apps have claims",
-    );
-    let inner = |key: &str, member: &str| {
-        realm
-            .rest
-            .get(key)
-            .and_then(|it| it[member].as_array())
-            .into_iter()
-            .flatten()
-            .map(|it| &it["name"])
-            .collect()
-    };
-    list(
+    name_all("realm's settings", unknown, "Quorid does not know them");
+    let federations = realm
+        .rest
+        .get("components")
+        .and_then(|all| all.get("org.keycloak.storage.UserStorageProvider"));
+    let names = list(federations).filter_map(|federation| federation["name"].as_str());
+    name_all(
         "user federations",
-        inner("components", "org.keycloak.storage.UserStorageProvider"),
-        "`quorid migrate ldap` copies an LDAP server",
+        names.collect(),
+        "`quorid migrate ldap` copies an LDAP server, after this migration",
     );
-    list(
-        "client policies",
-        inner("clientPolicies", "policies"),
-        "there is nothing like them",
-    );
-    if realm.rest.get("enabled") == Some(&false.into()) {
+    let has_levels = realm
+        .list("authenticationFlows")
+        .flat_map(|flow| list(flow.get("authenticationExecutions")))
+        .any(|step| step["authenticator"] == flows::LEVEL);
+    if has_levels {
         notes.push(
-            "the realm is disabled in Keycloak, but its people and clients can log in here"
+            "the realm's levels of authentication are left out: `acr` is `pwd` or `mfa` here"
                 .to_owned(),
         );
+    }
+    if realm.rest.get("enabled") == Some(&false.into()) {
+        notes.push("the realm is disabled in Keycloak, but its people can log in here".to_owned());
+    }
+    if realm.seconds("offlineSessionIdleTimeout").is_some() {
+        notes.push("offline tokens do not end here when they are not used; a client's `offline_token_lifetime` limits them".to_owned());
     }
     if realm.federated_users > 0 {
         notes.push(format!(
             "{} users of a user federation are left out, with their second factors",
             realm.federated_users
         ));
-    }
-    let mut steps = realm.list("authenticationFlows").filter(|it| {
-        ["forms", text(&realm.rest, "browserFlow")]
-            .iter()
-            .any(|alias| it["alias"] == *alias)
-    });
-    let requires_code = |step: &Value| {
-        step["requirement"] == "REQUIRED"
-            && (step["authenticator"] == "auth-otp-form"
-                || step["flowAlias"]
-                    .as_str()
-                    .is_some_and(|it| it.contains("Conditional")))
-    };
-    if steps.any(|flow| {
-        flow["authenticationExecutions"]
-            .as_array()
-            .is_some_and(|all| all.iter().any(requires_code))
-    }) {
-        notes.push("Keycloak asked everybody for a second factor; `quorid factor require --everybody` does that".to_owned());
     }
 }

@@ -13,24 +13,33 @@ use super::{
 use crate::{Error, ErrorKind, Files, Result, entry::Entry};
 
 /// The planned changes of a file's apps. APIs come first.
-pub struct Batch(Vec<(String, Plan)>);
+pub struct Batch {
+    /// Each with its place in the file.
+    plans: Vec<(String, Plan)>,
+    /// Names of the apps that the servers cannot validate before they are restored.
+    restored: BTreeSet<String>,
+}
 
 impl Batch {
     /// Checks all apps of the file before any of them is changed.
     pub async fn new(
         apps: &[Entry<AppSpec>],
+        mode: Mode,
         mut planned: Planned,
         client: &Client,
         files: &dyn Files,
     ) -> Result<Self> {
         let mut specs = Vec::new();
         for Entry { place, value } in apps {
+            let mut spec = value.clone();
+            if mode == Mode::Whole {
+                // Here, only `everybody` gives an empty list a meaning.
+                spec.groups.take_if(|groups| groups.is_empty());
+                spec.groups = spec.groups.or(spec.everybody.map(|_| Vec::new()));
+            }
             specs.push((
                 place,
-                value
-                    .clone()
-                    .check(files)
-                    .map_err(|error| error.after(place))?,
+                spec.check(files).map_err(|error| error.after(place))?,
             ));
         }
         check_unique(&specs)?;
@@ -41,20 +50,27 @@ impl Batch {
         let access = AppGroups::read(client, Read::Linearizable).await?;
         let mut plans = Vec::new();
         for (place, spec) in specs {
-            let plan = Plan::new(spec, Mode::Replace, &access, &planned, client, files).await;
+            let plan = Plan::new(spec, mode, &access, &planned, client, files).await;
             plans.push((place.clone(), plan.map_err(|error| error.after(place))?));
         }
-        Ok(Self(plans))
+        Ok(Self {
+            plans,
+            restored: planned.restored,
+        })
     }
 
     /// The plan of each app, in the order of their execution.
     pub fn iter(&self) -> impl Iterator<Item = &Plan> {
-        self.0.iter().map(|(_, plan)| plan)
+        self.plans.iter().map(|(_, plan)| plan)
     }
 
     /// Lets the servers validate every app.
     pub async fn validate(&self, client: &Client) -> Result {
-        for (place, plan) in &self.0 {
+        for (place, plan) in self
+            .plans
+            .iter()
+            .filter(|(_, plan)| !self.restored.contains(&plan.spec.name))
+        {
             plan.validate(client)
                 .await
                 .map_err(|error| error.after(place))?;
@@ -104,7 +120,7 @@ impl Batch {
         if failed == 0 {
             return Ok(());
         }
-        let message = format!("{failed} of {} apps failed", self.0.len());
+        let message = format!("{failed} of {} apps failed", self.plans.len());
         Err(Error::new(ErrorKind::PartlyDone, message)
             .hint("the same command again; it continues where it stopped"))
     }

@@ -10,8 +10,8 @@ use super::{
         APP_ADDRESS, APP_NAME, ASKS_CONSENT, CALLS_API, CLAIM, CLIENT_ALIAS, CLIENT_FLOW,
         CLIENT_KEYS_ADDRESS, GROUP_FILTER, ID_TOKEN_LIFETIME, LOGOUT_NOTICE_ADDRESS, LOGOUT_URI,
         MAPPED_CLAIM, NEEDS_DPOP, NEEDS_PKCE, NEEDS_PUSHED_REQUESTS, PUBLIC_CLIENT, REDIRECT_URI,
-        REFRESH_TOKEN_LIFETIME, SAML_ATTRIBUTE, SAML_ENTITY, SAML_RELAY_STATE, SAML_SCOPE,
-        SAML_STRICT, SIGNING_ALGORITHM, STAFF_CLAIM, SUBJECT, TOKEN_FORMAT, WORKLOAD,
+        REFRESH_TOKEN_LIFETIME, SAML_ATTRIBUTE, SAML_ENTITY, SAML_KEY, SAML_RELAY_STATE,
+        SAML_SCOPE, SAML_STRICT, SIGNING_ALGORITHM, STAFF_CLAIM, SUBJECT, TOKEN_FORMAT, WORKLOAD,
     },
     groups::{AppGroups, Grants},
     spec::{AppSpec, address},
@@ -44,7 +44,9 @@ impl Exporter {
         let is_opened = [REDIRECT_URI, API_ADDRESS, TOKEN_FORMAT]
             .into_iter()
             .any(|attribute| list(attribute).is_some());
-        let calls = call_names(&app, services);
+        let mut calls = call_names(&app, services);
+        // A deleted API has only its id, which no file can name.
+        calls.retain(|name| !values(&app, CALLS_API).contains(name));
         let url = one(APP_ADDRESS).and_then(|stored| {
             address(&stored)
                 .ok()
@@ -60,7 +62,8 @@ impl Exporter {
             logout_uris: list(LOGOUT_URI).unwrap_or_default(),
             logout_notice_address: one(LOGOUT_NOTICE_ADDRESS),
             groups: is_opened.then(|| open_to.groups().to_vec()),
-            everybody: (open_to == OpenTo::Groups(Vec::new())).then_some(false),
+            everybody: (is_opened && open_to.groups().is_empty())
+                .then_some(open_to == OpenTo::Everybody),
             flows: list(CLIENT_FLOW),
             pkce: flag(NEEDS_PKCE),
             dpop: flag(NEEDS_DPOP),
@@ -75,13 +78,7 @@ impl Exporter {
             signing_algorithm: one(SIGNING_ALGORITHM),
             api: one(API_ADDRESS),
             scopes: Some(api_scopes).filter(|scopes| !scopes.is_empty()),
-            // A deleted API has only its id, which no file can name.
-            calls: Some(calls).filter(|all| {
-                !all.is_empty()
-                    && all
-                        .iter()
-                        .all(|name| !values(&app, CALLS_API).contains(name))
-            }),
+            calls: Some(calls).filter(|all| !all.is_empty()),
             keys_url: one(CLIENT_KEYS_ADDRESS),
             endpoint_audience: flag(ALLOWS_ENDPOINT_AUDIENCE),
             workloads: list(WORKLOAD),
@@ -94,6 +91,7 @@ impl Exporter {
             registration: flag(ALLOWS_REGISTRATION),
             saml_entity: one(SAML_ENTITY),
             saml_attributes: list(SAML_ATTRIBUTE),
+            saml_key: one(SAML_KEY),
             saml_scope: one(SAML_SCOPE),
             saml_relay_state: one(SAML_RELAY_STATE),
             saml_strict: flag(SAML_STRICT),

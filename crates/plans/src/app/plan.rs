@@ -6,9 +6,13 @@
 mod attributes;
 mod client_ids;
 mod groups;
+mod omitted;
 mod saml;
 
-use std::{collections::BTreeSet, pin::pin};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    pin::pin,
+};
 
 use futures_util::TryStreamExt as _;
 use quorid_api::{
@@ -40,6 +44,8 @@ pub enum Mode {
     Add,
     /// The requested values replace those that the app has.
     Replace,
+    /// Like [`Replace`](Self::Replace), and the app loses what the spec leaves out.
+    Whole,
 }
 
 /// The names of things that do not exist yet, and that the same command creates.
@@ -53,6 +59,10 @@ pub struct Planned {
     pub providers: BTreeSet<String>,
     /// Names of custom attributes.
     pub attributes: BTreeSet<String>,
+    /// Ids of the groups that get these names, in lower case.
+    pub renamed: BTreeMap<String, String>,
+    /// Names of deleted services that are restored.
+    pub restored: BTreeSet<String>,
 }
 
 /// The changes of the directory that register or change an app.
@@ -72,6 +82,8 @@ pub struct Plan {
     pub warnings: Vec<String>,
     /// The properties that change, with their old and new values.
     pub changes: Vec<Change>,
+    /// The stored properties that the spec leaves out, and that stay.
+    pub omitted: Vec<&'static str>,
     /// The part that the account has after the change.
     pub kind: Kind,
     /// Hosts of the redirect URIs, if the app has a metadata document.
@@ -182,6 +194,7 @@ impl Plan {
                 })
                 .cloned(),
         );
+        let omitted = stored.settle_omitted(&mut spec, access);
         stored.load(&mut spec, files).await?;
         stored.add_defaults(&mut spec);
         stored.check(&spec)?;
@@ -208,6 +221,11 @@ impl Plan {
             let has_scopes = !stored.after(&spec, API_SCOPE).is_empty();
             Kind::Api { has_scopes }
         };
+        // Otherwise a removed line would open the app.
+        if mode == Mode::Whole && kind != Kind::Machine && spec.groups.is_none() {
+            return Err(Error::input("a whole file must say who gets in")
+                .hint("groups = [\"NAME\"], or everybody = true, or everybody = false"));
+        }
         let hosts = spec.document.as_ref();
         let group_changes = GroupChanges::new(&spec, stored, access, planned, client).await?;
         warnings
@@ -224,6 +242,7 @@ impl Plan {
             group_changes,
             warnings,
             changes,
+            omitted,
             edits,
             spec,
             mode,
@@ -308,7 +327,6 @@ impl Plan {
             let account = self.update(client, account, edits).await?;
             let called_apis = stored::called_apis(&account, read, &self.names, client).await?;
             let is_public = values(&account, PUBLIC_CLIENT) == ["true"];
-            let has_key = stored::has_key(&account) || !values(&account, WORKLOAD).is_empty();
             let secrets = client.client_secrets(Some(&account_name(&account)), read);
             let has_secret = pin!(secrets).try_next().await?.is_some();
             let saml = if values(&account, SAML_ENTITY).is_empty() {
@@ -320,7 +338,7 @@ impl Plan {
                 };
                 Some(client.change_sso(first_key).await?)
             };
-            let secret = if is_public || has_key || has_secret || saml.is_some() {
+            let secret = if has_secret || !stored::needs_secret(&account) {
                 None
             } else {
                 let created = client.create_client_secret(NewToken::of(account_name(&account)));
@@ -414,6 +432,12 @@ impl Plan {
         let mut account = client.update_account(change).await?;
         self.names.normalize(&mut account.attributes);
         Ok(account)
+    }
+
+    /// Whether the spec decides an attribute, by a key or by a file that it names.
+    pub(crate) fn decides(&self, attribute: &str) -> bool {
+        self.spec.requested(attribute).is_some()
+            || attribute == CLIENT_KEY && self.spec.document.is_some()
     }
 
     /// Ids of the groups that change.

@@ -18,6 +18,7 @@ use super::{
         ALLOWS_ENDPOINT_AUDIENCE, ALLOWS_REGISTRATION, API_ADDRESS, APP_ADDRESS, APP_NAME,
         ASKS_CONSENT, CALLS_API, ID_TOKEN_LIFETIME, LOGOUT_NOTICE_ADDRESS, LOGOUT_URI, NEEDS_DPOP,
         NEEDS_PKCE, NEEDS_PUSHED_REQUESTS, OPEN_TO, PUBLIC_CLIENT, REDIRECT_URI, SIGNING_ALGORITHM,
+        TOKEN_FORMAT,
     },
     groups::Grant,
     metadata::Source,
@@ -217,6 +218,9 @@ pub struct AppSpec {
     /// File with the client secret, of at least 32 random characters. Without one, a secret is generated
     #[arg(skip)]
     pub secret_file: Option<PathBuf>,
+    /// Number of client secrets that a whole file accepts without a secret_file [default: 1, or 0 if the app needs none]
+    #[arg(skip)]
+    pub secret_count: Option<usize>,
     /// The content of `secret_file`.
     #[arg(skip)]
     #[serde(skip)]
@@ -363,6 +367,12 @@ impl AppSpec {
             attributes.push((OPEN_TO, vec![GROUPS.to_owned()]));
         }
         attributes.extend(token_attributes);
+        // It makes a service a client, so the checks need it.
+        attributes.extend(
+            self.attributes
+                .get(TOKEN_FORMAT)
+                .map(|format| (TOKEN_FORMAT, format.texts())),
+        );
         attributes.append(&mut saml.attributes);
         let registers = self.registration == Some(true);
         let is_public = registers || preset.is_some_and(|preset| preset.is_public);

@@ -5,7 +5,8 @@ use quorid_directory::{AttributeValue, DirectoryObject, Schema};
 use quorid_formats::SERVICE;
 
 use super::attribute::{
-    CALLS_API, CLIENT_ALIAS, CLIENT_KEY, CLIENT_KEYS_ADDRESS, ENABLING, TOKEN_FORMAT,
+    CALLS_API, CLIENT_ALIAS, CLIENT_KEY, CLIENT_KEYS_ADDRESS, ENABLING, PUBLIC_CLIENT, SAML_ENTITY,
+    TOKEN_FORMAT, WORKLOAD,
 };
 use crate::{
     Error, Result,
@@ -79,6 +80,15 @@ pub fn client_id(app: &Account) -> &str {
 /// Whether a client has keys, stored or published.
 pub fn has_key(client: &Account) -> bool {
     !values(client, CLIENT_KEY).is_empty() || !values(client, CLIENT_KEYS_ADDRESS).is_empty()
+}
+
+/// Whether a client proves its identity by a client secret.
+pub(crate) fn needs_secret(client: &Account) -> bool {
+    let has = |attribute| !values(client, attribute).is_empty();
+    values(client, PUBLIC_CLIENT) != ["true"]
+        && !has_key(client)
+        && !has(WORKLOAD)
+        && !has(SAML_ENTITY)
 }
 
 /// Whether an account is an app, an API or a machine.

@@ -9,6 +9,8 @@ use crate::Change;
 pub enum Action {
     /// Only the file has it.
     Create,
+    /// The directory has deleted it, and the file has it again.
+    Restore,
     /// Some of its properties differ.
     Change,
     /// Only the directory has it.
@@ -21,6 +23,7 @@ impl Action {
     pub fn verb(self) -> &'static str {
         match self {
             Self::Create => "create",
+            Self::Restore => "restore",
             Self::Change => "change",
             Self::Delete => "delete",
         }
@@ -38,6 +41,8 @@ pub struct Difference {
     pub action: Action,
     /// The properties of an existing object that change.
     pub changes: Vec<Change>,
+    /// Number of members of a group that is deleted.
+    pub members: usize,
     /// The objects in whose histories its cause is. There are none for settings.
     pub(super) sources: Vec<HistoryOf>,
 }
@@ -59,8 +64,21 @@ impl Difference {
                 Action::Change
             },
             changes: if is_new { Vec::new() } else { changes },
+            members: 0,
             sources: Vec::new(),
         })
+    }
+
+    /// Creates the difference for something that exists only on one side.
+    pub(super) fn of(action: Action, kind: &'static str, name: &str) -> Self {
+        Self {
+            kind,
+            name: name.to_owned(),
+            action,
+            changes: Vec::new(),
+            members: 0,
+            sources: Vec::new(),
+        }
     }
 
     /// Names of the properties that change.

@@ -4,12 +4,14 @@ use std::collections::{BTreeMap, HashMap};
 
 use futures_util::TryStreamExt as _;
 use quorid_api::{
-    Account, AccountKinds, AccountName, Attribute, Client, Group, GroupName, HistoryOf, Read,
-    proto::ReferencedAccount,
+    Account, AccountKinds, AccountName, Attribute, Client, DeleteAccount, DeleteGroup, Group,
+    GroupName, HistoryOf, Read,
+    proto::{ReferencedAccount, deleted_object::Object},
 };
 use quorid_directory::{AttributeNumber, AttributeSyntax, MANAGED_BY, Schema, SchemaAttribute};
+use quorid_formats::SERVICE;
 
-use crate::{Result, names::Names, schema};
+use crate::{Error, Result, app::stored::needs_secret, names::Names, schema};
 
 /// Attributes that other parts of a file or other programs set, by their usual names.
 const FOREIGN: [&str; 21] = [
@@ -36,13 +38,21 @@ const FOREIGN: [&str; 21] = [
     "webhook_address",
 ];
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) enum Kind {
     Group,
     Service,
 }
 
 impl Kind {
+    /// The name in output.
+    pub(super) fn label(self) -> &'static str {
+        match self {
+            Self::Group => "group",
+            Self::Service => "service",
+        }
+    }
+
     /// Names an object of this kind in a request for its history.
     pub(super) fn history(self, name: &str) -> HistoryOf {
         match self {
@@ -60,12 +70,75 @@ pub(super) struct Stored {
     pub(super) attributes: BTreeMap<String, Vec<String>>,
 }
 
+impl Stored {
+    pub(super) async fn delete(&self, kind: Kind, client: &Client) -> Result {
+        let deleted = match kind {
+            Kind::Group => {
+                let removal = DeleteGroup {
+                    group: GroupName::meant_by(&self.id),
+                    etag: None,
+                    request_id: None,
+                };
+                client.delete_group(removal).await
+            }
+            Kind::Service => {
+                let removal = DeleteAccount::of(AccountName::meant_by(&self.id));
+                client.delete_account(removal).await
+            }
+        };
+        deleted.map_err(|error| Error::from(error).after(&format!("cannot delete `{}`", self.name)))
+    }
+}
+
 pub(super) struct Directory {
     pub(super) schema: Schema,
     pub(super) names: Names,
     /// By kind, and name in lower case.
     pub(super) objects: BTreeMap<(Kind, String), Stored>,
     pub(super) services: Vec<Account>,
+    /// The keys of `objects` by their ids, before any renaming.
+    keys: HashMap<String, (Kind, String)>,
+    /// The new keys of groups that are to be renamed, by their present ones.
+    renamed: HashMap<String, String>,
+}
+
+/// A deleted object that can be restored.
+pub(super) struct Deleted {
+    pub(super) kind: Kind,
+    pub(super) stored: Stored,
+}
+
+impl Deleted {
+    /// Reads the deleted groups and services.
+    pub(super) async fn read(client: &Client) -> Result<Vec<Self>> {
+        let all = client
+            .deleted(Read::Linearizable)
+            .try_filter_map(async |deleted| {
+                let (kind, id, name, attributes) = match deleted.object {
+                    Some(Object::Group(group)) => {
+                        (Kind::Group, group.id, group.group_name, group.attributes)
+                    }
+                    Some(Object::Account(account)) if account.kind == SERVICE => (
+                        Kind::Service,
+                        account.id,
+                        account.login_name,
+                        account.attributes,
+                    ),
+                    Some(Object::Account(_)) | None => return Ok(None),
+                };
+                let attributes = attributes
+                    .into_iter()
+                    .map(|attribute| (attribute.name, attribute.values));
+                let stored = Stored {
+                    id,
+                    etag: String::new(),
+                    name,
+                    attributes: attributes.collect(),
+                };
+                Ok(Some(Self { kind, stored }))
+            });
+        Ok(all.try_collect().await?)
+    }
 }
 
 impl Directory {
@@ -132,24 +205,87 @@ impl Directory {
                 &service.referenced,
             )
         });
-        let objects = of_groups.chain(of_services).collect();
+        let objects: BTreeMap<_, Stored> = of_groups.chain(of_services).collect();
         Ok(Self {
+            keys: objects
+                .iter()
+                .map(|(key, stored)| (stored.id.clone(), key.clone()))
+                .collect(),
             schema,
             names: Names::read(client, read).await?,
             objects,
             services,
+            renamed: HashMap::new(),
         })
+    }
+
+    /// Treats a group as if it had been renamed.
+    pub(super) fn rename_group(&mut self, old: &str, new: &str) {
+        if let Some(mut group) = self.objects.remove(&(Kind::Group, key(old))) {
+            new.clone_into(&mut group.name);
+            self.objects.insert((Kind::Group, key(new)), group);
+        }
+        let attributes = self
+            .objects
+            .values_mut()
+            .flat_map(|stored| &mut stored.attributes);
+        for (name, values) in attributes {
+            if self
+                .schema
+                .by_name(name)
+                .is_ok_and(|row| row.syntax == AttributeSyntax::GroupReference)
+            {
+                values
+                    .iter_mut()
+                    .filter(|value| key(value) == key(old))
+                    .for_each(|value| new.clone_into(value));
+            }
+        }
+        self.renamed.insert(key(old), key(new));
+    }
+
+    /// The key of a group whose name the servers have sent.
+    pub(super) fn group_key(&self, name: &str) -> String {
+        let stored = key(name);
+        self.renamed.get(&stored).cloned().unwrap_or(stored)
+    }
+
+    /// Whether an app proves its identity by a client secret.
+    pub(super) fn needs_secret(&self, app: &Stored) -> bool {
+        let account = self
+            .services
+            .iter()
+            .find(|service| service.id == app.id)
+            .cloned();
+        let mut account = account.unwrap_or_default();
+        self.names.normalize(&mut account.attributes);
+        needs_secret(&account)
+    }
+
+    /// All values of a built-in attribute.
+    pub(super) fn values<'a>(
+        &self,
+        object: &'a Stored,
+        attribute: AttributeNumber,
+    ) -> &'a [String] {
+        object
+            .attributes
+            .get(self.names.of(attribute))
+            .map_or(&[], Vec::as_slice)
     }
 
     pub(super) fn get(&self, kind: Kind, name: &str) -> Option<&Stored> {
         self.objects.get(&(kind, key(name)))
     }
 
+    pub(super) fn by_id(&self, id: &str) -> Option<&Stored> {
+        self.objects.get(self.keys.get(id)?)
+    }
+
     /// The first value of a built-in attribute; empty if there is none.
     pub(super) fn text<'a>(&self, object: &'a Stored, attribute: AttributeNumber) -> &'a str {
-        let values = object.attributes.get(self.names.of(attribute));
-        values
-            .and_then(|values| values.first())
+        self.values(object, attribute)
+            .first()
             .map_or("", String::as_str)
     }
 

@@ -1,16 +1,19 @@
 //! `quorid export --format toml`: the configuration as a file whose application changes nothing.
 
+use std::collections::BTreeSet;
+
 use quorid_api::{Client, Read, Setting};
 use quorid_directory::{
-    AttributeNumber, AttributeSyntax, PROVIDER_QUIRK, SCIM_ADOPTS, SCIM_BRAKES_CREATION,
-    SCIM_CLIENT_ID, SCIM_DELETES, SCIM_LACKS, SCIM_SCOPE, SCIM_TOKEN_ADDRESS, SCIM_USER_NAME,
-    delivery::Protocol, provider::Permission,
+    AttributeNumber, AttributeSyntax, MAY_JOIN, PROVIDER_QUIRK, ROLE, SCIM_ADOPTS,
+    SCIM_BRAKES_CREATION, SCIM_CLIENT_ID, SCIM_DELETES, SCIM_LACKS, SCIM_SCOPE, SCIM_TOKEN_ADDRESS,
+    SCIM_USER_NAME, delivery::Protocol, provider::Permission,
 };
 
 use super::{
     directory::{Directory, Kind, Stored, is_listed, usual_name},
-    file::{Document, GroupEntry, ProviderEntry, ReceiverEntry, ServiceEntry, SsoEntry},
-    members::Members,
+    file::{Document, GroupEntry, ProviderEntry, ReceiverEntry, ServiceEntry, SsoEntry, Whole},
+    members::{Ends, Present, lasting},
+    secrets::Secrets,
 };
 use crate::{
     Error, ErrorKind, Result,
@@ -21,7 +24,7 @@ use crate::{
 };
 
 const HEAD: &str = "\
-# Configuration for `quorid apply`. It has no persons, secrets or images.
+# Configuration for `quorid apply`. It has no secrets or images, and persons only as members of groups with a role.
 # For another cluster, add a secret_file to each app, provider and receiver that has a secret.
 # To let this file own its objects, and for --prune:
 # managed_by = \"git\"
@@ -31,7 +34,10 @@ const HEAD: &str = "\
 /// Returns the configuration of the directory as TOML.
 pub async fn export(client: &Client) -> Result<String> {
     let directory = Directory::read(client).await?;
-    let mut document = Document::default();
+    let mut document = Document {
+        whole: Some(Whole::Directory),
+        ..Document::default()
+    };
     let changed = client
         .settings()
         .await?
@@ -57,9 +63,10 @@ pub async fn export(client: &Client) -> Result<String> {
         .into_iter()
         .filter(|row| AttributeNumber(row.number).is_site_attribute());
     document.attribute = rows.map(|row| AttributeSpec::from(row).into()).collect();
+    let privileged = privileged_groups(client, &directory).await?;
     let apps = Exporter::new(client).await?;
     let providers = client.providers(None).await?;
-    for ((kind, _), stored) in &directory.objects {
+    for ((kind, key), stored) in &directory.objects {
         let name = stored.name.clone();
         let attributes = |has_key: &dyn Fn(&str) -> bool| attributes(&directory, stored, has_key);
         let provider = providers
@@ -71,19 +78,23 @@ pub async fn export(client: &Client) -> Result<String> {
             .iter()
             .find(|service| service.id == stored.id);
         if *kind == Kind::Group {
-            let [_, services, groups] = Members::read(client, &directory, &stored.id).await?;
-            let groups = groups
-                .iter()
+            let mut present = Present::read(client, &directory, &stored.id).await?;
+            let lists_persons = privileged.contains(key);
+            present.persons.retain(|_, _| lists_persons);
+            let groups = lasting(&present.groups)
                 .filter_map(|name| directory.get(Kind::Group, name))
                 .map(|group| group.name.clone());
-            let (member_services, member_groups) =
-                (Some(Vec::from_iter(services)), Some(groups.collect()));
             document.group.push(
                 GroupEntry {
                     name,
-                    members: None,
-                    member_services,
-                    member_groups,
+                    former_names: Vec::new(),
+                    members: lists_persons.then(|| lasting(&present.persons).cloned().collect()),
+                    member_services: Some(lasting(&present.services).cloned().collect()),
+                    member_groups: Some(groups.collect()),
+                    temporary_members: [&present.persons, &present.services, &present.groups]
+                        .into_iter()
+                        .flat_map(temporary)
+                        .collect(),
                     attributes: attributes(&|_| false),
                 }
                 .into(),
@@ -115,13 +126,15 @@ pub async fn export(client: &Client) -> Result<String> {
             app.attributes = attributes(&|name| {
                 KEYED_ATTRIBUTES.contains(&name) || has_address && name == "app_address"
             });
+            let secrets = Secrets::read(client, Some(stored), None).await?;
+            let count = secrets.generated.len() + secrets.outdated.len();
+            app.secret_count = (count > directory.needs_secret(stored).into()).then_some(count);
             document.app.push(app.into());
         } else {
             document.service.push(
                 ServiceEntry {
                     name,
                     attributes: attributes(&|_| false),
-                    secret: None,
                 }
                 .into(),
             );
@@ -134,6 +147,43 @@ pub async fn export(client: &Client) -> Result<String> {
     let text =
         text.map_err(|why| Error::new(ErrorKind::Fault, format!("cannot write TOML: {why}")))?;
     Ok(format!("{HEAD}{text}"))
+}
+
+/// The keys of the groups whose members have a role, or can get one by joining a group.
+async fn privileged_groups(client: &Client, directory: &Directory) -> Result<BTreeSet<String>> {
+    let with_role = directory
+        .objects
+        .iter()
+        .filter(|(_, stored)| !directory.values(stored, ROLE).is_empty());
+    let mut next: Vec<_> = with_role.map(|((_, key), _)| key.clone()).collect();
+    let mut privileged = BTreeSet::new();
+    while let Some(key) = next.pop() {
+        if let Some(group) = directory
+            .get(Kind::Group, &key)
+            .filter(|_| privileged.insert(key.clone()))
+        {
+            next.extend(
+                Present::read(client, directory, &group.id)
+                    .await?
+                    .groups
+                    .into_keys(),
+            );
+            next.extend(
+                directory
+                    .values(group, MAY_JOIN)
+                    .iter()
+                    .map(|name| directory.group_key(name)),
+            );
+        }
+    }
+    Ok(privileged)
+}
+
+/// The members with an end, each with that time.
+fn temporary(members: &Ends) -> impl Iterator<Item = (String, String)> {
+    members.iter().filter_map(|(name, end)| {
+        Some((name.clone(), humantime::format_rfc3339((*end)?).to_string()))
+    })
 }
 
 fn setting(setting: &Setting) -> Values {

@@ -22,7 +22,7 @@ use crate::{
     schema::AttributeSpec,
 };
 
-/// Configuration of a directory of Quorid. What it leaves out stays as it is.
+/// Configuration of a directory of Quorid. What it leaves out stays as it is, unless it has `whole`.
 #[derive(Debug, Default, Deserialize, Serialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema), schemars(rename = "quorid apply"))]
 #[serde(default, deny_unknown_fields)]
@@ -32,6 +32,11 @@ pub struct Document {
     pub schema: Option<String>,
     /// Name under which the file owns its groups, services, apps and providers.
     pub managed_by: Option<String>,
+    /// The extent to which the file is complete. What it then leaves out is removed, or reported by --check.
+    pub whole: Option<Whole>,
+    /// Values of managed_by whose objects a whole directory may have besides the file's, such as keycloak:office.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub other_owners: Vec<String>,
     /// Settings of the directory, as `quorid cluster settings` lists them.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub settings: BTreeMap<String, Entry<Values>>,
@@ -48,6 +53,17 @@ pub struct Document {
     pub app: Vec<Entry<AppSpec>>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub receiver: Vec<Entry<ReceiverEntry>>,
+}
+
+/// The part of the directory that a file describes completely.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(rename_all = "lowercase")]
+pub enum Whole {
+    /// Each of its groups, services, providers and apps.
+    Entries,
+    /// Also the settings, and all objects but those of the other_owners.
+    Directory,
 }
 
 /// Single sign-on.
@@ -74,12 +90,18 @@ pub struct SsoEntry {
 #[serde(deny_unknown_fields)]
 pub struct GroupEntry {
     pub name: String,
+    /// Names that it had before. A group with one of them is renamed, and keeps its members and rights.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub former_names: Vec<String>,
     /// Login names of all persons in it.
     pub members: Option<Vec<String>>,
     /// Names of all services, apps and machines in it.
     pub member_services: Option<Vec<String>>,
     /// Names of all groups in it.
     pub member_groups: Option<Vec<String>>,
+    /// Members with an end that a whole file accepts, each with the latest end. The file does not add them.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub temporary_members: BTreeMap<String, String>,
     /// Attributes, such as description and role.
     #[serde(default, skip_serializing_if = "Attributes::is_empty")]
     pub attributes: Attributes,
@@ -94,9 +116,6 @@ pub struct ServiceEntry {
     /// Attributes, such as description.
     #[serde(default, skip_serializing_if = "Attributes::is_empty")]
     pub attributes: Attributes,
-    /// Client secret from a migration.
-    #[serde(skip)]
-    pub secret: Option<Password>,
 }
 
 /// Another provider, with all its settings.
@@ -251,8 +270,13 @@ impl Document {
     ///
     /// JSON begins with a brace or with one of the comments that people add to it. TOML never does.
     pub fn parse(text: &str, name: &str) -> Result<Self> {
-        let line =
-            |offset: usize| format!("{name}, line {}", text[..offset].matches('\n').count() + 1);
+        let breaks: Vec<_> = text.match_indices('\n').map(|(at, _)| at).collect();
+        let line = |offset: usize| {
+            format!(
+                "{name}, line {}",
+                breaks.partition_point(|at| *at < offset) + 1
+            )
+        };
         let mut document: Self;
         if ["{", "//", "/*"]
             .iter()
@@ -309,6 +333,42 @@ impl Document {
         Ok(document)
     }
 
+    /// Adds the entries of another file. Only one of the files may have each name, setting, and `[sso]`.
+    pub fn merge(mut self, other: Self, name: &str) -> Result<Self> {
+        fn differ<T: PartialEq>(one: Option<&T>, other: Option<&T>) -> bool {
+            one.zip(other).is_some_and(|(one, other)| one != other)
+        }
+        if differ(self.managed_by.as_ref(), other.managed_by.as_ref())
+            || differ(self.whole.as_ref(), other.whole.as_ref())
+        {
+            return Err(Error::input(format!(
+                "{name} has another managed_by or whole than an earlier file"
+            )));
+        }
+        self.managed_by = self.managed_by.or(other.managed_by);
+        self.whole = self.whole.or(other.whole);
+        let twice = |place: &str| Err(Error::input("an earlier file has this too").after(place));
+        for (setting, entry) in other.settings {
+            if self.settings.contains_key(&setting) {
+                return twice(&entry.place);
+            }
+            self.settings.insert(setting, entry);
+        }
+        if let (Some(_), Some(sso)) = (&self.sso, &other.sso) {
+            return twice(&sso.place);
+        }
+        self.sso = self.sso.or(other.sso);
+        self.other_owners.extend(other.other_owners);
+        self.attribute.extend(other.attribute);
+        self.group.extend(other.group);
+        self.service.extend(other.service);
+        self.provider.extend(other.provider);
+        self.app.extend(other.app);
+        self.receiver.extend(other.receiver);
+        self.check_names()?;
+        Ok(self)
+    }
+
     fn locate<T>(&mut self, positions: Positions<T>, line: impl Fn(T) -> String) {
         fn set<'a, V: 'a>(
             entries: impl IntoIterator<Item = &'a mut Entry<V>>,
@@ -349,10 +409,10 @@ impl Document {
     }
 
     fn check_names(&self) -> Result {
-        let groups = self
-            .group
-            .iter()
-            .map(|entry| (&entry.place, "group", &entry.value.name));
+        let groups = self.group.iter().flat_map(|Entry { place, value }| {
+            let names = [&value.name].into_iter().chain(&value.former_names);
+            names.map(move |name| (place, "group", name))
+        });
         let services = self
             .service
             .iter()
@@ -401,7 +461,9 @@ impl Document {
             self.receiver.len(),
         ];
         let has_more = |app: &Entry<AppSpec>| {
-            app.value.secret_file.is_some() || !app.value.attributes.is_empty()
+            app.value.secret_file.is_some()
+                || app.value.secret_count.is_some()
+                || !app.value.attributes.is_empty()
         };
         if lengths != [0; 6]
             || self.sso.is_some()

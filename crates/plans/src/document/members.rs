@@ -1,16 +1,23 @@
 //! The members of a group in a file.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::{Duration, SystemTime},
+};
 
 use futures_util::TryStreamExt as _;
 use quorid_api::{AccountName, Client, GroupName, MemberChanges, MemberName, Read};
+use quorid_directory::MAY_JOIN;
 use quorid_formats::entries::normal_name;
 
 use super::{
     directory::{Directory, Kind, key},
     file::GroupEntry,
 };
-use crate::{Change, Result};
+use crate::{Change, Error, Result};
+
+/// Longest time for which people can join a group by themselves.
+const JOINED_MAX: Duration = Duration::from_hours(24);
 
 /// Names of members by their kind. `None` leaves those of a kind as they are.
 #[derive(Debug, Default)]
@@ -18,74 +25,142 @@ pub(super) struct Members {
     pub(super) persons: Option<BTreeSet<String>>,
     pub(super) services: Option<BTreeSet<String>>,
     pub(super) groups: Option<BTreeSet<String>>,
+    /// `None` accepts all members with an end.
+    temporary: Option<Temporary>,
 }
 
+/// The members with an end that a whole file accepts.
+#[derive(Debug)]
+struct Temporary {
+    /// Latest ends by name.
+    listed: BTreeMap<String, SystemTime>,
+    /// Latest end of those who have joined by themselves.
+    joined_until: SystemTime,
+}
+
+/// The members that a group has, each with the end of the membership.
+#[derive(Default)]
+pub(super) struct Present {
+    pub(super) persons: Ends,
+    pub(super) services: Ends,
+    pub(super) groups: Ends,
+}
+
+pub(super) type Ends = BTreeMap<String, Option<SystemTime>>;
+
 impl Members {
-    pub(super) fn of(entry: &GroupEntry) -> Self {
+    /// Reads the lists of an entry. `whole_at` is the present time, if the file is whole.
+    pub(super) fn of(entry: &GroupEntry, whole_at: Option<SystemTime>) -> Result<Self> {
         let set = |names: &Option<Vec<String>>, normal: fn(&str) -> String| {
             names
                 .as_ref()
                 .map(|all| all.iter().map(|name| normal(name)).collect())
         };
-        Self {
+        let mut listed = BTreeMap::new();
+        for (name, end) in &entry.temporary_members {
+            let end = humantime::parse_rfc3339(end).map_err(|_| {
+                Error::input(format!(
+                    "the end of `{name}` must look like 2027-01-31T12:00:00Z"
+                ))
+            })?;
+            listed.insert(key(name), end);
+        }
+        let none = || whole_at.map(|_| BTreeSet::new());
+        Ok(Self {
             persons: set(&entry.members, normal_name),
-            services: set(&entry.member_services, normal_name),
-            groups: set(&entry.member_groups, key),
-        }
+            services: set(&entry.member_services, normal_name).or_else(none),
+            groups: set(&entry.member_groups, key).or_else(none),
+            temporary: whole_at.map(|now| Temporary {
+                listed,
+                joined_until: now + JOINED_MAX,
+            }),
+        })
     }
 
-    /// Reads the lasting members of a group. Those with an end are not a part of the configuration.
-    pub(super) async fn read(
-        client: &Client,
-        directory: &Directory,
-        group: &str,
-    ) -> Result<[BTreeSet<String>; 3]> {
-        let mut all = [const { BTreeSet::new() }; 3];
-        let mut members =
-            std::pin::pin!(client.members(GroupName::meant_by(group), Read::Linearizable));
-        while let Some(member) = members.try_next().await? {
-            if member.end_time.is_some() {
-                continue;
-            }
-            if member.group_name.is_empty() {
-                all[usize::from(directory.get(Kind::Service, &member.login_name).is_some())]
-                    .insert(member.login_name);
-            } else {
-                all[2].insert(key(&member.group_name));
-            }
-        }
-        Ok(all)
-    }
-
-    /// The changes that give the group with this name these members.
+    /// The changes that give the group with this name these members, and the number of members that were compared.
     pub(super) async fn changes(
         &self,
         client: &Client,
         directory: &Directory,
         group: &str,
-    ) -> Result<MemberChanges> {
-        let wanted = [&self.persons, &self.services, &self.groups];
-        let present = match directory
-            .get(Kind::Group, group)
-            .filter(|_| wanted.iter().any(|names| names.is_some()))
-        {
-            Some(stored) => Self::read(client, directory, &stored.id).await?,
-            None => Default::default(),
+    ) -> Result<(MemberChanges, usize)> {
+        let is_compared =
+            self.persons.is_some() || self.services.is_some() || self.groups.is_some();
+        let stored = directory.get(Kind::Group, group).filter(|_| is_compared);
+        let present = match stored {
+            Some(stored) => Present::read(client, directory, &stored.id).await?,
+            None => Present::default(),
         };
+        let is_joinable =
+            stored.is_some_and(|stored| !directory.values(stored, MAY_JOIN).is_empty());
         let account: fn(&String) -> MemberName =
             |name| MemberName::Account(AccountName::Login(name.clone()));
-        let names = [account, account, |name| {
-            MemberName::Group(GroupName::Name(name.clone()))
-        }];
+        let group = |name: &String| MemberName::Group(GroupName::Name(name.clone()));
         let mut changes = MemberChanges::default();
-        for ((wanted, present), name) in wanted.into_iter().zip(&present).zip(names) {
-            if let Some(wanted) = wanted {
-                changes.add.extend(wanted.difference(present).map(name));
-                changes.remove.extend(present.difference(wanted).map(name));
+        let mut compared = 0;
+        for (wanted, present, member, may_join) in [
+            (&self.persons, present.persons, account, is_joinable),
+            (&self.services, present.services, account, false),
+            (&self.groups, present.groups, group, false),
+        ] {
+            let Some(wanted) = wanted else { continue };
+            compared += present.len();
+            let missing = wanted
+                .iter()
+                .filter(|name| present.get(*name) != Some(&None));
+            changes.add.extend(missing.map(member));
+            let surplus = present.iter().filter(|(name, end)| {
+                !wanted.contains(*name) && !end.is_some_and(|end| self.accepts(name, end, may_join))
+            });
+            changes.remove.extend(surplus.map(|(name, _)| member(name)));
+        }
+        Ok((changes, compared))
+    }
+
+    fn accepts(&self, name: &str, end: SystemTime, may_join: bool) -> bool {
+        self.temporary.as_ref().is_none_or(|temporary| {
+            temporary
+                .listed
+                .get(&key(name))
+                .is_some_and(|latest| end <= *latest)
+                || may_join && end <= temporary.joined_until
+        })
+    }
+}
+
+impl Present {
+    pub(super) async fn read(client: &Client, directory: &Directory, group: &str) -> Result<Self> {
+        let mut present = Self::default();
+        let mut members =
+            std::pin::pin!(client.members(GroupName::meant_by(group), Read::Linearizable));
+        while let Some(member) = members.try_next().await? {
+            let end = member
+                .end_time
+                .and_then(|end| SystemTime::try_from(end).ok());
+            if !member.group_name.is_empty() {
+                present
+                    .groups
+                    .insert(directory.group_key(&member.group_name), end);
+            } else if directory.get(Kind::Service, &member.login_name).is_some() {
+                present.services.insert(member.login_name, end);
+            } else {
+                present.persons.insert(member.login_name, end);
             }
         }
-        Ok(changes)
+        Ok(present)
     }
+
+    pub(super) fn count(&self) -> usize {
+        self.persons.len() + self.services.len() + self.groups.len()
+    }
+}
+
+/// The names of the members without an end.
+pub(super) fn lasting(members: &Ends) -> impl Iterator<Item = &String> {
+    members
+        .iter()
+        .filter(|(_, end)| end.is_none())
+        .map(|(name, _)| name)
 }
 
 /// Finds a way from a group back to itself. `inner` has the member groups that the file lists, and gets those of the
@@ -104,8 +179,8 @@ pub(super) async fn find_cycle(
             .get(Kind::Group, last)
             .filter(|_| !inner.contains_key(last))
         {
-            let [_, _, groups] = Members::read(client, directory, &stored.id).await?;
-            inner.insert(last.clone(), groups);
+            let present = Present::read(client, directory, &stored.id).await?;
+            inner.insert(last.clone(), lasting(&present.groups).cloned().collect());
         }
         for next in inner
             .get(last)
@@ -125,16 +200,19 @@ pub(super) async fn find_cycle(
 
 /// The names of those who leave and of those who join.
 pub(super) fn shown(changes: &MemberChanges) -> Change {
-    let name = |member: &MemberName| match member {
+    Change {
+        name: "members".to_owned(),
+        old: changes.remove.iter().map(name).collect(),
+        new: changes.add.iter().map(name).collect(),
+    }
+}
+
+pub(super) fn name(member: &MemberName) -> String {
+    match member {
         MemberName::Account(AccountName::Login(name))
         | MemberName::Group(GroupName::Name(name)) => name.clone(),
         MemberName::Account(AccountName::Id(id)) | MemberName::Group(GroupName::Id(id)) => {
             id.to_string()
         }
-    };
-    Change {
-        name: "members".to_owned(),
-        old: changes.remove.iter().map(name).collect(),
-        new: changes.add.iter().map(name).collect(),
     }
 }

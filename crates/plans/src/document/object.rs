@@ -2,21 +2,18 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use futures_util::TryStreamExt as _;
 use quorid_api::{
-    AccountName, Attribute, AttributeEdit, Client, GroupName, NewAccount, NewGroup, Password, Read,
-    Token, TokenName, UpdateAccount, UpdateGroup,
+    AccountName, Attribute, AttributeEdit, Client, GroupName, NewAccount, NewGroup, Password,
+    UpdateAccount, UpdateGroup,
 };
-use quorid_directory::{AttributeSyntax, ObjectKind, PresentedToken, Schema, SchemaAttribute};
+use quorid_directory::{AttributeSyntax, ObjectKind, Schema, SchemaAttribute};
 
 use super::{
     directory::{Directory, Kind, Stored, is_listed, is_reference, key, usual_name},
     members::Members,
 };
-use crate::{Error, Result, entry::Attributes};
+use crate::{Change, Error, Result, entry::Attributes};
 
-/// Label of the client secrets that a file or a migration has supplied. The next one replaces them.
-pub const SUPPLIED: &str = "from a file";
 /// Attributes that stay unless a file names them: an account that was disabled in an emergency, numbers that own files,
 /// and the mark that keeps a service closed without its last group.
 const KEPT: [&str; 3] = ["disabled", "posix_number", "open_to"];
@@ -30,22 +27,10 @@ pub(super) struct Object {
     pub(super) attributes: BTreeMap<String, Vec<String>>,
     /// Whether the object loses the attributes that are not listed.
     pub(super) is_whole: bool,
+    /// Usual names of the attributes that other keys of its entry set.
+    pub(super) keyed: BTreeSet<&'static str>,
     pub(super) members: Members,
     pub(super) secret: Option<Password>,
-}
-
-/// The changes of a client secret.
-#[derive(Default)]
-pub(super) struct SecretChange {
-    is_missing: bool,
-    /// Ids of the secrets that an earlier file has supplied.
-    outdated: Vec<String>,
-}
-
-impl SecretChange {
-    pub(super) fn is_empty(&self) -> bool {
-        !self.is_missing && self.outdated.is_empty()
-    }
 }
 
 impl Object {
@@ -58,6 +43,7 @@ impl Object {
             place,
             attributes: BTreeMap::new(),
             is_whole: false,
+            keyed: BTreeSet::new(),
             members: Members::default(),
             secret: None,
         }
@@ -112,20 +98,49 @@ impl Object {
         Ok(())
     }
 
+    /// The error for a name that belongs to an object of the `other` owner, which is empty if there is none.
+    pub(super) fn taken(&self, other: &str, owner: &str) -> Error {
+        let command = match self.kind {
+            Kind::Group => "quorid group modify",
+            Kind::Service => "quorid modify",
+        };
+        let whose = if other.is_empty() {
+            "one that was made here".to_owned()
+        } else {
+            format!("one that is managed by `{other}`")
+        };
+        Error::input(format!("its name is taken, by {whose}")).hint(format!(
+            "another name for one of them; or, if they are the same: {command} '{}' --set 'managed_by={owner}'",
+            self.name
+        ))
+    }
+
     pub(super) fn stored<'a>(&self, directory: &'a Directory) -> Option<&'a Stored> {
         directory.get(self.kind, &self.name)
     }
 
+    /// The names of the stored attributes that the entry leaves out, each with whether it stays.
+    pub(super) fn omitted<'a>(
+        &'a self,
+        schema: &'a Schema,
+        stored: Option<&'a Stored>,
+    ) -> impl Iterator<Item = (&'a String, bool)> {
+        let present = stored.into_iter().flat_map(|stored| &stored.attributes);
+        present.filter_map(|(name, values)| {
+            let row = schema.by_name(name).ok()?;
+            let is_omitted = is_listed(row)
+                && !self.attributes.contains_key(name)
+                && !self.keyed.contains(usual_name(row))
+                && !comparable(row, Some(values)).is_empty();
+            is_omitted.then(|| (name, !self.is_whole || KEPT.contains(&usual_name(row))))
+        })
+    }
+
     /// The attributes that differ, with their new values.
     pub(super) fn changes(&self, schema: &Schema, stored: Option<&Stored>) -> Vec<Attribute> {
-        let present = stored.iter().flat_map(|stored| stored.attributes.keys());
-        let is_surplus = |name: &&String| {
-            self.is_whole
-                && schema
-                    .by_name(name)
-                    .is_ok_and(|row| is_listed(row) && !KEPT.contains(&usual_name(row)))
-        };
-        let names = BTreeSet::from_iter(self.attributes.keys().chain(present.filter(is_surplus)));
+        let surplus = self.omitted(schema, stored).filter(|(_, is_kept)| !is_kept);
+        let names =
+            BTreeSet::from_iter(self.attributes.keys().chain(surplus.map(|(name, _)| name)));
         let differing = names.into_iter().filter_map(|name| {
             let row = schema.by_name(name).ok()?;
             let values = self.attributes.get(name);
@@ -137,6 +152,19 @@ impl Object {
             })
         });
         differing.collect()
+    }
+
+    /// The old and new values of these attributes.
+    pub(super) fn describe(changes: &[Attribute], stored: Option<&Stored>) -> Vec<Change> {
+        let change = |attribute: &Attribute| {
+            let before = stored.and_then(|stored| stored.attributes.get(&attribute.name));
+            Change::between(
+                &attribute.name,
+                before.map_or(&[], Vec::as_slice),
+                &attribute.values,
+            )
+        };
+        changes.iter().map(change).collect()
     }
 
     /// Creates or changes the object in one request, which fails if somebody has changed it since it was read.
@@ -202,63 +230,6 @@ impl Object {
                     })
                     .await?,
             ),
-        }
-        Ok(())
-    }
-
-    pub(super) async fn secret_change(
-        &self,
-        client: &Client,
-        stored: Option<&Stored>,
-    ) -> Result<SecretChange> {
-        let (Some(secret), Some(stored)) = (&self.secret, stored) else {
-            return Ok(SecretChange {
-                is_missing: self.secret.is_some(),
-                ..SecretChange::default()
-            });
-        };
-        let chosen = stored
-            .id
-            .parse()
-            .ok()
-            .and_then(|id| PresentedToken::chosen(&id, secret.reveal()));
-        let ids = Vec::from_iter(
-            chosen
-                .into_iter()
-                .chain(PresentedToken::parse(secret.reveal()))
-                .map(|token| token.id.to_string()),
-        );
-        let tokens: Vec<Token> = client
-            .client_secrets(Some(&AccountName::meant_by(&stored.id)), Read::Linearizable)
-            .try_collect()
-            .await?;
-        let (same, others): (Vec<_>, Vec<_>) = tokens
-            .into_iter()
-            .partition(|token| ids.contains(&token.id));
-        let outdated = others
-            .into_iter()
-            .filter(|token| token.label == SUPPLIED)
-            .map(|token| token.id);
-        Ok(SecretChange {
-            is_missing: same.is_empty(),
-            outdated: outdated.collect(),
-        })
-    }
-
-    pub(super) async fn send_secret(&self, client: &Client, change: &SecretChange) -> Result {
-        if let Some(secret) = self.secret.as_ref().filter(|_| change.is_missing) {
-            client
-                .import_client_secret(
-                    &AccountName::Login(self.name.clone()),
-                    secret.reveal(),
-                    SUPPLIED,
-                )
-                .await?;
-        }
-        for id in &change.outdated {
-            client
-                .revoke_tokens(&TokenName::Id(id.clone()), None)
-                .await?;
         }
         Ok(())
     }

@@ -1,30 +1,32 @@
 //! Compares a whole file with the directory, and makes the changes in an order in which every name exists when it is needed.
 
 mod checks;
+mod dangers;
 mod entries;
+mod identities;
+mod leftovers;
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, time::SystemTime};
 
-use quorid_api::{
-    AccountName, Attribute, Client, DeleteAccount, DeleteGroup, Error as ApiError, GroupName,
-    MemberChanges, MemberName, Reason, Receiver,
-};
+use quorid_api::{Attribute, Client, Error as ApiError, MemberChanges, MemberName, Reason};
 use quorid_directory::{Schema, delivery::Protocol};
 
-use self::entries::Wanted;
+use self::{entries::Wanted, identities::Identity, leftovers::Leftovers};
 use super::{
     difference::{Action, Difference},
     directory::{Directory, Kind, is_reference, key},
     file::Document,
     members,
-    object::SecretChange,
-    receivers, site,
+    object::Object,
+    receivers,
+    secrets::Secrets,
+    site,
 };
 use crate::{
     Change, Error, Files, Result,
     app::{
         batch::Batch,
-        plan::{Outcome, Planned},
+        plan::{Mode, Outcome, Planned},
     },
     members::change_members,
 };
@@ -49,17 +51,21 @@ pub trait Progress {
 pub struct Options {
     /// Whether owned objects are deleted if the document no longer has them.
     pub prunes: bool,
-    /// Whether the document comes from another server. It then takes over no object, and removes no attribute.
-    pub is_migration: bool,
+    /// The present time.
+    pub now: SystemTime,
 }
 
 /// All changes that make the directory equal to a document.
 pub struct Plan<'a> {
     document: &'a Document,
+    options: Options,
     files: &'a dyn Files,
+    /// It has the new names of groups.
     directory: Directory,
     /// The schema with the attributes of the document.
     schema: Schema,
+    /// Renamed and restored objects. The other steps are planned again after these.
+    identities: Vec<Identity>,
     /// Single sign-on and attributes, which objects need.
     first: Vec<site::Step>,
     objects: Vec<Step>,
@@ -69,6 +75,11 @@ pub struct Plan<'a> {
     settings: Option<site::Step>,
     /// Services before groups, which may open them.
     pruned: Vec<(Kind, Difference)>,
+    leftovers: Leftovers,
+    /// Listed persons who do not exist.
+    absent: BTreeSet<String>,
+    /// Number of stored memberships that the lists of the document decide.
+    compared_members: usize,
 }
 
 /// A group, a service, an app or a provider that differs.
@@ -76,7 +87,7 @@ struct Step {
     wanted: Wanted,
     difference: Difference,
     members: MemberChanges,
-    secret: SecretChange,
+    secrets: Secrets,
 }
 
 impl<'a> Plan<'a> {
@@ -87,7 +98,8 @@ impl<'a> Plan<'a> {
         client: &Client,
         files: &'a dyn Files,
     ) -> Result<Self> {
-        let directory = Directory::read(client).await?;
+        let mut directory = Directory::read(client).await?;
+        let mut identities = identities::renamed(document, &mut directory, client).await?;
         let (attributes, schema) = site::attributes(document, &directory.schema)?;
         let first = Vec::from_iter(
             site::sso(document, client)
@@ -95,43 +107,175 @@ impl<'a> Plan<'a> {
                 .into_iter()
                 .chain(attributes),
         );
-        let wanted = entries::read(document, options, &schema, &directory, client).await?;
-        let pruned = if options.prunes {
-            surplus(document, &wanted, &directory)
-        } else {
-            Vec::new()
-        };
-        checks::references(document, &wanted, &pruned, &directory, &schema, client).await?;
-        let new = |label| {
-            wanted
-                .iter()
-                .filter(move |wanted: &&Wanted| wanted.label == label)
-                .map(|wanted| &wanted.object)
-                .filter(|object| object.stored(&directory).is_none())
-        };
-        let planned = Planned {
-            apis: BTreeSet::new(),
-            groups: new("group").map(|object| key(&object.name)).collect(),
-            providers: new("provider").map(|object| key(&object.name)).collect(),
-            attributes: site::added_attributes(&first),
-        };
-        let apps = Batch::new(&document.app, planned, client, files).await?;
-        let mut objects = Vec::new();
-        for wanted in wanted {
-            objects.extend(Step::new(wanted, &apps, &directory, &schema, client).await?);
+        let mut wanted = entries::read(document, &options, &schema, &directory, client).await?;
+        identities.extend(identities::restored(&wanted, document, &directory, client).await?);
+
+        let mut unlisted = leftovers::unlisted(&wanted, &directory);
+        let owned = unlisted.extract_if(.., |(_, stored)| {
+            options.prunes && Some(directory.owner(stored)) == document.managed_by.as_deref()
+        });
+        let mut pruned = Vec::new();
+        for (kind, stored) in Vec::from_iter(owned) {
+            pruned.push((
+                kind,
+                leftovers::deletion(kind, stored, &directory, client).await?,
+            ));
         }
-        Ok(Self {
-            receivers: compare_receivers(document, options, &pruned, &directory, client).await?,
+        let absent =
+            checks::references(document, &wanted, &pruned, &directory, &schema, client).await?;
+        let planned = planned(&wanted, &identities, &first, &directory);
+        let apps = Batch::new(&document.app, mode(document), planned, client, files).await?;
+        for wanted in &mut wanted {
+            wanted.complete(&apps, &absent);
+        }
+
+        let mut leftovers = Leftovers::default();
+        leftovers
+            .add_directory(document, &unlisted, &directory, client)
+            .await?;
+        let mut plan = Self {
+            receivers: Vec::new(),
             settings: site::settings(document, client).await?,
             document,
+            options,
             files,
             directory,
             schema,
+            identities,
             first,
-            objects,
+            objects: Vec::new(),
             apps,
             pruned,
-        })
+            leftovers,
+            absent,
+            compared_members: 0,
+        };
+        plan.compare_receivers(client).await?;
+        for wanted in wanted {
+            plan.compare(wanted, client).await?;
+        }
+        Ok(plan)
+    }
+
+    /// Adds the step for an entry, if it differs.
+    async fn compare(&mut self, wanted: Wanted, client: &Client) -> Result {
+        let (directory, object) = (&self.directory, &wanted.object);
+        let stored = object.stored(directory);
+        let (members, compared) = object
+            .members
+            .changes(client, directory, &object.name)
+            .await?;
+        self.compared_members += compared;
+        let of_app = stored.filter(|_| wanted.label == "app");
+        let mut secrets = Secrets::read(client, of_app, object.secret.as_ref()).await?;
+        if object.secret.is_none() {
+            secrets.generated.append(&mut secrets.outdated);
+        } else if object.is_whole {
+            secrets.outdated.append(&mut secrets.generated);
+        }
+        self.leftovers.add_object(
+            self.document,
+            &wanted,
+            &secrets,
+            &self.apps,
+            (directory, &self.schema),
+        );
+
+        let app = wanted
+            .app(&self.apps)
+            .filter(|app| app.outcome() == Outcome::Changed);
+        let mut fields = Object::describe(&object.changes(&self.schema, stored), stored);
+        fields.extend(
+            wanted
+                .provider
+                .iter()
+                .flat_map(|provider| provider.changes.clone()),
+        );
+        fields.extend(app.iter().flat_map(|app| app.changes.clone()));
+        fields.extend((members != MemberChanges::default()).then(|| members::shown(&members)));
+        fields.extend((!secrets.are_equal()).then(|| Change::without_values("secret")));
+        let groups = app
+            .iter()
+            .flat_map(|app| app.changed_groups())
+            .map(|group| Kind::Group.history(&group));
+        let sources = groups.chain([object.kind.history(&object.name)]).collect();
+        let difference = Difference::new(wanted.label, &object.name, stored.is_none(), fields);
+        self.objects.extend(difference.map(|difference| Step {
+            difference: Difference {
+                sources,
+                ..difference
+            },
+            wanted,
+            members,
+            secrets,
+        }));
+        Ok(())
+    }
+
+    async fn compare_receivers(&mut self, client: &Client) -> Result {
+        let (document, directory) = (self.document, &self.directory);
+        if document.receiver.is_empty() && !self.options.prunes && document.whole.is_none() {
+            return Ok(());
+        }
+        let stored = client.receivers(None).await?;
+        for entry in &document.receiver {
+            self.receivers.extend(
+                receivers::Step::new(&entry.value, &entry.place, directory, &stored)
+                    .map_err(|error| error.after(&entry.place))?,
+            );
+        }
+        let services = document.service.iter().map(|entry| &entry.value.name);
+        let apps = document.app.iter().map(|entry| &entry.value.name);
+        let providers = document.provider.iter().map(|entry| &entry.value.name);
+        let listed =
+            BTreeSet::from_iter(services.chain(apps).chain(providers).map(|name| key(name)));
+        let surplus = stored.iter().filter(|receiver| {
+            listed.contains(&key(&receiver.app)) && leftovers::is_unlisted(receiver, document)
+        });
+        for receiver in surplus {
+            let Some(protocol) = Protocol::parse(&receiver.protocol) else {
+                continue;
+            };
+            let removal = receivers::Step::removal(receiver, protocol, &directory.schema)?;
+            let owner = directory
+                .get(Kind::Service, &receiver.app)
+                .map(|app| directory.owner(app));
+            if self.options.prunes && owner == document.managed_by.as_deref() {
+                self.receivers.push(removal);
+            } else if document.whole.is_some() {
+                self.leftovers.differences.push(removal.difference);
+            }
+        }
+        Ok(())
+    }
+
+    /// The differences that no run removes, although the file is whole: an account that was disabled by hand, a further
+    /// secret, or an object that is not pruned.
+    pub fn leftovers(&self) -> &[Difference] {
+        &self.leftovers.differences
+    }
+
+    /// A sentence for each stored thing that is not compared, because the file is not whole or does not own it.
+    pub fn uncompared(&self) -> &[String] {
+        &self.leftovers.remarks
+    }
+
+    /// The persons whom a whole file lists, and who do not exist.
+    pub fn absent_persons(&self) -> impl Iterator<Item = &String> {
+        self.absent.iter()
+    }
+
+    /// Whether an entry stands for a deleted object, about which the servers can say nothing yet.
+    fn is_restored(&self, object: &Object) -> bool {
+        self.identities.iter().any(
+            |Identity {
+                 difference, kind, ..
+             }| {
+                difference.action == Action::Restore
+                    && *kind == object.kind
+                    && difference.name == object.name
+            },
+        )
     }
 
     /// The warnings of the apps.
@@ -142,9 +286,15 @@ impl<'a> Plan<'a> {
     /// Everything that differs, in the order in which it is changed.
     pub fn differences(&self) -> impl Iterator<Item = &Difference> {
         let first = self.first.iter().map(|step| &step.difference);
-        let objects = self.objects.iter().map(|step| &step.difference);
+        let objects = self
+            .objects
+            .iter()
+            .filter(|step| !self.is_restored(&step.wanted.object));
+        let objects = objects.map(|step| &step.difference);
         let receivers = self.receivers.iter().map(|step| &step.difference);
-        first
+        let identities = self.identities.iter().map(|identity| &identity.difference);
+        identities
+            .chain(first)
             .chain(objects)
             .chain(receivers)
             .chain(self.settings.iter().map(|step| &step.difference))
@@ -160,6 +310,9 @@ impl<'a> Plan<'a> {
             ..
         } in &self.objects
         {
+            if self.is_restored(object) {
+                continue;
+            }
             let stored = object.stored(&self.directory);
             let mut changes = self.without_references(object.changes(&self.schema, stored));
             changes.retain(|change| !added.contains(&change.name));
@@ -173,6 +326,22 @@ impl<'a> Plan<'a> {
 
     /// Makes the changes.
     pub async fn execute<P: Progress>(
+        &self,
+        client: &Client,
+        progress: &mut P,
+    ) -> Result<(), P::Error> {
+        if self.identities.is_empty() {
+            return self.execute_steps(client, progress).await;
+        }
+        for identity in &self.identities {
+            identity.execute(client).await?;
+            progress.done(&identity.difference, None)?;
+        }
+        let plan = Self::new(self.document, self.options, client, self.files).await?;
+        plan.execute_steps(client, progress).await
+    }
+
+    async fn execute_steps<P: Progress>(
         &self,
         client: &Client,
         progress: &mut P,
@@ -213,7 +382,10 @@ impl<'a> Plan<'a> {
         if self.objects.is_empty() {
             return Ok(());
         }
-        for Step { wanted, secret, .. } in &self.objects {
+        for Step {
+            wanted, secrets, ..
+        } in &self.objects
+        {
             let object = &wanted.object;
             let stored = wanted.object.stored(&self.directory);
             let done = async {
@@ -227,7 +399,10 @@ impl<'a> Plan<'a> {
                         self.without_references(object.changes(&self.schema, stored)),
                     )
                     .await?;
-                object.send_secret(client, secret).await
+                if let Some(request) = secrets.addition(&object.name, object.secret.as_ref()) {
+                    client.import_client_secret_with(request).await?;
+                }
+                secrets.revoke_outdated(client).await
             };
             done.await.map_err(|error| error.after(&object.place))?;
         }
@@ -306,7 +481,14 @@ impl<'a> Plan<'a> {
         if self.document.app.is_empty() {
             return Ok(());
         }
-        let apps = Batch::new(&self.document.app, Planned::default(), client, self.files).await?;
+        let apps = Batch::new(
+            &self.document.app,
+            mode(self.document),
+            Planned::default(),
+            client,
+            self.files,
+        )
+        .await?;
         let executed = apps.execute(client, |plan, result| {
             let name = &plan.spec.name;
             let secret = match result {
@@ -329,22 +511,10 @@ impl<'a> Plan<'a> {
     /// Deletes what was owned when the plan was made. Its own changes of members and grants may have changed the etag.
     async fn prune(&self, kind: Kind, name: &str, client: &Client) -> Result {
         let stored = self.directory.get(kind, name);
-        let id = &stored.expect("only stored objects are pruned").id;
-        let deleted = match kind {
-            Kind::Group => {
-                let removal = DeleteGroup {
-                    group: GroupName::meant_by(id),
-                    etag: None,
-                    request_id: None,
-                };
-                client.delete_group(removal).await
-            }
-            Kind::Service => {
-                let removal = DeleteAccount::of(AccountName::meant_by(id));
-                client.delete_account(removal).await
-            }
-        };
-        deleted.map_err(|error| Error::from(error).after(&format!("cannot delete `{name}`")))
+        stored
+            .expect("only stored objects are pruned")
+            .delete(kind, client)
+            .await
     }
 
     fn without_references(&self, mut changes: Vec<Attribute>) -> Vec<Attribute> {
@@ -355,137 +525,40 @@ impl<'a> Plan<'a> {
     }
 }
 
-impl Step {
-    async fn new(
-        wanted: Wanted,
-        apps: &Batch,
-        directory: &Directory,
-        schema: &Schema,
-        client: &Client,
-    ) -> Result<Option<Self>> {
-        let object = &wanted.object;
-        let stored = wanted.object.stored(directory);
-        let members = object
-            .members
-            .changes(client, directory, &object.name)
-            .await?;
-        let secret = object.secret_change(client, stored).await?;
-        let app = apps
-            .iter()
-            .find(|app| wanted.label == "app" && app.spec.name.eq_ignore_ascii_case(&object.name));
-        let app = app.filter(|app| app.outcome() == Outcome::Changed);
-        let attributes = object.changes(schema, stored).into_iter().map(|attribute| {
-            let before = stored.and_then(|stored| stored.attributes.get(&attribute.name));
-            Change::between(
-                &attribute.name,
-                before.map_or(&[], Vec::as_slice),
-                &attribute.values,
-            )
-        });
-        let mut fields = Vec::from_iter(attributes);
-        fields.extend(
-            wanted
-                .provider
-                .iter()
-                .flat_map(|provider| provider.changes.clone()),
-        );
-        fields.extend(app.iter().flat_map(|app| app.changes.clone()));
-        fields.extend((members != MemberChanges::default()).then(|| members::shown(&members)));
-        fields.extend((!secret.is_empty()).then(|| Change::without_values("secret")));
-        let groups = app
-            .iter()
-            .flat_map(|app| app.changed_groups())
-            .map(|group| Kind::Group.history(&group));
-        let sources = groups.chain([object.kind.history(&object.name)]).collect();
-        let difference = Difference::new(wanted.label, &object.name, stored.is_none(), fields);
-        Ok(difference.map(|difference| Self {
-            difference: Difference {
-                sources,
-                ..difference
-            },
-            wanted,
-            members,
-            secret,
-        }))
+fn mode(document: &Document) -> Mode {
+    if document.whole.is_some() {
+        Mode::Whole
+    } else {
+        Mode::Replace
     }
 }
 
-/// The objects that the document owns, and no longer has.
-fn surplus(
-    document: &Document,
+/// The names that the apps may use although the directory does not have them yet.
+fn planned(
     wanted: &[Wanted],
+    identities: &[Identity],
+    first: &[site::Step],
     directory: &Directory,
-) -> Vec<(Kind, Difference)> {
-    let names = BTreeSet::from_iter(
-        wanted
-            .iter()
-            .map(|wanted| (wanted.object.kind, key(&wanted.object.name))),
-    );
-    let owned = directory
-        .objects
-        .iter()
-        .filter(|(_, stored)| Some(directory.owner(stored)) == document.managed_by.as_deref());
-    let surplus = owned
-        .filter(|(name, _)| !names.contains(name))
-        .map(|((kind, _), stored)| {
-            let label = if *kind == Kind::Group {
-                "group"
-            } else {
-                "service"
-            };
-            (
-                *kind,
-                Difference {
-                    kind: label,
-                    name: stored.name.clone(),
-                    action: Action::Delete,
-                    changes: Vec::new(),
-                    sources: vec![kind.history(&stored.id)],
-                },
-            )
-        });
-    surplus.rev().collect()
-}
-
-async fn compare_receivers(
-    document: &Document,
-    options: Options,
-    pruned: &[(Kind, Difference)],
-    directory: &Directory,
-    client: &Client,
-) -> Result<Vec<receivers::Step>> {
-    let prunes = options.prunes && !options.is_migration;
-    if document.receiver.is_empty() && !prunes {
-        return Ok(Vec::new());
-    }
-    let stored = client.receivers(None).await?;
-    let mut steps = Vec::new();
-    for entry in &document.receiver {
-        steps.extend(
-            receivers::Step::new(&entry.value, &entry.place, directory, &stored)
-                .map_err(|error| error.after(&entry.place))?,
-        );
-    }
-    let is_surplus = |receiver: &&Receiver| {
-        let mut entries = document
-            .receiver
-            .iter()
-            .filter(|entry| key(&entry.value.app) == key(&receiver.app));
-        directory
-            .get(Kind::Service, &receiver.app)
-            .map(|app| directory.owner(app))
-            == document.managed_by.as_deref()
-            && !entries.any(|entry| {
-                entry.value.scim.is_some() == (receiver.protocol == Protocol::Scim.as_str())
-            })
-            && pruned
-                .iter()
-                .all(|(kind, stored)| *kind == Kind::Group || stored.name != receiver.app)
+) -> Planned {
+    let new = |label| {
+        let objects = wanted.iter().filter(move |wanted| wanted.label == label);
+        let new = objects.filter(|wanted| wanted.object.stored(directory).is_none());
+        new.map(|wanted| key(&wanted.object.name)).collect()
     };
-    for receiver in stored.iter().filter(|_| prunes).filter(is_surplus) {
-        let removal = Protocol::parse(&receiver.protocol)
-            .map(|app| receivers::Step::removal(receiver, app, &directory.schema));
-        steps.extend(removal.transpose()?);
+    let of = |kind, action| {
+        let all = identities
+            .iter()
+            .filter(move |identity| identity.kind == kind && identity.difference.action == action);
+        all.map(|identity| (key(&identity.difference.name), identity.id.clone()))
+    };
+    Planned {
+        apis: BTreeSet::new(),
+        groups: new("group"),
+        providers: new("provider"),
+        attributes: site::added_attributes(first),
+        renamed: of(Kind::Group, Action::Change).collect(),
+        restored: of(Kind::Service, Action::Restore)
+            .map(|(name, _)| name)
+            .collect(),
     }
-    Ok(steps)
 }

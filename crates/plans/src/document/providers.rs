@@ -31,7 +31,12 @@ impl Saving {
             && secret.is_none()
             && (fingerprint.is_empty() || old.issuer != new.issuer)
         {
-            return Err(Error::input("it needs a secret_file"));
+            let stored = (!fingerprint.is_empty())
+                .then(|| format!(", because the stored secret is for {}", old.issuer));
+            return Err(Error::input(format!(
+                "it needs a secret_file{}",
+                stored.unwrap_or_default()
+            )));
         }
         let secret = secret.filter(|secret| {
             secret_fingerprint(secret.reveal().as_bytes()) != fingerprint
@@ -42,7 +47,9 @@ impl Saving {
             .map(|((name, before), (_, after))| Change::between(name, &before, &after))
             .filter(|change| !change.old.is_empty() || !change.new.is_empty())
             .collect();
-        let keys = |text: &str| serde_json::from_str::<serde_json::Value>(text).ok();
+        let keys = |text: &str| {
+            serde_json::from_str::<serde_json::Value>(text).map_err(|_| text.to_owned())
+        };
         if keys(&old.keys) != keys(&new.keys) {
             changes.push(Change::without_values("provider_keys"));
         }

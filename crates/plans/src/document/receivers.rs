@@ -3,7 +3,7 @@
 use quorid_api::{
     AccountName, Client, Password, Receiver, proto::control_receiver_request::Control,
 };
-use quorid_directory::{Schema, delivery::Protocol};
+use quorid_directory::{Schema, WEBHOOK_ADDRESS, delivery::Protocol};
 use quorid_service::{
     deliveries::{check_secret, normal_header},
     secret_fingerprint,
@@ -100,10 +100,16 @@ impl Step {
             });
         }
         // The address of a webhook often contains its secret.
-        let fields = app
-            .changes(&directory.schema, app.stored(directory))
+        let changes = app.changes(&directory.schema, app.stored(directory));
+        let fields = Object::describe(&changes, app.stored(directory))
             .into_iter()
-            .map(|attribute| Change::without_values(&attribute.name));
+            .map(|change| {
+                if change.name == directory.names.of(WEBHOOK_ADDRESS) {
+                    Change::without_values(&change.name)
+                } else {
+                    change
+                }
+            });
         let fields = fields
             .chain(secret.as_ref().map(|_| Change::without_values("secret")))
             .chain(header.as_ref().map(|_| Change::without_values("header")))
@@ -139,11 +145,8 @@ impl Step {
                 &ScimOptions::default(),
             )?,
             difference: Difference {
-                kind: "receiver",
-                name,
-                action: Action::Delete,
-                changes: Vec::new(),
                 sources,
+                ..Difference::of(Action::Delete, "receiver", &name)
             },
             protocol,
             secret: None,

@@ -2,12 +2,14 @@
 
 use std::{collections::BTreeSet, slice};
 
-use quorid_api::{AttributeDefinition, ChangeSsoRequest, Client, NewAttribute, SettingChange};
+use quorid_api::{
+    AttributeDefinition, ChangeSsoRequest, Client, NewAttribute, Setting, SettingChange,
+};
 use quorid_directory::{AttributeNumber, Schema};
 
 use super::{
     difference::Difference,
-    file::{Document, SsoEntry},
+    file::{Document, SsoEntry, Whole},
     plan::Progress,
 };
 use crate::{Change, Error, Result, entry::Values, requirement::Warnings, schema, settings};
@@ -87,12 +89,18 @@ pub(super) async fn sso(document: &Document, client: &Client) -> Result<Option<S
             .after(place)
             .hint(format!("quorid sso init {issuer} --replace")));
     }
+    let none = || (document.whole == Some(Whole::Directory)).then(String::new);
     let change = ChangeSsoRequest {
         issuer: if stored.issuer.is_empty() { issuer } else { "" }.to_owned(),
-        name: entry.name.clone().filter(|name| name.trim() != stored.name),
+        name: entry
+            .name
+            .clone()
+            .or_else(none)
+            .filter(|name| name.trim() != stored.name),
         color: entry
             .accent
             .clone()
+            .or_else(none)
             .filter(|color| !color.eq_ignore_ascii_case(&stored.color)),
         logo: entry.image.clone().filter(|image| *image != stored.logo),
         ..ChangeSsoRequest::default()
@@ -168,12 +176,13 @@ pub(super) fn added_attributes(steps: &[Step]) -> BTreeSet<String> {
 
 /// Compares the settings. They change in one request.
 pub(super) async fn settings(document: &Document, client: &Client) -> Result<Option<Step>> {
-    if document.settings.is_empty() {
+    let is_whole = document.whole == Some(Whole::Directory);
+    if document.settings.is_empty() && !is_whole {
         return Ok(None);
     }
     let known = client.settings().await?;
     let mut changes = Vec::new();
-    let mut place = String::new();
+    let mut place = "the settings".to_owned();
     let mut shown = Vec::new();
     for (name, entry) in &document.settings {
         let text = if let Values::Flag(flag) = entry.value {
@@ -200,10 +209,29 @@ pub(super) async fn settings(document: &Document, client: &Client) -> Result<Opt
             place.clone_from(&entry.place);
         }
     }
+    for setting in omitted_settings(document, &known).filter(|_| is_whole) {
+        let [old, new] =
+            [setting.value, setting.default_value].map(|value| [settings::shown(setting, value)]);
+        shown.push(Change::between(&setting.name, &old, &new));
+        changes.push(SettingChange {
+            name: setting.name.clone(),
+            value: Some(setting.default_value),
+        });
+    }
     let difference = Difference::new("settings", "", false, shown);
     Ok(difference.map(|difference| Step {
         difference,
         place,
         request: Request::Settings(changes),
     }))
+}
+
+/// The settings that a document leaves out, and that do not have their defaults.
+pub(super) fn omitted_settings<'a>(
+    document: &Document,
+    known: &'a [Setting],
+) -> impl Iterator<Item = &'a Setting> {
+    known.iter().filter(|setting| {
+        setting.value != setting.default_value && !document.settings.contains_key(&setting.name)
+    })
 }

@@ -12,11 +12,11 @@ use quorid_oidc::{
 use quorid_state::ReadView;
 use quorid_storage::Fault;
 
-use super::{GrantError, Sso, SsoApp, access::Access};
+use super::{GrantError, Sso, SsoApp, access::Access, profile::Profile};
 
 /// The scopes of a request, sorted by what they mean for its client.
 pub(super) struct Requested {
-    /// Those of OpenID Connect, with the client's default ones.
+    /// Those of OpenID Connect, with the client's default ones. In Keycloak's format, a client gets only its own.
     pub(super) identity: OauthScopeSet,
     /// Those among the client's `optional_scope`.
     pub(super) optional: Vec<String>,
@@ -49,7 +49,18 @@ impl Requested {
         let defaults = defaults.filter(|scope| {
             [OauthScope::Profile, OauthScope::Email, OauthScope::Phone].contains(scope)
         });
-        let identity = request.identity_scopes().iter().chain(defaults).collect();
+        let is_own = |scope: &OauthScope| {
+            let mut own = names(DEFAULT_SCOPE).chain(names(OPTIONAL_SCOPE));
+            !has_keycloak_format(&app.account)
+                || *scope == OauthScope::Openid
+                || own.any(|name| name == scope.as_str())
+        };
+        let identity = request
+            .identity_scopes()
+            .iter()
+            .filter(is_own)
+            .chain(defaults)
+            .collect();
         Self {
             identity: app.registration.possible_scopes(identity),
             optional,
@@ -83,11 +94,9 @@ impl Sso<'_> {
             let profile = view
                 .object(person)?
                 .map(|person| self.profile(&view, person));
-            let is_allowed = profile.transpose()?.is_some_and(|profile| {
-                let asked = [offline.as_str().to_owned()];
-                let entitlements = Entitlements::new(&profile.applicant, &app.account, &asked);
-                entitlements.scopes.contains(offline.as_str())
-            });
+            let is_allowed = profile
+                .transpose()?
+                .is_some_and(|profile| may_be_offline(&profile, &app.account));
             identity = identity
                 .iter()
                 .filter(|scope| is_allowed || *scope != offline)
@@ -125,6 +134,15 @@ impl Access {
             scopes: scopes.collect(),
         }))
     }
+}
+
+/// Whether an account may have `offline_access` at a client. In Keycloak's format, that usually needs a role.
+pub(super) fn may_be_offline(profile: &Profile, client: &DirectoryObject) -> bool {
+    let offline = OauthScope::OfflineAccess.as_str();
+    !has_keycloak_format(client)
+        || Entitlements::new(&profile.applicant, client, &[offline.to_owned()])
+            .scopes
+            .contains(offline)
 }
 
 /// The names in the scopes of a grant or a token.

@@ -1,14 +1,14 @@
 //! The data of an account, and the claims that each app and API gets of it.
 
 use quorid_directory::{
-    AttributeSyntax, AttributeValue, DirectoryObject, FAMILY_NAME, GIVEN_NAME, LOCALE, MAIL,
-    ObjectView as _, PHONE, REAL_NAME, Schema, SchemaAttribute, Subject, Time, ZONE,
+    AttributeSyntax, AttributeValue, DEFAULT_SCOPE, DirectoryObject, FAMILY_NAME, GIVEN_NAME,
+    LOCALE, MAIL, ObjectView as _, PHONE, REAL_NAME, Schema, SchemaAttribute, Subject, Time, ZONE,
     access::Applicant,
     attribute_claims,
     client::{has_keycloak_format, usual_id},
     filter_groups, is_held_by_stranger,
 };
-use quorid_oidc::OidcUserClaims;
+use quorid_oidc::{OauthScope, OidcUserClaims};
 use quorid_state::ReadView;
 use quorid_storage::Fault;
 use serde_json::{Map, Value, json};
@@ -93,6 +93,16 @@ impl Profile {
             user.chosen.insert("roles".to_owned(), json!(roles));
         }
         mapped_claims::add(&mut user, self, service, asked);
+        // Keycloak has this claim without an address too, and verifies none of a service account.
+        if has_keycloak_format(service)
+            && service
+                .texts(DEFAULT_SCOPE)
+                .any(|scope| scope == OauthScope::Email.as_str())
+            && (user.email.is_none() || self.account().id == service.id)
+        {
+            user.mapped
+                .insert("email_verified".to_owned(), json!(false));
+        }
         user
     }
 

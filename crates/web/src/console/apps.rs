@@ -15,7 +15,6 @@ pub(super) mod preview;
 mod saml;
 pub(super) mod tried;
 
-use http::StatusCode;
 use quorid_directory::{
     API_ADDRESS, API_SCOPE, APP_ADDRESS, APP_NAME, AttributeEdit, AttributeNumber, AttributeValue,
     CLIENT_KEY, CLIENT_KEYS_ADDRESS, DirectoryObject, EditAction, ObjectId, ObjectKind,

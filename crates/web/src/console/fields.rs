@@ -24,7 +24,7 @@ use crate::html::{
 pub(super) const ZONE_FIELD: &str = "zone";
 
 /// The sections of the form of an account or group, each with its attributes. The last one takes all others.
-const SECTIONS: [(&str, &[&str]); 10] = [
+const SECTIONS: [(&str, &[&str]); 11] = [
     (
         "Name",
         &[

@@ -100,6 +100,7 @@ impl DirectoryModelFromCommittedLog {
             | Asks::RevokeTokens { .. }
             | Asks::NoteTokenUse { .. }
             | Asks::NoteLogin { .. }
+            | Asks::ListAddress { .. }
             | Asks::DeleteUnusedInvitation { .. }
             | Asks::ReplaceRefreshToken { .. }
             | Asks::RedeemGrant { .. }

@@ -3,7 +3,10 @@
 use std::path::PathBuf;
 
 use clap::Args;
-use quorid_plans::app::{batch::Batch, plan::Planned};
+use quorid_plans::app::{
+    batch::Batch,
+    plan::{Mode, Planned},
+};
 
 use crate::shared::{
     app::{
@@ -30,7 +33,14 @@ pub(super) async fn run(args: ApplyAppsArgs, context: &Context) -> CommandResult
     let apps = document::read(&args.file)?.into_apps()?;
     let issuer = Issuer::read(context).await?;
     let client = &context.client;
-    let batch = Batch::new(&apps, Planned::default(), client, &LocalFiles).await?;
+    let batch = Batch::new(
+        &apps,
+        Mode::Replace,
+        Planned::default(),
+        client,
+        &LocalFiles,
+    )
+    .await?;
     if args.dry_run {
         return preview(&batch, context).await;
     }

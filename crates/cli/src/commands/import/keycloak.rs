@@ -1,35 +1,61 @@
 //! `quorid migrate keycloak`: copies a realm from the files of `kc.sh export`.
 //!
 //! It reads the users three times, and keeps only their names and groups: to find the realm, to check them against the
-//! directory, and to import them. Groups, clients and providers go through the plan of `quorid apply`.
+//! directory, and to import them. What restricts comes first: people are disabled and leave groups, then groups
+//! and clients change, and only then do people arrive and join.
 
 mod census;
-mod document;
 mod files;
+mod leavers;
+mod memberships;
 mod persons;
 mod sender;
 
-use std::path::PathBuf;
+use std::{collections::BTreeMap, path::PathBuf, sync::Arc, time::SystemTime};
 
 use clap::Args;
-use quorid_api::Read;
-use quorid_formats::keycloak::{PersonRules, Site};
+use quorid_api::{Attribute, AttributeDefinition, NewAccount, NewAttribute, Reason};
+use quorid_directory::{DirectorySetting, Schema, TOKEN_FORMAT, client::KEYCLOAK};
+use quorid_formats::{
+    FilePosition,
+    keycloak::{CLAIMED_VALUES_MAX, PersonRules, Site, Survey},
+};
+use quorid_lab::interrupted;
 use quorid_plans::{
-    document::plan::{Options, Plan},
-    names::Names,
+    document::{
+        difference::Difference,
+        migration::{MIGRATED, Migration, Options},
+        plan::Progress,
+    },
+    import::{
+        Import,
+        report::{Recorder, Report as _},
+    },
 };
 
-use self::{census::Census, files::Export};
-use super::AccountImportOptions;
+use self::{
+    census::Census,
+    files::{Export, WHOLE_EXPORT},
+    memberships::Memberships,
+};
+use super::{
+    AccountImportOptions, SourceInfo,
+    report::{ImportProgressReporter, LINES},
+};
 use crate::{
     commands::schema,
     shared::{
         context::Context,
-        document::{execute, validate},
+        destination::CliOutputDestination,
+        document::{Printer, show_planned},
         errors::{CommandFailure, CommandResult},
-        files::LocalFiles,
     },
 };
+
+/// Position of a result that belongs to no line.
+const NO_LINE: FilePosition = FilePosition { line: 0, bytes: 0 };
+
+type Report = Recorder<ImportProgressReporter>;
 
 pub(crate) const EXAMPLES: &str = "\
 Examples:
@@ -40,7 +66,7 @@ Examples:
   quorid migrate keycloak export --map costCenter=cost_center --delete
 
 People come with their passwords, second factors, links and ids; groups and roles become groups, and clients keep their
-ids and secrets. The report names all that is left out, and everybody who loses something.
+ids, secrets and claims. The report names all that is left out, and everybody who loses something.
 
 You can repeat the migration until you switch: it takes what has changed in Keycloak. Exit code 7 if persons were rejected
 or lost something; the rest is imported.";
@@ -61,6 +87,12 @@ pub(crate) struct KeycloakArgs {
     /// Leave out this identity provider and its links, such as one that no longer answers; may be given more than once
     #[arg(long = "without-provider", value_name = "ALIAS")]
     without_providers: Vec<String>,
+    /// Keep client secrets of fewer than 32 characters, although they can be guessed
+    #[arg(long)]
+    short_secrets: bool,
+    /// Add this realm to the one that is here already: all people can open all apps, and roles with equal names are one
+    #[arg(long)]
+    merge_realms: bool,
     /// Delete the persons, groups, clients and providers of earlier runs that the realm no longer has
     #[arg(long)]
     delete: bool,
@@ -75,51 +107,284 @@ pub(crate) async fn run(args: KeycloakArgs, context: &Context) -> CommandResult 
             .hint("quorid sso init https://id.example.org"));
     }
     let (export, survey) = Export::open(&args.path, args.realm.as_deref())?;
-    let mut site = Site::new(&export.realm, &|name| survey.has_person(name));
-    site.providers
-        .retain(|it| !args.without_providers.contains(&it.alias));
+    let schema = schema::load_schema(context).await?;
+    check_level(schema, context).await?;
+    let mut site = Site::new(&export.realm, &survey, &args.how.columns(schema, true)?);
+    site.providers.retain(|provider| {
+        !args
+            .without_providers
+            .contains(&provider.record.source_name)
+    });
+    let other_passkey_hosts = other_passkey_hosts(&args, &export, survey.passkey_kinds, &issuer)?;
+    let owner = format!("{MIGRATED}{}", export.realm.name);
+    let census = Census::of_directory(&owner, schema, context).await?;
+    check_persons(&args, &survey, &census, context)?;
+    drop(survey);
+    if let Some(other) = census.other_realm().filter(|_| !args.merge_realms) {
+        let why = format!(
+            "another realm is here already, `{other}`; the people of each would open the apps of both"
+        );
+        return Err(CommandFailure::input(why).hint("a cluster for each realm; or --merge-realms"));
+    }
+    site.notes.iter().for_each(|note| context.out.warn(note));
+    warn_of_sessions(&site, context).await?;
+    let claimed_attributes = add_attributes(&site, schema, args.how.dry_run, context).await?;
     let rules = PersonRules {
         columns: args
             .how
             .columns(schema::load_schema(context).await?, true)?,
-        owner: format!("keycloak:{}", export.realm.name),
+        owner,
         trusts_addresses: args.trust_addresses,
-        passkeys_work: passkeys_work(&args, &export, survey.passkey_kinds, &issuer)?,
-        providers: site
-            .providers
-            .iter()
-            .map(|it| (it.alias.clone(), it.settings.name.clone()))
-            .collect(),
-        site,
+        other_passkey_hosts,
+        claimed_attributes,
+        providers: BTreeMap::new(),
+        site: Arc::new(site),
     };
-    drop(survey);
-    let census = Census::take(&export, &rules, context).await?;
-    let names = Names::read(&context.client, Read::Linearizable).await?;
-    let document = document::of(&export, &rules, &census, &names, context).await?;
-    let plan = Plan::new(
-        &document,
-        Options {
-            prunes: args.delete,
-            is_migration: true,
-        },
-        &context.client,
-        &LocalFiles,
-    )
-    .await?;
-    validate(&plan, context).await?;
-    rules.site.notes.iter().for_each(|it| context.out.warn(it));
-    execute(&plan, args.how.dry_run, context).await?;
-    drop(plan);
-    persons::import(export, rules, census, &args, context).await
+
+    let origin = SourceInfo {
+        name: format!("`{}`", args.path.display()),
+        bytes: Some(export.bytes()),
+        unit: LINES,
+    };
+    let rejected = match &args.how.rejected {
+        Some(path) => Some(CliOutputDestination::open(Some(path), true).await?),
+        None => None,
+    };
+    let import = Import {
+        client: context.client(args.how.dry_run),
+        schema: rules.columns.schema.clone(),
+        in_flight: usize::from(args.how.in_flight),
+        update: true,
+        creates_groups: true,
+        rejects_denied: false,
+    };
+    let report = ImportProgressReporter::new(context.out, &origin, rejected, args.how.dry_run)?;
+    let mut report = Recorder::new(report, &import);
+    let ended = tokio::select! {
+        ended = Box::pin(migrate(export, rules, census, (&args, &import, context), &mut report)) => ended,
+        () = interrupted() => Err(CommandFailure::interrupted()),
+    };
+    report.into_report().finish(&origin.name, ended.err())
 }
 
-/// Whether security keys, and whether passkeys, were registered for the host of the issuer.
-fn passkeys_work(
+async fn migrate(
+    export: Export,
+    mut rules: PersonRules,
+    mut census: Census,
+    (args, import, context): (&KeycloakArgs, &Import, &Context),
+    report: &mut Report,
+) -> CommandResult {
+    let client = &import.client;
+    let options = Options {
+        deletes: args.delete,
+        allows_short_secrets: args.short_secrets,
+        now: SystemTime::now(),
+    };
+    let site = Arc::clone(&rules.site);
+    let owner = rules.owner.clone();
+    let mut migration = Migration::new(&site, &owner, options, client).await?;
+    census.compare(&export, &rules, args.delete)?;
+    leavers::disable(&census, client).await?;
+    leavers::remove(&census, args.delete, import, report).await?;
+    leavers::restore(&census, client).await?;
+    migration
+        .restore(
+            client,
+            &mut Results {
+                context,
+                report,
+                client,
+            },
+        )
+        .await?;
+    let mut memberships =
+        Memberships::leave(&migration, &mut census, site.factor_group(), client).await?;
+    migration
+        .execute(
+            census.lacks_factors,
+            client,
+            &mut Results {
+                context,
+                report,
+                client,
+            },
+        )
+        .await?;
+
+    let targets = migration.targets();
+    let aliases = site
+        .providers
+        .iter()
+        .map(|provider| provider.record.source_name.clone());
+    rules.providers = aliases
+        .zip(targets.providers)
+        .filter_map(|(alias, name)| Some((alias, name?)))
+        .collect();
+    let factor_group = targets.groups[site.factor_group()].clone();
+    persons::import(
+        export,
+        rules,
+        census,
+        factor_group,
+        import,
+        &mut memberships,
+        report,
+    )
+    .await?;
+    report.begin_groups();
+    memberships.join(&migration, client, report).await
+}
+
+/// Prints the results of groups, clients and providers. Those that fail are in the report.
+struct Results<'a> {
+    context: &'a Context,
+    report: &'a mut Report,
+    client: &'a quorid_api::Client,
+}
+
+impl Progress for Results<'_> {
+    type Error = CommandFailure;
+
+    fn done(&mut self, difference: &Difference, _: Option<&str>) -> CommandResult {
+        if self.client.is_dry_run() {
+            show_planned(difference, self.context)?;
+            self.context.out.flush()
+        } else {
+            Printer(self.context).done(difference, None)
+        }
+    }
+
+    fn failed(&mut self, name: &str, error: quorid_plans::Error) -> CommandResult {
+        let message = [error.message]
+            .into_iter()
+            .chain(error.hints.iter().map(|hint| format!("try: {hint}")));
+        self.report
+            .left_out(NO_LINE, name, Vec::from_iter(message).join("; "))
+    }
+
+    fn warn(&mut self, warning: &str) {
+        self.context.out.warn(warning);
+    }
+}
+
+/// Below feature level 14, clients could not get Keycloak's restrictions. Only a dry run tells every operator the level.
+async fn check_level(schema: &Schema, context: &Context) -> CommandResult {
+    let sample = NewAccount {
+        login_name: "keycloak".to_owned(),
+        service: true,
+        attributes: vec![Attribute {
+            name: schema.name(TOKEN_FORMAT).name.into_owned(),
+            values: vec![KEYCLOAK.to_owned()],
+        }],
+        ..NewAccount::default()
+    };
+    match context.client.dry_run().create_account(sample).await {
+        Err(quorid_api::Error::Rejected(why))
+            if [Reason::FeatureLevel, Reason::UnknownAttribute].contains(&why.reason) =>
+        {
+            Err(CommandFailure::usage(
+                "a migration needs feature level 14, at which clients keep their restrictions",
+            )
+            .hint("quorid cluster raise-level, once all servers have this version"))
+        }
+        Ok(_) | Err(quorid_api::Error::Rejected(_)) => Ok(()),
+        Err(error) => Err(error.into()),
+    }
+}
+
+/// An export without people may lack their files. It must not pass for a realm that all have left.
+fn check_persons(
+    args: &KeycloakArgs,
+    survey: &Survey,
+    census: &Census,
+    context: &Context,
+) -> CommandResult {
+    let why = format!(
+        "`{}` has no users who are people: they may be in other files, or the export comes from Keycloak's console",
+        args.path.display()
+    );
+    if survey.has_persons() {
+        Ok(())
+    } else if census.has_owned() {
+        Err(CommandFailure::input(why).hint(WHOLE_EXPORT))
+    } else {
+        context.out.warn(&why);
+        Ok(())
+    }
+}
+
+/// The times of sessions are settings of the whole site, which no migration changes.
+async fn warn_of_sessions(site: &Site, context: &Context) -> CommandResult {
+    let settings = context.client.settings().await?;
+    let own = [
+        DirectorySetting::SessionIdle,
+        DirectorySetting::SessionLifetime,
+    ];
+    for (setting, limit_s) in own.into_iter().zip(site.session_limits_s) {
+        let Some(limit_ms) =
+            limit_s.map(|seconds| seconds.saturating_mul(1_000).max(setting.min_value()))
+        else {
+            continue;
+        };
+        if settings
+            .iter()
+            .any(|stored| stored.name == setting.as_str() && stored.value > limit_ms)
+        {
+            let minutes = limit_ms / 60_000;
+            context.out.warn(&format!("sessions last longer here than in Keycloak: quorid cluster settings --set {setting}={minutes}m"));
+        }
+    }
+    Ok(())
+}
+
+/// Adds the attributes that claims need. Returns those that exist.
+async fn add_attributes(
+    site: &Site,
+    schema: &Schema,
+    dry_run: bool,
+    context: &Context,
+) -> CommandResult<BTreeMap<String, String>> {
+    let mut present = site.claimed_attributes.clone();
+    for (source, name) in &site.claimed_attributes {
+        if schema.by_name(name).is_ok() {
+            continue;
+        }
+        let verb = if dry_run { "would add" } else { "adding" };
+        context.out.note(&format!(
+            "{verb} the attribute {name}, for the claims of `{source}`"
+        ));
+        let attribute = AttributeDefinition {
+            name: name.clone(),
+            kinds: vec!["account".to_owned()],
+            syntax: "line".to_owned(),
+            values_max: CLAIMED_VALUES_MAX as u32,
+            // Apps may decide by it.
+            changed_by: "operator".to_owned(),
+            read_by: "staff".to_owned(),
+            ..AttributeDefinition::default()
+        };
+        if dry_run {
+            present.remove(source);
+        } else {
+            context
+                .client
+                .add_attribute(NewAttribute {
+                    attribute,
+                    request_id: None,
+                })
+                .await?;
+        }
+    }
+    Ok(present)
+}
+
+/// The hosts for which security keys and passkeys were registered, unless they are that of the issuer.
+fn other_passkey_hosts(
     args: &KeycloakArgs,
     export: &Export,
     are_used: [bool; 2],
     issuer: &str,
-) -> CommandResult<[bool; 2]> {
+) -> CommandResult<[Option<String>; 2]> {
     let host = |url: &str| {
         let rest = url.split_once("://").map_or(url, |(_, rest)| rest);
         rest.split([':', '/'])
@@ -141,5 +406,5 @@ fn passkeys_work(
         let why = "people have passkeys, which work only at the host of Keycloak, and the export does not name it";
         return Err(CommandFailure::usage(why).hint("--keycloak-host HOST"));
     }
-    Ok(parties.map(|it| it.is_some_and(|it| host(it) == host(issuer))))
+    Ok(parties.map(|party| party.map(host).filter(|party| *party != host(issuer))))
 }

@@ -92,11 +92,7 @@ async fn an_app_keeps_its_secret_and_sees_the_old_subject_after_the_old_password
     let info = user_info(at, &tokens).await;
     assert_eq!([&info["sub"], &info["email"]], [ANA, "ana@example.org"]);
     assert_eq!(info["roles"], json!(["admin", "author"]), "{info}");
-    assert_eq!(
-        info["groups"].to_string().matches("staff").count(),
-        1,
-        "{info}"
-    );
+    assert_eq!(info["groups"], Value::Null, "{info}");
 
     assert!(!directory.password_suffices("ana").await);
     for refused in [used, code("the seed of a stranger")] {
@@ -157,7 +153,7 @@ async fn passkeys_work_as_in_keycloak_until_a_later_run_removes_them() {
     assert_eq!(
         elsewhere
             .text
-            .matches("only at the host of Keycloak")
+            .matches("registered for kc.example.org")
             .count(),
         2,
         "{}",
@@ -241,4 +237,6 @@ async fn a_refused_update_and_another_realm_open_no_way_in() {
         "{}",
         ended.text
     );
+    let merged = directory.migrate_path("staging.json", &["--merge-realms"]);
+    assert_eq!(merged.summary["rejected"], 1, "{}", merged.text);
 }

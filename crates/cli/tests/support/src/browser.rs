@@ -137,7 +137,7 @@ pub(crate) fn destination(response: &Response) -> String {
 }
 
 /// Target of an HTTP redirect, or of a page that forwards by itself.
-fn redirect(response: &Response) -> Option<String> {
+pub fn redirect(response: &Response) -> Option<String> {
     if let Some(location) = response.headers().get(header::LOCATION) {
         return Some(location.to_str().expect("text").to_owned());
     }

@@ -78,7 +78,8 @@ pub fn json(response: &Response) -> Value {
     serde_json::from_str(response.body()).unwrap_or_else(|_| panic!("no JSON: {response:?}"))
 }
 
-pub(crate) fn encode(fields: Fields<'_>) -> String {
+/// Returns the fields as a query, or as the body of a form.
+pub fn encode(fields: Fields<'_>) -> String {
     form_urlencoded::Serializer::new(String::new())
         .extend_pairs(fields)
         .finish()

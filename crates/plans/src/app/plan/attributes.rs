@@ -118,7 +118,7 @@ impl Stored<'_> {
         // A file is applied again and again, often unattended. It must not accept what the document's owner adds later.
         let is_copied =
             self.has(REDIRECT_URI) && values(self.account, CLIENT_ALIAS).contains(&source.url);
-        if is_copied && source.file.is_none() && self.mode == Mode::Replace {
+        if is_copied && source.file.is_none() && self.mode != Mode::Add {
             return Ok(());
         }
         let has_key = self.has_key(spec);

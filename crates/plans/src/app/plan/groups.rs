@@ -68,8 +68,12 @@ impl GroupChanges {
                     ..Group::default()
                 }
             } else {
+                let known = planned
+                    .renamed
+                    .get(&name.to_ascii_lowercase())
+                    .unwrap_or(name);
                 client
-                    .get_group(&GroupName::meant_by(name), Read::Linearizable)
+                    .get_group(&GroupName::meant_by(known), Read::Linearizable)
                     .await?
             };
             named.insert(name, group);
@@ -92,7 +96,7 @@ impl GroupChanges {
             .iter()
             .flatten()
             .map(|name| &named[name.as_str()]);
-        let replaces = spec.everybody || stored.mode == Mode::Replace && spec.groups.is_some();
+        let replaces = spec.everybody || stored.mode != Mode::Add && spec.groups.is_some();
         let mut known = BTreeSet::new();
         for group in access.groups_of(&stored.account.id) {
             known.insert(&group.id);
@@ -161,7 +165,7 @@ impl GroupChanges {
             } else {
                 spec.roles.is_some()
             };
-            if is_listed && stored.mode == Mode::Replace {
+            if is_listed && stored.mode != Mode::Add {
                 let revoked = self.revoked.entry(group.id.clone()).or_default();
                 revoked.insert(value.to_owned());
                 change.old.push(format!("{value}={}", group.group_name));

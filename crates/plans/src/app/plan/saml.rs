@@ -29,7 +29,7 @@ pub(super) async fn complete(
     client: &Client,
 ) -> Result<Vec<String>> {
     // An app that is in use may rely on what it has got so far, also one that comes from another cluster's export.
-    let may_be_exported = stored.mode == Mode::Replace && spec.saml.metadata.is_none();
+    let may_be_exported = stored.mode != Mode::Add && spec.saml.metadata.is_none();
     let is_new =
         spec.requested(SAML_ENTITY).is_some() && stored.account.id.is_empty() && !may_be_exported;
     if is_new

@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
-use quorid_api::{AccountName, Client, Read};
-use quorid_directory::{AttributeSyntax, Schema};
+use quorid_api::{AccountName, Client, Error as ApiError, Read, Reason};
+use quorid_directory::{AttributeSyntax, FOLLOWS_CLAIM, Schema};
 
 use super::entries::Wanted;
 use crate::{
@@ -20,7 +20,8 @@ use crate::{
 /// Number of persons that are looked up at the same time.
 const IN_FLIGHT: usize = 32;
 
-/// Refuses a name that will not exist, and groups that would contain themselves.
+/// Refuses a name that will not exist, and groups that would contain themselves. Returns the listed persons who do not exist,
+/// if the file is whole: a leaver's account must not stop the pipeline.
 pub(super) async fn references(
     document: &Document,
     wanted: &[Wanted],
@@ -28,7 +29,7 @@ pub(super) async fn references(
     directory: &Directory,
     schema: &Schema,
     client: &Client,
-) -> Result {
+) -> Result<BTreeSet<String>> {
     let mut names = BTreeSet::from_iter(directory.objects.keys().cloned());
     names.extend(
         wanted
@@ -79,6 +80,24 @@ pub(super) async fn references(
             .flatten()
             .chain(of_syntax(AttributeSyntax::GroupReference))
             .try_for_each(|name| require(Kind::Group, name, place))?;
+        let followed = object
+            .attributes
+            .get(directory.names.of(FOLLOWS_CLAIM))
+            .into_iter()
+            .flatten();
+        for (provider, _) in followed.filter_map(|value| value.split_once(':')) {
+            let is_stored = directory
+                .get(Kind::Group, &object.name)
+                .is_some_and(|stored| {
+                    directory
+                        .values(stored, FOLLOWS_CLAIM)
+                        .iter()
+                        .any(|value| value.starts_with(&format!("{provider}:")))
+                });
+            if !is_stored && !exists(Kind::Service, provider) {
+                return Err(Error::input(format!("there is no provider `{provider}`")).after(place));
+            }
+        }
         members
             .services
             .iter()
@@ -110,12 +129,19 @@ pub(super) async fn references(
         let found = client
             .get_account(&AccountName::Login(name.clone()), Read::Linearizable)
             .await;
-        found
-            .map(drop)
-            .map_err(|error| Error::from(error).after(place))
+        match found {
+            Ok(_) => Ok(None),
+            Err(ApiError::Rejected(why))
+                if why.reason == Reason::AccountNotFound && document.whole.is_some() =>
+            {
+                Ok(Some(name.clone()))
+            }
+            Err(error) => Err(Error::from(error).after(place)),
+        }
     });
-    lookups.buffered(IN_FLIGHT).try_collect::<()>().await?;
-    cycles(wanted, directory, client).await
+    let absent: Vec<_> = lookups.buffered(IN_FLIGHT).try_collect().await?;
+    cycles(wanted, directory, client).await?;
+    Ok(absent.into_iter().flatten().collect())
 }
 
 async fn cycles(wanted: &[Wanted], directory: &Directory, client: &Client) -> Result {

@@ -1,24 +1,24 @@
 //! Turns the entries of a document into the objects that they describe.
 
+use std::collections::BTreeSet;
+
 use quorid_api::Client;
 use quorid_directory::{MANAGED_BY, PresentedToken, Schema, SchemaAttribute};
 
 use super::Options;
 use crate::{
     Error, Result,
-    app::attribute::KEYED_ATTRIBUTES,
+    app::{self, attribute::KEYED_ATTRIBUTES, batch::Batch},
     document::{
         directory::{Directory, Kind, is_listed, key, usual_name},
         file::Document,
         members::Members,
+        migration::MIGRATED,
         object::Object,
         providers::{Saving, set_permissions},
     },
     entry::Attributes,
 };
-
-/// Beginning of the `managed_by` of a migration. A file may take over its objects.
-const MIGRATED: &str = "keycloak:";
 
 /// An entry that is a group or a service account.
 pub(super) struct Wanted {
@@ -27,11 +27,35 @@ pub(super) struct Wanted {
     pub(super) object: Object,
     /// The settings to store, if it is a provider and they differ.
     pub(super) provider: Option<Saving>,
+    /// Number of client secrets that the entry of an app accepts.
+    pub(super) secret_count: Option<usize>,
+}
+
+impl Wanted {
+    /// The plan of its app, if it is one.
+    pub(super) fn app<'a>(&self, apps: &'a Batch) -> Option<&'a app::plan::Plan> {
+        apps.iter().find(|app| {
+            self.label == "app" && app.spec.name.eq_ignore_ascii_case(&self.object.name)
+        })
+    }
+
+    /// Leaves to the plan of an app the attributes that it decides, and drops the members who do not exist.
+    pub(super) fn complete(&mut self, apps: &Batch, absent: &BTreeSet<String>) {
+        if let Some(app) = self.app(apps) {
+            let names = Schema::builtin().rows().iter().map(usual_name);
+            self.object
+                .keyed
+                .extend(names.filter(|name| app.decides(name)));
+        }
+        if let Some(persons) = &mut self.object.members.persons {
+            persons.retain(|name| !absent.contains(name));
+        }
+    }
 }
 
 struct Reader<'a> {
     owner: Option<&'a String>,
-    options: Options,
+    is_whole: bool,
     schema: &'a Schema,
     directory: &'a Directory,
 }
@@ -39,14 +63,14 @@ struct Reader<'a> {
 /// Checks each entry by itself. Providers come first, because their servers may refuse what no dry run shows.
 pub(super) async fn read(
     document: &Document,
-    options: Options,
+    options: &Options,
     schema: &Schema,
     directory: &Directory,
     client: &Client,
 ) -> Result<Vec<Wanted>> {
     let reader = Reader {
         owner: document.managed_by.as_ref(),
-        options,
+        is_whole: document.whole.is_some(),
         schema,
         directory,
     };
@@ -74,9 +98,7 @@ pub(super) async fn read(
                 Error::input("a service that is no provider has this name").after(&entry.place)
             );
         }
-        if !options.is_migration {
-            set_permissions(&entry.value, schema, &mut wanted.object)?;
-        }
+        set_permissions(&entry.value, schema, &mut wanted.object)?;
         wanted.provider =
             Saving::new(&entry.value, stored).map_err(|error| error.after(&entry.place))?;
         all.push(wanted);
@@ -88,18 +110,17 @@ pub(super) async fn read(
             &entry.place,
             &entry.value.attributes,
         )?;
-        wanted.object.members = Members::of(&entry.value);
+        wanted.object.members = Members::of(&entry.value, document.whole.map(|_| options.now))
+            .map_err(|error| error.after(&entry.place))?;
         all.push(wanted);
     }
     for entry in &document.service {
-        let mut wanted = reader.wanted(
+        all.push(reader.wanted(
             "service",
             &entry.value.name,
             &entry.place,
             &entry.value.attributes,
-        )?;
-        wanted.object.secret.clone_from(&entry.value.secret);
-        all.push(wanted);
+        )?);
     }
     for entry in &document.app {
         let mut wanted = reader.wanted(
@@ -109,6 +130,7 @@ pub(super) async fn read(
             &entry.value.attributes,
         )?;
         wanted.object.secret.clone_from(&entry.value.secret);
+        wanted.secret_count = entry.value.secret_count;
         if wanted
             .object
             .secret
@@ -150,52 +172,37 @@ impl Reader<'_> {
             ("provider", name) => name.starts_with("provider_") || name == "app_name",
             _ => false,
         };
-        let is_allowed = |row: &SchemaAttribute| {
-            self.options.is_migration || is_listed(row) && !has_own_key(row)
-        };
+        let keyed = Schema::builtin()
+            .rows()
+            .iter()
+            .filter(|row| has_own_key(row));
+        object.keyed = keyed.map(usual_name).collect();
+        object.is_whole =
+            self.is_whole || self.owner.is_some() && ["group", "service"].contains(&label);
+        let is_allowed = |row: &SchemaAttribute| is_listed(row) && !has_own_key(row);
         let checked = object
             .set_all(self.schema, attributes, is_allowed)
-            .and_then(|()| self.own(label, &mut object));
+            .and_then(|()| self.own(&mut object));
         checked.map_err(|error| error.after(place))?;
         Ok(Wanted {
             label,
             object,
             provider: None,
+            secret_count: None,
         })
     }
 
-    /// Marks an object as the document's, unless it belongs to something else.
-    fn own(&self, label: &str, object: &mut Object) -> Result {
+    /// Marks an object as the document's, unless it belongs to another file. It may come from a migration.
+    fn own(&self, object: &mut Object) -> Result {
         let Some(owner) = self.owner else {
             return Ok(());
         };
-        match object
+        let other = object
             .stored(self.directory)
-            .map(|stored| self.directory.owner(stored))
-        {
-            None => {}
-            Some(other) if other == owner => {}
-            // An interrupted run may have saved a provider, and not marked it yet.
-            Some("") if label == "provider" && self.options.is_migration => {}
-            Some(other)
-                if !self.options.is_migration
-                    && (other.is_empty() || other.starts_with(MIGRATED)) => {}
-            Some(other) => {
-                let command = if object.kind == Kind::Group {
-                    "quorid group modify"
-                } else {
-                    "quorid modify"
-                };
-                let whose = if other.is_empty() {
-                    "one that was made here".to_owned()
-                } else {
-                    format!("one that is managed by `{other}`")
-                };
-                let failure = Error::input(format!("its name is taken, by {whose}"));
-                return Err(failure.hint(format!("another name for one of them; or, if they are the same: {command} '{}' --set 'managed_by={owner}'", object.name)));
-            }
+            .map_or("", |stored| self.directory.owner(stored));
+        if !other.is_empty() && other != owner && !other.starts_with(MIGRATED) {
+            return Err(object.taken(other, owner));
         }
-        object.is_whole = !self.options.is_migration && ["group", "service"].contains(&label);
         object.set(
             self.schema
                 .by_number(MANAGED_BY)

@@ -138,6 +138,9 @@ pub enum GrantRefusal {
     /// The access that an access token gave has ended.
     #[error("its access has ended")]
     Ended,
+    /// The grant has `offline_access`, and the person no longer may have that scope.
+    #[error("the person has lost the role for offline access")]
+    NotOffline,
     /// The grant belongs to another app.
     #[error("it belongs to another app")]
     OtherApp,

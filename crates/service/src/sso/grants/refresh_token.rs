@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use quorid_directory::{CALLS_API, Operation, PresentedToken, Principal, TokenSecret};
-use quorid_oidc::{ApiRequest, OauthScopeSet, SecretFromOauthClient};
+use quorid_oidc::{ApiRequest, OauthScope, OauthScopeSet, SecretFromOauthClient};
 
 use super::{
     ActiveGrant,
@@ -14,6 +14,7 @@ use crate::{
     sso::{
         AuthenticatedClient, CurrentIssuer, Sso,
         apis::{ScopedApi, api_scopes},
+        keycloak::may_be_offline,
         refresh_text::{RefreshToken, next_secret},
         tokens::Redeemed,
     },
@@ -50,6 +51,11 @@ impl Sso<'_> {
         }
         // The scopes are checked first, so that a refused request does not use up the token.
         let granted = OauthScopeSet::parse(&active.grant.scopes);
+        if granted.contains(OauthScope::OfflineAccess)
+            && !may_be_offline(&active.profile, &app.account)
+        {
+            return Err(refused(GrantRefusal::NotOffline));
+        }
         let scopes = narrowed.unwrap_or(granted);
         let allowed = self.target(client, request, active.token.apis())?;
         let mut of_api = api_scopes(request);

@@ -10,46 +10,19 @@ use std::{
 
 use quorid_formats::{
     FilePosition,
-    entries::normal_name,
-    keycloak::{self, Realm, User, UserSink},
+    keycloak::{self, Realm, Survey, User, UserSink},
 };
-use quorid_plans::import::ledger::content_hash;
 
 use crate::shared::errors::{CommandFailure, CommandResult, IntoCommandFailure as _};
 
-const WHOLE_EXPORT: &str = "kc.sh export --realm NAME --dir DIRECTORY, and then that directory";
+pub(super) const WHOLE_EXPORT: &str =
+    "kc.sh export --realm NAME --dir DIRECTORY, and then that directory";
 
 /// One realm of an export.
 pub(super) struct Export {
     pub(super) realm: Realm,
-    /// Name of the realm's file in messages.
-    pub(super) name: String,
     /// The files with its users, each with the index of the realm in it, and its size.
     parts: Vec<(PathBuf, usize, u64)>,
-}
-
-/// The facts about a realm's users that its translation needs.
-#[derive(Default)]
-pub(super) struct Survey {
-    /// Hashes of the login names.
-    names: HashSet<u64>,
-    /// Whether anybody has a security key, and whether a passkey.
-    pub(super) passkey_kinds: [bool; 2],
-}
-
-impl Survey {
-    pub(super) fn has_person(&self, login_name: &str) -> bool {
-        self.names.contains(&content_hash(login_name))
-    }
-
-    fn add(&mut self, other: Self) {
-        self.names.extend(other.names);
-        self.note(other.passkey_kinds);
-    }
-
-    fn note(&mut self, kinds: [bool; 2]) {
-        self.passkey_kinds = [0, 1].map(|at| self.passkey_kinds[at] || kinds[at]);
-    }
 }
 
 /// All that the files have of one realm.
@@ -67,19 +40,13 @@ impl Export {
         for file in files(path)? {
             let mut surveys = BTreeMap::<usize, Survey>::new();
             let realms = read(&file, &mut |index, _, user| {
-                if user.is_person() {
-                    let survey = surveys.entry(index).or_default();
-                    survey
-                        .names
-                        .insert(content_hash(normal_name(&user.username).as_str()));
-                    survey.note(user.passkey_kinds());
-                }
+                surveys.entry(index).or_default().add(user);
                 ControlFlow::Continue(())
             })?;
             for (index, realm) in realms.into_iter().enumerate() {
                 let found = all.entry(realm.name.clone()).or_default();
                 if let Some(survey) = surveys.remove(&index) {
-                    found.survey.add(survey);
+                    found.survey.merge(survey);
                     found.parts.push((
                         file.clone(),
                         index,
@@ -113,12 +80,9 @@ impl Export {
         };
         match realm {
             None => refuse("has users, but the file with its groups and clients is missing"),
-            Some(_) if parts.is_empty() => refuse(
-                "has no users: they are in other files, or the export comes from Keycloak's console",
-            ),
-            Some((realm, name)) => {
+            Some((realm, _)) => {
                 check_numbers(&parts)?;
-                Ok((Self { realm, name, parts }, survey))
+                Ok((Self { realm, parts }, survey))
             }
         }
     }

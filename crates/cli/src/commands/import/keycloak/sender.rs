@@ -4,7 +4,10 @@ use quorid_api::{AccountName, Client, MemberChanges, MemberName};
 use quorid_directory::{MIGRATED_STATE, Schema};
 use quorid_formats::{account::ParsedAccount, entries::normal_name};
 use quorid_plans::{
-    import::accounts::{AccountImporter, LineOutcome},
+    import::{
+        accounts::{AccountImporter, LineOutcome},
+        report::Rejection,
+    },
     members::change_members,
 };
 
@@ -12,8 +15,8 @@ pub(super) struct Sender {
     pub(super) importer: AccountImporter,
     pub(super) client: Client,
     pub(super) schema: &'static Schema,
-    /// Name of the group whose members must add a second factor.
-    pub(super) factor_group: String,
+    /// The group whose members must add a second factor; `None` if it is left out.
+    pub(super) factor_group: Option<String>,
 }
 
 impl Sender {
@@ -22,7 +25,9 @@ impl Sender {
             return self.importer.import_known(line).await;
         }
         let first = match line.id {
-            Some(_) => restrictions(&line),
+            // A password must not work for a moment without the factors that come with it.
+            Some(_) => (line.replaces_password && line.credentials.is_some())
+                .then(|| without_password(&line)),
             None => needs_factor.then(|| self.without_logins(&line)),
         };
         let mut created = None;
@@ -34,6 +39,10 @@ impl Sender {
             created = line.id.is_none().then_some(outcome);
         }
         if needs_factor {
+            let Some(group) = &self.factor_group else {
+                let why = "the group for those who need a second factor is left out";
+                return LineOutcome::Rejected(Rejection::invalid(&line.login_name, why));
+            };
             let name = line.id.map_or_else(
                 || AccountName::Login(normal_name(&line.login_name)),
                 AccountName::Id,
@@ -42,17 +51,29 @@ impl Sender {
                 add: vec![MemberName::Account(name)],
                 remove: Vec::new(),
             };
-            if let Err(error) = change_members(&self.client, &self.factor_group, joining).await {
+            if let Err(error) = change_members(&self.client, group, joining).await {
                 return LineOutcome::Stopped(error.into());
             }
         }
         let Some(created) = created else {
-            return self.importer.import_known(line).await;
+            return self.send_whole(line).await;
         };
         match self.importer.import(line).await {
             LineOutcome::Done(..) => created,
             failed @ (LineOutcome::Rejected(_) | LineOutcome::Stopped(_)) => failed,
         }
+    }
+
+    /// A password that Keycloak has replaced ends here also if the update is refused.
+    async fn send_whole(&self, line: ParsedAccount) -> LineOutcome {
+        let ending = line.replaces_password.then(|| without_password(&line));
+        let outcome = self.importer.import_known(line).await;
+        if let (LineOutcome::Rejected(_), Some(ending)) = (&outcome, ending)
+            && let stopped @ LineOutcome::Stopped(_) = self.importer.import_known(ending).await
+        {
+            return stopped;
+        }
+        outcome
     }
 
     /// A new account at which nobody can log in. It has no `migrated_state`, so the next run would complete it.
@@ -68,15 +89,12 @@ impl Sender {
     }
 }
 
-/// The parts of an update that keep somebody out: disabling, and the end of a password whose second factors change too.
-fn restrictions(line: &ParsedAccount) -> Option<ParsedAccount> {
-    let ends_password = line.replaces_password && line.credentials.is_some();
-    let disabled = line.attributes.iter().find(|it| it.name == "disabled");
-    (ends_password || disabled.is_some()).then(|| ParsedAccount {
+/// An update that only removes the password.
+fn without_password(line: &ParsedAccount) -> ParsedAccount {
+    ParsedAccount {
         id: line.id,
-        attributes: Vec::from_iter(disabled.cloned()),
-        cleared: Vec::from_iter(ends_password.then(|| "password".to_owned())),
-        replaces_password: ends_password,
+        cleared: vec!["password".to_owned()],
+        replaces_password: true,
         ..ParsedAccount::default()
-    })
+    }
 }

@@ -1,0 +1,205 @@
+//! Tests of runs that meet the results of an earlier one, and of operators.
+
+use quorid_test_support::{app::App, browser::PASSWORD, http::Server};
+use serde_json::json;
+
+use super::{
+    PARTLY,
+    apps::{app, client, machine_claims},
+    export::{ANA, passwords, realm, user, users},
+    model::secret,
+};
+use crate::{directory::CliTestCluster, import::counts};
+
+#[tokio::test(flavor = "multi_thread")]
+async fn single_records_are_rejected_and_leavers_are_disabled_all_the_same() {
+    let directory = CliTestCluster::with_sso().await;
+    directory.succeed(&["create", "zoe", "Another Zoe"]);
+    let mut users = users();
+    directory.migrate_realm(&realm(), &users, &[]);
+    users[1]["enabled"] = json!(false);
+    let mut twice = user("dora", 4);
+    twice["id"] = json!(ANA);
+    users.extend([user("zoe", 9), twice, user("eva", 5)]);
+    let ended = directory.migrate_realm(&realm(), &users, &[]);
+    assert_eq!(
+        (ended.exit, counts(&ended.summary)),
+        (PARTLY, [1, 1, 2, 2]),
+        "{}",
+        ended.text
+    );
+    for part in ["its name is taken", "its id is there twice"] {
+        assert!(ended.text.contains(part), "{part}: {}", ended.text);
+    }
+    for (name, gets_in) in [
+        ("ben", false),
+        ("zoe", false),
+        ("dora", false),
+        ("eva", true),
+    ] {
+        assert_eq!(directory.password_suffices(name).await, gets_in, "{name}");
+    }
+
+    let without_people = directory.migrate_realm(&realm(), &[], &["--delete"]);
+    assert_eq!(without_people.exit, 2, "{}", without_people.text);
+    assert!(directory.password_suffices("eva").await);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_user_who_was_made_again_gets_the_name_and_nothing_else_of_the_old_account() {
+    let directory = CliTestCluster::with_sso().await;
+    directory.migrate_realm(&realm(), &[user("ben", 2)], &[]);
+    directory.succeed(&["group", "create", "finance"]);
+    directory.succeed(&["group", "add", "finance", "ben"]);
+    let old = directory.lookup("ben")["id"].clone();
+    let mut again = user("ben", 7);
+    again["credentials"] = json!([passwords()[1]]);
+    let users = [again];
+    let refused = directory.migrate_realm(&realm(), &users, &[]);
+    assert!(
+        refused.text.contains("--delete replaces"),
+        "{}",
+        refused.text
+    );
+    for options in [&["--delete", "--dry-run"][..], &["--delete"]] {
+        let ended = directory.migrate_realm(&realm(), &users, options);
+        assert_eq!(ended.exit, 0, "{}", ended.text);
+    }
+    let new = directory.lookup("ben");
+    assert_ne!(new["id"], old);
+    assert_eq!(new["attributes"]["mail"], json!(["ben@example.org"]));
+    assert_eq!(new["groups"], json!([]));
+    assert!(
+        directory
+            .run_as("ben", PASSWORD, &["lookup", "ben"])
+            .status
+            .success()
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn what_is_gone_is_closed_and_named_and_comes_back_with_its_record() {
+    let directory = CliTestCluster::with_sso().await;
+    let at = Server(&directory.cluster, 0);
+    let mut whole = realm();
+    whole["groups"] = json!([]);
+    whole["clients"] = json!([
+        client("robot", json!({"serviceAccountsEnabled": true})),
+        client("wiki", json!({}))
+    ]);
+    let mut author = user("ben", 2);
+    author["realmRoles"] = json!(["author"]);
+    let mut less = whole.clone();
+    less["clients"] = json!([client("wiki", json!({}))]);
+    less["roles"]["realm"] = json!([]);
+    let works = async || {
+        let claims = directory.claims_of("ben", "wiki").await.expect("a token");
+        [
+            claims.to_string().contains("\"author\""),
+            machine_claims(at, &app("robot")).await.is_some(),
+        ]
+    };
+    for options in [&[][..], &["--delete"]] {
+        directory.migrate_realm(&whole, std::slice::from_ref(&author), &[]);
+        assert_eq!(works().await, [true; 2], "{options:?}");
+        let ended = directory.migrate_realm(&less, &[user("ben", 2)], options);
+        assert_eq!(ended.exit == PARTLY, options.is_empty(), "{}", ended.text);
+        assert!(
+            ended.text.contains("role:author") && ended.text.contains("robot"),
+            "{}",
+            ended.text
+        );
+        assert_eq!(works().await, [false; 2], "{options:?}");
+    }
+    let ended = directory.migrate_realm(&whole, &[author], &[]);
+    assert_eq!(works().await, [true; 2], "{}", ended.text);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_run_keeps_what_an_operator_has_added() {
+    let directory = CliTestCluster::with_sso().await;
+    let mut realm = realm();
+    directory.migrate_realm(&realm, &users(), &[]);
+    directory.succeed(&["create", "local", "Local Person"]);
+    for command in [
+        "app add other --redirect-uri https://other.example.org/more --pkce",
+        "group modify role:author --add grants=other:editor",
+        "group add writers local",
+        "modify ben --add mail=ben@ldap.example.org",
+    ] {
+        directory.succeed(&Vec::from_iter(command.split(' ')));
+    }
+    realm["clients"][1]["redirectUris"] = json!(["https://other.example.org/new"]);
+    let ended = directory.migrate_realm(&realm, &users(), &["--delete"]);
+    assert_eq!(ended.exit, 0, "{}", ended.text);
+    let other = &directory.lookup("other")["attributes"];
+    assert_eq!(
+        other["redirect_uri"],
+        json!([
+            "https://other.example.org/new",
+            "https://other.example.org/more"
+        ])
+    );
+    assert_eq!(other["needs_pkce"], json!(["true"]));
+    assert!(
+        directory
+            .succeed(&["group", "show", "role:author"])
+            .contains("other:editor")
+    );
+    assert!(directory.groups_of("local").contains(&"writers".to_owned()));
+    assert!(
+        directory
+            .lookup("ben")
+            .to_string()
+            .contains("ben@ldap.example.org")
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn clients_swap_their_ids_and_each_keeps_its_secret_and_the_roles_from_an_operator() {
+    let directory = CliTestCluster::with_sso().await;
+    let at = Server(&directory.cluster, 0);
+    let mut realm = realm();
+    let machine = |id: u32, name| {
+        client(
+            name,
+            json!({"id": id.to_string(), "secret": secret(id), "serviceAccountsEnabled": true}),
+        )
+    };
+    realm["clients"] = json!([machine(1, "shop"), machine(2, "wiki")]);
+    directory.migrate_realm(&realm, &users(), &[]);
+    directory.succeed(&["group", "modify", "writers", "--add", "grants=shop:editor"]);
+    let first = directory.lookup("shop")["id"].clone();
+    realm["clients"] = json!([machine(1, "wiki"), machine(2, "shop")]);
+    // A new secret and another change in one run.
+    realm["clients"][1]["secret"] = json!(secret(3));
+    for options in [&["--dry-run"][..], &[]] {
+        let ended = directory.migrate_realm(&realm, &users(), options);
+        assert_eq!(ended.exit, 0, "{}", ended.text);
+    }
+    for (name, id, works) in [
+        ("wiki", 1, true),
+        ("shop", 3, true),
+        ("shop", 1, false),
+        ("wiki", 2, false),
+        ("shop", 2, false),
+    ] {
+        let claims = machine_claims(
+            at,
+            &App(json!({"client_id": name, "client_secret": secret(id)})),
+        )
+        .await;
+        assert_eq!(
+            claims.map(|claims| claims["azp"].clone()),
+            works.then(|| json!(name)),
+            "{name} {id}"
+        );
+    }
+    let renamed = directory.lookup(first.as_str().expect("an id"))["login_name"].clone();
+    let writers = directory.succeed(&["group", "show", "writers"]);
+    assert!(
+        writers.contains(&format!("{}:editor", renamed.as_str().expect("a name"))),
+        "{writers}"
+    );
+    assert!(!writers.contains("shop:editor"), "{writers}");
+}

@@ -1,0 +1,110 @@
+//! The addresses of a client. Those with wildcards become patterns, which accept nothing by themselves.
+
+use quorid_directory::{
+    APP_ADDRESS, AttributeNumber, LOGOUT_NOTICE_ADDRESS, LOGOUT_PATTERN, LOGOUT_URI,
+    REDIRECT_PATTERN, REDIRECT_URI,
+};
+
+use crate::keycloak::{
+    Record,
+    realm::{Client, SAML, text, texts},
+};
+
+pub(super) fn translate(source: &Client, has_logins: bool, record: &mut Record) {
+    if !has_logins {
+        return;
+    }
+    let start = absolute(source, text(&source.rest, "baseUrl"));
+    record.put(
+        APP_ADDRESS,
+        if start.starts_with('/') { "" } else { &start },
+    );
+    let mut redirects = source.redirect_uris.clone();
+    if source.protocol() == SAML {
+        // The first one is the default consumer.
+        let consumers = [
+            source.attribute("saml_assertion_consumer_url_post"),
+            text(&source.rest, "adminUrl").to_owned(),
+        ];
+        redirects.splice(
+            ..0,
+            consumers.into_iter().find(|address| !address.is_empty()),
+        );
+    } else {
+        record.put(
+            LOGOUT_NOTICE_ADDRESS,
+            &absolute(source, &source.attribute("backchannel.logout.url")),
+        );
+        let logouts = source.attribute("post.logout.redirect.uris");
+        for address in logouts.split("##").take_while(|address| *address != "-") {
+            match address {
+                "" | "+" => redirects
+                    .iter()
+                    .for_each(|address| put(source, address, [LOGOUT_URI, LOGOUT_PATTERN], record)),
+                address => put(source, address, [LOGOUT_URI, LOGOUT_PATTERN], record),
+            }
+        }
+    }
+    for address in &redirects {
+        put(source, address, [REDIRECT_URI, REDIRECT_PATTERN], record);
+    }
+    let mut patterns = [
+        record.values(REDIRECT_PATTERN),
+        record.values(LOGOUT_PATTERN),
+    ]
+    .concat();
+    patterns.sort();
+    patterns.dedup();
+    if !patterns.is_empty() {
+        let text = format!(
+            "needs exact addresses for `{}`; those that it tries are listed for you to accept",
+            patterns.join("`, `")
+        );
+        record.advise(text, "app show", "");
+    }
+}
+
+/// The value of the claim `allowed-origins`.
+pub(super) fn origins(source: &Client) -> Vec<String> {
+    let of_redirects = || {
+        let addresses = source
+            .redirect_uris
+            .iter()
+            .map(|address| absolute(source, address));
+        let web = addresses
+            .filter(|address| address.starts_with("http://") || address.starts_with("https://"));
+        web.map(|address| address.splitn(4, '/').take(3).collect::<Vec<_>>().join("/"))
+            .collect()
+    };
+    let listed = texts(source.rest.get("webOrigins")).filter(|origin| !origin.is_empty());
+    listed
+        .flat_map(|origin| {
+            if origin == "+" {
+                of_redirects()
+            } else {
+                vec![origin.to_owned()]
+            }
+        })
+        .collect()
+}
+
+fn put(
+    source: &Client,
+    address: &str,
+    [exact, pattern]: [AttributeNumber; 2],
+    record: &mut Record,
+) {
+    let address = absolute(source, address);
+    let is_pattern = address.ends_with('*') || address.starts_with('/');
+    record.put(if is_pattern { pattern } else { exact }, &address);
+}
+
+/// An address stays relative if it is at Keycloak's own host.
+fn absolute(source: &Client, address: &str) -> String {
+    let root = text(&source.rest, "rootUrl");
+    if address.starts_with('/') && !root.starts_with("${") {
+        format!("{}{address}", root.trim_end_matches('/'))
+    } else {
+        address.to_owned()
+    }
+}

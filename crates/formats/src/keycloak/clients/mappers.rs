@@ -1,0 +1,338 @@
+//! Protocol mappers as mapped claims, audiences and attributes of SAML.
+
+use quorid_directory::{
+    AttributeNumber, AttributeSyntax, DEFAULT_SCOPE, FIXED_ROLE, MAPPED_CLAIM, OauthSyntax,
+    SAML_ATTRIBUTE, SUBJECT, TOKEN_AUDIENCE, access::entitlements::ROLE_OWNERS,
+};
+use serde_json::{Value, json};
+
+use super::{Client, addresses};
+use crate::keycloak::{realm, roles::named, site::Context};
+
+/// Claims that Quorid has by itself, each with its source in Keycloak and its scope here.
+const USUAL: [(&str, &str, &str); 7] = [
+    ("preferred_username", "username", "profile"),
+    ("given_name", "firstName", "profile"),
+    ("family_name", "lastName", "profile"),
+    ("locale", "locale", "profile"),
+    ("email", "email", "email"),
+    ("email_verified", "emailVerified", "email"),
+    ("phone_number", "phoneNumber", "phone"),
+];
+const ADDRESS_ATTRIBUTES: [&str; 6] = [
+    "street",
+    "locality",
+    "region",
+    "postal_code",
+    "country",
+    "formatted",
+];
+const PLACES: [&str; 4] = [
+    "access.token.claim",
+    "id.token.claim",
+    "userinfo.token.claim",
+    "introspection.token.claim",
+];
+
+/// The mappers of one client scope, or those of the client itself.
+pub(super) struct Mappers<'a, 'r> {
+    pub(super) context: &'a mut Context<'r>,
+    pub(super) source: &'a realm::Client,
+    pub(super) client: &'a mut Client,
+    /// Name of the scope; empty for the client.
+    pub(super) scope: &'a str,
+    /// Beginning of each value: the scope in brackets, unless it always applies.
+    pub(super) condition: &'a str,
+}
+
+/// The settings of a mapper.
+#[derive(Clone, Copy)]
+struct Config<'a>(&'a Value);
+
+impl<'a> Config<'a> {
+    fn text(self, key: &str) -> &'a str {
+        self.0[key].as_str().unwrap_or_default()
+    }
+
+    fn has(self, key: &str) -> bool {
+        self.0[key] == "true" || self.0[key] == true
+    }
+}
+
+/// The reason why a mapper is left out.
+type Mapped = Result<(), String>;
+
+impl Mappers<'_, '_> {
+    pub(super) fn translate<'m>(mut self, mappers: impl Iterator<Item = &'m Value>) {
+        let protocol = self.source.protocol();
+        for mapper in mappers.filter(|mapper| {
+            mapper["protocol"]
+                .as_str()
+                .is_none_or(|own| own == protocol)
+        }) {
+            let kind = mapper["protocolMapper"].as_str().unwrap_or_default();
+            let name = mapper["name"].as_str().unwrap_or(kind);
+            let config = Config(&mapper["config"]);
+            if kind.ends_with("-role-name-mapper") {
+                // The role would have the name that the mapper has taken from it.
+                self.client
+                    .restrictions
+                    .push(format!("the mapper `{name}` renamed a role"));
+                continue;
+            }
+            let mapped = if protocol == realm::SAML {
+                self.saml(kind, config)
+            } else {
+                self.oidc(kind, config)
+            };
+            if let Err(why) = mapped {
+                self.client
+                    .record
+                    .note(format!("loses the mapper `{name}`: {why}"));
+            }
+        }
+    }
+
+    fn oidc(&mut self, kind: &str, config: Config<'_>) -> Mapped {
+        let claim = config.text("claim.name");
+        let is_on_by_default =
+            config.0["access.token.claim"].is_null() || config.has("access.token.claim");
+        match kind {
+            "oidc-audience-resolve-mapper" if is_on_by_default => {
+                self.put(TOKEN_AUDIENCE, ROLE_OWNERS)
+            }
+            "oidc-allowed-origins-mapper" if is_on_by_default => addresses::origins(self.source)
+                .iter()
+                .try_for_each(|origin| self.claim("allowed-origins", &json!([origin]).to_string())),
+            "oidc-hardcoded-role-mapper" => self.fixed_role(config),
+            "oidc-sha256-pairwise-sub-mapper" => Err("each person has the id as `sub`".to_owned()),
+            "oidc-acr-mapper" | "oidc-sub-mapper" | "oidc-organization-membership-mapper" => Ok(()),
+            _ if !PLACES.iter().any(|place| config.has(place)) => Ok(()),
+            "oidc-full-name-mapper" => self.usual("profile", "name"),
+            "oidc-address-mapper"
+                if ADDRESS_ATTRIBUTES
+                    .iter()
+                    .all(|name| !self.context.survey.attributes.contains(*name)) =>
+            {
+                Ok(())
+            }
+            "oidc-usermodel-property-mapper" | "oidc-usermodel-attribute-mapper" => {
+                self.attribute(claim, config)
+            }
+            "oidc-usermodel-realm-role-mapper" => self.claim(
+                claim,
+                &format!(
+                    "{}{{realm_roles}}",
+                    config.text("usermodel.realmRoleMapping.rolePrefix")
+                ),
+            ),
+            "oidc-usermodel-client-role-mapper" => self.client_roles(claim, config),
+            "oidc-group-membership-mapper" => self.claim(claim, groups(config)),
+            "oidc-audience-mapper" => self.audience(config),
+            "oidc-hardcoded-claim-mapper" => self.claim(claim, &constant(config)?),
+            "oidc-usersessionmodel-note-mapper" => {
+                match (config.text("user.session.note"), claim) {
+                    ("clientHost" | "clientAddress" | "AUTH_TIME", _) | (_, "client_id") => Ok(()),
+                    ("clientId" | "client_id", _) => self.claim(claim, "{machine}"),
+                    (note, _) => Err(format!("no session has the note `{note}`")),
+                }
+            }
+            _ => Err(format!("its kind `{kind}` is not supported")),
+        }
+    }
+
+    fn saml(&mut self, kind: &str, config: Config<'_>) -> Mapped {
+        let templates = match kind {
+            "saml-role-list-mapper" => {
+                vec!["{realm_roles}".to_owned(), "{client_roles}".to_owned()]
+            }
+            "saml-group-membership-mapper" => vec![groups(config).to_owned()],
+            "saml-user-property-mapper" | "saml-user-attribute-mapper" => {
+                Vec::from_iter(self.source_of(config.text("user.attribute"), "all")?)
+            }
+            "saml-hardcode-attribute-mapper" => {
+                vec![without_braces(config.text("attribute.value"))?.to_owned()]
+            }
+            "saml-hardcode-role-mapper" => return self.fixed_role(config),
+            "saml-organization-membership-mapper" => Vec::new(),
+            _ => return Err(format!("its kind `{kind}` is not supported")),
+        };
+        let name = without_equals(config.text("attribute.name"))?;
+        templates
+            .iter()
+            .try_for_each(|template| self.put(SAML_ATTRIBUTE, &format!("{name}={template}")))
+    }
+
+    fn attribute(&mut self, claim: &str, config: Config<'_>) -> Mapped {
+        let attribute = config.text("user.attribute");
+        if let Some((_, _, scope)) = USUAL
+            .iter()
+            .find(|(name, source, _)| (*name, *source) == (claim, attribute))
+        {
+            return self.usual(scope, claim);
+        }
+        match (claim, attribute) {
+            ("sub", "id") => return Ok(()),
+            ("sub", "username") if self.condition.is_empty() => {
+                return self.put(SUBJECT, "login_name");
+            }
+            ("sub", "email") if self.condition.is_empty() => return self.put(SUBJECT, "mail"),
+            _ => {}
+        }
+        let reading = match (config.has("multivalued"), config.text("jsonType.label")) {
+            (true, _) => "all",
+            (false, "" | "String") => "first",
+            (false, _) => "json",
+        };
+        // The name is checked first, so that no attribute is added for a claim that cannot be.
+        if self.context.survey.attributes.contains(attribute) {
+            check_name(claim)?;
+        }
+        self.source_of(attribute, reading)?
+            .map_or(Ok(()), |template| self.claim(claim, &template))
+    }
+
+    /// The template for a property or an attribute of users; `None` if nobody has it.
+    fn source_of(&mut self, attribute: &str, reading: &str) -> Result<Option<String>, String> {
+        if let Some((claim, ..)) = USUAL.iter().find(|(_, source, _)| *source == attribute) {
+            return Ok(Some(format!("{{{claim}}}")));
+        }
+        match attribute {
+            "id" => Ok(Some("{sub}".to_owned())),
+            "enabled" | "createdTimestamp" | "federationLink" => {
+                Err(format!("people have no `{attribute}` here"))
+            }
+            _ => Ok(self
+                .context
+                .claim_attribute(attribute)?
+                .map(|name| format!("{{{reading}:{name}}}"))),
+        }
+    }
+
+    /// A claim that tokens have by a scope of OpenID Connect.
+    fn usual(&mut self, scope: &str, claim: &str) -> Mapped {
+        if self.scope == scope {
+            Ok(())
+        } else if self.condition.is_empty() {
+            self.put(DEFAULT_SCOPE, scope)
+        } else {
+            self.claim(claim, &format!("{{{claim}}}"))
+        }
+    }
+
+    fn client_roles(&mut self, claim: &str, config: Config<'_>) -> Mapped {
+        let owner = config.text("usermodel.clientRoleMapping.clientId");
+        let prefix = config.text("usermodel.clientRoleMapping.rolePrefix");
+        if owner.is_empty()
+            && prefix.is_empty()
+            && let Some(name) = claim.strip_suffix(".${client_id}.roles")
+        {
+            return self.claim(name, "{resource_access}");
+        }
+        if owner.is_empty() && claim.contains("${client_id}") {
+            return Err(
+                "only `NAME.${client_id}.roles` can have the roles of each client".to_owned(),
+            );
+        }
+        let claim = claim.replace("${client_id}", &owner.replace('.', "\\."));
+        let source = if owner.is_empty() {
+            "client_roles".to_owned()
+        } else {
+            format!("client_roles:{owner}")
+        };
+        self.claim(&claim, &format!("{prefix}{{{source}}}"))
+    }
+
+    fn audience(&mut self, config: Config<'_>) -> Mapped {
+        let mut names = ["included.client.audience", "included.custom.audience"]
+            .into_iter()
+            .map(|key| config.text(key));
+        let Some(audience) = names.find(|name| !name.is_empty()) else {
+            return Ok(());
+        };
+        if config.has("id.token.claim") && audience != self.source.client_id {
+            self.client
+                .record
+                .note(format!("has the audience `{audience}` in no ID token"));
+        }
+        if audience.starts_with(['[', '{']) {
+            return Err("its audience begins with a bracket".to_owned());
+        }
+        if config.has("access.token.claim") {
+            self.put(TOKEN_AUDIENCE, audience)
+        } else {
+            Ok(())
+        }
+    }
+
+    fn fixed_role(&mut self, config: Config<'_>) -> Mapped {
+        let role = match config.text("role").rsplit_once('.') {
+            Some((client, name)) if !client.is_empty() => named(Some(client), name),
+            Some(_) | None => named(None, config.text("role")),
+        };
+        self.put(FIXED_ROLE, &role.text())
+    }
+
+    fn claim(&mut self, name: &str, template: &str) -> Mapped {
+        if name.is_empty() {
+            return Ok(());
+        }
+        let name = check_name(name)?;
+        self.put(MAPPED_CLAIM, &format!("{name}={template}"))
+    }
+
+    fn put(&mut self, attribute: AttributeNumber, value: &str) -> Mapped {
+        self.client
+            .record
+            .try_put(attribute, &format!("{}{value}", self.condition))
+    }
+}
+
+/// The name of a claim as `mapped_claim` writes it. There, the dots of a URI nest nothing, and need no backslash.
+fn check_name(name: &str) -> Result<String, String> {
+    let is_uri = name.contains("://") || name.starts_with("urn:");
+    if is_uri && name.replace("\\.", "").contains('.') || name.starts_with('[') {
+        return Err(format!("the name `{name}` is not supported"));
+    }
+    let name = if is_uri {
+        name.replace("\\.", ".")
+    } else {
+        name.to_owned()
+    };
+    let sample = format!("{}=1", without_equals(&name)?);
+    let parsed = AttributeSyntax::Oauth(OauthSyntax::MappedClaim).parse(&sample);
+    parsed.map_err(|_| format!("no mapper sets `{name}` here"))?;
+    Ok(name)
+}
+
+fn groups(config: Config<'_>) -> &'static str {
+    if config.has("full.path") {
+        "{group_paths}"
+    } else {
+        "{direct_groups}"
+    }
+}
+
+/// The template of a constant, which is JSON.
+fn constant(config: Config<'_>) -> Result<String, String> {
+    let value = without_braces(config.text("claim.value"))?;
+    Ok(match config.text("jsonType.label") {
+        "boolean" => value.eq_ignore_ascii_case("true").to_string(),
+        "long" | "int" | "JSON" => value.to_owned(),
+        _ => json!(value).to_string(),
+    })
+}
+
+fn without_braces(value: &str) -> Result<&str, String> {
+    if value.contains(['{', '}']) {
+        return Err("its value has braces".to_owned());
+    }
+    Ok(value)
+}
+
+fn without_equals(name: &str) -> Result<&str, String> {
+    if name.contains('=') {
+        return Err("its name has `=`".to_owned());
+    }
+    Ok(name)
+}

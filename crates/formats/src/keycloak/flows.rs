@@ -1,0 +1,293 @@
+//! Runs the browser flow of a client for imagined people, to learn what it demands of a login.
+
+use serde_json::{Value, json};
+
+use super::{
+    Realm,
+    realm::{self, list, text},
+    record::digest,
+};
+
+/// Steps that a password passes.
+const PASSWORD_STEPS: [&str; 4] = [
+    "auth-username-password-form",
+    "auth-username-form",
+    "auth-password-form",
+    "allow-access-authenticator",
+];
+const CODE_STEP: &str = "auth-otp-form";
+/// Steps that offer another way in, or a factor of another kind. They decide nothing else.
+const OTHER_STEPS: [&str; 7] = [
+    "auth-cookie",
+    "auth-spnego",
+    "identity-provider-redirector",
+    "organization",
+    "webauthn-authenticator",
+    "webauthn-authenticator-passwordless",
+    "auth-recovery-authn-code-form",
+];
+const HAS_CONFIGURED: &str = "conditional-user-configured";
+pub(super) const LEVEL: &str = "conditional-level-of-authentication";
+/// Skips the second factor after a passkey.
+const LACKS_PASSKEY: &str = "conditional-credential";
+/// Most steps of a flow with those within it. Only a damaged file has more.
+const STEPS_MAX: usize = 256;
+
+/// The weakest login that a client accepts.
+#[derive(Debug, Default)]
+pub(super) struct Demand {
+    /// Whether a password is not enough, even if all unknown steps let the person pass.
+    pub(super) needs_factor: bool,
+    /// Something that Quorid cannot ask for, or does not know.
+    pub(super) unknown: Option<String>,
+    /// A digest of all steps, with their settings.
+    pub(super) digest: String,
+}
+
+pub(super) fn demand(realm: &Realm, client: &realm::Client) -> Demand {
+    let overrides = client.rest.get("authenticationFlowBindingOverrides");
+    let own = overrides
+        .and_then(|flows| flows["browser"].as_str())
+        .filter(|id| !id.is_empty());
+    let bound = Some(text(&realm.rest, "browserFlow"))
+        .filter(|alias| !alias.is_empty())
+        .unwrap_or("browser");
+    let flow = match own {
+        Some(id) => realm
+            .list("authenticationFlows")
+            .find(|flow| flow["id"] == id),
+        None => find(realm, bound),
+    };
+    let level = level(realm, client);
+    let Some(flow) = flow else {
+        let is_built_in = (own, bound) == (None, "browser");
+        return Demand {
+            needs_factor: level > 1,
+            unknown: (!is_built_in).then(|| "its login flow is not in the export".to_owned()),
+            ..Demand::default()
+        };
+    };
+    let alias = flow["alias"].as_str().unwrap_or_default();
+    let mut all = Vec::new();
+    if let Err(inner) = flatten(realm, flow, &mut all) {
+        return Demand {
+            unknown: Some(format!(
+                "the flow `{inner}` within `{alias}` is missing or repeated"
+            )),
+            ..Demand::default()
+        };
+    }
+    let passes = |has_code| {
+        Login {
+            realm,
+            level,
+            has_code,
+            has_level: false,
+        }
+        .passes(flow)
+    };
+    let names = all
+        .iter()
+        .filter(|step| !step["flowAlias"].is_string())
+        .map(|step| authenticator(step));
+    let unknown = Vec::from_iter(names.filter(|name| !is_known(name)));
+    let unknown = if unknown.is_empty() {
+        (!passes(true))
+            .then(|| format!("the flow `{alias}` let nobody in by a password and a code"))
+    } else {
+        Some(format!(
+            "`{}` in the flow `{alias}` decided who gets in",
+            unknown.join("`, `")
+        ))
+    };
+    let described = all.iter().map(|step| {
+        json!([
+            step["authenticator"],
+            step["requirement"],
+            settings(realm, step)
+        ])
+    });
+    Demand {
+        needs_factor: !passes(false),
+        unknown,
+        digest: digest(&[&Value::from_iter(described).to_string()], 8),
+    }
+}
+
+/// The level of authentication that a client asks for by itself. A name without a level counts as the highest.
+fn level(realm: &Realm, client: &realm::Client) -> u64 {
+    let of_realm = realm
+        .rest
+        .get("attributes")
+        .and_then(|all| all["acr.loa.map"].as_str());
+    let maps = [
+        client.attribute("acr.loa.map"),
+        of_realm.unwrap_or_default().to_owned(),
+    ];
+    let maps = maps.map(|map| serde_json::from_str::<Value>(&map).unwrap_or_default());
+    let names = ["minimum.acr.value", "default.acr.values"].map(|key| client.attribute(key));
+    let names = names
+        .iter()
+        .flat_map(|names| names.split("##"))
+        .filter(|name| !name.is_empty());
+    let levels = names.map(|name| {
+        maps.iter()
+            .find_map(|map| number(&map[name]))
+            .or(name.parse().ok())
+    });
+    levels
+        .map(|level| level.unwrap_or(u64::MAX))
+        .max()
+        .unwrap_or_default()
+}
+
+/// Collects the steps of a flow, and of those within it. Fails with a flow that is missing or occurs again.
+fn flatten<'a>(realm: &'a Realm, flow: &'a Value, all: &mut Vec<&'a Value>) -> Result<(), &'a str> {
+    for step in steps(flow) {
+        let alias = step["flowAlias"].as_str();
+        let is_repeated = all
+            .iter()
+            .any(|earlier| earlier["flowAlias"].as_str() == alias);
+        all.push(step);
+        if let Some(alias) = alias {
+            let inner = find(realm, alias).filter(|_| !is_repeated && all.len() < STEPS_MAX);
+            flatten(realm, inner.ok_or(alias)?, all)?;
+        }
+    }
+    Ok(())
+}
+
+fn is_known(name: &str) -> bool {
+    PASSWORD_STEPS.contains(&name)
+        || OTHER_STEPS.contains(&name)
+        || [CODE_STEP, HAS_CONFIGURED, LEVEL, LACKS_PASSKEY].contains(&name)
+}
+
+fn settings<'a>(realm: &'a Realm, step: &Value) -> Option<&'a Value> {
+    let mut all = realm.list("authenticatorConfig");
+    all.find(|known| known["alias"] == step["authenticatorConfig"])?
+        .get("config")
+}
+
+/// A person with a password who has no session.
+struct Login<'a> {
+    realm: &'a Realm,
+    /// The level that the client asks for.
+    level: u64,
+    /// Whether the person has an authenticator app.
+    has_code: bool,
+    /// Whether the steps for a level have run.
+    has_level: bool,
+}
+
+impl Login<'_> {
+    /// Required steps make the alternatives beside them void. A flow in which nothing runs fails.
+    fn passes(&mut self, flow: &Value) -> bool {
+        let steps: Vec<_> = steps(flow).filter(|step| !is_condition(step)).collect();
+        let is_required = |step: &&&Value| {
+            step["requirement"] == "REQUIRED" || step["requirement"] == "CONDITIONAL"
+        };
+        if !steps.iter().any(|step| is_required(&step)) {
+            let mut alternatives = steps
+                .iter()
+                .filter(|step| step["requirement"] == "ALTERNATIVE");
+            return alternatives.any(|step| self.passes_step(step));
+        }
+        let mut has_run = false;
+        for step in steps.iter().filter(is_required) {
+            if step["requirement"] == "REQUIRED" || self.applies(step) {
+                if !self.passes_step(step) {
+                    return false;
+                }
+                has_run = true;
+            }
+        }
+        has_run
+    }
+
+    fn passes_step(&mut self, step: &Value) -> bool {
+        match inner(self.realm, step) {
+            Some(flow) => self.passes(flow),
+            None => {
+                let name = authenticator(step);
+                // An unknown step closes the app. Here it must not hide what the other steps demand.
+                PASSWORD_STEPS.contains(&name)
+                    || self.has_code && name == CODE_STEP
+                    || !is_known(name) && step["requirement"] == "REQUIRED"
+            }
+        }
+    }
+
+    /// Whether a conditional flow has conditions, and all of them hold.
+    fn applies(&mut self, step: &Value) -> bool {
+        let all: Vec<_> = inner(self.realm, step)
+            .into_iter()
+            .flat_map(steps)
+            .collect();
+        let conditions: Vec<_> = all.iter().filter(|step| is_condition(step)).collect();
+        let holds = |condition: &&&Value| match authenticator(condition) {
+            HAS_CONFIGURED => all
+                .iter()
+                .map(|step| authenticator(step))
+                .any(|name| PASSWORD_STEPS.contains(&name) || self.has_code && name == CODE_STEP),
+            LEVEL => {
+                let level = settings(self.realm, condition)
+                    .and_then(|all| number(&all["loa-condition-level"]));
+                !self.has_level || level.unwrap_or(2) <= self.level
+            }
+            _ => true,
+        };
+        let applies = !conditions.is_empty() && conditions.iter().all(holds);
+        self.has_level |= applies
+            && conditions
+                .iter()
+                .any(|condition| authenticator(condition) == LEVEL);
+        applies
+    }
+}
+
+/// Whether the realm's flow for clients accepts a secret, and has only Keycloak's own steps.
+pub(super) fn accepts_secrets(realm: &Realm) -> bool {
+    let Some(flow) = find(realm, text(&realm.rest, "clientAuthenticationFlow")) else {
+        return true;
+    };
+    let is_usual = |step: &Value| {
+        step["requirement"] == "ALTERNATIVE"
+            && [
+                "client-secret",
+                "client-jwt",
+                "client-secret-jwt",
+                "client-x509",
+                "federated-jwt",
+            ]
+            .contains(&authenticator(step))
+    };
+    steps(flow).all(is_usual) && steps(flow).any(|step| authenticator(step) == "client-secret")
+}
+
+fn find<'a>(realm: &'a Realm, alias: &str) -> Option<&'a Value> {
+    realm
+        .list("authenticationFlows")
+        .find(|flow| flow["alias"] == alias)
+}
+
+fn inner<'a>(realm: &'a Realm, step: &Value) -> Option<&'a Value> {
+    find(realm, step["flowAlias"].as_str()?)
+}
+
+/// The steps of a flow that are not disabled.
+fn steps(flow: &Value) -> impl Iterator<Item = &Value> {
+    list(flow.get("authenticationExecutions")).filter(|step| step["requirement"] != "DISABLED")
+}
+
+fn authenticator(step: &Value) -> &str {
+    step["authenticator"].as_str().unwrap_or_default()
+}
+
+fn is_condition(step: &Value) -> bool {
+    authenticator(step).starts_with("conditional-")
+}
+
+fn number(value: &Value) -> Option<u64> {
+    value.as_u64().or_else(|| value.as_str()?.parse().ok())
+}

@@ -1,0 +1,174 @@
+//! The roles of a realm, with their composites.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use quorid_directory::access::entitlements::Role;
+use serde_json::Value;
+
+use super::{
+    Realm, Survey, User, clients,
+    realm::{self, list, texts},
+};
+
+/// Roles that Keycloak gives to everybody, beside those of the client `account`.
+const OWN: [&str; 2] = ["offline_access", "uma_authorization"];
+const DEFAULT_PREFIX: &str = "default-roles-";
+
+pub(super) struct Roles<'a> {
+    realm: &'a Realm,
+    /// Each role, with its definition unless only a user names it.
+    all: BTreeMap<Role, Option<&'a realm::Role>>,
+    /// Keycloak's own roles that every user has. They need no group, which would cost a membership for each person.
+    pub(super) common: BTreeSet<Role>,
+}
+
+impl<'a> Roles<'a> {
+    pub(super) fn new(realm: &'a Realm, survey: &Survey) -> Self {
+        let of_realm = realm.roles.realm.iter().map(|role| (None, role));
+        let of_clients = realm
+            .roles
+            .client
+            .iter()
+            .filter(|(id, _)| !id.is_empty())
+            .flat_map(|(id, roles)| roles.iter().map(move |role| (Some(id.as_str()), role)));
+        let mut roles = Self {
+            realm,
+            all: of_realm
+                .chain(of_clients)
+                .map(|(client, role)| (named(client, &role.name), Some(role)))
+                .collect(),
+            common: BTreeSet::new(),
+        };
+        // Keycloak's import creates the roles that a user names.
+        for role in roles.expand(survey.roles.iter().cloned()) {
+            roles.all.entry(role).or_default();
+        }
+        let held = survey
+            .own_roles
+            .iter()
+            .map(|held| roles.expand(held.iter().cloned()));
+        roles.common = held.reduce(|one, other| &one & &other).unwrap_or_default();
+        roles.common.retain(is_own);
+        roles
+    }
+
+    pub(super) fn iter(&self) -> impl Iterator<Item = (&Role, Option<&'a realm::Role>)> {
+        self.all
+            .iter()
+            .map(|(role, definition)| (role, *definition))
+    }
+
+    pub(super) fn has(&self, role: &Role) -> bool {
+        self.all.contains_key(role)
+    }
+
+    /// The role that a new user gets.
+    pub(super) fn default(&self) -> Role {
+        named(
+            None,
+            &format!("{DEFAULT_PREFIX}{}", self.realm.name.to_lowercase()),
+        )
+    }
+
+    /// The roles that the holders of a role have by it.
+    pub(super) fn composites(&self, role: &Role) -> Vec<Role> {
+        if let Some(Some(definition)) = self.all.get(role) {
+            return listed(&definition.composites.realm, &definition.composites.client).collect();
+        }
+        let account = |name| named(Some("account"), name);
+        if *role == self.default() {
+            let of_realm = OWN.map(|name| named(None, name));
+            [
+                of_realm,
+                [account("view-profile"), account("manage-account")],
+            ]
+            .concat()
+        } else if *role == account("manage-account") {
+            vec![account("manage-account-links")]
+        } else {
+            Vec::new()
+        }
+    }
+
+    /// These roles with their composites, at any depth.
+    pub(super) fn expand(&self, roles: impl Iterator<Item = Role>) -> BTreeSet<Role> {
+        let mut next: Vec<_> = roles.collect();
+        let mut all = BTreeSet::new();
+        while let Some(role) = next.pop() {
+            if !all.contains(&role) {
+                next.extend(self.composites(&role));
+                all.insert(role);
+            }
+        }
+        all
+    }
+
+    /// Whether a role administers Keycloak. Such a role is left out.
+    pub(super) fn administers(&self, role: &Role) -> bool {
+        match role.client.as_deref() {
+            Some(client) => clients::is_own(self.realm, client) && !is_own(role),
+            None => {
+                self.realm.name == "master"
+                    && ["admin", "create-realm"].contains(&role.name.as_str())
+            }
+        }
+    }
+
+    /// The expanded roles of the scope mappings whose member `key`, `client` or `clientScope`, has this name.
+    pub(super) fn mapped_to(&self, key: &str, name: &str) -> BTreeSet<Role> {
+        let of_realm = [(None, self.realm.rest.get("scopeMappings"))];
+        let owners = self
+            .realm
+            .rest
+            .get("clientScopeMappings")
+            .and_then(Value::as_object);
+        let of_clients = owners
+            .into_iter()
+            .flatten()
+            .map(|(id, mappings)| (Some(id.as_str()), Some(mappings)));
+        let roles = of_realm
+            .into_iter()
+            .chain(of_clients)
+            .flat_map(|(owner, mappings)| {
+                let mappings = list(mappings).filter(|mapping| mapping[key] == name);
+                mappings
+                    .flat_map(|mapping| texts(mapping.get("roles")))
+                    .map(move |role| named(owner, role))
+            });
+        self.expand(roles)
+    }
+}
+
+/// Whether Keycloak gives a role to its users by itself.
+pub(super) fn is_own(role: &Role) -> bool {
+    match role.client.as_deref() {
+        Some(client) => ["account", "broker"].contains(&client),
+        None => OWN.contains(&role.name.as_str()) || role.name.starts_with(DEFAULT_PREFIX),
+    }
+}
+
+pub(super) fn named(client: Option<&str>, name: &str) -> Role {
+    Role {
+        client: client.map(str::to_owned),
+        name: name.to_owned(),
+    }
+}
+
+/// The roles that a user has directly.
+pub(super) fn of_user(user: &User) -> impl Iterator<Item = Role> {
+    listed(&user.realm_roles, &user.client_roles).chain(listed(&[], &user.application_roles))
+}
+
+pub(super) fn listed<'a>(
+    of_realm: &'a [String],
+    of_clients: &'a BTreeMap<String, Vec<String>>,
+) -> impl Iterator<Item = Role> + 'a {
+    // A role of a client without an id must not pass for one of the realm.
+    let of_clients = of_clients.iter().filter(|(id, _)| !id.is_empty());
+    let of_clients =
+        of_clients.flat_map(|(id, names)| names.iter().map(|name| named(Some(id), name)));
+    of_realm
+        .iter()
+        .map(|name| named(None, name))
+        .chain(of_clients)
+}

@@ -1,0 +1,73 @@
+//! The facts about a realm's users that its translation needs.
+
+use std::{
+    collections::{BTreeMap, BTreeSet, HashSet},
+    hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher},
+};
+
+use quorid_directory::access::entitlements::Role;
+
+use super::{User, roles};
+use crate::entries::normal_name;
+
+/// A summary of users. It grows only by the hashes of their names.
+#[derive(Default)]
+pub struct Survey {
+    names: HashSet<u64>,
+    /// Whether anybody has a security key, and whether a passkey.
+    pub passkey_kinds: [bool; 2],
+    /// The users that stand for clients, by their client ids.
+    pub(super) service_accounts: BTreeMap<String, User>,
+    /// Names of the attributes that anybody has.
+    pub(super) attributes: BTreeSet<String>,
+    /// The roles that anybody has directly.
+    pub(super) roles: BTreeSet<Role>,
+    /// Each set of Keycloak's own roles that somebody has directly.
+    pub(super) own_roles: BTreeSet<BTreeSet<Role>>,
+}
+
+impl Survey {
+    /// Counts a user.
+    pub fn add(&mut self, user: User) {
+        let mut held = BTreeSet::from_iter(roles::of_user(&user));
+        self.roles.extend(held.iter().cloned());
+        held.retain(roles::is_own);
+        self.own_roles.insert(held);
+        if let Some(client) = user.service_account_client_id.clone() {
+            self.service_accounts.insert(client, user);
+            return;
+        }
+        self.names.insert(hash(&normal_name(&user.username)));
+        self.add_passkeys(user.passkey_kinds());
+        self.attributes
+            .extend(user.attributes.into_iter().map(|(name, _)| name));
+    }
+
+    /// Counts the users of another file.
+    pub fn merge(&mut self, other: Self) {
+        self.names.extend(other.names);
+        self.add_passkeys(other.passkey_kinds);
+        self.service_accounts.extend(other.service_accounts);
+        self.attributes.extend(other.attributes);
+        self.roles.extend(other.roles);
+        self.own_roles.extend(other.own_roles);
+    }
+
+    /// Whether there is any person.
+    #[must_use]
+    pub fn has_persons(&self) -> bool {
+        !self.names.is_empty()
+    }
+
+    pub(super) fn has_person(&self, login_name: &str) -> bool {
+        self.names.contains(&hash(login_name))
+    }
+
+    fn add_passkeys(&mut self, kinds: [bool; 2]) {
+        self.passkey_kinds = [0, 1].map(|at| self.passkey_kinds[at] || kinds[at]);
+    }
+}
+
+fn hash(login_name: &str) -> u64 {
+    BuildHasherDefault::<DefaultHasher>::default().hash_one(login_name)
+}

@@ -1,0 +1,67 @@
+//! The stored properties of an app that its entry in a file leaves out.
+
+use quorid_api::Account;
+
+use super::{Mode, attributes::Stored};
+use crate::app::{
+    attribute::{
+        API_SCOPE, APP_NAME, CLIENT_KEYS_ADDRESS, KEYED_ATTRIBUTES, OPEN_TO, PUBLIC_CLIENT,
+        REDIRECT_URI, SAML_STRICT,
+    },
+    groups::{AppGroups, Grants},
+    spec::CheckedSpec,
+    stored::values,
+};
+
+/// Attributes that are copied from a metadata document once.
+const COPIED: [&str; 4] = [REDIRECT_URI, APP_NAME, CLIENT_KEYS_ADDRESS, PUBLIC_CLIENT];
+
+impl Stored<'_> {
+    /// In a whole file, requests what a new app would have for all that the spec leaves out. Otherwise returns the names.
+    pub(super) fn settle_omitted(
+        self,
+        spec: &mut CheckedSpec,
+        access: &AppGroups,
+    ) -> Vec<&'static str> {
+        let mut fresh = spec.clone();
+        let account = &Account::default();
+        Stored { account, ..self }.add_defaults(&mut fresh);
+        if spec.saml.metadata.is_some() {
+            fresh.set_default(SAML_STRICT, Some("true"));
+        }
+        let is_omitted = |attribute: &&str| {
+            let stored = values(self.account, attribute);
+            let is_copied = spec.document.is_some() && COPIED.contains(attribute);
+            spec.requested(attribute).is_none()
+                && !is_copied
+                && *attribute != OPEN_TO
+                && !stored.is_empty()
+                && stored != ["false"]
+                && stored != fresh.values(attribute)
+        };
+        let mut omitted: Vec<_> = KEYED_ATTRIBUTES
+            .iter()
+            .copied()
+            .filter(is_omitted)
+            .collect();
+        let has_roles =
+            spec.roles.is_none() && !Grants::read(self.account, access).roles.is_empty();
+        if self.mode != Mode::Whole {
+            let has_groups =
+                spec.groups.is_none() && access.groups_of(&self.account.id).next().is_some();
+            omitted.extend(has_roles.then_some("roles"));
+            omitted.extend(has_groups.then_some("groups"));
+            return omitted;
+        }
+        if has_roles {
+            spec.roles = Some(Vec::new());
+        }
+        if omitted.contains(&API_SCOPE) {
+            spec.scopes = Some(Vec::new());
+        }
+        for attribute in omitted {
+            spec.set(attribute, fresh.values(attribute).to_vec());
+        }
+        Vec::new()
+    }
+}

@@ -1,0 +1,552 @@
+//! Copies the groups, clients and providers of a realm, and keeps them up to date in later runs.
+//!
+//! **Invariant:** a record is matched by its id at the source, and a run removes only what an earlier run has set.
+//!
+//! **Invariant:** what restricts is sent first. A record that fails is closed and reported, and the run goes on.
+
+mod baseline;
+mod groups;
+mod matching;
+mod renames;
+mod services;
+mod values;
+
+use std::{collections::BTreeSet, time::SystemTime};
+
+use quorid_api::{ChangeSsoRequest, Client, MemberChanges};
+use quorid_directory::{
+    AttributeNumber, CLIENT_ALIAS, MACHINE_SUBJECT, MAIL, MIGRATED_VALUES, SAML_ENTITY, SOURCE_ID,
+};
+use quorid_formats::keycloak::{self, Record, Site};
+
+pub use self::matching::MIGRATED;
+use self::{
+    matching::{Match, Matcher, State},
+    values::Values,
+};
+use super::{
+    difference::{Action, Difference},
+    directory::{Deleted, Directory, Kind, Stored},
+    members,
+    object::Object,
+    plan::Progress,
+};
+use crate::{Change, Error, ErrorKind, Result, members::change_members};
+
+/// Key of a baseline for the object's own name at the source.
+const NAME: &str = "name";
+/// Key of a baseline that marks an object which the source no longer has.
+const GONE: &str = "gone";
+/// The attributes whose values only one service can have.
+const UNIQUE: [AttributeNumber; 4] = [CLIENT_ALIAS, SAML_ENTITY, MACHINE_SUBJECT, MAIL];
+
+/// The choices of a run.
+#[derive(Clone, Copy)]
+pub struct Options {
+    /// Whether objects that the source no longer has are deleted. Otherwise they are closed.
+    pub deletes: bool,
+    /// Whether client secrets below the usual length are kept.
+    pub allows_short_secrets: bool,
+    /// The present time.
+    pub now: SystemTime,
+}
+
+/// The records of a realm, each with its object in the directory.
+pub struct Migration<'a> {
+    site: &'a Site,
+    /// Value of `managed_by`.
+    owner: &'a str,
+    options: Options,
+    directory: Directory,
+    providers: Vec<Match>,
+    clients: Vec<Match>,
+    groups: Vec<Match>,
+    /// Ids of the objects of earlier runs that have no record.
+    gone: Vec<(Kind, String)>,
+}
+
+/// The objects that the persons of a realm refer to.
+pub struct Targets {
+    /// For each group of the site, its id or the name of a new one. `None` if it is left out.
+    pub groups: Vec<Option<String>>,
+    /// The name of each provider of the site. `None` if it is left out.
+    pub providers: Vec<Option<String>>,
+}
+
+impl<'a> Migration<'a> {
+    /// Matches the records. Changes nothing.
+    pub async fn new(
+        site: &'a Site,
+        owner: &'a str,
+        options: Options,
+        client: &Client,
+    ) -> Result<Self> {
+        let directory = Directory::read(client).await?;
+        let deleted = Deleted::read(client).await?;
+        let mut matcher = Matcher::new(owner, &directory, &deleted);
+        matcher.doubt(site.groups());
+        let providers: Vec<_> = site
+            .providers
+            .iter()
+            .map(|provider| matcher.find(Kind::Service, &provider.record, true))
+            .collect();
+        let clients: Vec<_> = site
+            .clients
+            .iter()
+            .map(|client| matcher.find(Kind::Service, &client.record, false))
+            .collect();
+        let groups: Vec<_> = site
+            .groups()
+            .iter()
+            .map(|group| matcher.find(Kind::Group, &group.record, false))
+            .collect();
+        let matched = BTreeSet::from_iter(
+            providers
+                .iter()
+                .chain(&clients)
+                .chain(&groups)
+                .filter_map(Match::id),
+        );
+        // Services come first, because groups may open them.
+        let owned = directory
+            .objects
+            .iter()
+            .rev()
+            .filter(|(_, stored)| directory.owner(stored) == owner);
+        let gone = owned.filter(|(_, stored)| !matched.contains(stored.id.as_str()));
+        Ok(Self {
+            gone: gone
+                .map(|((kind, _), stored)| (*kind, stored.id.clone()))
+                .collect(),
+            site,
+            owner,
+            options,
+            directory,
+            providers,
+            clients,
+            groups,
+        })
+    }
+
+    /// The groups and providers as they are now, or after [`execute`](Self::execute).
+    pub fn targets(&self) -> Targets {
+        let is_there = |found: &&Match| !matches!(found.state, State::Refused(_));
+        let group = |found: &Match| found.id().unwrap_or(&found.name).to_owned();
+        Targets {
+            groups: self
+                .groups
+                .iter()
+                .map(|found| Some(found).filter(is_there).map(group))
+                .collect(),
+            providers: self
+                .providers
+                .iter()
+                .map(|found| Some(found).filter(is_there).map(|found| found.name.clone()))
+                .collect(),
+        }
+    }
+
+    /// The ids of the groups that exist, each with its index in the site. One that the source no longer has has none.
+    pub fn stored_groups(&self) -> impl Iterator<Item = (&str, Option<usize>)> {
+        let matched = self
+            .groups
+            .iter()
+            .enumerate()
+            .filter_map(|(index, found)| Some((found.id()?, Some(index))));
+        let gone = self.gone.iter().filter(|(kind, _)| *kind == Kind::Group);
+        matched.chain(gone.map(|(_, id)| (id.as_str(), None)))
+    }
+
+    /// The name of a group of the site.
+    pub fn group_name(&self, index: usize) -> &str {
+        &self.groups[index].name
+    }
+
+    /// Restores the objects that an earlier run has deleted, and that the source has again. They are still closed.
+    pub async fn restore<P: Progress>(
+        &mut self,
+        client: &Client,
+        progress: &mut P,
+    ) -> Result<(), P::Error> {
+        let services = self
+            .providers
+            .iter_mut()
+            .chain(&mut self.clients)
+            .map(|found| (Kind::Service, found));
+        for (kind, found) in
+            services.chain(self.groups.iter_mut().map(|found| (Kind::Group, found)))
+        {
+            let State::Deleted(id) = &found.state else {
+                continue;
+            };
+            match client
+                .restore(&kind.history(id), None)
+                .await
+                .map_err(Error::from)
+            {
+                Ok(_) => {
+                    progress.done(
+                        &Difference::of(Action::Restore, kind.label(), &found.name),
+                        None,
+                    )?;
+                    if !client.is_dry_run() {
+                        found.state = State::Stored(id.clone());
+                    }
+                }
+                Err(error) => found.state = State::Refused(of_one_record(error)?),
+            }
+        }
+        self.refresh(client).await.map_err(Into::into)
+    }
+
+    /// Makes the changes, or lets the servers validate them if the client is for a dry run. The people who leave a group
+    /// must have left it. The group for second factors is created only with `needs_factor_group`.
+    pub async fn execute<P: Progress>(
+        &mut self,
+        needs_factor_group: bool,
+        client: &Client,
+        progress: &mut P,
+    ) -> Result<(), P::Error> {
+        let site = self.site;
+        let mut members = Vec::new();
+        for (group, found) in site.groups().iter().zip(&self.groups) {
+            members.push(
+                self.remove_members(Some(group), self.stored(found), client)
+                    .await?,
+            );
+        }
+        self.remove_gone(client, progress).await?;
+        self.refresh(client).await?;
+        for index in 0..self.clients.len() {
+            match self.rename(index, client).await {
+                Ok(Some(difference)) => progress.done(&difference, None)?,
+                Ok(None) => {}
+                Err(error) => {
+                    let record = &site.clients[index].record;
+                    let state = self
+                        .report(
+                            ("client", Kind::Service),
+                            record,
+                            &self.clients[index],
+                            Err(error),
+                            client,
+                            progress,
+                        )
+                        .await?;
+                    self.clients[index].settle(state);
+                }
+            }
+        }
+
+        for (index, provider) in site.providers.iter().enumerate() {
+            let found = &self.providers[index];
+            let sent = if_due(found, self.send_provider(provider, found, client)).await;
+            let state = self
+                .report(
+                    ("provider", Kind::Service),
+                    &provider.record,
+                    found,
+                    sent,
+                    client,
+                    progress,
+                )
+                .await?;
+            self.providers[index].settle(state);
+        }
+        // A stored client may give up the client id that a new one takes.
+        let mut order = Vec::from_iter(site.clients.iter().enumerate());
+        order.sort_by_key(|(index, _)| self.clients[*index].id().is_none());
+        for (index, source) in order {
+            let found = &self.clients[index];
+            let mut warnings = Vec::new();
+            let sent = if_due(
+                found,
+                self.send_client(source, found, client, &mut warnings),
+            )
+            .await;
+            warnings.iter().for_each(|warning| {
+                progress.warn(&format!(
+                    "the client `{}` {warning}",
+                    source.record.source_name
+                ))
+            });
+            let state = self
+                .report(
+                    ("client", Kind::Service),
+                    &source.record,
+                    found,
+                    sent,
+                    client,
+                    progress,
+                )
+                .await?;
+            self.clients[index].settle(state);
+        }
+        if !client.is_dry_run()
+            && site
+                .clients
+                .iter()
+                .any(|source| !source.record.values(SAML_ENTITY).is_empty())
+        {
+            let first_key = ChangeSsoRequest {
+                saml_keys_min: 1,
+                ..ChangeSsoRequest::default()
+            };
+            client.change_sso(first_key).await.map_err(Error::from)?;
+        }
+        for (index, group) in site.groups().iter().enumerate() {
+            let found = &self.groups[index];
+            if index == site.factor_group() && !needs_factor_group && found.id().is_none() {
+                continue;
+            }
+            let changed = (members[index] != MemberChanges::default())
+                .then(|| members::shown(&members[index]));
+            let sent = if_due(found, self.send_group(group, found, client)).await;
+            let sent = sent.map(|changes| changes.into_iter().chain(changed).collect());
+            let state = self
+                .report(
+                    ("group", Kind::Group),
+                    &group.record,
+                    found,
+                    sent,
+                    client,
+                    progress,
+                )
+                .await?;
+            self.groups[index].settle(state);
+        }
+        if !client.is_dry_run() {
+            self.add_members(&members, client, progress).await?;
+        }
+        Ok(())
+    }
+
+    /// Adds each member by itself, so that a cycle of roles loses only one.
+    async fn add_members<P: Progress>(
+        &self,
+        members: &[MemberChanges],
+        client: &Client,
+        progress: &mut P,
+    ) -> Result<(), P::Error> {
+        let groups = self.site.groups().iter().zip(&self.groups).zip(members);
+        for ((group, found), changes) in
+            groups.filter(|((_, found), _)| !matches!(found.state, State::Refused(_)))
+        {
+            for member in self.joining(group, &changes.add) {
+                let place = format!("it lacks its member `{}`", members::name(&member));
+                let joining = MemberChanges {
+                    add: vec![member],
+                    remove: Vec::new(),
+                };
+                if let Err(error) =
+                    change_members(client, found.id().unwrap_or(&found.name), joining).await
+                {
+                    progress.failed(&found.name, of_one_record(error.into())?.after(&place))?;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Closes the objects that the source no longer has, and deletes or reports them.
+    async fn remove_gone<P: Progress>(
+        &mut self,
+        client: &Client,
+        progress: &mut P,
+    ) -> Result<(), P::Error> {
+        for (kind, id) in &self.gone {
+            let group = self.directory.by_id(id).filter(|_| *kind == Kind::Group);
+            self.remove_members(None, group, client).await?;
+        }
+        self.refresh(client).await?;
+        for (kind, id) in &self.gone {
+            let Some(stored) = self.directory.by_id(id) else {
+                continue;
+            };
+            let removed = async {
+                let object = self.closed(*kind, stored, self.freed(stored), true)?;
+                self.send(&object, Some(stored), client, false).await?;
+                if self.options.deletes
+                    || self
+                        .site
+                        .has_spare_role(self.directory.text(stored, SOURCE_ID))
+                {
+                    return stored.delete(*kind, client).await;
+                }
+                let state = if *kind == Kind::Group {
+                    "has lost Keycloak's members and roles"
+                } else {
+                    "is disabled"
+                };
+                let why = format!(
+                    "Keycloak no longer has this {}, which {state}; --delete deletes it",
+                    kind.label()
+                );
+                Err(Error::new(ErrorKind::InvalidLine, why))
+            };
+            match removed.await {
+                Ok(()) => progress.done(
+                    &Difference::of(Action::Delete, kind.label(), &stored.name),
+                    None,
+                )?,
+                Err(error) => progress.failed(&stored.name, of_one_record(error)?)?,
+            }
+        }
+        Ok(())
+    }
+
+    /// The unique values that a service gives up before its deletion, so that another client can have them.
+    fn freed(&self, stored: &Stored) -> Values {
+        let held = UNIQUE.into_iter().filter(|attribute| {
+            self.options.deletes && !self.directory.values(stored, *attribute).is_empty()
+        });
+        held.map(|attribute| (attribute, Vec::new())).collect()
+    }
+
+    /// Whether a client needs an id of a service that this run deletes, so that no dry run can validate it.
+    fn waits_for_deletion(&self, source: &keycloak::Client) -> bool {
+        let gone = self
+            .gone
+            .iter()
+            .filter_map(|(_, id)| self.directory.by_id(id));
+        let mut held = gone.flat_map(|stored| {
+            UNIQUE
+                .iter()
+                .flat_map(|attribute| self.directory.values(stored, *attribute))
+                .chain([&stored.name])
+        });
+        self.options.deletes && held.any(|value| wants(source, value))
+    }
+
+    /// Sends an object, and returns the changes that concern people.
+    async fn send(
+        &self,
+        object: &Object,
+        stored: Option<&Stored>,
+        client: &Client,
+        skips_dry_run: bool,
+    ) -> Result<Vec<Change>> {
+        let changes = object.changes(&self.directory.schema, stored);
+        let mut shown = Object::describe(&changes, stored);
+        shown.retain(|change| {
+            [SOURCE_ID, MIGRATED_VALUES]
+                .iter()
+                .all(|state| change.name != self.directory.names.of(*state))
+        });
+        if !(skips_dry_run && client.is_dry_run()) {
+            object.send(client, stored, changes).await?;
+        }
+        Ok(shown)
+    }
+
+    /// Reports the result of a record. Returns the error that leaves it out, and closes its object then.
+    async fn report<P: Progress>(
+        &self,
+        (label, kind): (&str, Kind),
+        record: &Record,
+        found: &Match,
+        sent: Result<Vec<Change>>,
+        client: &Client,
+        progress: &mut P,
+    ) -> Result<Option<Error>, P::Error> {
+        let title = if kind == Kind::Group {
+            &found.name
+        } else {
+            &record.source_name
+        };
+        for note in &record.notes {
+            progress.warn(&format!(
+                "the {label} `{title}` {}",
+                note.to_text(&found.name)
+            ));
+        }
+        let error = match sent {
+            Ok(changes) => {
+                let label = if label == "provider" {
+                    "provider"
+                } else {
+                    kind.label()
+                };
+                let difference = Difference::new(
+                    label,
+                    &found.name,
+                    matches!(found.state, State::New),
+                    changes,
+                );
+                difference.map_or(Ok(()), |difference| progress.done(&difference, None))?;
+                return Ok(None);
+            }
+            Err(error) => of_one_record(error)?,
+        };
+        let mut outcome = "is left out";
+        if let Some(id) = found.id() {
+            let directory = Directory::read(client).await?;
+            if let Some(stored) = directory.by_id(id) {
+                let object = self.closed(kind, stored, Values::new(), false)?;
+                self.send(&object, Some(stored), client, false).await?;
+            }
+            outcome = if kind == Kind::Group {
+                "gives nothing until a run can change it"
+            } else {
+                "is disabled until a run can change it"
+            };
+        }
+        progress.failed(
+            &found.name,
+            error
+                .clone()
+                .after(&format!("the {label} `{title}` {outcome}")),
+        )?;
+        Ok(Some(error))
+    }
+
+    async fn refresh(&mut self, client: &Client) -> Result {
+        self.directory = Directory::read(client).await?;
+        Ok(())
+    }
+
+    fn stored(&self, found: &Match) -> Option<&Stored> {
+        self.directory.by_id(found.id()?)
+    }
+
+    fn owns(&self, stored: &Stored) -> bool {
+        self.directory.owner(stored) == self.owner
+    }
+}
+
+impl Match {
+    fn settle(&mut self, error: Option<Error>) {
+        if let Some(error) = error {
+            self.state = State::Refused(error);
+        }
+    }
+}
+
+/// Runs the requests for a record, unless it is left out, or is still deleted because this is a dry run.
+async fn if_due(
+    found: &Match,
+    requests: impl Future<Output = Result<Vec<Change>>>,
+) -> Result<Vec<Change>> {
+    match &found.state {
+        State::Refused(error) => Err(error.clone()),
+        State::Deleted(_) => Ok(Vec::new()),
+        State::New | State::Stored(_) => requests.await,
+    }
+}
+
+/// Returns an error that concerns one record. Fails with one that would stop the others too.
+fn of_one_record(error: Error) -> Result<Error> {
+    if error.concerns_one_object() || matches!(error.kind, ErrorKind::Input) {
+        Ok(error)
+    } else {
+        Err(error)
+    }
+}
+
+/// Whether a client has this text as its client id or its subject.
+fn wants(source: &keycloak::Client, value: &String) -> bool {
+    source.record.source_name == *value
+        || [MACHINE_SUBJECT, MAIL]
+            .iter()
+            .any(|attribute| source.record.values(*attribute).contains(value))
+}

@@ -1,0 +1,105 @@
+//! Takes their old client ids from renamed clients, so that those stop working and others can have them.
+
+use quorid_api::{AccountName, AttributeEdit, Client, Reason, UpdateAccount};
+use quorid_directory::{CLIENT_ALIAS, GRANTS, LOGIN_NAME, SAML_ENTITY};
+
+use super::{Migration, NAME, values::Values};
+use crate::{
+    Change, Result,
+    document::{
+        difference::Difference,
+        directory::{Kind, Stored},
+    },
+    names::usual_name,
+};
+
+impl Migration<'_> {
+    /// Whether a client has another client id than in the last run.
+    pub(super) fn has_renames(&self) -> bool {
+        (0..self.clients.len()).any(|index| self.renamed(index).is_some())
+    }
+
+    fn renamed(&self, index: usize) -> Option<&Stored> {
+        let stored = self.stored(&self.clients[index])?;
+        let last = self.baseline(stored)?;
+        (!last.has(NAME, &self.site.clients[index].record.source_name)).then_some(stored)
+    }
+
+    /// Gives a client its new login name, if it was renamed. It gets the new client id with its other values.
+    pub(super) async fn rename(
+        &mut self,
+        index: usize,
+        client: &Client,
+    ) -> Result<Option<Difference>> {
+        let Some(stored) = self.renamed(index) else {
+            return Ok(None);
+        };
+        let old = stored.name.clone();
+        let new = self.clients[index].name.clone();
+        if !client.is_dry_run() {
+            self.release(stored, client).await?;
+            if old != new {
+                self.move_grants(&old, &new, client).await?;
+                let change = UpdateAccount {
+                    edits: vec![AttributeEdit::replace(
+                        usual_name(LOGIN_NAME),
+                        [new.clone()],
+                    )],
+                    ..UpdateAccount::of(AccountName::meant_by(&stored.id))
+                };
+                client.update_account(change).await?;
+                match client.free_name(&old, None).await {
+                    Err(quorid_api::Error::Rejected(why)) if why.reason == Reason::NotReserved => {}
+                    freed => freed?,
+                }
+            }
+            self.refresh(client).await?;
+        }
+        let change = (old != new)
+            .then(|| Change::between(usual_name(LOGIN_NAME), &[old], std::slice::from_ref(&new)));
+        Ok(Difference::new(
+            Kind::Service.label(),
+            &new,
+            false,
+            Vec::from_iter(change),
+        ))
+    }
+
+    /// Removes the further client ids that a run has set.
+    async fn release(&self, stored: &Stored, client: &Client) -> Result {
+        let mut next = self.baseline(stored).unwrap_or_default();
+        let mut values = Values::new();
+        for attribute in [CLIENT_ALIAS, SAML_ENTITY] {
+            let mut kept = self.directory.values(stored, attribute).to_vec();
+            kept.retain(|value| !next.remove(usual_name(attribute), value));
+            values.insert(attribute, kept);
+        }
+        let object = self.object(Kind::Service, &stored.name, values, &next)?;
+        self.send(&object, Some(stored), client, false)
+            .await
+            .map(drop)
+    }
+
+    /// Groups grant the roles of a client by its login name. An operator's grants follow it, and the run sets its own anew.
+    async fn move_grants(&self, old: &str, new: &str, client: &Client) -> Result {
+        let prefix = format!("{old}:");
+        for group in self.directory.objects.values() {
+            let grants = self.directory.values(group, GRANTS);
+            if !grants.iter().any(|value| value.starts_with(&prefix)) {
+                continue;
+            }
+            let mut next = self.baseline(group).unwrap_or_default();
+            let moved = grants
+                .iter()
+                .filter_map(|value| match value.strip_prefix(&prefix) {
+                    Some(_) if next.remove(usual_name(GRANTS), value) => None,
+                    Some(role) => Some(format!("{new}:{role}")),
+                    None => Some(value.clone()),
+                });
+            let values = Values::from([(GRANTS, moved.collect())]);
+            let object = self.object(Kind::Group, &group.name, values, &next)?;
+            self.send(&object, Some(group), client, false).await?;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,212 @@
+//! The attributes that a run gives to a group or a service.
+
+use std::collections::BTreeMap;
+
+use quorid_directory::{
+    ASKS_CONSENT, AttributeNumber, CLIENT_FLOW, DISABLED, GRANTS, GROUP_NAME, MANAGED_BY,
+    MIGRATED_VALUES, NEEDS_SECOND_FACTOR, PUBLIC_CLIENT, REDIRECT_PATTERN, REDIRECT_URI, SOURCE_ID,
+    Schema,
+};
+use quorid_formats::keycloak::{Client, Record};
+
+use super::{GONE, Migration, NAME, baseline::Baseline};
+use crate::{
+    Result,
+    document::{
+        directory::{Kind, Stored},
+        object::Object,
+    },
+    names::usual_name,
+};
+
+/// Key of a baseline for a restriction that has closed a client.
+const RESTRICTION: &str = "restriction";
+
+pub(super) type Values = BTreeMap<AttributeNumber, Vec<String>>;
+
+/// An object as the source has it now.
+pub(super) struct Wanted<'a> {
+    pub(super) kind: Kind,
+    pub(super) name: &'a str,
+    pub(super) record: &'a Record,
+    pub(super) values: Values,
+    /// The facts beside the values that the next run compares.
+    pub(super) facts: Baseline,
+}
+
+impl<'a> Wanted<'a> {
+    pub(super) fn new(kind: Kind, name: &'a str, record: &'a Record) -> Self {
+        let mut facts = Baseline::default();
+        facts.add(NAME, &record.source_name);
+        Self {
+            kind,
+            name,
+            record,
+            values: record.attributes.clone(),
+            facts,
+        }
+    }
+
+    /// Disables a client that Keycloak has disabled or restricts. A new reason overrides an operator who has enabled it.
+    pub(super) fn close(&mut self, client: &Client, last: &mut Baseline) {
+        let disabled = client.is_disabled.then(|| "disabled".to_owned());
+        let restrictions = client
+            .restrictions
+            .iter()
+            .map(|reason| format!("{reason} {}", client.rules));
+        for reason in &Vec::from_iter(restrictions.chain(disabled)) {
+            self.values.insert(DISABLED, vec!["true".to_owned()]);
+            self.facts.add(RESTRICTION, reason);
+            if !last.has(RESTRICTION, reason) {
+                last.remove(usual_name(DISABLED), "true");
+            }
+        }
+    }
+}
+
+impl Migration<'_> {
+    /// The values that the last run has set; `None` if it has not stored them, as before version 0.4.
+    pub(super) fn baseline(&self, stored: &Stored) -> Option<Baseline> {
+        self.directory
+            .values(stored, MIGRATED_VALUES)
+            .first()
+            .map(|text| Baseline::parse(text))
+    }
+
+    /// The values that version 0.3 has set at a client, as far as they can be told from an operator's.
+    pub(super) fn former_baseline(&self, client: &Client, stored: &Stored) -> Baseline {
+        let mut baseline = Baseline::default();
+        let has_patterns = !client.record.values(REDIRECT_PATTERN).is_empty();
+        for attribute in [PUBLIC_CLIENT, ASKS_CONSENT, REDIRECT_URI] {
+            let values = self.directory.values(stored, attribute).iter();
+            values
+                .filter(|_| attribute != REDIRECT_URI || !has_patterns)
+                .for_each(|value| baseline.add(usual_name(attribute), value));
+        }
+        baseline
+    }
+
+    /// The same for a group: the values of `grants` that give its role to a migrated client.
+    pub(super) fn former_grants(&self, stored: &Stored) -> Baseline {
+        let mut baseline = Baseline::default();
+        for value in self.directory.values(stored, GRANTS) {
+            if let Some((client, role)) = value.split_once(':')
+                && self
+                    .directory
+                    .get(Kind::Service, client)
+                    .is_some_and(|client| self.owns(client))
+                && stored.name.starts_with("role:")
+                && stored.name.ends_with(&format!(":{role}"))
+            {
+                baseline.add(usual_name(GRANTS), value);
+            }
+        }
+        baseline
+    }
+
+    /// The object with the merged values, and with the baseline for the next run.
+    pub(super) fn merged(
+        &self,
+        wanted: Wanted<'_>,
+        stored: Option<&Stored>,
+        last: &Baseline,
+    ) -> Result<Object> {
+        let Wanted {
+            kind,
+            name,
+            record,
+            values,
+            facts: mut next,
+        } = wanted;
+        let mut merged = self.merge(&values, stored, last);
+        for (attribute, values) in &values {
+            values
+                .iter()
+                .for_each(|value| next.add(usual_name(*attribute), value));
+        }
+        merged.insert(MANAGED_BY, vec![self.owner.to_owned()]);
+        merged.insert(SOURCE_ID, vec![record.source_id.clone()]);
+        if kind == Kind::Group && stored.is_some_and(|stored| stored.name != name) {
+            merged.insert(GROUP_NAME, vec![name.to_owned()]);
+        }
+        self.object(kind, name, merged, &next)
+    }
+
+    /// An object that the source no longer has, or that a run cannot change. A service is disabled, and a group loses the
+    /// values that give something. The next run that has its record undoes that.
+    pub(super) fn closed(
+        &self,
+        kind: Kind,
+        stored: &Stored,
+        freed: Values,
+        is_gone: bool,
+    ) -> Result<Object> {
+        let mut next = self
+            .baseline(stored)
+            .unwrap_or_else(|| self.former_grants(stored));
+        let mut values = freed;
+        if kind == Kind::Group {
+            values.extend(self.merge(&Values::new(), Some(stored), &next));
+            values.remove(&NEEDS_SECOND_FACTOR);
+        } else if self.directory.text(stored, DISABLED) != "true" {
+            values.insert(DISABLED, vec!["true".to_owned()]);
+            next.add(usual_name(DISABLED), "true");
+        }
+        for (attribute, kept) in &values {
+            let lost = self
+                .directory
+                .values(stored, *attribute)
+                .iter()
+                .filter(|value| !kept.contains(value));
+            for value in lost.filter(|_| *attribute != DISABLED) {
+                next.remove(usual_name(*attribute), value);
+            }
+        }
+        if is_gone {
+            next.add(GONE, "");
+        }
+        self.object(kind, &stored.name, values, &next)
+    }
+
+    /// The attributes that differ from the stored ones after the merge.
+    fn merge(&self, source: &Values, stored: Option<&Stored>, last: &Baseline) -> Values {
+        let mut merged = Values::new();
+        for row in Schema::builtin().rows() {
+            let wanted = source.get(&row.number).map_or(&[][..], Vec::as_slice);
+            let present =
+                stored.map_or(&[][..], |stored| self.directory.values(stored, row.number));
+            let mut values = last.merge(&row.name, wanted, present, row.values_max == 1);
+            // A client without a list would have all flows.
+            if row.number == CLIENT_FLOW && values.is_empty() && !present.is_empty() {
+                values = wanted.to_vec();
+            }
+            if values != present {
+                merged.insert(row.number, values);
+            }
+        }
+        merged
+    }
+
+    pub(super) fn object(
+        &self,
+        kind: Kind,
+        name: &str,
+        mut values: Values,
+        next: &Baseline,
+    ) -> Result<Object> {
+        values.insert(
+            MIGRATED_VALUES,
+            Vec::from_iter(Some(next.text()).filter(|text| !text.is_empty())),
+        );
+        let mut object = Object::new(kind, name, "");
+        for (attribute, values) in values {
+            let row = self
+                .directory
+                .schema
+                .by_number(attribute)
+                .expect("the attribute is built in");
+            object.set(row, &values)?;
+        }
+        Ok(object)
+    }
+}

@@ -1,0 +1,175 @@
+//! Effects of a plan that are rarely meant: many losses at once, and the loss of operators.
+
+use std::collections::BTreeSet;
+
+use quorid_api::{AccountName, Client, MemberName, Read};
+use quorid_directory::{AttributeNumber, DISABLED, ROLE, Role, delivery::brakes};
+
+use super::{Plan, Step};
+use crate::{
+    Result,
+    document::{
+        directory::{Kind, Stored, key},
+        members::{self, Present, lasting},
+    },
+};
+
+impl Plan<'_> {
+    /// A sentence for each danger. `caller` is the login name by which the run has its rights, unless it has a certificate.
+    pub async fn dangers(&self, caller: Option<&str>, client: &Client) -> Result<Vec<String>> {
+        let mut dangers = self.losses();
+        let before = self.operators(client, None).await?;
+        let after = self.operators(client, Some(&self.objects)).await?;
+        if let Some(caller) = caller.filter(|name| before.contains(*name) && !after.contains(*name))
+        {
+            dangers.push(format!(
+                "`{caller}` applies the file, and would no longer be an operator"
+            ));
+        } else if !before.is_subset(&after) && !self.has_enabled(&after, client).await? {
+            let lost = Vec::from_iter(before.difference(&after).map(String::as_str));
+            dangers.push(format!(
+                "no account would be an operator, without {}",
+                lost.join(", ")
+            ));
+        }
+        Ok(dangers)
+    }
+
+    fn losses(&self) -> Vec<String> {
+        let mut losses = Vec::new();
+        let owner = self.document.managed_by.as_deref();
+        let objects = self.directory.objects.values();
+        let owned = objects
+            .filter(|stored| Some(self.directory.owner(stored)) == owner)
+            .count();
+        let deleted = self.pruned.len();
+        if brakes(deleted as u64, owned as u64) || deleted > 1 && deleted == owned {
+            losses.push(format!(
+                "{deleted} of the file's {owned} objects would be deleted"
+            ));
+        }
+        let of_deleted: usize = self.pruned.iter().map(|(_, group)| group.members).sum();
+        let removed: usize = self
+            .objects
+            .iter()
+            .map(|step| step.members.remove.len())
+            .sum();
+        let (lost, all) = (removed + of_deleted, self.compared_members + of_deleted);
+        if brakes(lost as u64, all as u64) {
+            losses.push(format!("{lost} of {all} memberships would end"));
+        }
+        losses
+    }
+
+    /// The login names of the accounts with the role `operator`: now, or after these steps and the deletions.
+    async fn operators(&self, client: &Client, steps: Option<&[Step]>) -> Result<BTreeSet<String>> {
+        let is_deleted = |kind, name: &str| {
+            steps.is_some()
+                && self
+                    .pruned
+                    .iter()
+                    .any(|(of, gone)| *of == kind && key(&gone.name) == key(name))
+        };
+        let steps = steps.unwrap_or_default();
+        let stored = self
+            .directory
+            .objects
+            .keys()
+            .filter(|(kind, _)| *kind == Kind::Group);
+        let new = steps
+            .iter()
+            .map(|step| &step.wanted.object)
+            .filter(|object| object.kind == Kind::Group);
+        let mut next: Vec<_> = stored
+            .map(|(_, name)| name.clone())
+            .chain(new.map(|group| key(&group.name)))
+            .collect();
+        next.retain(|name| self.has(steps, Kind::Group, name, ROLE, Role::Operator.as_str()));
+        let mut seen = BTreeSet::new();
+        let mut operators = BTreeSet::new();
+        while let Some(group) = next.pop() {
+            if is_deleted(Kind::Group, &group) || !seen.insert(group.clone()) {
+                continue;
+            }
+            let present = match self.directory.get(Kind::Group, &group) {
+                Some(stored) => Present::read(client, &self.directory, &stored.id).await?,
+                None => Present::default(),
+            };
+            let mut accounts = BTreeSet::from_iter(
+                lasting(&present.persons)
+                    .chain(lasting(&present.services))
+                    .cloned(),
+            );
+            let mut groups = BTreeSet::from_iter(lasting(&present.groups).cloned());
+            if let Some(step) = find(steps, Kind::Group, &group) {
+                for member in step.members.remove.iter().chain(&step.members.add) {
+                    let names = match member {
+                        MemberName::Account(_) => &mut accounts,
+                        MemberName::Group(_) => &mut groups,
+                    };
+                    if step.members.add.contains(member) {
+                        names.insert(members::name(member));
+                    } else {
+                        names.remove(&members::name(member));
+                    }
+                }
+            }
+            operators.append(&mut accounts);
+            next.extend(groups);
+        }
+        operators.retain(|name| {
+            !is_deleted(Kind::Service, name)
+                && !self.has(steps, Kind::Service, name, DISABLED, "true")
+        });
+        Ok(operators)
+    }
+
+    /// Whether an object has a value after these steps.
+    fn has(
+        &self,
+        steps: &[Step],
+        kind: Kind,
+        name: &str,
+        attribute: AttributeNumber,
+        value: &str,
+    ) -> bool {
+        let stored: Option<&Stored> = self.directory.get(kind, name);
+        let changes =
+            find(steps, kind, name).map(|step| step.wanted.object.changes(&self.schema, stored));
+        let changed = changes
+            .iter()
+            .flatten()
+            .find(|change| change.name == self.directory.names.of(attribute));
+        let values = match (changed, stored) {
+            (Some(change), _) => &change.values,
+            (None, Some(stored)) => self.directory.values(stored, attribute),
+            (None, None) => &[],
+        };
+        values.iter().any(|text| text == value)
+    }
+
+    /// Whether one of these accounts is not disabled. The services among them are known to be enabled.
+    async fn has_enabled(&self, names: &BTreeSet<String>, client: &Client) -> Result<bool> {
+        for name in names {
+            if self.directory.get(Kind::Service, name).is_some()
+                || find(&self.objects, Kind::Service, name).is_some()
+            {
+                return Ok(true);
+            }
+            let person = client
+                .get_account(&AccountName::Login(name.clone()), Read::Linearizable)
+                .await?;
+            if self.directory.names.values(&person.attributes, DISABLED) != ["true"] {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+}
+
+fn find<'a>(steps: &'a [Step], kind: Kind, name: &str) -> Option<&'a Step> {
+    let name = key(name);
+    steps
+        .iter()
+        .find(|step| step.wanted.object.kind == kind && key(&step.wanted.object.name) == name)
+}

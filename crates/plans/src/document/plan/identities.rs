@@ -1,0 +1,147 @@
+//! Finds the objects that a file means although the directory has none by their names: renamed and deleted ones.
+
+use std::collections::BTreeSet;
+
+use quorid_api::{AttributeEdit, Client, GroupName, Read, UpdateGroup};
+
+use crate::{
+    Change, Error, Result,
+    document::{
+        difference::{Action, Difference},
+        directory::{Deleted, Directory, Kind, key},
+        file::Document,
+    },
+};
+
+const GROUP_NAME: &str = "group_name";
+/// Number of changes of a group that are searched for an earlier name.
+const CHANGES_MAX: u32 = 200;
+
+/// An object that is renamed or restored before all other changes.
+pub(super) struct Identity {
+    pub(super) difference: Difference,
+    pub(super) kind: Kind,
+    pub(super) id: String,
+}
+
+impl Identity {
+    pub(super) async fn execute(&self, client: &Client) -> Result {
+        let Difference { name, action, .. } = &self.difference;
+        let done = if *action == Action::Restore {
+            client
+                .restore(&self.kind.history(&self.id), None)
+                .await
+                .map(drop)
+        } else {
+            let change = UpdateGroup {
+                group: GroupName::meant_by(&self.id),
+                etag: None,
+                edits: vec![AttributeEdit::replace(GROUP_NAME, [name.clone()])],
+                request_id: None,
+            };
+            client.update_group(change).await.map(drop)
+        };
+        done.map_err(|error| {
+            Error::from(error).after(&format!("cannot {} `{name}`", action.verb()))
+        })
+    }
+}
+
+/// Finds the groups to rename, and treats them as renamed. An owned group that the file no longer has gets an earlier name
+/// back if the file has that one, as after `git revert`.
+pub(super) async fn renamed(
+    document: &Document,
+    directory: &mut Directory,
+    client: &Client,
+) -> Result<Vec<Identity>> {
+    let listed = BTreeSet::from_iter(document.group.iter().map(|entry| key(&entry.value.name)));
+    let mut missing: Vec<_> = document.group.iter().collect();
+    missing.retain(|entry| directory.get(Kind::Group, &entry.value.name).is_none());
+    let mut earlier = Vec::new();
+    for ((kind, name), stored) in directory.objects.iter().filter(|_| !missing.is_empty()) {
+        let is_owned = Some(directory.owner(stored)) == document.managed_by.as_deref();
+        if *kind == Kind::Group && is_owned && !listed.contains(name) {
+            let of = kind.history(&stored.id);
+            let history = client
+                .list_history(&of, CHANGES_MAX, "", Read::Linearizable)
+                .await?;
+            let mut edits = history
+                .changes
+                .into_iter()
+                .flat_map(|change| change.attributes);
+            let last = edits.find(|edit| edit.attribute == GROUP_NAME);
+            earlier.extend(
+                last.and_then(|mut edit| edit.before.pop())
+                    .map(|before| (key(&before), name.clone())),
+            );
+        }
+    }
+    let mut identities = Vec::new();
+    for entry in missing {
+        let new = entry.value.name.trim();
+        let reverted = earlier.iter().filter(|(before, _)| *before == key(new));
+        let mut candidates = entry
+            .value
+            .former_names
+            .iter()
+            .chain(reverted.map(|(_, name)| name));
+        let Some(stored) = candidates.find_map(|name| directory.get(Kind::Group, name)) else {
+            continue;
+        };
+        let old = stored.name.clone();
+        let difference = Difference {
+            changes: vec![Change::between(
+                GROUP_NAME,
+                std::slice::from_ref(&old),
+                &[new.to_owned()],
+            )],
+            sources: vec![Kind::Group.history(&stored.id)],
+            ..Difference::of(Action::Change, Kind::Group.label(), new)
+        };
+        identities.push(Identity {
+            difference,
+            kind: Kind::Group,
+            id: stored.id.clone(),
+        });
+        directory.rename_group(&old, new);
+    }
+    Ok(identities)
+}
+
+/// Finds the deleted objects that the file owned, and has again.
+pub(super) async fn restored(
+    wanted: &[super::Wanted],
+    document: &Document,
+    directory: &Directory,
+    client: &Client,
+) -> Result<Vec<Identity>> {
+    let mut missing = wanted
+        .iter()
+        .filter(|wanted| wanted.object.stored(directory).is_none())
+        .peekable();
+    let Some(owner) = document
+        .managed_by
+        .as_ref()
+        .filter(|_| missing.peek().is_some())
+    else {
+        return Ok(Vec::new());
+    };
+    let deleted = Deleted::read(client).await?;
+    let identities = missing.filter_map(|wanted| {
+        let Deleted { kind, stored } = deleted.iter().find(|Deleted { kind, stored }| {
+            *kind == wanted.object.kind
+                && key(&stored.name) == key(&wanted.object.name)
+                && directory.owner(stored) == owner
+        })?;
+        let difference = Difference {
+            sources: vec![kind.history(&stored.id)],
+            ..Difference::of(Action::Restore, wanted.label, &wanted.object.name)
+        };
+        Some(Identity {
+            difference,
+            kind: *kind,
+            id: stored.id.clone(),
+        })
+    });
+    Ok(identities.collect())
+}

@@ -1,0 +1,189 @@
+//! All that the directory has and a file does not: objects, receivers, attributes and secrets.
+
+use std::collections::BTreeSet;
+
+use quorid_api::{Client, Receiver};
+use quorid_directory::{EXTERNAL_ID, ROLE, SHARED_ROLE, Schema, delivery::Protocol};
+
+use super::Wanted;
+use crate::{
+    Change, Result,
+    app::batch::Batch,
+    document::{
+        difference::{Action, Difference},
+        directory::{Directory, Kind, Stored, key},
+        file::{Document, Whole},
+        members::Present,
+        secrets::Secrets,
+        site,
+    },
+};
+
+/// The parts that no run changes.
+#[derive(Default)]
+pub(super) struct Leftovers {
+    /// Those that make the check of a whole file fail.
+    pub(super) differences: Vec<Difference>,
+    /// A sentence for each that is not compared, because the file is not whole.
+    pub(super) remarks: Vec<String>,
+}
+
+impl Leftovers {
+    /// Adds what stays of an entry's object although the entry leaves it out.
+    pub(super) fn add_object(
+        &mut self,
+        document: &Document,
+        wanted: &Wanted,
+        secrets: &Secrets,
+        apps: &Batch,
+        (directory, schema): (&Directory, &Schema),
+    ) {
+        let Wanted { label, object, .. } = wanted;
+        let Some(stored) = object.stored(directory) else {
+            return;
+        };
+        let kept = object
+            .omitted(schema, Some(stored))
+            .filter(|(_, is_kept)| *is_kept);
+        let mut changes = Vec::from_iter(
+            kept.map(|(name, _)| Change::between(name, &stored.attributes[name], &[])),
+        );
+        let accepted = match object.secret {
+            Some(_) => 0,
+            None => wanted
+                .secret_count
+                .unwrap_or(directory.needs_secret(stored).into()),
+        };
+        if secrets.generated.len() > accepted {
+            changes.push(Change::between("secret", &secrets.generated, &[]));
+        }
+        if document.whole.is_some() {
+            let sources = vec![object.kind.history(&stored.id)];
+            let difference = Difference::new(label, &object.name, false, changes);
+            self.differences
+                .extend(difference.map(|difference| Difference {
+                    sources,
+                    ..difference
+                }));
+            return;
+        }
+        let app = wanted.app(apps);
+        let mut names: Vec<_> = app
+            .iter()
+            .flat_map(|app| &app.omitted)
+            .map(|name| (*name).to_owned())
+            .collect();
+        names.extend(
+            changes
+                .into_iter()
+                .map(|change| match change.name.as_str() {
+                    "secret" => format!("the secrets {}", change.old.join(" and ")),
+                    _ => change.name,
+                }),
+        );
+        if !names.is_empty() {
+            let name = &object.name;
+            self.remarks.push(format!(
+                "the {label} `{name}` keeps what the file leaves out: {}",
+                names.join(", ")
+            ));
+        }
+    }
+
+    /// Adds the objects, attributes and settings that the file does not have, and that the run does not delete.
+    pub(super) async fn add_directory(
+        &mut self,
+        document: &Document,
+        unlisted: &[(Kind, &Stored)],
+        directory: &Directory,
+        client: &Client,
+    ) -> Result {
+        if document.whole != Some(Whole::Directory) {
+            let privileged = unlisted
+                .iter()
+                .filter(|(_, stored)| !directory.values(stored, ROLE).is_empty());
+            self.remarks.extend(privileged.map(|(_, group)| {
+                format!(
+                    "the group `{}` has a role, and is not in the file",
+                    group.name
+                )
+            }));
+            let settings = client.settings().await?;
+            let changed = site::omitted_settings(document, &settings);
+            self.remarks.extend(changed.map(|setting| {
+                format!(
+                    "the setting {} is changed, and is not in the file",
+                    setting.name
+                )
+            }));
+            return Ok(());
+        }
+        for (kind, stored) in unlisted {
+            let has_role = !directory.values(stored, ROLE).is_empty();
+            let is_provisioned = *kind == Kind::Group
+                && !directory.values(stored, EXTERNAL_ID).is_empty()
+                && directory.values(stored, SHARED_ROLE).is_empty();
+            let is_others = document
+                .other_owners
+                .iter()
+                .any(|owner| owner == directory.owner(stored));
+            if is_others && has_role {
+                let owner = directory.owner(stored);
+                self.remarks.push(format!(
+                    "the group `{}` has a role, and is managed by `{owner}`",
+                    stored.name
+                ));
+            } else if !is_others && (has_role || !is_provisioned) {
+                self.differences.push(surplus(*kind, stored));
+            }
+        }
+        let listed = BTreeSet::from_iter(document.attribute.iter().map(|entry| entry.value.name()));
+        let rows = directory.schema.site_attributes().iter();
+        let surplus = rows.filter(|row| !listed.contains(&*row.name));
+        self.differences
+            .extend(surplus.map(|row| Difference::of(Action::Delete, "attribute", &row.name)));
+        Ok(())
+    }
+}
+
+/// The groups and services that the file does not have. Services come first, because groups may open them.
+pub(super) fn unlisted<'a>(wanted: &[Wanted], directory: &'a Directory) -> Vec<(Kind, &'a Stored)> {
+    let names = BTreeSet::from_iter(
+        wanted
+            .iter()
+            .map(|wanted| (wanted.object.kind, key(&wanted.object.name))),
+    );
+    let objects = directory.objects.iter().rev();
+    objects
+        .filter(|(name, _)| !names.contains(name))
+        .map(|((kind, _), stored)| (*kind, stored))
+        .collect()
+}
+
+/// The deletion of an object, with the number of members that it loses.
+pub(super) async fn deletion(
+    kind: Kind,
+    stored: &Stored,
+    directory: &Directory,
+    client: &Client,
+) -> Result<Difference> {
+    let mut difference = surplus(kind, stored);
+    if kind == Kind::Group {
+        difference.members = Present::read(client, directory, &stored.id).await?.count();
+    }
+    Ok(difference)
+}
+
+fn surplus(kind: Kind, stored: &Stored) -> Difference {
+    Difference {
+        sources: vec![kind.history(&stored.id)],
+        ..Difference::of(Action::Delete, kind.label(), &stored.name)
+    }
+}
+
+/// Whether the file has no entry for a stored receiver.
+pub(super) fn is_unlisted(receiver: &Receiver, document: &Document) -> bool {
+    let is_scim = receiver.protocol == Protocol::Scim.as_str();
+    let mut entries = document.receiver.iter().map(|entry| &entry.value);
+    !entries.any(|entry| key(&entry.app) == key(&receiver.app) && entry.scim.is_some() == is_scim)
+}

@@ -1,0 +1,89 @@
+//! The client secrets of an app, compared with the one that a file or a migration supplies.
+
+use futures_util::TryStreamExt as _;
+use quorid_api::{
+    AccountName, Client, Password, Read, Token, TokenName, proto::ImportClientSecretRequest,
+};
+use quorid_directory::PresentedToken;
+
+use super::directory::Stored;
+use crate::Result;
+
+/// Label of the client secrets that a file or a migration has supplied. The next one replaces them.
+const SUPPLIED: &str = "from a file";
+
+/// The stored secrets of an app, by their ids.
+#[derive(Default)]
+pub(super) struct Secrets {
+    /// Whether the supplied secret is not stored.
+    pub(super) is_missing: bool,
+    /// The supplied one.
+    pub(super) present: Option<String>,
+    /// Those that were supplied earlier.
+    pub(super) outdated: Vec<String>,
+    /// Those that the servers have generated.
+    pub(super) generated: Vec<String>,
+}
+
+impl Secrets {
+    pub(super) async fn read(
+        client: &Client,
+        app: Option<&Stored>,
+        supplied: Option<&Password>,
+    ) -> Result<Self> {
+        let mut secrets = Self::default();
+        if let Some(app) = app {
+            let chosen = supplied.zip(app.id.parse().ok());
+            let chosen =
+                chosen.and_then(|(secret, id)| PresentedToken::chosen(&id, secret.reveal()));
+            let parsed = supplied.and_then(|secret| PresentedToken::parse(secret.reveal()));
+            let ids = Vec::from_iter(
+                chosen
+                    .into_iter()
+                    .chain(parsed)
+                    .map(|token| token.id.to_string()),
+            );
+            let stored =
+                client.client_secrets(Some(&AccountName::meant_by(&app.id)), Read::Linearizable);
+            for Token { id, label, .. } in stored.try_collect::<Vec<_>>().await? {
+                if ids.contains(&id) {
+                    secrets.present = Some(id);
+                } else if label == SUPPLIED {
+                    secrets.outdated.push(id);
+                } else {
+                    secrets.generated.push(id);
+                }
+            }
+        }
+        secrets.is_missing = supplied.is_some() && secrets.present.is_none();
+        Ok(secrets)
+    }
+
+    /// Whether nothing is to be added or revoked.
+    pub(super) fn are_equal(&self) -> bool {
+        !self.is_missing && self.outdated.is_empty()
+    }
+
+    /// The request that stores the supplied secret, if it is missing.
+    pub(super) fn addition(
+        &self,
+        app: &str,
+        supplied: Option<&Password>,
+    ) -> Option<ImportClientSecretRequest> {
+        Some(ImportClientSecretRequest {
+            account: AccountName::meant_by(app).to_string(),
+            secret: supplied.filter(|_| self.is_missing)?.reveal().to_owned(),
+            label: SUPPLIED.to_owned(),
+            ..ImportClientSecretRequest::default()
+        })
+    }
+
+    pub(super) async fn revoke_outdated(&self, client: &Client) -> Result {
+        for id in &self.outdated {
+            client
+                .revoke_tokens(&TokenName::Id(id.clone()), None)
+                .await?;
+        }
+        Ok(())
+    }
+}
