@@ -47,6 +47,8 @@ pub struct Options {
     pub deletes: bool,
     /// Whether client secrets below the usual length are kept.
     pub allows_short_secrets: bool,
+    /// Whether the cluster has feature level 14. Below it, a run sets only the older attributes, and matches by names.
+    pub has_level: bool,
     /// The present time.
     pub now: SystemTime,
 }

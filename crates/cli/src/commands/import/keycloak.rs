@@ -108,7 +108,6 @@ pub(crate) async fn run(args: KeycloakArgs, context: &Context) -> CommandResult 
     }
     let (export, survey) = Export::open(&args.path, args.realm.as_deref())?;
     let schema = schema::load_schema(context).await?;
-    check_level(schema, context).await?;
     let mut site = Site::new(&export.realm, &survey, &args.how.columns(schema, true)?);
     site.providers.retain(|provider| {
         !args
@@ -178,6 +177,7 @@ async fn migrate(
     let options = Options {
         deletes: args.delete,
         allows_short_secrets: args.short_secrets,
+        has_level: has_level(rules.columns.schema, context).await?,
         now: SystemTime::now(),
     };
     let site = Arc::clone(&rules.site);
@@ -267,8 +267,8 @@ impl Progress for Results<'_> {
     }
 }
 
-/// Below feature level 14, clients could not get Keycloak's restrictions. Only a dry run tells every operator the level.
-async fn check_level(schema: &Schema, context: &Context) -> CommandResult {
+/// Whether the cluster has feature level 14. Only a dry run tells every operator that.
+async fn has_level(schema: &Schema, context: &Context) -> CommandResult<bool> {
     let sample = NewAccount {
         login_name: "keycloak".to_owned(),
         service: true,
@@ -282,12 +282,13 @@ async fn check_level(schema: &Schema, context: &Context) -> CommandResult {
         Err(quorid_api::Error::Rejected(why))
             if [Reason::FeatureLevel, Reason::UnknownAttribute].contains(&why.reason) =>
         {
-            Err(CommandFailure::usage(
-                "a migration needs feature level 14, at which clients keep their restrictions",
-            )
-            .hint("quorid cluster raise-level, once all servers have this version"))
+            context.out.warn(
+                "below feature level 14, clients get neither Keycloak's claims nor most of its restrictions; \
+                 repeat the migration after: quorid cluster raise-level",
+            );
+            Ok(false)
         }
-        Ok(_) | Err(quorid_api::Error::Rejected(_)) => Ok(()),
+        Ok(_) | Err(quorid_api::Error::Rejected(_)) => Ok(true),
         Err(error) => Err(error.into()),
     }
 }
