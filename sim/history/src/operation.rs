@@ -279,7 +279,7 @@ pub struct AccountOrGroupSeenByTestClient {
 }
 
 impl AccountOrGroupSeenByTestClient {
-    /// What a purge leaves of it.
+    /// The id and the version, which are all that a purge leaves.
     pub(crate) fn erased(&self) -> Self {
         Self {
             id: self.id.clone(),

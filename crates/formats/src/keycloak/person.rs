@@ -29,7 +29,7 @@ const TRANSLATED_ACTIONS: [&str; 4] = [
     "CONFIGURE_TOTP",
     "webauthn-register",
 ];
-/// Beginning of the names of the attributes that are added for claims.
+/// Prefix of the names of the attributes that are added for claims.
 pub(super) const ADDED_PREFIX: &str = "keycloak_";
 /// Maximum number of values of such an attribute.
 pub const CLAIMED_VALUES_MAX: usize = 64;

@@ -41,7 +41,7 @@ pub(super) struct Mappers<'a, 'r> {
     pub(super) client: &'a mut Client,
     /// Name of the scope; empty for the client.
     pub(super) scope: &'a str,
-    /// Beginning of each value: the scope in brackets, unless it always applies.
+    /// Prefix of each value: the scope in brackets, unless it always applies.
     pub(super) condition: &'a str,
 }
 

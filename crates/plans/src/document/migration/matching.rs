@@ -14,7 +14,7 @@ use crate::{
     },
 };
 
-/// Beginning of the `managed_by` of a migration.
+/// Prefix of the `managed_by` of a migration.
 pub const MIGRATED: &str = "keycloak:";
 
 /// The place of a record in the directory.
