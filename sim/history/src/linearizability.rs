@@ -211,6 +211,14 @@ fn step(
     } else {
         &operation.answer
     };
+    // The same holds for attributes that a logged-in client may no longer see when it gets the answer.
+    let whole = |account: &AccountOrGroupSeenByTestClient| {
+        let request = operation.login.and(operation.request.request());
+        match request.and_then(effect) {
+            Some(UnacknowledgedChangeEffect::Account(whole)) if account.is_part_of(&whole) => whole,
+            _ => account.clone(),
+        }
+    };
     let step = match (&operation.request, answer) {
         // The sequential model of the linearizability check has no groups, schema or feature level. Only the replay of
         // the committed log checks them.
@@ -248,7 +256,7 @@ fn step(
         (
             TestClientRequest::Create { .. } | TestClientRequest::Restore { .. },
             TestClientResponse::Account { account, .. },
-        ) => Some(LinearizabilityModelStep::Created(account.clone())),
+        ) => Some(LinearizabilityModelStep::Created(whole(account))),
         (
             TestClientRequest::Rename { account, .. }
             | TestClientRequest::Edit { account, .. }
@@ -256,7 +264,7 @@ fn step(
             TestClientResponse::Account { account: after, .. },
         ) => Some(LinearizabilityModelStep::Changed(
             ModelAccountIdOrName::of(account),
-            after.clone(),
+            whole(after),
         )),
         (TestClientRequest::Delete { account, .. }, TestClientResponse::Deleted { .. }) => Some(
             LinearizabilityModelStep::Deleted(ModelAccountIdOrName::of(account), None),

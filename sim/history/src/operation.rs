@@ -289,6 +289,14 @@ impl AccountOrGroupSeenByTestClient {
             attributes: BTreeMap::new(),
         }
     }
+
+    /// Whether this is `whole`, possibly without some of its attributes.
+    pub(crate) fn is_part_of(&self, whole: &Self) -> bool {
+        let mut part = whole.clone();
+        part.attributes
+            .retain(|name, _| self.attributes.contains_key(name));
+        *self == part
+    }
 }
 
 /// Converts an account from the client library into the form that the checks compare.

@@ -161,7 +161,8 @@ impl DirectoryModelFromCommittedLog {
                 there
                     && (*account == made
                         || *account == made.erased()
-                            && self.was_purged(&made.id, operation.committed))
+                            && self.was_purged(&made.id, operation.committed)
+                        || account.is_part_of(&made) && self.lost_all_roles(operation, revision))
             }
             (TestClientResponse::Deleted { .. }, Ok(Some(change))) => {
                 matches!(

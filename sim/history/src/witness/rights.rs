@@ -162,17 +162,30 @@ impl DirectoryModelFromCommittedLog {
         of_rights && (in_log || login_ended || lacked_right())
     }
 
+    /// Whether a logged-in client had a role at the revision of its change, and none at some moment before the answer.
+    /// The answer then has only the attributes that the client may still see.
+    pub(super) fn lost_all_roles(&self, operation: &RecordedClientOperation, changed: u64) -> bool {
+        let Some(id) = operation.login.and_then(|by| self.id_of(&by, changed)) else {
+            return false;
+        };
+        let until = operation.committed.min(self.last);
+        self.has_role(id, ANY, changed) && (changed..=until).any(|at| !self.has_role(id, ANY, at))
+    }
+
+    fn id_of(&self, by: &TestClientCredentials, at: u64) -> Option<&ObjectId> {
+        let name = LoginName::parse(by.login_name).expect("the names are valid");
+        as_of(self.unique.get(&UniqueValueKey::login_name(&name)), at)
+    }
+
     /// Whether the log entry at this revision stores a password of the client's account.
     fn sets_password(&self, by: &TestClientCredentials, at: u64) -> bool {
-        let name = LoginName::parse(by.login_name).expect("the names are valid");
-        let id = as_of(self.unique.get(&UniqueValueKey::login_name(&name)), at);
+        let id = self.id_of(by, at);
         let passwords = id.and_then(|id| self.passwords.get(id));
         passwords.is_some_and(|all| all.iter().any(|(revision, _)| *revision == at))
     }
 
     fn has_no_right(&self, by: &TestClientCredentials, asked: &TestClientRequest, at: u64) -> bool {
-        let name = LoginName::parse(by.login_name).expect("the names are valid");
-        let id = as_of(self.unique.get(&UniqueValueKey::login_name(&name)), at);
+        let id = self.id_of(by, at);
         let account = id.and_then(|id| as_of(self.objects.get(id), at));
         let Some(account) = account.filter(|it| !has(it, "disabled", Some("true"))) else {
             return true;
