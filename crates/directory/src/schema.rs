@@ -1,6 +1,7 @@
 //! The schema of the directory: one row for each attribute that accounts and groups can have.
 
 mod builtin;
+mod numbers;
 
 use std::{
     borrow::Cow,
@@ -8,7 +9,7 @@ use std::{
     sync::{Arc, LazyLock},
 };
 
-pub use builtin::*;
+pub use numbers::*;
 use strum::IntoStaticStr;
 
 use crate::{level::FeatureLevel, object::ObjectKind, syntax::AttributeSyntax};
@@ -68,7 +69,7 @@ impl Schema {
     /// The built-in attributes, which every directory has.
     pub fn builtin() -> &'static Self {
         static BUILTIN: LazyLock<Schema> = LazyLock::new(|| Schema {
-            rows: rows().into(),
+            rows: builtin::rows().into(),
         });
         &BUILTIN
     }
