@@ -21,6 +21,7 @@ pub mod names;
 pub mod provider;
 pub mod receiver;
 pub mod requirement;
+pub mod reserved;
 pub mod schema;
 pub mod settings;
 

@@ -1,7 +1,7 @@
 //! Tests of runs that meet the results of an earlier one, and of operators.
 
 use quorid_test_support::{app::App, browser::PASSWORD, http::Server};
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::{
     PARTLY,
@@ -202,4 +202,55 @@ async fn clients_swap_their_ids_and_each_keeps_its_secret_and_the_roles_from_an_
         "{writers}"
     );
     assert!(!writers.contains("shop:editor"), "{writers}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_reverted_restriction_is_made_again_by_the_next_run() {
+    let directory = CliTestCluster::with_sso().await;
+    let at = Server(&directory.cluster, 0);
+    let mut realm = realm();
+    realm["clients"] = json!([client("robot", json!({"serviceAccountsEnabled": true}))]);
+    let gets_token = async || machine_claims(at, &app("robot")).await.is_some();
+    directory.migrate_realm(&realm, &users(), &[]);
+    assert!(gets_token().await);
+    realm["clients"][0]["enabled"] = json!(false);
+    directory.migrate_realm(&realm, &users(), &[]);
+    assert!(!gets_token().await);
+
+    let newest = directory.succeed(&["history", "robot", "--limit", "1", "--output", "json"]);
+    let newest: Value = serde_json::from_str(&newest).expect("JSON");
+    directory.succeed(&["revert", &newest["revision"].to_string()]);
+    assert!(gets_token().await);
+    let ended = directory.migrate_realm(&realm, &users(), &[]);
+    assert!(!gets_token().await, "{}", ended.text);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn objects_without_ids_are_matched_by_name_unless_two_groups_had_that_name() {
+    let directory = CliTestCluster::with_sso().await;
+    let mut realm = realm();
+    realm["groups"] =
+        json!([{"name": "admins", "path": "/admins"}, {"name": "staff", "path": "/staff"}]);
+    directory.migrate_realm(&realm, &[user("ben", 2)], &[]);
+    // As version 0.3 left them.
+    let forget = ["--clear", "source_id", "--clear", "migrated_values"];
+    for object in [
+        &["modify", "other"][..],
+        &["group", "modify", "admins"],
+        &["group", "modify", "staff"],
+    ] {
+        directory.succeed(&[object, &forget].concat());
+    }
+    directory.succeed(&["group", "modify", "admins", "--add", "grants=other:admin"]);
+    directory.succeed(&["group", "modify", "staff", "--add", "grants=other:reader"]);
+    let other = directory.lookup("other")["id"].clone();
+
+    realm["groups"][1]["subGroups"] = json!([{"name": "admins", "path": "/staff/admins"}]);
+    let mut ben = user("ben", 2);
+    ben["groups"] = json!(["/admins", "/staff"]);
+    let ended = directory.migrate_realm(&realm, &[ben], &[]);
+    assert_eq!(directory.lookup("other")["id"], other, "{}", ended.text);
+    let groups = directory.groups_of("ben");
+    assert!(groups.contains(&"staff".to_owned()), "{groups:?}");
+    assert!(!groups.contains(&"admins".to_owned()), "{groups:?}");
 }

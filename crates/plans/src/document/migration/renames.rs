@@ -1,6 +1,6 @@
 //! Takes their old client ids from renamed clients, so that those stop working and others can have them.
 
-use quorid_api::{AccountName, AttributeEdit, Client, Reason, UpdateAccount};
+use quorid_api::{AccountName, AttributeEdit, Client, UpdateAccount};
 use quorid_directory::{CLIENT_ALIAS, GRANTS, LOGIN_NAME, SAML_ENTITY};
 
 use super::{Migration, NAME, values::Values};
@@ -11,6 +11,7 @@ use crate::{
         directory::{Kind, Stored},
     },
     names::usual_name,
+    reserved,
 };
 
 impl Migration<'_> {
@@ -48,10 +49,7 @@ impl Migration<'_> {
                     ..UpdateAccount::of(AccountName::meant_by(&stored.id))
                 };
                 client.update_account(change).await?;
-                match client.free_name(&old, None).await {
-                    Err(quorid_api::Error::Rejected(why)) if why.reason == Reason::NotReserved => {}
-                    freed => freed?,
-                }
+                reserved::free(client, &old).await?;
             }
             self.refresh(client).await?;
         }

@@ -2,10 +2,13 @@
 
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use quorid_api::{
-    AccountName, AttributeEdit, Client, DeleteAccount, Error, HistoryOf, Reason, UpdateAccount,
+    AccountName, AttributeEdit, Client, DeleteAccount, Error, HistoryOf, UpdateAccount,
 };
 use quorid_directory::MIGRATED_STATE;
-use quorid_plans::import::{Import, report::Report as _};
+use quorid_plans::{
+    import::{Import, report::Report as _},
+    reserved,
+};
 
 use super::{
     NO_LINE, Report,
@@ -107,10 +110,7 @@ async fn delete(known: &Known, import: &Import) -> Result<(), Error> {
     }
     client.update_account(change).await?;
     if known.is_succeeded && !client.is_dry_run() {
-        match client.free_name(&*known.login_name, None).await {
-            Err(Error::Rejected(why)) if why.reason == Reason::NotReserved => {}
-            freed => freed?,
-        }
+        reserved::free(client, &known.login_name).await?;
     }
     client.delete_account(DeleteAccount::of(account)).await
 }
