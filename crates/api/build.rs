@@ -5,14 +5,17 @@ use std::{env, error::Error, fs, path::PathBuf};
 use prost::Message as _;
 
 /// Messages that the command line prints as they are, with the feature `json`.
-const PRINTED: [&str; 13] = [
+const PRINTED: [&str; 16] = [
     "AccountInvitation",
     "AttributeChange",
     "AttributeDefinition",
+    "BackupPlace",
+    "BackupSettings",
     "Confirmation",
     "EndChange",
     "FailedDelivery",
     "LackingFeature",
+    "MailSettings",
     "Provider",
     "ProviderLink",
     "ProviderSettings",
@@ -54,6 +57,7 @@ fn main() -> Result<(), Box<dyn Error>> {
             "quorid/v1/providers.proto",
             "quorid/v1/requests.proto",
             "quorid/v1/schema.proto",
+            "quorid/v1/site.proto",
             "quorid/v1/sso.proto",
             "quorid/v1/tokens.proto",
         ],
@@ -85,6 +89,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         // implementation, which would print them.
         .skip_debug([
             ".quorid.v1.BackupSecret",
+            ".quorid.v1.ChangeSiteRequest",
             ".quorid.v1.ControlReceiverRequest",
             ".quorid.v1.ControlReceiverRequest.control",
             ".quorid.v1.ImportClientSecretRequest",

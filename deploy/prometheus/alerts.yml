@@ -120,6 +120,16 @@ groups:
           summary: "{{ $labels.instance }} made its last backup {{ $value | humanizeDuration }} ago"
           description: Two days are right for a backup a day. Change the number if yours are made less often.
           runbook_url: https://github.com/quorid/quorid/blob/main/docs/operations/monitoring.md#quoridbackupold
+      - alert: QuoridBackupsInsufficient
+        expr: >-
+          max by (job) (quorid_backup_remote_timestamp_seconds) < time() - 2 * 86400
+          unless count by (job) (quorid_backup_complete_timestamp_seconds > time() - 2 * 86400) >= 2
+        for: 1h
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.job }} has no recent backup with the keys that outlives the loss of a machine"
+          description: quorid backups show says what is missing.
+          runbook_url: https://github.com/quorid/quorid/blob/main/docs/operations/monitoring.md#quoridbackupsinsufficient
       - alert: QuoridBackupFailed
         expr: increase(quorid_backup_failures_total[1h]) > 0
         labels: { severity: warning }

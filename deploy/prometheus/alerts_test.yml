@@ -33,6 +33,8 @@ tests:
       - { series: 'quorid_disk_is_low{job="quorid", instance="n1"}', values: '0x1500' }
       - { series: 'quorid_creates_refused{job="quorid", instance="n1"}', values: '0x1500' }
       - { series: 'quorid_backup_timestamp_seconds{job="quorid", instance="n1"}', values: '0+60x1500' }
+      - { series: 'quorid_backup_complete_timestamp_seconds{job="quorid", instance="n1"}', values: '0+60x1500' }
+      - { series: 'quorid_backup_remote_timestamp_seconds{job="quorid", instance="n1"}', values: '0+60x1500' }
       - { series: 'quorid_backup_failures_total{job="quorid", instance="n1"}', values: '0x1500' }
       - { series: 'quorid_log_damaged_files_total{job="quorid", instance="n1"}', values: '0x1500' }
       - { series: 'quorid_certificate_expires_timestamp_seconds{job="quorid", instance="n1"}', values: '9000000x1500' }
@@ -186,6 +188,20 @@ tests:
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
         eval_time: 49h
         exp_samples: [{ labels: '{alertname="QuoridBackupOld"}', value: 1 }]
+
+  - name: backups on one machine, on two, and in a bucket
+    interval: 10s
+    input_series:
+      - { series: 'quorid_backup_complete_timestamp_seconds{job="one", instance="n1"}', values: '0+10x20000' }
+      - { series: 'quorid_backup_remote_timestamp_seconds{job="one", instance="n1"}', values: '0x20000' }
+      - { series: 'quorid_backup_complete_timestamp_seconds{job="two", instance="n1"}', values: '0+10x20000' }
+      - { series: 'quorid_backup_complete_timestamp_seconds{job="two", instance="n2"}', values: '0+10x20000' }
+      - { series: 'quorid_backup_remote_timestamp_seconds{job="two", instance="n1"}', values: '0x20000' }
+      - { series: 'quorid_backup_remote_timestamp_seconds{job="bucket", instance="n1"}', values: '0+10x20000' }
+    promql_expr_test:
+      - expr: count by (alertname, job) (ALERTS{alertstate="firing"})
+        eval_time: 50h
+        exp_samples: [{ labels: '{alertname="QuoridBackupsInsufficient", job="one"}', value: 1 }]
 
   - name: a damaged file of the log
     interval: 10s

@@ -78,6 +78,7 @@ mod rpc;
 mod schema;
 mod server;
 mod session;
+mod site;
 mod sso;
 pub mod tls;
 mod token;

@@ -21,8 +21,9 @@ use crate::{
         logins_client::LoginsClient as Logins, mail_client::MailClient as Mail,
         providers_client::ProvidersClient as Providers,
         requests_client::RequestsClient as Requests, schema_client::SchemaClient as Schema,
-        sso_client::SsoClient as Sso, tokens_client::TokensClient as Tokens,
-        validate_request::Request as Change, validate_response::Result as Validated,
+        site_client::SiteClient as Site, sso_client::SsoClient as Sso,
+        tokens_client::TokensClient as Tokens, validate_request::Request as Change,
+        validate_response::Result as Validated,
     },
     session::revision_in,
 };
@@ -364,6 +365,8 @@ rpcs! {
     Providers.test_provider(TestProviderRequest) -> proto::TestProviderResponse;
     Providers.list_provider_links(ListProviderLinksRequest) -> proto::ListProviderLinksResponse;
     Providers.remove_provider_link(RemoveProviderLinkRequest) -> proto::ListProviderLinksResponse;
+    Site.get_site(GetSiteRequest) -> proto::SiteSettings;
+    Site.change_site(ChangeSiteRequest) -> proto::SiteSettings;
     Sso.get_sso(GetSsoRequest) -> proto::SsoConfiguration;
     Sso.change_sso(ChangeSsoRequest) -> proto::SsoConfiguration;
     Sso.preview_claims(PreviewClaimsRequest) -> proto::ClaimsPreview;

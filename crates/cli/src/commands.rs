@@ -4,6 +4,7 @@ pub(crate) mod account;
 pub(crate) mod app;
 pub(crate) mod apply;
 pub(crate) mod backup;
+pub(crate) mod backups;
 pub(crate) mod bench;
 pub(crate) mod cert;
 pub(crate) mod changes;
@@ -141,6 +142,9 @@ pub(crate) enum CliCommand {
     /// Writes the whole directory to a backup file, for `restore`
     #[command(after_help = backup::EXAMPLES)]
     Backup(Box<backup::BackupCliCommand>),
+    /// Shows and sets the scheduled backups
+    #[command(subcommand)]
+    Backups(backups::BackupsCommand),
     /// Creates a new cluster, with its first server on this machine
     #[command(after_help = init::EXAMPLES)]
     Init(Box<OfflineCommandArgs<init::InitClusterArgs>>),
@@ -153,7 +157,7 @@ pub(crate) enum CliCommand {
     /// Invites operators, who administer the cluster
     #[command(subcommand)]
     Operator(cluster::invite::OperatorCliCommand),
-    /// Tests the mail settings of the servers
+    /// Shows, sets and tests the mail settings
     #[command(subcommand)]
     Mail(mail::MailCliCommand),
     /// Creates and shows the cluster's certificates
@@ -242,7 +246,8 @@ impl CliCommand {
             Self::Operator(cluster::invite::OperatorCliCommand::Invite(c)) => {
                 client(outer, c, cluster::invite::operator)
             }
-            Self::Mail(mail::MailCliCommand::Test(c)) => client(outer, c, mail::test),
+            Self::Mail(command) => command.run(outer),
+            Self::Backups(command) => command.run(outer),
             Self::Init(c) => offline(&outer, *c, init::run),
             Self::Join(c) => offline(&outer, *c, join::run),
             Self::Check(c) => offline(&outer, c, check::run),

@@ -22,7 +22,7 @@ const PARTS: &[(&str, &str)] = &[
     ),
     (
         "Import, export and backup",
-        "import export apply migrate backup",
+        "import export apply migrate backup backups",
     ),
     ("The cluster", "cluster operator mail cert bench"),
     (

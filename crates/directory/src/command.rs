@@ -217,7 +217,7 @@ pub enum Operation {
     UseAssertion(Assertion),
     /// Replaces the configuration of single sign-on, unless it has changed since it was read. The
     /// `version` field must be the version of the stored configuration, or 0 if there is none.
-    ConfigureSso(SsoConfiguration),
+    ConfigureSso(Box<SsoConfiguration>),
     /// Removes stored logout notices for apps, each identified by its session id and app id. Only
     /// servers propose this operation; clients cannot.
     ForgetLogoutNotices(Vec<(TokenId, ObjectId)>),

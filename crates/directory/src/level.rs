@@ -20,7 +20,7 @@
 //! | 11 | a long history is redacted in steps; a group with very many groups as members is not deleted |
 //! | 12 | settings for privacy and confirmations; the day of the last login; unused invitations are deleted |
 //! | 13 | staged changes of members; states of grants; unconfirmed second factors; marks of strangers; links end with an address; APIs and claims; passkeys instead of passwords; deadlines; deliveries; providers; imported credentials |
-//! | 14 | an app stays closed without groups; flows and PKCE of clients; unique client ids; every loss of access ends a grant; accounts are bound to their provider; confirmed login names; evidence and checklists for receipts, options of SCIM receivers, headers of webhooks; options of tokens, of SAML apps and of providers; several APIs in a login; tokens in Keycloak's format, tried addresses, further hashes |
+//! | 14 | an app stays closed without groups; flows and PKCE of clients; unique client ids; every loss of access ends a grant; accounts are bound to their provider; confirmed login names; evidence and checklists for receipts, options of SCIM receivers, headers of webhooks; options of tokens, of SAML apps and of providers; several APIs in a login; tokens in Keycloak's format, tried addresses, further hashes; mail, backups and texts of the site |
 //!
 //! Every new field or operation of commands needs the next level. So does every change in the effect of an existing
 //! command.
@@ -35,6 +35,7 @@ use crate::{
     model::StoredHash,
     object::ObjectKind,
     schema::{AttributeNumber, GROUP_NAME, LOGIN_NAME, Schema},
+    site::Site,
     syntax::DEFAULT_SIGNING_ALGORITHM,
     token::TokenPurpose,
 };
@@ -166,6 +167,8 @@ impl FeatureLevel {
     pub const APP_OPTIONS: Self = Self(14);
     /// Tokens in Keycloak's format, tried addresses, the state of migrated groups and clients, and further hashes.
     pub const MIGRATIONS: Self = Self(14);
+    /// Mail, backups and texts as settings of the site, a dark logo, and former hosts.
+    pub const SITE: Self = Self(14);
     /// The highest feature level that this program version supports.
     pub const SUPPORTED: Self = Self(14);
 
@@ -338,6 +341,10 @@ impl Operation {
                 let has_icons = !sso.appearance.app_icons.is_empty();
                 let levels = levels.chain(has_icons.then_some(FeatureLevel::APP_ICONS));
                 let levels = levels.chain(sso.saml_keys.first().map(|_| FeatureLevel::SAML));
+                let has_site = sso.site != Site::default()
+                    || !sso.appearance.dark_logo.is_empty()
+                    || !sso.appearance.texts.is_empty();
+                let levels = levels.chain(has_site.then_some(FeatureLevel::SITE));
                 levels.max().unwrap_or(FeatureLevel::SSO)
             }
             Operation::DeleteUnusedInvitation { account: _ } => FeatureLevel::UNUSED_INVITATIONS,

@@ -57,6 +57,7 @@ mod rights;
 mod schema;
 mod secret_path;
 mod settings;
+mod site;
 mod spelling;
 mod sso;
 mod staged;
@@ -164,6 +165,7 @@ pub use schema::{
 };
 pub use secret_path::secret_path;
 pub use settings::{DirectorySetting, InvalidSettingChangeReason, SettingChange, SettingValueUnit};
+pub use site::{BackupSchedule, Bucket, FormerHost, Site, SiteMail, SiteText};
 pub use spelling::aliases;
 pub use sso::{
     LoginPageAppearance, LogoutNotice, NoticeSubject, SigningKeyRotationStep, SsoConfiguration,

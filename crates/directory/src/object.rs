@@ -227,6 +227,25 @@ pub enum AccountBar {
     NotYetValid,
 }
 
+impl AccountBar {
+    /// Decides for an account of which `text` gives the value of each attribute, or an empty text.
+    pub fn of<'a>(text: impl Fn(AttributeNumber) -> &'a str, now: Time) -> Option<Self> {
+        let time = |attribute, none| match text(attribute) {
+            "" => Some(none),
+            text => unix_ms(text),
+        };
+        let from = time(VALID_FROM, 0).is_some_and(|from| from <= now.0);
+        let until = time(EXPIRES, u64::MAX).is_some_and(|until| now.0 < until);
+        if text(DISABLED) == "true" {
+            Some(Self::Disabled)
+        } else if !until {
+            Some(Self::Expired)
+        } else {
+            (!from).then_some(Self::NotYetValid)
+        }
+    }
+}
+
 impl DirectoryObject {
     /// Whether this is one of the object's mail addresses, in any case and spelling.
     pub fn has_address(&self, address: &AttributeValue) -> bool {
@@ -270,19 +289,7 @@ impl DirectoryObject {
 
     /// The reason why the account [may not log in](Self::may_log_in) at this time, if there is one.
     pub fn bar(&self, now: Time) -> Option<AccountBar> {
-        let time = |attribute, none| match self.text(attribute) {
-            "" => Some(none),
-            text => unix_ms(text),
-        };
-        let from = time(VALID_FROM, 0).is_some_and(|from| from <= now.0);
-        let until = time(EXPIRES, u64::MAX).is_some_and(|until| now.0 < until);
-        if self.text(DISABLED) == "true" {
-            Some(AccountBar::Disabled)
-        } else if !until {
-            Some(AccountBar::Expired)
-        } else {
-            (!from).then_some(AccountBar::NotYetValid)
-        }
+        AccountBar::of(|attribute| self.text(attribute), now)
     }
 
     /// The time in `expires`, or [`Time::NEVER`].

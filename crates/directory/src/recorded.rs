@@ -58,6 +58,8 @@ pub enum DirectoryWideChange {
         issuer: String,
         /// Number of signing keys for single sign-on after the change.
         keys: usize,
+        /// The settings of the site that have changed: `mail`, `backups`.
+        settings: Vec<String>,
     },
 }
 
@@ -123,7 +125,11 @@ impl DirectoryWideChange {
             Self::LevelRaised { .. } => 8,
             Self::NameFreed { .. } => 24,
             Self::Revoked(revocation) => 8 + revocation.holder.name().as_str().len(),
-            Self::SsoConfigured { issuer, keys: _ } => 16 + issuer.len(),
+            Self::SsoConfigured {
+                issuer,
+                keys: _,
+                settings,
+            } => 16 + issuer.len() + 8 * settings.len(),
         };
         96 + bytes as u64
     }

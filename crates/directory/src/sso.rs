@@ -14,6 +14,7 @@ use crate::object::{DirectoryObject, ObjectKind};
 use crate::recorded::DirectoryWideChange;
 use crate::rights::Action;
 use crate::schema::{LOGOUT_NOTICE_ADDRESS, REDIRECT_URI};
+use crate::site::{Site, SiteText};
 use crate::token::{AccountToken, TokenId};
 use crate::view::{ObjectView, StateView};
 
@@ -37,6 +38,8 @@ pub struct SsoConfiguration {
     pub saml_keys: Vec<SsoSigningKey>,
     /// Appearance of the login page.
     pub appearance: LoginPageAppearance,
+    /// Mail, backups and former names.
+    pub site: Site,
     /// Revision of the last change of this configuration.
     pub version: Revision,
 }
@@ -67,6 +70,10 @@ pub struct LoginPageAppearance {
     pub color: String,
     /// Image file of the logo: PNG, JPEG, WebP or SVG. Empty if there is none.
     pub logo: Vec<u8>,
+    /// The logo for dark pages. Empty if they show the other one.
+    pub dark_logo: Vec<u8>,
+    /// The site's own texts. None of them is empty.
+    pub texts: BTreeMap<SiteText, String>,
     /// Image files for the tiles of apps. They are no attributes, so that lists, exports and the history stay small.
     pub app_icons: BTreeMap<ObjectId, Vec<u8>>,
 }
@@ -76,6 +83,11 @@ impl LoginPageAppearance {
     pub const ICON_BYTES_MAX: usize = 32 * 1024;
     /// Maximum size of all icons in bytes. Each change of the configuration writes them to the log.
     pub const ALL_ICONS_BYTES_MAX: usize = 1024 * 1024;
+
+    /// Returns one of the site's own texts.
+    pub fn text(&self, text: SiteText) -> Option<&str> {
+        self.texts.get(&text).map(String::as_str)
+    }
 
     /// Whether the icons are within both limits.
     pub fn icons_fit(&self) -> bool {
@@ -215,10 +227,15 @@ impl SsoConfiguration {
             name,
             color,
             logo,
+            dark_logo,
+            texts,
             app_icons: _,
         } = &self.appearance;
         let appearance_fits = name.len().max(color.len()) <= Self::APPEARANCE_BYTES_MAX
-            && logo.len() <= Self::LOGO_BYTES_MAX;
+            && logo.len().max(dark_logo.len()) <= Self::LOGO_BYTES_MAX
+            && texts
+                .iter()
+                .all(|(text, value)| value.len() <= text.bytes_max());
         issuer_fits
             && appearance_fits
             && self.appearance.icons_fit()
@@ -239,19 +256,23 @@ impl<V: StateView> OperationExecution<'_, V> {
             (&it.issuer, &it.secret, &it.appearance) == (&new.issuer, &new.secret, &new.appearance)
                 && it.earlier_secrets == new.earlier_secrets
                 && it.saml_keys == new.saml_keys
+                && it.site == new.site
         });
         if !only_rotates {
             self.check_rights(Action::Operate)?;
         }
         let ends_logins = stored.as_ref().is_some_and(|it| it.secret != new.secret)
             && self.view.level()? >= FeatureLevel::GRANT_STATES;
-        let version = stored.map_or(Revision(0), |it| it.version);
+        let (version, site) = stored.map_or((Revision(0), Site::default()), |stored| {
+            (stored.version, stored.site)
+        });
         if version != new.version || !new.is_within_limits() {
             return Ok(self.directory_result(None, Vec::new()));
         }
         let change = DirectoryWideChange::SsoConfigured {
             issuer: new.issuer.clone(),
             keys: new.keys.len(),
+            settings: new.site.changed_since(&site),
         };
         let stored = StateChangeEvent::SsoConfigured(Box::new(SsoConfiguration {
             version: self.revision,
@@ -362,6 +383,7 @@ mod tests {
             saml_keys: Vec::new(),
             keys,
             appearance: LoginPageAppearance::default(),
+            site: Site::default(),
             version: Revision(1),
         }
     }

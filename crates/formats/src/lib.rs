@@ -8,6 +8,7 @@
 
 pub mod account;
 mod array_reader;
+pub mod backup_key;
 mod column_names;
 pub mod columns;
 mod csv_reader;

@@ -54,7 +54,7 @@ impl Frontend {
     }
 
     async fn mail_reset(&self, reset: &SecondFactorReset) -> Result<(), String> {
-        let mail = self.mail.as_ref().ok_or("no mail server is configured")?;
+        let mail = self.mail().ok_or("no mail server is configured")?;
         if reset.mail_address.is_empty() {
             return Err("the account has no mail address".to_owned());
         }

@@ -5,6 +5,7 @@
 //!
 //! This crate is internal: its public items may change in any version.
 
+pub mod backups;
 mod callers;
 pub mod envelope;
 pub mod factor_reset;
@@ -15,17 +16,24 @@ pub mod metrics;
 mod providers;
 pub mod route_table;
 pub mod servers;
+mod site;
 mod test_delivery;
 mod test_mail;
 
 use std::sync::Arc;
 
+use quorid_api::proto::SharedFallback;
 use quorid_net::{
     ports::{LargeResponseLimit, ReverseProxyPortSettings, ShutdownPhase},
     tls::CertificateExpiryMonitor,
 };
-use quorid_outbound::mail::{MailClient, MailSettings};
-use quorid_runtime::{access::AccessMode, seams::Executor, traces::RequestTracer};
+use quorid_outbound::mail::{MailClient, MailSettings, Mailer};
+use quorid_runtime::{
+    access::AccessMode,
+    seams::{Clock, Executor},
+    source::IpNetwork,
+    traces::RequestTracer,
+};
 use quorid_service::{DirectoryService, Timing};
 use tokio::{sync::watch, time::Instant};
 
@@ -34,7 +42,7 @@ pub use self::{
     callers::{caller, caller_of, caller_without_certificate, login},
     servers::StatusCache,
 };
-use crate::metrics::Metrics;
+use crate::{backups::BackupPlaces, metrics::Metrics};
 
 /// State and services that all client interfaces share.
 pub struct Frontend {
@@ -44,16 +52,22 @@ pub struct Frontend {
     pub shared: ClusterWideSettings,
     /// Host and port of the web console, for links in mails and API responses.
     pub console_address: String,
+    /// Whether the issuer replaces `console_address`, because that comes from `fallback.url`.
+    pub console_follows_issuer: bool,
     /// Whether `console_address` is only the default, this server's address for clients.
     pub has_default_console_address: bool,
     /// Service layer, which authenticates clients, reads the directory and proposes commands.
     pub service: Arc<DirectoryService>,
-    /// Sender of mails. `None` if no mail server is configured.
-    pub mail: Option<Arc<MailClient>>,
-    /// Client for the test messages to apps.
+    /// Source of the client for mails.
+    pub mailer: Arc<Mailer>,
+    /// The time of day.
+    pub clock: Arc<dyn Clock>,
+    /// Client for the test messages to apps, and for the bucket.
     pub apps: quorid_runtime::http_client::Client,
     /// Metrics of this server.
     pub metrics: Arc<Metrics>,
+    /// The networks that may read the metrics without an operator's certificate. `None` for all.
+    pub metrics_from: Option<Vec<IpNetwork>>,
     /// Exporter of request traces. `None` if tracing is disabled.
     pub traces: Option<RequestTracer>,
     /// Expiry times of this server's certificates.
@@ -64,8 +78,8 @@ pub struct Frontend {
     pub long_answers: LargeResponseLimit,
     /// Time at which the server started.
     pub started: Instant,
-    /// Folder for this server's scheduled backups. Empty if no backups are scheduled.
-    pub backup_directory: String,
+    /// State of this server's scheduled backups.
+    pub backups: BackupPlaces,
     /// Status of all servers in the cluster, cached for a second.
     pub servers: StatusCache,
     /// Thread pool for work that would block the thread of a connection.
@@ -73,6 +87,12 @@ pub struct Frontend {
 }
 
 impl Frontend {
+    /// The client for the mail settings in effect. `None` if this server sends no mail.
+    #[must_use]
+    pub fn mail(&self) -> Option<Arc<MailClient>> {
+        self.mailer.client(&self.service)
+    }
+
     /// The current phase of the shutdown.
     #[must_use]
     pub fn phase(&self) -> ShutdownPhase {
@@ -109,6 +129,8 @@ pub struct ClusterWideSettings {
     pub url: Option<String>,
     /// Tag of the default language of pages and mails.
     pub language: &'static str,
-    /// Mail server and sender; none if this server sends no mail.
+    /// Mail settings of the configuration file; none if it has none.
     pub mail: Option<MailSettings>,
+    /// The choices of `quorid init` that other settings override.
+    pub fallback: SharedFallback,
 }

@@ -1,7 +1,9 @@
 //! Links with which people set a password in a browser.
 
+use std::sync::Arc;
+
 pub use quorid_outbound::mail::invitations::NO_MAIL_SERVER;
-use quorid_service::SsoAvailability;
+use quorid_service::{Issuer, SsoAvailability};
 
 use super::Frontend;
 
@@ -16,18 +18,38 @@ impl Frontend {
     pub fn password_link(&self, code: &str, with_names: bool) -> String {
         let path = if with_names { WELCOME } else { NEW_PASSWORD };
         // The link omits the default HTTPS port, as browsers do.
-        let address = format!("{}/", self.console_address).replacen(":443/", "/", 1);
+        let issuer = self.issuer().filter(|_| self.console_follows_issuer);
+        let address = issuer
+            .as_ref()
+            .map_or(&*self.console_address, |sso| sso.issuer.authority());
+        let address = format!("{address}/").replacen(":443/", "/", 1);
         format!("https://{address}console/{path}/{code}")
     }
 
     /// URL for a new password that a person gets by mail. By default it is at the issuer, because the
     /// cookies that lead back to an app and confirm a factor belong to that host.
     pub fn mailed_link(&self, code: &str) -> String {
-        match self.service.sso().availability() {
-            Ok(SsoAvailability::Ready(sso)) if self.has_default_console_address => {
-                sso.issuer.url(&format!("/console/{NEW_PASSWORD}/{code}"))
-            }
-            Ok(_) | Err(_) => self.password_link(code, false),
+        match self.issuer().filter(|_| self.has_default_console_address) {
+            Some(sso) => sso.issuer.url(&format!("/console/{NEW_PASSWORD}/{code}")),
+            None => self.password_link(code, false),
+        }
+    }
+
+    /// The setting `url`. The issuer replaces one from the table `fallback`.
+    #[must_use]
+    pub fn url(&self) -> Option<String> {
+        let issuer = self.issuer().filter(|_| self.shared.fallback.has_url);
+        issuer
+            .map(|sso| sso.issuer.to_string())
+            .or_else(|| self.shared.url.clone())
+    }
+
+    /// The issuer as this server knows it; `None` if it cannot do single sign-on.
+    #[must_use]
+    pub fn issuer(&self) -> Option<Arc<Issuer>> {
+        match self.service.sso().availability().ok()? {
+            SsoAvailability::Ready(sso) => Some(sso),
+            SsoAvailability::Off | SsoAvailability::SecretMissing => None,
         }
     }
 }

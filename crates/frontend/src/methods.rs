@@ -80,6 +80,7 @@ mod tests {
                 "quorid.v1.Providers",
                 "quorid.v1.Requests",
                 "quorid.v1.Schema",
+                "quorid.v1.Site",
                 "quorid.v1.Sso",
                 "quorid.v1.Tokens"
             ]

@@ -5,7 +5,6 @@ mod recent_statistics;
 
 use std::{cell::RefCell, sync::Arc, time::Duration};
 
-use parking_lot::Mutex;
 use prometheus::{
     Encoder as _, HistogramOpts, HistogramVec, IntCounter, IntCounterVec, IntGauge, IntGaugeVec,
     Opts, Registry, TextEncoder, core::Collector, proto::MetricType,
@@ -119,8 +118,10 @@ pub struct Metrics {
     pub backup_bytes: IntGauge,
     /// Number of scheduled backups that failed.
     pub backups_failed: IntCounter,
-    /// Error of the last scheduled backup, for operators; empty if the backup succeeded.
-    backup_error: Mutex<String>,
+    /// Time of the last scheduled backup that lacks nothing, in seconds since 1970.
+    pub(crate) complete_backup_time: IntGauge,
+    /// The same for a backup that is not on this machine.
+    pub(crate) remote_backup_time: IntGauge,
     /// Metrics of the audit log: whether writing fails, and how many lines were dropped.
     pub audit: Arc<AuditMetrics>,
     /// Number of traces that could not be sent to the trace collector.
@@ -258,7 +259,14 @@ impl Metrics {
                 "quorid_backup_failures_total",
                 "Scheduled backups that failed",
             ),
-            backup_error: Mutex::default(),
+            complete_backup_time: gauge(
+                "quorid_backup_complete_timestamp_seconds",
+                "Time of this server's last scheduled backup that has the keys, Unix time; 0 if it has none",
+            ),
+            remote_backup_time: gauge(
+                "quorid_backup_remote_timestamp_seconds",
+                "The same for a backup in a bucket or on a network share",
+            ),
             audit: Arc::new(AuditMetrics::new(
                 gauge(
                     "quorid_audit_is_stuck",
@@ -466,18 +474,6 @@ impl Metrics {
     /// Sets the state of the receivers of deliveries.
     pub fn show_receivers(&self, receivers: &[quorid_service::deliveries::Status]) {
         self.deliveries.set(receivers);
-    }
-
-    /// Records the result of the last scheduled backup: an error text, or an empty text after
-    /// success.
-    pub fn backup_ended(&self, error: String) {
-        *self.backup_error.lock() = error;
-    }
-
-    /// Returns the error of the last scheduled backup; empty if the backup succeeded.
-    #[must_use]
-    pub fn backup_error(&self) -> String {
-        self.backup_error.lock().clone()
     }
 
     /// Counts elections and leader changes, and takes a sample of the counters for the web console

@@ -6,14 +6,15 @@ mod messages;
 use std::{sync::Arc, time::Duration};
 
 use prost::Message as _;
-use quorid_api::proto::ServerStatus;
+use quorid_api::proto::{BackupPlace, ServerStatus, SiteReport};
+use quorid_directory::BackupSchedule;
 use quorid_service::{
     ClusterMember, ObservedCluster, ServerStatusForPeers, ServerStatusWithChecksums, ServiceError,
 };
 use tokio::{sync::Mutex, time::Instant};
 
 pub use self::messages::view;
-use super::Frontend;
+use super::{Frontend, backups::PlaceKind};
 
 /// Maximum age of the cached server status. Other servers get one status request in this time, however many clients ask
 /// for the status.
@@ -45,10 +46,8 @@ pub struct ClusterMemberStatusReport {
 pub struct ServerStatusReport {
     /// The part that every client may see.
     pub status: ServerStatus,
-    /// Folder of the server's scheduled backups, shown to operators only. Empty if no backups are scheduled.
-    pub backup_directory: String,
-    /// Error of the server's last backup, shown to operators only. Empty if the backup succeeded.
-    pub backup_error: String,
+    /// Mail and backups, for operators only.
+    pub site: SiteReport,
 }
 
 impl ClusterStatusReport {
@@ -59,6 +58,18 @@ impl ClusterStatusReport {
             .iter()
             .filter_map(|it| it.status_report.as_ref().ok());
         said.map(|it| it.status.committed_index).max().unwrap_or(0)
+    }
+
+    /// Mail and backups at all servers that answer.
+    #[must_use]
+    pub fn site(&self) -> SiteReport {
+        let mut all = SiteReport::default();
+        for report in self.members.iter().flat_map(|member| &member.status_report) {
+            all.places.extend_from_slice(&report.site.places);
+            all.servers_with_own_mail
+                .extend_from_slice(&report.site.servers_with_own_mail);
+        }
+        all
     }
 
     /// Finds a member by its name.
@@ -75,11 +86,18 @@ impl Frontend {
         // callback.
         let frontend = Arc::downgrade(self);
         self.service.cluster().described_by(Box::new(move || {
-            let own = frontend.upgrade()?.own_report().ok()?;
+            let frontend = frontend.upgrade()?;
+            let own = frontend.own_report().ok()?;
+            let directory = frontend
+                .backups
+                .all()
+                .remove(&PlaceKind::Directory)
+                .unwrap_or_default();
             Some(ServerStatusForPeers {
                 status: own.status.encode_to_vec(),
-                backup_directory: own.backup_directory,
-                backup_error: own.backup_error,
+                backup_directory: directory.location,
+                backup_error: directory.error,
+                site: own.site.encode_to_vec(),
             })
         }));
     }
@@ -89,8 +107,10 @@ impl Frontend {
         let digest = None;
         Ok(ServerStatusReport {
             status: self.status(ServerStatusWithChecksums { status, digest }),
-            backup_directory: self.backup_directory.clone(),
-            backup_error: self.metrics.backup_error(),
+            site: SiteReport {
+                places: self.backups.all().into_values().collect(),
+                servers_with_own_mail: self.shared.mail.iter().map(|_| self.name.clone()).collect(),
+            },
         })
     }
 
@@ -131,10 +151,21 @@ impl Frontend {
 }
 
 fn read(said: ServerStatusForPeers) -> Result<ServerStatusReport, String> {
-    let status = ServerStatus::decode(said.status.as_slice());
-    Ok(ServerStatusReport {
-        status: status.map_err(|error| format!("its answer cannot be read: {error}"))?,
-        backup_directory: said.backup_directory,
-        backup_error: said.backup_error,
-    })
+    let unreadable = |error| format!("its answer cannot be read: {error}");
+    let status = ServerStatus::decode(said.status.as_slice()).map_err(unreadable)?;
+    let mut site = SiteReport::decode(said.site.as_slice()).map_err(unreadable)?;
+    // Versions before 0.4 do not say whether a backup has the secret, so theirs do not count as complete.
+    if site.places.is_empty() && !said.backup_directory.is_empty() {
+        site.places.push(BackupPlace {
+            server: status.server.clone().unwrap_or_default().name,
+            location: said.backup_directory,
+            every_minutes: BackupSchedule::EVERY_MINUTES,
+            time_ms: status.backup_time_ms,
+            bytes: status.backup_bytes,
+            lacks_secret: true,
+            error: said.backup_error,
+            ..BackupPlace::default()
+        });
+    }
+    Ok(ServerStatusReport { status, site })
 }

@@ -34,7 +34,7 @@ impl Frontend {
     }
 
     async fn deliver_test_mail(&self, to: &str) -> Result<(), String> {
-        let mail = self.mail.as_ref().ok_or("no mail server is configured")?;
+        let mail = self.mail().ok_or("no mail server is configured")?;
         let name = &self.name;
         let subject = format!("Test mail from the Quorid server {name}");
         let text = format!(

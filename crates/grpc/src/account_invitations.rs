@@ -31,7 +31,7 @@ impl GrpcCall<'_> {
         let accounts = accounts(&request.accounts)?;
         let id = convert::request_id(&request.request_id)?;
         let invitations = self.service.account_invitations();
-        if self.frontend.mail.is_none() {
+        if self.frontend.mail().is_none() {
             // Only those who may invite learn about the server's settings.
             invitations.inviter(self.caller).await?;
             return Err(CallError::no_mail_server());

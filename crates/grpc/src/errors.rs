@@ -267,6 +267,9 @@ impl From<SsoUpdateError> for CallError {
             SsoUpdateError::NoApp | SsoUpdateError::IconsTooLarge => {
                 (Code::FailedPrecondition, Reason::InvalidSetting, "app_icon")
             }
+            SsoUpdateError::Invalid { setting, .. } => {
+                (Code::FailedPrecondition, Reason::InvalidSetting, setting)
+            }
             SsoUpdateError::ChangedMeanwhile => (Code::Aborted, Reason::ChangeInProgress, "issuer"),
             SsoUpdateError::Failed(error) => return error.into(),
         };

@@ -21,7 +21,9 @@ impl GrpcCall<'_> {
         let consistency = convert::consistency(request.read)?;
         let service = self.service;
         let listed = service.factors().list(self.caller, &account, consistency);
-        Ok(listed.await?.map(convert::factor_list))
+        Ok(listed
+            .await?
+            .map(|listed| convert::factor_list(listed, self.frontend.issuer().as_deref())))
     }
 
     pub(super) async fn reset_factors(

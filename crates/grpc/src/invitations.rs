@@ -69,7 +69,8 @@ impl Invitations for GrpcApiServices {
                     .flat_map(|it| &it.proxies)
                     .map(ToString::to_string)
                     .collect(),
-                url: shared.url.clone().unwrap_or_default(),
+                url: self.0.url().unwrap_or_default(),
+                fallback: Some(shared.fallback.clone()),
                 mail: shared.mail.as_ref().map(shared_mail),
                 language: shared.language.to_owned(),
                 ..SharedSettings::default()

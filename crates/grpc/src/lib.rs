@@ -26,6 +26,7 @@ mod mail;
 mod providers;
 mod requests;
 mod schema;
+mod site;
 mod sso;
 mod tokens;
 mod validate;
@@ -40,7 +41,8 @@ use quorid_api::proto::{
     groups_server::GroupsServer, imports_server::ImportsServer,
     invitations_server::InvitationsServer, logins_server::LoginsServer, mail_server::MailServer,
     providers_server::ProvidersServer, requests_server::RequestsServer,
-    schema_server::SchemaServer, sso_server::SsoServer, tokens_server::TokensServer,
+    schema_server::SchemaServer, site_server::SiteServer, sso_server::SsoServer,
+    tokens_server::TokensServer,
 };
 use quorid_directory::{Revision, SsoConfiguration};
 use quorid_frontend::{Frontend, caller_of, methods::DESCRIPTORS};
@@ -93,11 +95,12 @@ pub fn router(frontend: &Arc<Frontend>) -> axum::Router {
         ImportsServer,
         ClusterServer,
         MailServer,
+        SiteServer,
         InvitationsServer
     );
     // The single sign-on service accepts larger messages, because they can contain the login page's
-    // logo.
-    let sso_bytes_max = MESSAGE_BYTES_MAX + SsoConfiguration::LOGO_BYTES_MAX;
+    // logos.
+    let sso_bytes_max = MESSAGE_BYTES_MAX + 2 * SsoConfiguration::LOGO_BYTES_MAX;
     routes = routes
         .add_service(SsoServer::from_arc(api).max_decoding_message_size(sso_bytes_max))
         .add_service(health::service(frontend));

@@ -2,7 +2,6 @@
 
 use quorid_api::proto::{SendTestMailRequest, SendTestMailResponse, mail_server::Mail};
 use quorid_directory::AttributeSyntax;
-use quorid_outbound::mail::MailSettings;
 use quorid_service::AtRevision;
 
 use super::{
@@ -26,10 +25,10 @@ impl GrpcCall<'_> {
         })?;
         let (frontend, to) = (self.frontend, to.to_string());
         let sent = frontend.send_test_mail(self.caller, &to).await?;
-        let settings = frontend.shared.mail.as_ref();
+        let mail = frontend.mail();
         Ok(AtRevision {
             value: SendTestMailResponse {
-                mail_server: settings.map_or_else(String::new, MailSettings::server),
+                mail_server: mail.map_or_else(String::new, |mail| mail.settings.server()),
                 error: sent.err().unwrap_or_default(),
             },
             revision: self.service.revision(),

@@ -19,7 +19,7 @@ grpc_service!(Sso {
 impl GrpcCall<'_> {
     async fn get_sso(self, _: GetSsoRequest) -> GrpcResult<SsoConfiguration> {
         let found = self.service.sso().overview(self.caller).await?;
-        Ok(found.map(|sso| convert::sso_configuration(sso, &self.frontend.shared)))
+        Ok(found.map(|sso| convert::sso_configuration(sso, self.frontend)))
     }
 
     async fn change_sso(self, request: ChangeSsoRequest) -> GrpcResult<SsoConfiguration> {
@@ -30,7 +30,7 @@ impl GrpcCall<'_> {
             .configure(self.caller, change, &self.frontend.threads);
         Ok(changed
             .await?
-            .map(|sso| convert::sso_configuration(sso, &self.frontend.shared)))
+            .map(|sso| convert::sso_configuration(sso, self.frontend)))
     }
 
     async fn preview_claims(self, request: PreviewClaimsRequest) -> GrpcResult<ClaimsPreview> {

@@ -125,6 +125,9 @@ pub fn make_ca(dir: &Path, days: u32) -> Result<CertPaths, CertError> {
     Ok(files)
 }
 
+/// Folder beside the authority, with the certificates of the servers whose keys were made elsewhere.
+const ISSUED: &str = "issued";
+
 /// Creates the TLS certificate of the server `name`, which clients reach under `hosts`. If `hosts`
 /// is empty, the hosts of the replaced certificate are reused.
 pub fn make_server(
@@ -134,7 +137,11 @@ pub fn make_server(
 ) -> Result<CertPaths, CertError> {
     check_server_name(name)?;
     let replaced = if options.force && hosts.is_empty() {
-        hosts_before(name, &options.out_dir)
+        let dirs = [options.out_dir.clone(), options.ca_dir.join(ISSUED)];
+        dirs.iter()
+            .map(|dir| hosts_before(name, dir))
+            .find(|hosts| !hosts.is_empty())
+            .unwrap_or_default()
     } else {
         Vec::new()
     };

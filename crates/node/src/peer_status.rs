@@ -24,6 +24,8 @@ pub struct ServerStatusForPeers {
     pub backup_directory: String,
     /// Error of the server's last scheduled backup; empty if the backup succeeded.
     pub backup_error: String,
+    /// An encoded `SiteReport` message of the public API.
+    pub site: Vec<u8>,
 }
 
 /// Function that returns the status of this server; `None` while the server is shutting down.
@@ -74,11 +76,13 @@ pub(super) async fn answer(node: RaftNode) -> Result<proto::DescribeResponse, St
         status,
         backup_directory,
         backup_error,
+        site,
     } = described.ok_or_else(|| Status::unavailable("this server is starting or stopping"))?;
     Ok(proto::DescribeResponse {
         status,
         backup_directory,
         backup_error,
+        site,
     })
 }
 
@@ -87,10 +91,12 @@ fn description(answer: proto::DescribeResponse) -> ServerStatusForPeers {
         status,
         backup_directory,
         backup_error,
+        site,
     } = answer;
     ServerStatusForPeers {
         status,
         backup_directory,
         backup_error,
+        site,
     }
 }

@@ -1,7 +1,8 @@
-//! What a Quorid server sends on its own initiative: mail to people and requests to apps.
+//! What a Quorid server sends on its own initiative: mail to people, requests to apps, and backups to a bucket.
 //!
 //! This crate is internal: its public items may change in any version.
 
+pub mod bucket;
 pub mod deliveries;
 pub mod logout_notices;
 pub mod mail;

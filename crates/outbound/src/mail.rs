@@ -1,13 +1,14 @@
 //! Sends mail through the configured mail server. Without one, no mail is sent.
 
 pub mod invitations;
+mod mailer;
 pub mod notices;
+mod settings;
 mod smtp;
 
 use std::{
-    fs, io,
-    net::IpAddr,
-    path::{Path, PathBuf},
+    io,
+    path::PathBuf,
     sync::Arc,
     time::{Duration, SystemTime},
 };
@@ -19,9 +20,8 @@ use lettre::{
         Mailbox,
         header::{ContentType, HeaderName, HeaderValue},
     },
-    transport::smtp::client::{Certificate, CertificateStore, TlsParameters},
 };
-use quorid_api::{pem, pem::PemError};
+use quorid_api::pem::PemError;
 use quorid_directory::Time;
 use quorid_languages::Language;
 use quorid_runtime::{
@@ -29,13 +29,16 @@ use quorid_runtime::{
     seams::{Clock, RandomByteSource},
 };
 use quorid_service::{DirectoryService, SsoAvailability};
-use serde::Deserialize;
-use strum::IntoStaticStr;
 use tokio::sync::{Semaphore, SemaphorePermit};
-use zeroize::Zeroizing;
 
-pub use self::smtp::Step;
 use self::smtp::{Mail, Transport};
+pub use self::{
+    mailer::Mailer,
+    settings::{
+        INVITATIONS_PER_MINUTE_MAX, InvalidMailSetting, MailSettings, MailTlsMode, OauthSettings,
+    },
+    smtp::Step,
+};
 use crate::oauth;
 
 /// Time-out for a whole mail. The mail library would wait forever for a reply.
@@ -50,103 +53,6 @@ pub const PAUSES: [Duration; 3] = [
 
 /// Maximum number of mails that are sent at the same time.
 const PLACES: usize = 16;
-
-/// Start of TLS on a connection to the mail server: from the beginning, by the command STARTTLS, or never.
-#[derive(
-    Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize, clap::ValueEnum, IntoStaticStr,
-)]
-#[serde(rename_all = "lowercase")]
-#[strum(serialize_all = "snake_case")]
-pub enum MailTlsMode {
-    /// TLS begins after the command STARTTLS on an unencrypted connection to the mail server, as on
-    /// port 587.
-    #[default]
-    Starttls,
-    /// TLS begins as soon as the connection to the mail server opens, as on port 465.
-    Implicit,
-    /// No TLS, for a relay on the same machine.
-    None,
-}
-
-impl MailTlsMode {
-    /// Returns the value that the configuration file has for this TLS mode.
-    #[must_use]
-    pub fn as_str(self) -> &'static str {
-        self.into()
-    }
-}
-
-/// Address and login of the mail server, and the sender address of mails.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct MailSettings {
-    /// Host name of the mail server. The server's certificate must be valid for this name.
-    pub host: String,
-    /// Port of the mail server.
-    pub port: u16,
-    /// Start of TLS on a connection to the mail server. Mail leaves this machine only with TLS.
-    pub tls: MailTlsMode,
-    /// Sender address of the mails that the server sends.
-    pub from: Mailbox,
-    /// User name for the login at the mail server; none if no login is needed.
-    pub user: Option<String>,
-    /// Path of the file with the password for the mail server; none without a login by password.
-    pub password_file: Option<PathBuf>,
-    /// Source of the tokens for a login by XOAUTH2.
-    pub oauth: Option<OauthSettings>,
-    /// Path of a PEM file with certificate authorities that are trusted for the mail server; none
-    /// to trust those of the system.
-    pub authorities: Option<PathBuf>,
-    /// Maximum number of invitations that are mailed in a minute.
-    pub invitations_per_minute: u32,
-    /// Language of mails to accounts that have none with a catalogue.
-    pub language: Language,
-}
-
-/// The client that gets tokens for the mail server, by client credentials.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct OauthSettings {
-    /// URL of the token endpoint.
-    pub token_address: String,
-    /// Id of the client.
-    pub client_id: String,
-    /// Path of the file with the client's secret.
-    pub client_secret_file: PathBuf,
-    /// Scopes to ask for, separated by spaces. May be empty.
-    pub scope: String,
-}
-
-impl MailSettings {
-    /// Address of the mail server, `host:port`.
-    #[must_use]
-    pub fn server(&self) -> String {
-        format!("{}:{}", self.host, self.port)
-    }
-
-    /// Whether the mail server is on this machine.
-    #[must_use]
-    pub fn is_local(&self) -> bool {
-        let host = self.bare_host();
-        host.eq_ignore_ascii_case("localhost")
-            || host.parse().is_ok_and(|ip: IpAddr| ip.is_loopback())
-    }
-
-    /// The host without the brackets of an IPv6 address.
-    fn bare_host(&self) -> &str {
-        self.host.trim_matches(['[', ']'])
-    }
-
-    fn tls_parameters(&self) -> Result<TlsParameters, MailError> {
-        let mut tls = TlsParameters::builder(self.bare_host().to_owned());
-        if let Some(file) = &self.authorities {
-            tls = tls.certificate_store(CertificateStore::None);
-            for authority in pem::authorities(file)? {
-                let authority = Certificate::from_der(authority.to_vec());
-                tls = tls.add_root_certificate(authority.map_err(MailError::Tls)?);
-            }
-        }
-        tls.build().map_err(MailError::Tls)
-    }
-}
 
 /// Reason why a mail could not be sent.
 #[derive(Debug, thiserror::Error)]
@@ -238,20 +144,21 @@ impl MailError {
 
 /// Client that sends mails through the configured mail server.
 pub struct MailClient {
+    /// The settings in effect.
+    pub settings: MailSettings,
     transport: Transport,
     from: Mailbox,
-    language: Language,
-    invitations_per_minute: u32,
     places: Semaphore,
     clock: Arc<dyn Clock>,
     entropy: Arc<dyn RandomByteSource>,
 }
 
 impl MailClient {
-    /// Creates a client for the mail server. Reads the files that the settings name, but does not
+    /// Creates a client for the mail server. Reads the file of authorities, but does not
     /// connect yet. `http` fetches the tokens for a login by XOAUTH2.
-    pub fn new(
-        settings: &MailSettings,
+    fn new(
+        settings: MailSettings,
+        secret: &str,
         http: Client,
         clock: Arc<dyn Clock>,
         entropy: Arc<dyn RandomByteSource>,
@@ -261,10 +168,9 @@ impl MailClient {
             with_ascii_domain(&settings.from.email)?,
         );
         Ok(Self {
-            transport: Transport::new(settings, from.email.domain(), http)?,
+            transport: Transport::new(&settings, secret, from.email.domain(), http)?,
             from,
-            language: settings.language,
-            invitations_per_minute: settings.invitations_per_minute,
+            settings,
             places: Semaphore::new(PLACES),
             clock,
             entropy,
@@ -274,7 +180,7 @@ impl MailClient {
     /// Returns the language of mails to an account with this `locale`.
     #[must_use]
     pub fn language(&self, locale: &str) -> Language {
-        Language::find(locale).unwrap_or(self.language)
+        Language::find(locale).unwrap_or(self.settings.language)
     }
 
     /// Returns the name by which mails call the site: that of the login page, or else that of the sender.
@@ -291,6 +197,11 @@ impl MailClient {
     /// caller keeps the slot until the mail is sent.
     pub fn place(&self) -> Option<SemaphorePermit<'_>> {
         self.places.try_acquire().ok()
+    }
+
+    /// Connects, logs in and names the sender, but sends no mail.
+    pub async fn test(&self) -> Result<(), MailError> {
+        self.transport.test(&self.from.email).await
     }
 
     /// Sends a plain text mail. Returns once the mail server has accepted it.
@@ -338,15 +249,4 @@ fn with_ascii_domain(address: &Address) -> Result<Address, AddressError> {
         .ok()
         .ok_or(AddressError::InvalidDomain)?;
     Address::new(address.user(), domain)
-}
-
-fn read_secret(path: &Path) -> Result<Zeroizing<String>, MailError> {
-    let bytes = fs::read(path).map_err(|error| MailError::File {
-        path: path.to_owned(),
-        error,
-    })?;
-    let bytes = Zeroizing::new(bytes);
-    Ok(Zeroizing::new(
-        String::from_utf8_lossy(&bytes).trim_end().to_owned(),
-    ))
 }

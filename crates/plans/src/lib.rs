@@ -9,6 +9,7 @@
 //! This crate is internal: its public items may change in any version.
 
 pub mod app;
+pub mod backups;
 mod change;
 pub mod document;
 pub mod entry;
@@ -19,6 +20,7 @@ pub mod logout;
 pub mod members;
 pub mod names;
 pub mod provider;
+pub mod public_name;
 pub mod receiver;
 pub mod requirement;
 pub mod reserved;

@@ -3,12 +3,14 @@
 //! This crate is internal: its public items may change in any version.
 
 mod catalog;
+mod icons;
 mod saml;
 mod scim;
 mod snippet;
 
 pub use self::{
     catalog::{PRESETS, SsoAppPreset},
+    icons::icon,
     saml::{SAML_PRESETS, SamlPreset},
     scim::{SCIM_PRESETS, ScimPreset},
     snippet::{HIDDEN_SECRET, PUBLIC_AUTHORITIES, Snippet, SnippetValues},

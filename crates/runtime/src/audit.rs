@@ -147,15 +147,16 @@ struct QueuedAuditLine {
 
 impl AuditLineQueue {
     /// Opens the audit log and starts the thread that writes it. `server` is the server name in
-    /// each line.
+    /// each line. A file and its predecessor stay within `bytes_max` together.
     pub fn start(
         to: &AuditLogDestination,
+        bytes_max: Option<u64>,
         server: &str,
         clock: Arc<dyn Clock>,
         health: Arc<AuditMetrics>,
     ) -> io::Result<Self> {
         Self::begin(
-            AuditLineSink::open(to)?,
+            AuditLineSink::open(to, bytes_max)?,
             to.to_string(),
             server,
             clock,

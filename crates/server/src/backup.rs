@@ -11,8 +11,11 @@ pub mod fuzzing;
 mod reader;
 mod writer;
 
+pub use quorid_formats::backup_key::BackupPublicKey;
+
+pub(crate) use self::reader::AGE;
 pub use self::{
-    encryption::{BackupDecryptionKeys, BackupPublicKey, InvalidBackupPublicKey},
+    encryption::BackupDecryptionKeys,
     reader::{BackupFileError, BackupReader, VerifiedBackupSummary, check},
     writer::BackupWriter,
 };

@@ -11,6 +11,7 @@ mod settings;
 
 use std::path::PathBuf;
 
+use quorid_api::proto::SharedFallback;
 use quorid_directory::FeatureLevel;
 use quorid_frontend::ClusterWideSettings;
 use quorid_languages::Language;
@@ -43,8 +44,8 @@ pub use self::{
     error::ServerConfigError,
     file::{describe_toml_error, parse},
     settings::{
-        BackupConfigSection, LdapConfigSection, MailConfigSection, PasswordConfigSection,
-        ServeArgs, ServerSettings, SsoConfigSection, TlsConfigSection,
+        BackupConfigSection, FallbackConfigSection, LdapConfigSection, MailConfigSection,
+        PasswordConfigSection, ServeArgs, ServerSettings, SsoConfigSection, TlsConfigSection,
     },
 };
 use crate::backup::BackupPublicKey;
@@ -69,17 +70,19 @@ pub enum LogMessageFormat {
     Json,
 }
 
-/// Settings for scheduled backups.
+/// Settings for the scheduled backups in a directory. What they leave out is taken from the site's settings.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ScheduledBackupSettings {
     /// Directory for the backup files.
     pub directory: PathBuf,
     /// Interval between two scheduled backups, in minutes. At least 1.
-    pub every_minutes: u64,
+    pub every_minutes: Option<u32>,
     /// Number of scheduled backups that are kept. At least 1.
-    pub keep: usize,
-    /// Public keys for which backups are encrypted. If there are none, backups are not encrypted.
+    pub keep: Option<u32>,
+    /// Public keys for which backups are encrypted.
     pub recipients: Vec<BackupPublicKey>,
+    /// The keys if the site has none either. Without any, backups are not encrypted.
+    pub fallback_recipients: Vec<BackupPublicKey>,
 }
 
 /// Validated settings of a server. The page docs/reference/configuration.md explains each setting.
@@ -112,6 +115,13 @@ pub struct ValidatedServerConfig {
     pub url: Option<OidcIssuerUrl>,
     /// Address at which browsers reach the web console: a host, and possibly a port and a path.
     pub console_address: String,
+    /// Whether `url` comes from the table `fallback`.
+    pub has_fallback_url: bool,
+    /// Whether `console_address` does too.
+    pub console_follows_issuer: bool,
+    /// The table as it was given. Its values are in the other fields, as far as they are in effect.
+    pub fallback: FallbackConfigSection,
+    pub metrics_from: Option<Vec<IpNetwork>>,
     /// Language for people who ask for none that has a catalogue.
     pub language: Language,
     pub timing: Timing,
@@ -143,6 +153,7 @@ pub struct ValidatedServerConfig {
     pub traces: Option<TraceExportSettings>,
     /// Destination of the audit log; none if it is disabled.
     pub audit_log: Option<AuditLogDestination>,
+    pub audit_log_bytes: Option<u64>,
     pub log_format: LogMessageFormat,
     pub verbose: bool,
     /// Warnings about settings that are valid but probably mistakes.
@@ -182,6 +193,11 @@ impl ValidatedServerConfig {
             url: self.url.as_ref().map(ToString::to_string),
             mail: self.mail.clone(),
             language: self.language.tag(),
+            fallback: SharedFallback {
+                has_url: self.has_fallback_url,
+                backup_recipients: self.fallback.backup_recipients.clone().unwrap_or_default(),
+                has_audit_log: self.fallback.audit_log.is_some(),
+            },
         }
     }
 
@@ -224,6 +240,24 @@ impl ValidatedServerConfig {
 
         let url = settings.url.as_deref().map(OidcIssuerUrl::normalize);
         let url = url.transpose().map_err(of("url"))?;
+        let fallback = settings.fallback;
+        let fallback_url = fallback.url.as_deref().map(OidcIssuerUrl::normalize);
+        let fallback_url = fallback_url.transpose().map_err(of("fallback.url"))?;
+        let has_fallback_url = url.is_none() && fallback_url.is_some();
+        let url = url.or(fallback_url);
+        let fallback_audit_log = fallback
+            .audit_log
+            .clone()
+            .filter(|_| settings.audit_log.is_none());
+        let audit_log_bytes = settings
+            .audit_log_bytes
+            .or(fallback_audit_log.as_ref().map(|_| 256 * MEBIBYTE));
+        let audit_log_bytes =
+            audit_log_bytes.map(|bytes| within("audit_log_bytes", bytes, MEBIBYTE..=TEBIBYTE));
+        let metrics_from = settings
+            .metrics_from
+            .is_some()
+            .then(|| parse_all("metrics_from", &settings.metrics_from));
         let default_console = url
             .as_ref()
             .map_or(&*client_address, OidcIssuerUrl::authority);
@@ -260,6 +294,9 @@ impl ValidatedServerConfig {
             self_rename: settings.self_rename.unwrap_or_default(),
             console: settings.console.unwrap_or(true),
             language,
+            has_fallback_url,
+            console_follows_issuer: has_fallback_url && settings.console_address.is_none(),
+            metrics_from: metrics_from.transpose()?,
             console_address: console_address(settings.console_address, default_console)?,
             url,
             timing,
@@ -275,7 +312,8 @@ impl ValidatedServerConfig {
             cache_bytes: bounded!(cache_bytes, state_cache, MEBIBYTE..=TEBIBYTE),
             log_cache_bytes: bounded!(log_cache_bytes, log_cache, MEBIBYTE..=TEBIBYTE),
             password: password(&settings.password, memory_bytes)?,
-            backup: backup(settings.backup)?,
+            backup: backup(settings.backup, &fallback)?,
+            fallback,
             ldap: ldap(settings.ldap)?,
             sso: SsoSettings {
                 stale_reads: settings.sso.stale_reads.unwrap_or_default(),
@@ -283,7 +321,10 @@ impl ValidatedServerConfig {
             mail: mail(settings.mail, language)?,
             outgoing_proxy,
             traces: traces(settings.trace_collector, settings.trace_one_in)?,
-            audit_log: settings.audit_log,
+            audit_log: settings
+                .audit_log
+                .or(fallback_audit_log.map(AuditLogDestination::File)),
+            audit_log_bytes: audit_log_bytes.transpose()?,
             log_format: settings.log_format.unwrap_or_default(),
             verbose: settings.verbose.unwrap_or(false),
             own: NamedServer {

@@ -24,7 +24,9 @@ use quorid_storage::{
 };
 use rustix::fs::fstatvfs;
 
-use crate::backup::{BackupDecryptionKeys, BackupFileError, BackupReader, check};
+use crate::backup::{
+    BackupDecryptionKeys, BackupFileError, BackupReader, VerifiedBackupSummary, check,
+};
 pub use format_one::NonCanonicalAccount;
 
 /// Size of the cache for pages of the state during a restore, in bytes. A smaller cache makes the
@@ -161,6 +163,21 @@ pub fn restore(
     }
 }
 
+/// Opens a backup file, and verifies all of it.
+pub fn open_verified(
+    file: &Path,
+    keys: &BackupDecryptionKeys,
+) -> Result<(File, VerifiedBackupSummary), BackupRestoreError> {
+    let path = file.display().to_string();
+    let opened = open(file).map_err(|error| BackupRestoreError::File {
+        path: path.clone(),
+        error,
+    })?;
+    let backup =
+        check(&opened, keys).map_err(|error| BackupRestoreError::Backup { path, error })?;
+    Ok((opened, backup))
+}
+
 fn restore_backup(
     file: &Path,
     keys: &BackupDecryptionKeys,
@@ -173,11 +190,7 @@ fn restore_backup(
         path: path.clone(),
         error,
     };
-    let opened = open(file).map_err(|error| BackupRestoreError::File {
-        path: path.clone(),
-        error,
-    })?;
-    let backup = check(&opened, keys).map_err(unusable)?;
+    let (opened, backup) = open_verified(file, keys)?;
 
     let replacement = DataDirectoryReplacement::begin(directory)?;
     check_no_server(directory, &replacement)?;

@@ -11,7 +11,11 @@ use axum::{
 use http::{StatusCode, header};
 use quorid_frontend::Frontend;
 use quorid_grpc::errors;
-use quorid_net::ports::{Remote, ShutdownPhase, until_taken};
+use quorid_net::{
+    ports::{Remote, ShutdownPhase, until_taken},
+    tls::Holder,
+};
+use quorid_runtime::source::IpNetwork;
 use quorid_service::{DirectoryService, ServiceError};
 use quorid_web::Web;
 use tokio::{
@@ -156,7 +160,17 @@ fn serves(service: &DirectoryService) -> String {
 }
 
 async fn metrics(State(web): State<Arc<Web>>, request: Request) -> Response {
-    let under_way = request.extensions().get::<Remote>().map(Remote::begin);
+    let remote = request.extensions().get::<Remote>();
+    if let Some(networks) = &web.metrics_from
+        && !remote.is_some_and(|remote| may_read_metrics(remote, networks))
+    {
+        return (
+            StatusCode::FORBIDDEN,
+            "your address is not in the setting metrics_from\n",
+        )
+            .into_response();
+    }
+    let under_way = remote.map(Remote::begin);
     if let Some(None) = under_way {
         let text = "too many requests from your address are still being processed; try again in a moment\n";
         return (StatusCode::TOO_MANY_REQUESTS, text).into_response();
@@ -188,6 +202,13 @@ async fn metrics(State(web): State<Arc<Web>>, request: Request) -> Response {
     )];
     let response = (kind, text).into_response();
     response.map(|body| until_taken(body, under_way))
+}
+
+fn may_read_metrics(remote: &Remote, networks: &[IpNetwork]) -> bool {
+    matches!(remote.holder, Holder::Operator(_))
+        || networks
+            .iter()
+            .any(|network| network.contains(remote.address.ip()))
 }
 
 fn fault(error: &ServiceError) -> Response {

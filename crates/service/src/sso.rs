@@ -25,6 +25,7 @@ mod proofs;
 mod pushed;
 mod refresh_text;
 mod revocation;
+mod site;
 mod stale_logins;
 mod tokens;
 mod tried_addresses;
@@ -52,6 +53,7 @@ pub use self::{
     issuer::{CurrentIssuer, Issuer, SsoAvailability},
     logout_notices::SignedLogoutNotice,
     preview::{Preview, PreviewRequest},
+    site::SiteUpdate,
     tokens::Redeemed,
 };
 use self::{grants::device::DeviceLoginPollTimes, issuer::SsoIssuerCache, memo::Memo};

@@ -356,7 +356,7 @@ stored_oneof! {
         LevelRaised { before, after } => LevelRaised(proto::LevelRecord { before, after }),
         NameFreed { owner } => NameFreed(owner),
         Revoked(revocation) => Revoked(revocation),
-        SsoConfigured { issuer, keys } => SsoConfigured(proto::SsoRecord { issuer, keys }),
+        SsoConfigured { issuer, keys, settings } => SsoConfigured(proto::SsoRecord { issuer, keys, settings }),
     }
 }
 

@@ -268,6 +268,17 @@ impl DirectoryStore {
         table == sso::TABLE.number
     }
 
+    /// The configuration of single sign-on, if it is among these rows of a snapshot.
+    pub fn sso_in(
+        chunk: &quorid_storage::SnapshotChunk,
+    ) -> Result<Option<quorid_directory::SsoConfiguration>, Fault> {
+        let row = chunk
+            .values
+            .first()
+            .filter(|_| Self::names_secret(chunk.table));
+        row.map(|row| sso::decode(row)).transpose()
+    }
+
     /// Starts a check of a snapshot. The check reads all rows of the snapshot and stores nothing.
     #[must_use]
     pub fn check_snapshot() -> SnapshotVerifier {

@@ -2,8 +2,8 @@
 
 use prost::Message as _;
 use quorid_directory::{
-    LoginPageAppearance, LogoutNotice, NoticeSubject, ObjectId, Revision, SsoConfiguration,
-    SsoSigningKey, Time, TokenId,
+    BackupSchedule, Bucket, FormerHost, LoginPageAppearance, LogoutNotice, NoticeSubject, ObjectId,
+    Revision, Site, SiteMail, SiteText, SsoConfiguration, SsoSigningKey, Time, TokenId,
 };
 use quorid_storage::{
     Fault, IntoStorageFault as _, StateTable, StateTableReader, TableKeyValueTypes, TableWriteBatch,
@@ -127,7 +127,7 @@ pub(super) fn notices(
     first_rows(rows, &NOTICES, after.as_deref(), limit, notice)
 }
 
-fn decode(value: &[u8]) -> Result<SsoConfiguration, Fault> {
+pub(super) fn decode(value: &[u8]) -> Result<SsoConfiguration, Fault> {
     load(proto::SsoConfiguration::decode(value).or_fault(READING)?)
 }
 
@@ -136,6 +136,10 @@ impl ProtobufFieldCodec<proto::SsoConfiguration> for SsoConfiguration {
         let icon = |(app, image): (&ObjectId, &Vec<u8>)| proto::AppIcon {
             app: app.as_bytes().to_vec(),
             image: image.clone(),
+        };
+        let text = |(text, value): (&SiteText, &String)| proto::SiteText {
+            name: text.as_str().to_owned(),
+            value: value.clone(),
         };
         proto::SsoConfiguration {
             issuer: self.issuer.store(),
@@ -148,13 +152,24 @@ impl ProtobufFieldCodec<proto::SsoConfiguration> for SsoConfiguration {
             color: self.appearance.color.store(),
             logo: self.appearance.logo.store(),
             app_icons: self.appearance.app_icons.iter().map(icon).collect(),
+            site: (self.site != Site::default()).then(|| self.site.store()),
+            dark_logo: self.appearance.dark_logo.store(),
+            texts: self.appearance.texts.iter().map(text).collect(),
         }
     }
 
     fn load(message: proto::SsoConfiguration) -> Result<Self, Fault> {
         let icons = message.app_icons.into_iter();
         let icons = icons.map(|icon| Ok((object_id(&icon.app)?, icon.image)));
+        let texts = message.texts.into_iter().map(|text| {
+            let name = SiteText::named(&text.name);
+            Ok((
+                name.ok_or_else(|| Fault::new(READING, "a text has an unknown name"))?,
+                text.value,
+            ))
+        });
         Ok(Self {
+            site: message.site.map(load).transpose()?.unwrap_or_default(),
             issuer: message.issuer,
             saml_keys: load(message.saml_keys)?,
             secret: message.secret.as_slice().try_into().or_fault(READING)?,
@@ -165,6 +180,8 @@ impl ProtobufFieldCodec<proto::SsoConfiguration> for SsoConfiguration {
                 name: message.name,
                 color: message.color,
                 logo: message.logo,
+                dark_logo: message.dark_logo,
+                texts: texts.collect::<Result<_, Fault>>()?,
                 app_icons: icons.collect::<Result<_, Fault>>()?,
             },
         })
@@ -178,4 +195,15 @@ stored_struct! {
     }
 }
 
+stored_struct! { Site as Site { mail, backups, backup_due, former_hosts } }
+stored_struct! {
+    SiteMail as SiteMail { server, from, tls, user, token_address, client_id, scope, invitations_per_minute, secret }
+}
+stored_struct! { BackupSchedule as BackupSchedule, required as "schedule of backups" { recipients, every_minutes, keep, bucket } }
+stored_struct! { Bucket as Bucket { url, region, access_key, secret } }
+stored_struct! { FormerHost as FormerHost { host, until as until_ms } }
+
+stored! {
+    Box<SsoConfiguration> as proto::SsoConfiguration: |sso| SsoConfiguration::store(sso), |field| Ok(Self::new(load(field)?));
+}
 stored! { (TokenId, ObjectId) as Vec<u8>: |it| notice_key(&it.0, &it.1), |key| session_and_app(&key); }

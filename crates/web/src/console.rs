@@ -6,6 +6,7 @@
 mod account;
 mod appearance;
 mod apps;
+mod backups;
 mod changes;
 mod cluster;
 mod confirmation;
@@ -34,9 +35,11 @@ mod own_links;
 mod password_reset;
 mod profile;
 mod providers;
+mod public_name;
 mod requirements;
 mod roles;
 mod routes;
+mod site;
 mod subject;
 mod suggestions;
 mod tokens;
@@ -298,7 +301,7 @@ async fn respond(web: &Arc<Web>, request: Request) -> Response {
     let logs_in = route == Some(Path::ConsoleLogin)
         && (form.is_some() || query.find(login::AGAIN).is_some())
         || route.is_some_and(routes::is_password_link)
-        || route == Some(Path::Forgotten) && web.mail.is_some();
+        || route == Some(Path::Forgotten) && web.mail().is_some();
     let ui_locales = web.ui_locales(form.as_ref().unwrap_or(&query));
     let language = web.choose_language(&ui_locales, None, &parts.headers);
     let answered = match authenticate(web, &parts).await {
@@ -384,7 +387,7 @@ async fn respond_unauthenticated(
         (Some(route), form) if routes::is_password_link(route) => {
             links::follow(web, caller, parts, (path, query), form).await
         }
-        (Some(Path::Forgotten), form) if web.mail.is_some() => Ok(password_reset::answer(
+        (Some(Path::Forgotten), form) if web.mail().is_some() => Ok(password_reset::answer(
             web,
             caller,
             language,

@@ -128,7 +128,7 @@ impl<'a> LoginForms<'a> {
         let mut page = Page::translated(language, "login-title").lead(&self.lead);
         page.sections.extend(providers::for_login(self));
         let page = page.section(PageSection::default().form(form));
-        if self.web.mail.is_some() && self.web.console {
+        if self.web.mail().is_some() && self.web.console {
             return page.link(language.text("reset-title"), forgotten_path(&self.next));
         }
         page
@@ -142,27 +142,39 @@ impl<'a> LoginForms<'a> {
     ) -> Result<Page, SecondFactorError> {
         let language = self.language;
         let prompt = self.web.service.factors().second_factor_prompt(verified)?;
-        let (label, help) = if prompt.has_totp {
-            (
+        let code = match (prompt.has_totp, prompt.has_recovery_codes) {
+            (true, true) => Some((
                 language.text("login-code"),
                 language.text("login-code-help"),
-            )
-        } else {
-            (
+            )),
+            (true, false) => Some((
+                language.text("login-code"),
+                language.text("login-app-code-help"),
+            )),
+            (false, true) => Some((
                 language.text("login-recovery-code"),
                 language.text("login-recovery-code-help"),
-            )
+            )),
+            (false, false) => None,
         };
+        let (action, submit) = match code {
+            Some(_) => (PasskeyFormAction::Confirm, language.text("login-continue")),
+            None => (
+                PasskeyFormAction::ConfirmAlone,
+                language.text("script-passkey-confirm"),
+            ),
+        };
+        let code = code.map(|(label, help)| HtmlFormField {
+            help: Some(help.to_owned()),
+            autocomplete: Some("one-time-code"),
+            is_required: true,
+            has_focus: prompt.has_totp,
+            ..HtmlFormField::new("code", label, "")
+        });
         let mut form = PageForm {
-            fields: vec![HtmlFormField {
-                help: Some(help.to_owned()),
-                autocomplete: Some("one-time-code"),
-                is_required: true,
-                has_focus: prompt.has_totp,
-                ..HtmlFormField::new("code", label, "")
-            }],
-            submit: language.text("login-continue"),
-            passkey: prompt.passkey.map(|it| (PasskeyFormAction::Confirm, it)),
+            fields: code.into_iter().collect(),
+            submit,
+            passkey: prompt.passkey.map(|passkey| (action, passkey)),
             ..self.form()
         };
         form.hidden.push(("verified", verified.to_owned()));
@@ -184,7 +196,13 @@ impl<'a> LoginForms<'a> {
             .to
             .with_query(query.extend_pairs(&self.hidden).finish());
         let page = page.link(language.text("login-other-account"), first_page);
-        Ok(page.section(PageSection::default().form(form)))
+        let lost = PageSection {
+            class: Some("aside"),
+            ..PageSection::default().lead(language.text("login-lost"))
+        };
+        Ok(page
+            .section(PageSection::default().form(form))
+            .section(lost))
     }
 
     fn form(&self) -> PageForm {

@@ -469,6 +469,9 @@ async fn respond(
             return cacheable_response(document);
         }
         SsoEndpoint::Keys => return Box::pin(public_keys(&request)).await,
+        SsoEndpoint::Logo if request.parameter("scheme") == "dark" => {
+            return pages::image(&request.sso.appearance.dark_logo);
+        }
         SsoEndpoint::Logo => return pages::image(&request.sso.appearance.logo),
         SsoEndpoint::Icon => {
             let app = request.parameter("app").parse().ok();

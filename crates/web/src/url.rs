@@ -110,7 +110,12 @@ urls! {
         NewGroup = "groups/new",
         Import = "import",
         Appearance = "appearance",
+        PublicName = "public-name",
         Mail = "mail",
+        /// Form for the site's mail server.
+        MailServer = "mail/server",
+        Backups = "backups",
+        BackupSettings = "backups/settings",
         Deleted = "deleted",
         Restore = "restore",
         Changes = "changes",

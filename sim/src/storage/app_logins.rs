@@ -148,8 +148,9 @@ impl RandomSsoCommandGenerator {
         self.configuration = index;
         let mut bytes = vec![0; usize::try_from(chance.in_range(1..=2000)).expect("few")];
         chance.fill(&mut bytes);
-        Operation::ConfigureSso(SsoConfiguration {
+        Operation::ConfigureSso(Box::new(SsoConfiguration {
             saml_keys: Vec::new(),
+            site: quorid_directory::Site::default(),
             issuer: "https://id.example.org".to_owned(),
             secret: [u8::from(chance.percent(10)); 16],
             earlier_secrets: (0..chance.in_range(0..=2))
@@ -171,7 +172,7 @@ impl RandomSsoCommandGenerator {
             } else {
                 version
             },
-        })
+        }))
     }
 }
 

@@ -37,11 +37,13 @@ Examples:
   quorid backup monday.backup --recipient age1...     encrypted: see `age-keygen`
   quorid backup - | ssh archive 'cat > monday.backup'
   quorid backup verify monday.backup
-  quorid restore monday.backup --server-config s1.toml
+  quorid init --from-backup monday.backup --identity key.txt
 
 A backup contains ids, password hashes, groups and history, but no private keys of servers. Only an encrypted backup
 contains the cluster secret, which decrypts the keys of single sign-on. The cluster keeps serving requests during a
 backup. A follower sends the backup, if one is available.";
+
+const CONSEQUENCE: &str = "so it alone restores no signing keys and no authenticator apps";
 
 const VERIFY_EXAMPLES: &str = "\
 Examples:
@@ -114,7 +116,7 @@ pub(crate) struct BackupDecryptionOptions {
     /// File with the age private key of a recipient, as `age-keygen` writes it, if the backup is encrypted; may be
     /// given several times
     #[arg(long = "identity", value_name = "FILE")]
-    identities: Vec<PathBuf>,
+    pub(crate) identities: Vec<PathBuf>,
 }
 
 impl BackupDecryptionOptions {
@@ -146,6 +148,7 @@ pub(crate) async fn run(args: CreateBackupArgs, context: &Context) -> CommandRes
     let (mut writer, keys) = BackupWriter::new(to, &args.recipients).map_err(failed)?;
     let progress = ProgressBar::new_spinner();
     let (mut rows, mut ended, mut lacks_secret) = (0, false, false);
+    let mut has_sso = false;
     while let Some(part) = backup.next().await? {
         writer.write(&part).map_err(failed)?;
         match part.part {
@@ -159,7 +162,10 @@ pub(crate) async fn run(args: CreateBackupArgs, context: &Context) -> CommandRes
                     metadata: BTreeMap::new(),
                 }));
             }
-            Some(Part::Rows(more)) => rows += more.keys.len(),
+            Some(Part::Rows(more)) => {
+                has_sso |= DirectoryStore::names_secret(more.table);
+                rows += more.keys.len();
+            }
             Some(Part::Tail(_)) => ended = true,
             None => {}
         }
@@ -189,6 +195,9 @@ pub(crate) async fn run(args: CreateBackupArgs, context: &Context) -> CommandRes
     };
     to.finish()?;
     progress.finish_and_clear();
+    if has_sso && !wants_secret {
+        context.out.warn(&format!("this backup lacks the cluster secret, {CONSEQUENCE}; it has the secret only with --recipient AGE1..., and without --without-secret"));
+    }
     let (Some(path), Some((checked, bytes))) = (&file, checked) else {
         return Ok(());
     };
@@ -217,7 +226,7 @@ pub(crate) fn verify(args: &BackupVerifyArgs, out: CliOutputWriter) -> CommandRe
     };
     let checked = checked
         .map_err(|error| CommandFailure::input(format!("`{path}`: {error}")).hints(error.hint()))?;
-    let whole = if checked.is_encrypted && checked.lacks_secret {
+    let whole = if checked.lacks_secret {
         "the rest"
     } else {
         "all"
@@ -228,13 +237,18 @@ pub(crate) fn verify(args: &BackupVerifyArgs, out: CliOutputWriter) -> CommandRe
 
 fn to_text(backup: &VerifiedBackupSummary) -> String {
     let head = &backup.head;
-    let secret = if backup.is_encrypted && backup.lacks_secret {
+    let secret = if backup.lacks_secret {
         "\nMISSING   the cluster secret: this backup alone restores no signing keys and no authenticator apps"
     } else {
         ""
     };
+    let mail = if backup.issuer.is_some() && !backup.has_mail {
+        "\nwithout   mail settings: a backup has only those of `quorid mail set`"
+    } else {
+        ""
+    };
     format!(
-        "backup    of cluster {} by {}, {}\nstate     revision {}, {} accounts, {} groups, digest {}{secret}",
+        "backup    of cluster {} by {}, {}\nstate     revision {}, {} accounts, {} groups, digest {}{mail}{secret}",
         escape(&head.cluster_id),
         escape(&head.server),
         time_of_ms(head.time_ms),
@@ -260,5 +274,7 @@ fn to_json(backup: &VerifiedBackupSummary) -> Value {
         "digest": backup.digest,
         "has_cluster_secret": backup.cluster_secret().is_some(),
         "lacks_cluster_secret": backup.lacks_secret,
+        "issuer": backup.issuer,
+        "has_mail": backup.has_mail,
     })
 }

@@ -5,10 +5,11 @@ mod require;
 use std::process::ExitCode;
 
 use clap::{Args, Subcommand};
-use quorid_api::{AccountName, ListFactorsResponse};
+use quorid_api::{AccountName, ListFactorsResponse, NewPasswordLink};
 use quorid_lab::table::TextTable;
 use serde_json::{Value, json};
 
+use crate::commands::account::password_link;
 use crate::shared::{
     consistency::ConsistencyOptions,
     context::Context,
@@ -31,10 +32,11 @@ const RESET_EXAMPLES: &str = "\
 Examples:
   quorid factor reset ana --dry-run
   quorid factor reset ana
+  quorid factor reset ana --link             for a lost passkey, also your own
 
 First verify that the request comes from the account's owner: after a reset, the password alone is enough to log in.
 The owner's sessions end, and the owner gets a mail. The help desk can reset accounts without a role; operators can
-reset all accounts. A person without a password then needs a link: quorid password-link ana";
+reset all accounts. A person without a password then needs the link.";
 
 const REQUIRE_EXAMPLES: &str = "\
 Examples:
@@ -82,6 +84,9 @@ pub(crate) struct ListFactorsArgs {
 pub(crate) struct ResetFactorsArgs {
     /// Login name or UUID of the person whose second factors are removed
     account: String,
+    /// Also print a link at which the person chooses a new passkey or password
+    #[arg(long, conflicts_with = "dry_run")]
+    link: bool,
     /// Change nothing, and print what would be done
     #[arg(long)]
     dry_run: bool,
@@ -112,6 +117,7 @@ fn factors_json(listed: &ListFactorsResponse, revision: u64) -> Value {
             "id": factor.id,
             "kind": factor.kind,
             "label": factor.label,
+            "host": factor.host,
             "create_time": time(factor.create_time),
             "last_use_time": time(factor.last_use_time),
         })
@@ -179,8 +185,17 @@ async fn reset(args: ResetFactorsArgs, context: &Context) -> CommandResult {
         let warning = format!("no mail was sent: {why}; tell {name} about the reset yourself");
         context.out.warn(&warning);
     }
+    let mut link = None;
+    if args.link {
+        link = Some(
+            client
+                .create_password_link(NewPasswordLink::of(account))
+                .await?,
+        );
+    }
     if context.out.is_json() {
         return context.out.json(&json!({
+            "url": link.map(|link| link.url),
             "login_name": reset.login_name,
             "had_factors": reset.had_factors,
             "mail_address": reset.mail_address,
@@ -199,5 +214,6 @@ async fn reset(args: ResetFactorsArgs, context: &Context) -> CommandResult {
         format!("reset the second factors of {name}, and sent a mail to {address}")
     } else {
         format!("reset the second factors of {name}")
-    })
+    })?;
+    link.map_or(Ok(()), |link| password_link::show(&link, context))
 }

@@ -53,6 +53,9 @@ const ASK_EVERY: Duration = Duration::from_millis(200);
 /// command is assumed to have exited. Longer than it needs to find a new leader.
 const MISSING_MAX: Duration = Duration::from_secs(5);
 
+/// Time for a member that is started again to find its leader.
+const READY_WITHIN: Duration = Duration::from_secs(60);
+
 #[derive(Args, Debug)]
 pub(crate) struct JoinClusterArgs {
     /// Invitation token; read from standard input if it is not given
@@ -153,6 +156,8 @@ async fn join_as_server(
     // Then only the final output of that run is missing.
     let started = if installed.runs() && is_ready(&installed.config()).await {
         Some(LaunchMethod::Before)
+    } else if installed.config().exists() && guest.finds_member(&server).await? {
+        resume(&installed, args.place.no_start).await?
     } else {
         become_member(guest, &installed, &server, hosts, args.place.no_start, out).await?
     };
@@ -227,6 +232,29 @@ async fn become_member(
     Err(refused)
 }
 
+/// Starts a server that became a member during an earlier run. The invitation may have ended, and the cluster may have no
+/// majority without this server.
+async fn resume(
+    installed: &LocalServerInstallation,
+    starts_later: bool,
+) -> Result<Option<LaunchMethod>, CommandFailure> {
+    if starts_later {
+        return Ok(None);
+    }
+    let started = installed.start()?;
+    let until = Instant::now() + READY_WITHIN;
+    while !is_ready(&installed.config()).await {
+        if Instant::now() >= until {
+            let why = "the server is a member of the cluster and was started, but is not ready yet";
+            return Err(
+                CommandFailure::unavailable(Cause::Unavailable, why).hint(installed.log_command())
+            );
+        }
+        sleep(ASK_EVERY).await;
+    }
+    Ok(Some(started))
+}
+
 async fn join_as_operator(
     guest: &InvitedMachineClient<'_>,
     name: &str,
@@ -296,6 +324,14 @@ impl InvitedMachineClient<'_> {
             }
             sleep(ASK_EVERY).await;
         }
+    }
+
+    async fn finds_member(&self, server: &NamedServer) -> Result<bool, CommandFailure> {
+        let cluster = self.client.cluster().await.map_err(connection_failure)?;
+        Ok(cluster
+            .servers
+            .iter()
+            .any(|member| member.name == server.name && member.peer_address == server.peer_address))
     }
 
     /// IP address of this machine on the route to the cluster. A UDP socket finds it without sending anything.

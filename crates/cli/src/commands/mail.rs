@@ -1,14 +1,24 @@
-//! `quorid mail test`: lets each server send a mail, and shows what its mail server answers.
+//! `quorid mail`: shows and sets the mail server for all servers, and lets each of them send a test mail.
+
+use std::{collections::BTreeSet, path::PathBuf, process::ExitCode};
 
 use clap::{Args, Subcommand};
 use futures_util::future::join_all;
-use quorid_api::Error;
+use quorid_api::{
+    Error,
+    proto::{ChangeSiteRequest, MailSettings, SiteSettings},
+};
+use quorid_outbound::mail::MailTlsMode;
 use serde::Serialize;
+use serde_json::json;
 
 use crate::shared::{
     context::Context,
     errors::{Cause, CommandFailure, CommandResult},
-    run::ClientArgs,
+    options::ConnectionOptions,
+    password,
+    record::Fields,
+    run::{ClientArgs, NoArgs, client},
     terminal::escape,
 };
 
@@ -16,10 +26,36 @@ const TEST_EXAMPLES: &str = "\
 Examples:
   quorid mail test you@example.org
 
-Each server has its own mail settings, so each sends one mail. The exit code is 1 if one of them fails.";
+Each server sends one mail. The exit code is 1 if one of them fails.";
+
+const SET_EXAMPLES: &str = "\
+Examples:
+  quorid mail set --host mail.example.org:587 --from id@example.org --mail-user id --secret-file password.txt
+  quorid mail set --host localhost:25 --tls none --from id@example.org
+  quorid mail set --secret-file new.txt      changes only the password
+
+The settings hold for all servers at once, and are stored only if the mail server accepts the login and the sender. A
+table [mail] in a server's configuration file wins. Needs single sign-on.";
+
+const SHOW_EXAMPLES: &str = "\
+Examples:
+  quorid mail show";
+
+const REMOVE_EXAMPLES: &str = "\
+Examples:
+  quorid mail remove";
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum MailCliCommand {
+    /// Shows the mail server for all servers
+    #[command(after_help = SHOW_EXAMPLES)]
+    Show(ClientArgs<NoArgs>),
+    /// Sets the mail server for all servers
+    #[command(after_help = SET_EXAMPLES)]
+    Set(ClientArgs<SetArgs>),
+    /// Removes that mail server
+    #[command(after_help = REMOVE_EXAMPLES)]
+    Remove(ClientArgs<NoArgs>),
     /// Lets each server send a test mail, and shows why one fails
     #[command(after_help = TEST_EXAMPLES)]
     Test(ClientArgs<TestMailArgs>),
@@ -29,6 +65,123 @@ pub(crate) enum MailCliCommand {
 pub(crate) struct TestMailArgs {
     /// Mail address of the recipient
     address: String,
+}
+
+/// Options that are left out keep their values.
+#[derive(Args, Debug)]
+pub(crate) struct SetArgs {
+    /// Mail server, such as mail.example.org:587
+    #[arg(long, value_name = "HOST:PORT")]
+    host: Option<String>,
+    /// Sender address of mails
+    #[arg(long, value_name = "ADDRESS")]
+    from: Option<String>,
+    /// `starttls` for port 587, `implicit` for port 465, `none` for a relay on each server's machine
+    #[arg(long, value_enum)]
+    tls: Option<MailTlsMode>,
+    /// User name at the mail server; '' for no login
+    #[arg(long, value_name = "NAME")]
+    mail_user: Option<String>,
+    /// File with the password, or with the client secret for XOAUTH2
+    #[arg(long, value_name = "FILE")]
+    secret_file: Option<PathBuf>,
+    /// Token endpoint for a login by XOAUTH2; '' for a login by password
+    #[arg(long, value_name = "URL")]
+    token_address: Option<String>,
+    /// Client id at that endpoint
+    #[arg(long, value_name = "ID")]
+    client_id: Option<String>,
+    /// Scopes to ask that endpoint for, separated by spaces
+    #[arg(long, value_name = "SCOPES")]
+    scope: Option<String>,
+    /// Maximum number of invitations that are mailed in a minute
+    #[arg(long, value_name = "NUMBER")]
+    invitations_per_minute: Option<u32>,
+    /// Store the settings without trying them
+    #[arg(long)]
+    no_test: bool,
+}
+
+impl MailCliCommand {
+    pub(crate) fn run(self, outer: ConnectionOptions) -> ExitCode {
+        match self {
+            Self::Show(c) => client(outer, c, async |_, context| {
+                show(context.client.site().await?, context)
+            }),
+            Self::Set(c) => client(outer, c, set),
+            Self::Remove(c) => client(outer, c, async |_, context| {
+                let change = ChangeSiteRequest {
+                    mail: Some(MailSettings::default()),
+                    ..ChangeSiteRequest::default()
+                };
+                show(context.client.change_site(change).await?, context)
+            }),
+            Self::Test(c) => client(outer, c, test),
+        }
+    }
+}
+
+async fn set(args: SetArgs, context: &Context) -> CommandResult {
+    let secret = args
+        .secret_file
+        .as_deref()
+        .map(password::from_file)
+        .transpose()?;
+    let stored = context.client.site().await?.mail.unwrap_or_default();
+    let mail = MailSettings {
+        server: args.host.unwrap_or(stored.server),
+        from: args.from.unwrap_or(stored.from),
+        tls: args.tls.map_or(stored.tls, |tls| tls.as_str().to_owned()),
+        user: args.mail_user.unwrap_or(stored.user),
+        token_address: args.token_address.unwrap_or(stored.token_address),
+        client_id: args.client_id.unwrap_or(stored.client_id),
+        scope: args.scope.unwrap_or(stored.scope),
+        invitations_per_minute: args
+            .invitations_per_minute
+            .unwrap_or(stored.invitations_per_minute),
+    };
+    if mail.server.is_empty() || mail.from.is_empty() {
+        return Err(
+            CommandFailure::usage("the mail server or the sender is missing")
+                .hint("--host HOST:PORT --from ADDRESS"),
+        );
+    }
+    let change = ChangeSiteRequest {
+        mail: Some(mail),
+        mail_secret: secret.map_or_else(String::new, |secret| secret.reveal().to_owned()),
+        skip_test: args.no_test,
+        ..ChangeSiteRequest::default()
+    };
+    show(context.client.change_site(change).await?, context)?;
+    context
+        .out
+        .note("then let each server send a mail: quorid mail test you@example.org");
+    Ok(())
+}
+
+fn show(site: SiteSettings, context: &Context) -> CommandResult {
+    let own = site.report.unwrap_or_default().servers_with_own_mail;
+    if !own.is_empty() {
+        context.out.warn(&format!(
+            "the table [mail] in the configuration file wins at: {}",
+            own.join(", ")
+        ));
+    }
+    let json = json!({ "mail": site.mail, "servers_with_own_mail": own });
+    let Some(mail) = site.mail else {
+        return context
+            .out
+            .result(&json, "no mail server is set for all servers");
+    };
+    let mut rows = Fields::default();
+    rows.push("mail server", &mail.server);
+    rows.push("sender", &mail.from);
+    rows.push("TLS", &mail.tls);
+    rows.push("login", &mail.user);
+    rows.push("token endpoint", &mail.token_address);
+    rows.push("client id", &mail.client_id);
+    rows.push("scopes", &mail.scope);
+    context.out.result(&json, rows.to_text())
 }
 
 /// Result of one server's test mail.
@@ -41,13 +194,19 @@ struct Outcome<'a> {
     error: String,
 }
 
-pub(crate) async fn test(args: TestMailArgs, context: &Context) -> CommandResult {
+async fn test(args: TestMailArgs, context: &Context) -> CommandResult {
     let (client, servers) = (&context.client, context.client.cluster().await?.servers);
     let sending = servers
         .iter()
         .map(|it| client.send_test_mail(&it.client_address, &args.address));
     let mut failed = Vec::new();
+    let mut hints = BTreeSet::new();
     for (server, answer) in servers.iter().zip(join_all(sending).await) {
+        match &answer {
+            Ok(answer) if answer.error.is_empty() => {}
+            Ok(_) => _ = hints.insert("quorid mail set; or, if that server has a table [mail] in its configuration, correct it and restart the server"),
+            Err(_) => _ = hints.insert("quorid cluster status, for the servers that do not answer"),
+        }
         let (mail_server, error) = match answer {
             Ok(answer) => (answer.mail_server, answer.error),
             // All servers refuse a wrong address or a client without the role.
@@ -67,8 +226,7 @@ pub(crate) async fn test(args: TestMailArgs, context: &Context) -> CommandResult
         return Ok(());
     }
     let why = format!("no mail was sent by {}", failed.join(", "));
-    Err(CommandFailure::check_failed(Cause::CheckFailed, why)
-        .hint("correct the table [mail] in /etc/quorid/quorid.toml there, and restart the server"))
+    Err(CommandFailure::check_failed(Cause::CheckFailed, why).hints(hints))
 }
 
 impl Outcome<'_> {

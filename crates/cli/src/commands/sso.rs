@@ -1,12 +1,16 @@
 //! `quorid sso`: sets up single sign-on, shows it and changes it.
 
+mod public_name;
 mod saml_keys;
 
-use std::{fs, path::Path, process::ExitCode};
+use std::{collections::BTreeMap, fs, path::Path, process::ExitCode};
 
 use clap::{Args, Subcommand};
-use quorid_api::{ChangeSsoRequest, Error, SsoConfiguration, proto::SsoSigningKey};
-use quorid_directory::FeatureLevel;
+use quorid_api::{
+    ChangeSsoRequest, Error, SsoConfiguration,
+    proto::{self, SsoSigningKey},
+};
+use quorid_directory::{FeatureLevel, SiteText};
 use quorid_node::secrets::ADVICE;
 use serde::Serialize;
 
@@ -28,6 +32,7 @@ Examples:
   quorid sso init https://id.example.org
   quorid sso init https://id.example.org --name \"Example Ltd\" --accent '#1f5fa8' --logo logo.svg
   quorid app add gitea --url https://git.example.org    then add an app
+  quorid sso init https://login.example.org --replace --dry-run    says whom a new name would lock out
 
 Browsers and apps must reach all servers under this address.";
 
@@ -39,7 +44,8 @@ Examples:
 const MODIFY_EXAMPLES: &str = "\
 Examples:
   quorid sso modify --name \"Example Ltd\" --accent '#1f5fa8'
-  quorid sso modify --logo logo.png
+  quorid sso modify --logo logo.png --dark-logo white.png
+  quorid sso modify --help-contact help@example.org --privacy-url https://example.org/privacy
   quorid sso modify --logo ''                removes the logo";
 
 const REKEY_EXAMPLES: &str = "\
@@ -62,9 +68,12 @@ pub(crate) enum SsoCliCommand {
     /// Shows the address, the signing keys and the login page's appearance
     #[command(after_help = SHOW_EXAMPLES)]
     Show(ClientArgs<NoArgs>),
-    /// Changes the name, colour and logo on the login page
+    /// Changes the name, colour, logos and texts on the login page
     #[command(alias = "set", after_help = MODIFY_EXAMPLES)]
     Modify(ClientArgs<AppearanceOptions>),
+    /// Invites again those whom a new public name has locked out
+    #[command(after_help = public_name::EXAMPLES)]
+    Reinvite(ClientArgs<public_name::ReinviteArgs>),
     /// Replaces all keys at once, so that people must log in to their apps again
     #[command(after_help = REKEY_EXAMPLES)]
     Rekey(ClientArgs<ConfirmationOption>),
@@ -79,9 +88,15 @@ pub(crate) struct InitSsoArgs {
     url: Option<String>,
     #[command(flatten)]
     appearance: AppearanceOptions,
-    /// Replace an address that is already set; all apps must then be reconfigured
+    /// Replace an address that is already set; all apps must then be reconfigured, and passkeys do not work at another host
     #[arg(long)]
     replace: bool,
+    /// Change nothing, and say whom the new address would lock out
+    #[arg(long, requires = "replace")]
+    dry_run: bool,
+    /// Do not ask at a terminal, if the new address locks somebody out
+    #[arg(long, requires = "replace")]
+    yes: bool,
 }
 
 /// Options for the name, colour and logo on the login page. An empty value resets the property.
@@ -96,6 +111,24 @@ pub(crate) struct AppearanceOptions {
     /// Logo: a PNG, JPEG, WebP or SVG file of up to 64 KiB
     #[arg(long, value_name = "FILE")]
     logo: Option<String>,
+    /// The logo for dark pages
+    #[arg(long, value_name = "FILE")]
+    dark_logo: Option<String>,
+    /// Where people get help: a mail address, a URL or a line of text; every page shows it
+    #[arg(long, value_name = "TEXT")]
+    help_contact: Option<String>,
+    /// Link to your privacy policy
+    #[arg(long, value_name = "URL")]
+    privacy_url: Option<String>,
+    /// Link to your terms of use
+    #[arg(long, value_name = "URL")]
+    terms_url: Option<String>,
+    /// Link to your legal notice
+    #[arg(long, value_name = "URL")]
+    imprint_url: Option<String>,
+    /// Your own words in invitations, after the greeting
+    #[arg(long, value_name = "TEXT")]
+    invitation_text: Option<String>,
 }
 
 impl SsoCliCommand {
@@ -106,6 +139,7 @@ impl SsoCliCommand {
                 show(&context.client.sso().await?, context)
             }),
             Self::Modify(c) => client(outer, c, set),
+            Self::Reinvite(c) => client(outer, c, public_name::reinvite),
             Self::Rekey(c) => client(outer, c, rekey),
             Self::SamlKey(c) => c.run(outer),
         }
@@ -114,18 +148,30 @@ impl SsoCliCommand {
 
 impl AppearanceOptions {
     fn change(self) -> CommandResult<ChangeSsoRequest> {
-        let logo = match self.logo.as_deref() {
-            None => None,
-            Some("") => Some(Vec::new()),
-            Some(path) => {
-                let doing = format!("cannot read `{path}`");
-                Some(fs::read(Path::new(path)).or_failure(CommandFailure::input, doing)?)
-            }
+        let read = |path: String| match path.as_str() {
+            "" => Ok(Vec::new()),
+            path => fs::read(Path::new(path))
+                .or_failure(CommandFailure::input, format!("cannot read `{path}`")),
         };
+        let texts = [
+            (SiteText::HelpContact, self.help_contact),
+            (SiteText::PrivacyUrl, self.privacy_url),
+            (SiteText::TermsUrl, self.terms_url),
+            (SiteText::ImprintUrl, self.imprint_url),
+            (SiteText::InvitationText, self.invitation_text),
+        ];
+        let texts = texts.into_iter().filter_map(|(text, value)| {
+            Some(proto::SiteText {
+                name: text.as_str().to_owned(),
+                value: value?,
+            })
+        });
         Ok(ChangeSsoRequest {
             name: self.name,
             color: self.accent,
-            logo,
+            logo: self.logo.map(read).transpose()?,
+            dark_logo: self.dark_logo.map(read).transpose()?,
+            texts: texts.collect(),
             ..ChangeSsoRequest::default()
         })
     }
@@ -182,6 +228,13 @@ async fn init(args: InitSsoArgs, context: &Context) -> CommandResult {
         replace_issuer: args.replace,
         ..args.appearance.change()?
     };
+    let mut locks_out = None;
+    if args.replace {
+        locks_out = public_name::confirm(&change.issuer, args.dry_run, args.yes, context).await?;
+        if args.dry_run {
+            return Ok(());
+        }
+    }
     let sso = context.client.change_sso(change).await?;
     show(&sso, context)?;
     let issuer = &sso.issuer;
@@ -192,7 +245,11 @@ async fn init(args: InitSsoArgs, context: &Context) -> CommandResult {
     out.note(&format!(
         "make sure that browsers reach the servers at {issuer}"
     ));
-    out.note("then add an app, such as: quorid app add gitea --url https://git.example.org");
+    match locks_out {
+        None => out.note("then add an app, such as: quorid app add gitea --url https://git.example.org"),
+        Some(0) => {}
+        Some(_) => out.note("once the new name works and is to stay, let those who are locked out in again: quorid sso reinvite"),
+    }
     Ok(())
 }
 
@@ -218,6 +275,12 @@ fn show(sso: &SsoConfiguration, context: &Context) -> CommandResult {
             name: &sso.name,
             color: &sso.color,
             logo_bytes: sso.logo.len(),
+            dark_logo_bytes: sso.dark_logo.len(),
+            texts: sso
+                .texts
+                .iter()
+                .map(|text| (&*text.name, &*text.value))
+                .collect(),
             keys: &sso.keys,
             saml_keys: &sso.saml_keys,
             ready: sso.ready,
@@ -240,6 +303,12 @@ fn show(sso: &SsoConfiguration, context: &Context) -> CommandResult {
     rows.push("color", &sso.color);
     if !sso.logo.is_empty() {
         rows.push("logo", &format!("{} bytes", sso.logo.len()));
+    }
+    if !sso.dark_logo.is_empty() {
+        rows.push("dark logo", &format!("{} bytes", sso.dark_logo.len()));
+    }
+    for text in &sso.texts {
+        rows.push(&text.name.replace('_', " "), &text.value);
     }
     for key in &sso.keys {
         rows.push("signing key", &describe(key));
@@ -276,6 +345,8 @@ struct SsoConfigurationJson<'a> {
     name: &'a str,
     color: &'a str,
     logo_bytes: usize,
+    dark_logo_bytes: usize,
+    texts: BTreeMap<&'a str, &'a str>,
     keys: &'a [SsoSigningKey],
     #[serde(skip_serializing_if = "<[_]>::is_empty")]
     saml_keys: &'a [SsoSigningKey],

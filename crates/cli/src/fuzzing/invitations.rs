@@ -166,6 +166,7 @@ pub fn seeds() -> Vec<Vec<u8>> {
         http_proxies: vec!["10.0.0.5/32".to_owned()],
         url: "https://id.example.org".to_owned(),
         language: "de".to_owned(),
+        fallback: None,
         mail: Some(SharedMailSettings {
             server: "mail.example.org:587".to_owned(),
             from: "id@example.org".to_owned(),

@@ -39,7 +39,7 @@ pub(crate) fn read(path: &Path) -> CommandResult<Document> {
     Ok(document)
 }
 
-/// Adds the secrets and the logo from the files that a document names.
+/// Adds the secrets and the logos from the files that a document names.
 pub(crate) fn load(document: &mut Document) -> CommandResult {
     for app in &mut document.app {
         app.value.secret = read_secret(app.value.secret_file.as_ref(), &app.place)?;
@@ -51,22 +51,31 @@ pub(crate) fn load(document: &mut Document) -> CommandResult {
         receiver.value.secret = read_secret(receiver.value.secret_file.as_ref(), &receiver.place)?;
         receiver.value.header = read_secret(receiver.value.header_file.as_ref(), &receiver.place)?;
     }
-    if let Some(sso) = &mut document.sso
-        && let Some(logo) = &sso.value.logo
-    {
-        let doing = format!("{}: cannot read `{}`", sso.place, logo.display());
-        let mut image = Vec::new();
-        let most = SsoConfiguration::LOGO_BYTES_MAX;
-        let read =
-            File::open(logo).and_then(|file| file.take(most as u64 + 1).read_to_end(&mut image));
-        if read.or_failure(CommandFailure::input, &doing)? > most {
-            return Err(CommandFailure::input(format!(
-                "{doing}: it has more than {most} bytes"
-            )));
-        }
-        sso.value.image = Some(image);
+    if let Some(mail) = &mut document.mail {
+        mail.value.secret = read_secret(mail.value.secret_file.as_ref(), &mail.place)?;
+    }
+    if let Some(backups) = &mut document.backups {
+        backups.value.secret = read_secret(backups.value.secret_file.as_ref(), &backups.place)?;
+    }
+    if let Some(sso) = &mut document.sso {
+        let read = |file: Option<&Path>| file.map(|file| read_logo(file, &sso.place)).transpose();
+        sso.value.image = read(sso.value.logo.as_deref())?;
+        sso.value.dark_image = read(sso.value.dark_logo.as_deref())?;
     }
     Ok(())
+}
+
+fn read_logo(file: &Path, place: &str) -> CommandResult<Vec<u8>> {
+    let doing = format!("{place}: cannot read `{}`", file.display());
+    let mut image = Vec::new();
+    let most = SsoConfiguration::LOGO_BYTES_MAX;
+    let read = File::open(file).and_then(|file| file.take(most as u64 + 1).read_to_end(&mut image));
+    if read.or_failure(CommandFailure::input, &doing)? > most {
+        return Err(CommandFailure::input(format!(
+            "{doing}: it has more than {most} bytes"
+        )));
+    }
+    Ok(image)
 }
 
 /// Reads the secret in a file, without the white space around it.

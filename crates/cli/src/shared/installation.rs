@@ -31,6 +31,9 @@ use crate::shared::errors::{CommandFailure, CommandResult, IntoCommandFailure as
 
 const SYSTEM_DIR: &str = "/etc/quorid";
 const SYSTEM_DATA_DIR: &str = "/var/lib/quorid";
+/// The places that the systemd unit lets the server write, beside its data.
+const SYSTEM_BACKUP_DIR: &str = "/var/backups/quorid";
+const SYSTEM_AUDIT_LOG: &str = "/var/log/quorid/audit.log";
 /// File in the server's configuration directory that exists while the server joins a cluster. It contains the id of the
 /// invitation.
 const JOINING: &str = "joining";
@@ -62,7 +65,7 @@ pub(crate) struct ServerInstallOptions {
     pub(crate) no_start: bool,
     /// Replace the configuration and certificates of an earlier server on this machine
     #[arg(long)]
-    force: bool,
+    pub(crate) force: bool,
     #[command(flatten)]
     pub(crate) files: GivenFiles,
 }
@@ -194,6 +197,23 @@ impl LocalServerInstallation {
         &self.place.data_dir
     }
 
+    /// Without systemd, only the data directory is known to be writable, as in a container.
+    pub(crate) fn backup_dir(&self) -> PathBuf {
+        if start::is_service(self) {
+            SYSTEM_BACKUP_DIR.into()
+        } else {
+            self.data_dir().join("backups")
+        }
+    }
+
+    fn audit_log(&self) -> PathBuf {
+        if start::is_service(self) {
+            SYSTEM_AUDIT_LOG.into()
+        } else {
+            self.data_dir().join("audit.log")
+        }
+    }
+
     pub(crate) fn config(&self) -> PathBuf {
         self.place.dir.join("quorid.toml")
     }
@@ -236,7 +256,10 @@ impl LocalServerInstallation {
             let why = "a server from an earlier run is still running with another configuration";
             return Err(CommandFailure::usage(why).hint("stop it, and run the same command again"));
         }
-        self.prepare_data_dir()?;
+        self.prepare_dir(self.data_dir())?;
+        if start::is_service(self) {
+            self.prepare_dir(&self.backup_dir())?;
+        }
         let files = self.certificate();
         self.share_secret(&files.key)?;
         self.write_copies()?;
@@ -246,12 +269,11 @@ impl LocalServerInstallation {
         self.give_group(&self.config())
     }
 
-    /// Creates the server's data directory and makes the server's user the owner of the directory and its content.
-    fn prepare_data_dir(&self) -> CommandResult {
-        self.make_dir(&self.place.data_dir, 0o700)?;
+    /// Creates a directory, and makes the server's user the owner of the directory and its content.
+    fn prepare_dir(&self, dir: &Path) -> CommandResult {
+        self.make_dir(dir, 0o700)?;
         match &self.user {
-            Some(user) => give_all(&self.place.data_dir, user)
-                .or_failure(CommandFailure::io, self.place.data_dir.display()),
+            Some(user) => give_all(dir, user).or_failure(CommandFailure::io, dir.display()),
             None => Ok(()),
         }
     }

@@ -1,5 +1,6 @@
 //! Tests that invite new servers and operators with invitation tokens.
 
+mod from_backup;
 mod public_name;
 
 use std::{
@@ -329,6 +330,13 @@ async fn a_join_that_is_killed_after_any_step_goes_on_when_it_is_repeated() {
     directory.succeed(&["create", "ana", "Ana Lima"]);
     directory.succeed(&["cluster", "verify"]);
 
+    // As after a time-out: the server is a member but has ended, and so has the invitation.
+    drop(JoinedTestServerProcess(machine.config()));
+    let invitation = Invitation::parse(&token).expect("a token").id_text();
+    std::fs::write(machine.dir.join("joining"), invitation).expect("written");
+    told(&join().wait_with_output().expect("ended")).expect("started again");
+    directory.succeed(&["create", "ben", "Ben Okri"]);
+
     let again = told(&join().wait_with_output().expect("ended")).expect_err("it is one already");
     assert!(
         again.contains("there is a server on this machine already"),
@@ -519,6 +527,19 @@ fn certificates_come_from_the_authority_that_init_has_made() {
         "{elsewhere}"
     );
     told(&cert(&[])).expect("signed");
+
+    let renewed = quorid(&machine.dir)
+        .args(["cert", "server", "s1", "--force"])
+        .output();
+    let renewed: Value =
+        serde_json::from_str(&told(&renewed.expect("run")).expect("renewed")).expect("JSON");
+    let details =
+        quorid_net::certs::inspect(renewed["certificate"].as_str().expect("a path").as_ref());
+    assert!(
+        details.expect("a certificate")[0]
+            .hosts
+            .contains(&"127.0.0.1".to_owned())
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -41,6 +41,7 @@ mod recover;
 mod rights;
 mod salvage;
 mod saved_files;
+mod site;
 mod site_names;
 mod spellings;
 mod ssh_keys;

@@ -146,12 +146,14 @@ impl Command {
                 hash.tag(33).bytes(it.id.as_bytes()).number(it.expires.0)
             }
             // The fingerprint omits the signing keys, because a server generates new ones for a
-            // retry.
+            // retry. Clients give this command no request id, so the parts of feature level 14 are left out too.
             Operation::ConfigureSso(sso) => {
                 let LoginPageAppearance {
                     name,
                     color,
                     logo,
+                    dark_logo: _,
+                    texts: _,
                     app_icons,
                 } = &sso.appearance;
                 hash.tag(19).text(&sso.issuer).text(name).text(color);

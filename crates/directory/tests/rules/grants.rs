@@ -395,12 +395,13 @@ impl World {
             issuer: "https://id.example.org".to_owned(),
             secret: u128::from(self.log.revision).to_be_bytes(),
             earlier_secrets: Vec::new(),
+            site: quorid_directory::Site::default(),
             saml_keys: Vec::new(),
             keys: Vec::new(),
             appearance: LoginPageAppearance::default(),
             version: stored.map_or(Revision(0), |it| it.version),
         };
-        assert!(self.run(operator(), Operation::ConfigureSso(sso)));
+        assert!(self.run(operator(), Operation::ConfigureSso(Box::new(sso))));
         for person in PEOPLE {
             self.end_logins_of(person);
         }

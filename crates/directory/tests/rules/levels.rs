@@ -134,6 +134,7 @@ fn sso() -> SsoConfiguration {
         keys: Vec::new(),
         appearance: LoginPageAppearance::default(),
         earlier_secrets: Vec::new(),
+        site: quorid_directory::Site::default(),
         saml_keys: Vec::new(),
         version: Revision(0),
     }
@@ -149,7 +150,7 @@ fn configure_sso_with_key(algorithm: &str) -> Operation {
         signs_from: None,
         replaced: None,
     });
-    Operation::ConfigureSso(sso)
+    Operation::ConfigureSso(Box::new(sso))
 }
 
 /// An edit of the first custom attribute.
@@ -220,7 +221,7 @@ fn operations() -> Vec<(Operation, FeatureLevel)> {
             create_token(by_login("ana"), client_secret()),
             FeatureLevel(8),
         ),
-        (Operation::ConfigureSso(sso()), FeatureLevel(8)),
+        (Operation::ConfigureSso(Box::new(sso())), FeatureLevel(8)),
         (Operation::ForgetLogoutNotices(Vec::new()), FeatureLevel(8)),
         (
             Operation::UseAssertion(Assertion::new(&account_id(1), "1", Time(1))),
@@ -305,10 +306,10 @@ fn operations() -> Vec<(Operation, FeatureLevel)> {
             FeatureLevel(9),
         ),
         (
-            Operation::ConfigureSso(SsoConfiguration {
+            Operation::ConfigureSso(Box::new(SsoConfiguration {
                 earlier_secrets: vec![vec![1]],
                 ..sso()
-            }),
+            })),
             FeatureLevel(9),
         ),
         (

@@ -324,12 +324,13 @@ fn operators_configure_single_sign_on_and_nobody_overwrites_a_newer_configuratio
         issuer: "https://id.example.org".to_owned(),
         secret: [1; 16],
         earlier_secrets: Vec::new(),
+        site: quorid_directory::Site::default(),
         saml_keys: Vec::new(),
         keys: Vec::new(),
         appearance: LoginPageAppearance::default(),
         version: Revision(0),
     };
-    let configure = |sso: &SsoConfiguration| Operation::ConfigureSso(sso.clone());
+    let configure = |sso: &SsoConfiguration| Operation::ConfigureSso(Box::new(sso.clone()));
     let refused = run(&mut log, &in_session(), configure(&first));
     assert!(
         matches!(refused, Err(Rejection::NotPermitted { .. })),
@@ -370,6 +371,10 @@ fn operators_configure_single_sign_on_and_nobody_overwrites_a_newer_configuratio
     });
     assert_eq!(configure(&with_saml).level().0, 13);
     assert!(run(&mut log, &nobody, configure(&with_saml)).is_err());
+    let mut with_mail = stored.clone();
+    with_mail.site.mail = Some(quorid_directory::SiteMail::default());
+    assert_eq!(configure(&with_mail).level().0, 14);
+    assert!(run(&mut log, &nobody, configure(&with_mail)).is_err());
     let secret = SsoConfiguration {
         secret: [2; 16],
         ..stored

@@ -83,11 +83,16 @@ fn of_directory(whole: proto::Change, change: &DirectoryWideChange) -> proto::Ch
                 vec![until],
             )
         }
-        DirectoryWideChange::SsoConfigured { issuer, keys } => {
-            let attributes = vec![
+        DirectoryWideChange::SsoConfigured {
+            issuer,
+            keys,
+            settings,
+        } => {
+            let mut attributes = vec![
                 values("issuer", &[], std::slice::from_ref(issuer)),
                 values("signing_keys", &[], &[keys.to_string()]),
             ];
+            attributes.extend((!settings.is_empty()).then(|| values("settings", &[], settings)));
             let display_name = "single sign-on".to_owned();
             ("sso".to_owned(), display_name, changed, attributes)
         }

@@ -5,17 +5,25 @@ use quorid_api::proto::{
 };
 use quorid_directory::{AccountToken, SecondFactorKind};
 use quorid_frontend::factor_reset::FactorResetMailOutcome;
-use quorid_service::{AccountSecondFactors, SecondFactorReset};
+use quorid_service::{AccountSecondFactors, Issuer, SecondFactorReset};
 
 use super::timestamp;
 
 /// Converts the second factors of an account to a gRPC response. Recovery codes are only counted.
-pub(crate) fn factor_list(listed: AccountSecondFactors) -> ListFactorsResponse {
+pub(crate) fn factor_list(
+    listed: AccountSecondFactors,
+    issuer: Option<&Issuer>,
+) -> ListFactorsResponse {
     let is_recovery_code =
         |token: &&AccountToken| token.second_factor() == Some(SecondFactorKind::RecoveryCode);
     let (codes, factors): (Vec<_>, Vec<_>) = listed.factors.iter().partition(is_recovery_code);
     let factors = factors.into_iter().map(|token| SecondFactor {
         id: token.id.to_string(),
+        host: issuer
+            .filter(|_| token.second_factor() == Some(SecondFactorKind::Passkey))
+            .map_or_else(String::new, |issuer| {
+                issuer.passkey_host(token.created.time).to_owned()
+            }),
         kind: token.purpose.as_str().to_owned(),
         label: token.label.as_str().to_owned(),
         create_time: Some(timestamp(token.created.time)),

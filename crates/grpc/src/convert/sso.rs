@@ -1,25 +1,34 @@
 //! Conversion of the configuration of single sign-on between gRPC messages and types of the directory.
 
 use quorid_api::proto;
-use quorid_directory::SsoSigningKey;
-use quorid_frontend::ClusterWideSettings;
+use quorid_directory::{SiteText, SsoSigningKey};
+use quorid_frontend::Frontend;
 use quorid_oidc::{JwtVerificationKey, OidcIssuerUrl};
 use quorid_service::{
-    AppIconChange, LoginPageAppearanceChange, Preview, PreviewRequest, SsoConfigurationOverview,
-    SsoUpdate,
+    AppIconChange, LoginPageAppearanceChange, Preview, PreviewRequest, SiteUpdate,
+    SsoConfigurationOverview, SsoUpdate,
 };
 
 use super::{RequestError, account_name, timestamp};
 
 /// Converts a gRPC request to change the configuration of single sign-on.
 pub(crate) fn sso_change(request: proto::ChangeSsoRequest) -> Result<SsoUpdate, RequestError> {
+    let mut appearance =
+        LoginPageAppearanceChange::parse(request.name, request.color, request.logo)?
+            .with_dark_logo(request.dark_logo)?;
+    for proto::SiteText { name, value } in request.texts {
+        let text = SiteText::named(&name)
+            .ok_or_else(|| RequestError::Message(format!("the site has no text `{name}`")))?;
+        appearance = appearance.with_text(text, &value)?;
+    }
     Ok(SsoUpdate {
         issuer: match request.issuer.as_str() {
             "" => None,
             text => Some(OidcIssuerUrl::normalize(text)?),
         },
         replaces_issuer: request.replace_issuer,
-        appearance: LoginPageAppearanceChange::parse(request.name, request.color, request.logo)?,
+        appearance,
+        site: SiteUpdate::default(),
         app_icon: request.app_icon.map(app_icon).transpose()?,
         renews_keys: request.renew_keys,
         saml_keys_min: request.saml_keys_min as usize,
@@ -36,10 +45,10 @@ fn app_icon(icon: proto::AppIcon) -> Result<AppIconChange, RequestError> {
 /// Converts the configuration of single sign-on to a gRPC message, without the private keys.
 pub(crate) fn sso_configuration(
     sso: SsoConfigurationOverview,
-    settings: &ClusterWideSettings,
+    frontend: &Frontend,
 ) -> proto::SsoConfiguration {
-    let open_access = settings.access.anonymous_can_write();
-    let server_url = settings.url.clone().unwrap_or_default();
+    let open_access = frontend.shared.access.anonymous_can_write();
+    let server_url = frontend.url().unwrap_or_default();
     let Some(configuration) = sso.configuration else {
         return proto::SsoConfiguration {
             open_access,
@@ -48,7 +57,15 @@ pub(crate) fn sso_configuration(
         };
     };
     let apps = configuration.appearance.app_icons.keys();
+    let texts = configuration.appearance.texts.into_iter();
     proto::SsoConfiguration {
+        texts: texts
+            .map(|(text, value)| proto::SiteText {
+                name: text.as_str().to_owned(),
+                value,
+            })
+            .collect(),
+        dark_logo: configuration.appearance.dark_logo,
         apps_with_icon: apps.map(ToString::to_string).collect(),
         issuer: configuration.issuer,
         keys: configuration.keys.iter().map(signing_key).collect(),

@@ -61,3 +61,5 @@ factors-confirm-log-in = Melden Sie sich mit Ihrem zweiten Faktor an.
 factors-confirm-add = Fügen Sie innerhalb einer Stunde einen Passkey oder eine Authenticator-App hinzu.
 factors-confirm-get-link = Link per E-Mail anfordern
 factors-last-passkey = Nur mit diesem Passkey können Sie sich anmelden. Fügen Sie einen weiteren hinzu oder legen Sie ein Passwort fest, bevor Sie ihn entfernen.
+factors-second-way = Richten Sie eine zweite Anmeldemöglichkeit ein
+factors-second-way-lead = Wenn Sie Ihren einzigen Passkey verlieren, können Sie sich nicht anmelden. Fügen Sie einen Passkey auf einem anderen Gerät hinzu oder speichern Sie Wiederherstellungscodes.

@@ -8,3 +8,7 @@ frame-account = Mein Konto
 frame-accounts = Konten
 frame-groups = Gruppen
 frame-no-scripts = Passkeys brauchen JavaScript, das in diesem Browser ausgeschaltet ist.
+frame-help = Hilfe:
+frame-privacy = Datenschutz
+frame-terms = Nutzungsbedingungen
+frame-imprint = Impressum

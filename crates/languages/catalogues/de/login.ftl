@@ -28,3 +28,5 @@ login-seed-lost = Die Codes Ihrer App gelten hier nicht mehr. Verwenden Sie eine
 login-page-expired = Diese Seite war zu lange geöffnet. Versuchen Sie es noch einmal.
 login-unknown-passkey = Dieser Passkey ist hier nicht bekannt, oder mit seinem Konto ist keine Anmeldung möglich. Vielleicht wurde er entfernt.
 login-unverified-passkey = Der Passkey hat weder PIN noch Fingerabdruck oder Gesicht geprüft. Melden Sie sich zuerst mit dem Passwort an.
+login-app-code-help = Sechs Ziffern aus Ihrer Authenticator-App.
+login-lost = Haben Sie Ihren Passkey oder Ihr Telefon verloren? Ihre Administration kann Ihnen einen neuen Zugang geben.

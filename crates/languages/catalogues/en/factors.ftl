@@ -60,3 +60,5 @@ factors-confirm-log-in = Log in with your second factor.
 factors-confirm-add = Add a passkey or an authenticator app within an hour.
 factors-confirm-get-link = Get a link by mail
 factors-last-passkey = This passkey is your only way to log in. Add another one or set a password before you remove it.
+factors-second-way = Add a second way to log in
+factors-second-way-lead = If you lose your only passkey, you cannot log in. Add a passkey on another device, or save recovery codes.

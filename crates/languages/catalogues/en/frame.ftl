@@ -6,3 +6,7 @@ frame-account = My account
 frame-accounts = Accounts
 frame-groups = Groups
 frame-no-scripts = Passkeys need JavaScript, which is switched off in this browser.
+frame-help = Help:
+frame-privacy = Privacy
+frame-terms = Terms of use
+frame-imprint = Legal notice

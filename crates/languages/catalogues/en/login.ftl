@@ -27,3 +27,5 @@ login-seed-lost = The codes of your app no longer work here; use a recovery code
 login-page-expired = This page was open for too long; try again.
 login-unknown-passkey = This passkey is not known here, or its account cannot log in; it may have been removed.
 login-unverified-passkey = The passkey did not check a PIN, fingerprint or face; log in with the password first.
+login-app-code-help = Six digits from your authenticator app.
+login-lost = Have you lost your passkey or your phone? Your administrator can give you a new way to log in.

@@ -61,3 +61,5 @@ factors-confirm-log-in = Inicia sesión con tu segundo factor.
 factors-confirm-add = Añade una llave de acceso o una aplicación de autenticación en el plazo de una hora.
 factors-confirm-get-link = Recibir un enlace por correo
 factors-last-passkey = Esta llave de acceso es tu única forma de iniciar sesión. Añade otra o establece una contraseña antes de eliminarla.
+factors-second-way = Añade una segunda forma de iniciar sesión
+factors-second-way-lead = Si pierdes tu única llave de acceso, no podrás iniciar sesión. Añade una llave de acceso en otro dispositivo o guarda códigos de recuperación.

@@ -8,3 +8,7 @@ frame-account = Mi cuenta
 frame-accounts = Cuentas
 frame-groups = Grupos
 frame-no-scripts = Las llaves de acceso necesitan JavaScript, que está desactivado en este navegador.
+frame-help = Ayuda:
+frame-privacy = Privacidad
+frame-terms = Condiciones de uso
+frame-imprint = Aviso legal

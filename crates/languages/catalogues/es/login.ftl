@@ -28,3 +28,5 @@ login-seed-lost = Los códigos de tu aplicación ya no funcionan aquí. Usa un c
 login-page-expired = Esta página ha estado abierta demasiado tiempo. Inténtalo de nuevo.
 login-unknown-passkey = Esta llave de acceso no se reconoce aquí o su cuenta no puede iniciar sesión. Puede que se haya eliminado.
 login-unverified-passkey = La llave de acceso no ha comprobado ningún PIN, huella ni rostro. Inicia sesión primero con la contraseña.
+login-app-code-help = Los seis dígitos de tu aplicación de autenticación.
+login-lost = ¿Has perdido tu llave de acceso o tu teléfono? Tu administrador puede darte una nueva forma de iniciar sesión.

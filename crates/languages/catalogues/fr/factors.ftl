@@ -61,3 +61,5 @@ factors-confirm-log-in = Connectez-vous avec votre second facteur.
 factors-confirm-add = Ajoutez une clé d’accès ou une application d’authentification dans l’heure.
 factors-confirm-get-link = Recevoir un lien par e-mail
 factors-last-passkey = Cette clé d’accès est votre seul moyen de connexion. Ajoutez-en une autre ou définissez un mot de passe avant de la supprimer.
+factors-second-way = Ajoutez un deuxième moyen de connexion
+factors-second-way-lead = Si vous perdez votre seule clé d’accès, vous ne pourrez plus vous connecter. Ajoutez une clé d’accès sur un autre appareil ou conservez des codes de récupération.

@@ -8,3 +8,7 @@ frame-account = Mon compte
 frame-accounts = Comptes
 frame-groups = Groupes
 frame-no-scripts = Les clés d’accès ont besoin de JavaScript, qui est désactivé dans ce navigateur.
+frame-help = Aide :
+frame-privacy = Confidentialité
+frame-terms = Conditions d’utilisation
+frame-imprint = Mentions légales

@@ -28,3 +28,5 @@ login-seed-lost = Les codes de votre application ne fonctionnent plus ici. Utili
 login-page-expired = Cette page est restée ouverte trop longtemps. Réessayez.
 login-unknown-passkey = Cette clé d’accès est inconnue ici, ou son compte ne permet pas de se connecter. Elle a peut-être été supprimée.
 login-unverified-passkey = La clé d’accès n’a vérifié ni code PIN, ni empreinte, ni visage. Connectez-vous d’abord avec le mot de passe.
+login-app-code-help = Les six chiffres de votre application d’authentification.
+login-lost = Vous avez perdu votre clé d’accès ou votre téléphone ? Votre administrateur peut vous donner un nouveau moyen de connexion.

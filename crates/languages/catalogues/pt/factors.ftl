@@ -61,3 +61,5 @@ factors-confirm-log-in = Entre com seu segundo fator.
 factors-confirm-add = Adicione uma chave de acesso ou um aplicativo autenticador em até uma hora.
 factors-confirm-get-link = Receber um link por e-mail
 factors-last-passkey = Esta chave de acesso é sua única forma de entrar. Adicione outra ou defina uma senha antes de removê-la.
+factors-second-way = Adicione uma segunda forma de entrar
+factors-second-way-lead = Se você perder sua única chave de acesso, não poderá entrar. Adicione uma chave de acesso em outro dispositivo ou guarde códigos de recuperação.

@@ -8,3 +8,7 @@ frame-account = Minha conta
 frame-accounts = Contas
 frame-groups = Grupos
 frame-no-scripts = As chaves de acesso precisam de JavaScript, que está desativado neste navegador.
+frame-help = Ajuda:
+frame-privacy = Privacidade
+frame-terms = Termos de uso
+frame-imprint = Aviso legal

@@ -28,3 +28,5 @@ login-seed-lost = Os códigos do seu aplicativo não funcionam mais aqui. Use um
 login-page-expired = Esta página ficou aberta por muito tempo. Tente novamente.
 login-unknown-passkey = Esta chave de acesso não é reconhecida aqui, ou a conta dela não pode entrar. Talvez ela tenha sido removida.
 login-unverified-passkey = A chave de acesso não verificou PIN, impressão digital nem rosto. Entre primeiro com a senha.
+login-app-code-help = Os seis dígitos do seu aplicativo autenticador.
+login-lost = Perdeu sua chave de acesso ou seu telefone? Seu administrador pode dar a você uma nova forma de entrar.

@@ -6,7 +6,7 @@ use std::path::Path;
 use quorid_api::pem;
 use rcgen::{CertificateParams, KeyPair, PublicKeyData as _, SubjectPublicKeyInfo};
 
-use super::{CertError, operator, read_authority, server, sign, write_file};
+use super::{CertError, CertPaths, ISSUED, operator, read_authority, server, sign, write_file};
 
 /// Server or operator for which a new certificate is signed.
 #[derive(Clone, Debug)]
@@ -52,7 +52,20 @@ pub fn sign_for(
 ) -> Result<String, CertError> {
     let params = applicant.params()?;
     let key = SubjectPublicKeyInfo::from_der(public_key)?;
-    sign(params, &key, ca_dir, days)
+    let certificate = sign(params, &key, ca_dir, days)?;
+    if let NewCertificateSubject::Server { name, .. } = applicant {
+        // The copy only spares a renewal the hosts, so an authority in a read-only place still signs.
+        let issued = ca_dir.join(ISSUED);
+        if std::fs::create_dir_all(&issued).is_ok() {
+            let _ = write_file(
+                &CertPaths::named(&issued, name).certificate,
+                &certificate,
+                0o644,
+                true,
+            );
+        }
+    }
+    Ok(certificate)
 }
 
 /// Returns the public key (`SubjectPublicKeyInfo`, DER) of the private key in a file. Creates the

@@ -18,15 +18,16 @@ fn secret(byte: u8) -> ClusterSecret {
 async fn use_secret(cluster: &TestCluster, secret: &ClusterSecret) {
     let mut command = create(0);
     command.principal = Principal::Operator(CommonName::of_certificate("olga"));
-    command.operation = Operation::ConfigureSso(SsoConfiguration {
+    command.operation = Operation::ConfigureSso(Box::new(SsoConfiguration {
         issuer: "https://id.example.org".to_owned(),
         secret: secret.fingerprint(),
         earlier_secrets: Vec::new(),
+        site: quorid_directory::Site::default(),
         saml_keys: Vec::new(),
         keys: Vec::new(),
         appearance: LoginPageAppearance::default(),
         version: Revision(0),
-    });
+    }));
     let outcome = cluster.propose(command).await;
     assert!(matches!(outcome.result, Ok(Effect::Directory)));
 }

@@ -15,18 +15,17 @@ use std::{
 };
 
 use futures_util::{StreamExt as _, stream};
-use quorid_directory::{DeliveryOutcome, InvitationDelivery, InvitationStage, ObjectId};
-use quorid_service::{DirectoryService, InvitationMail, ServiceError};
+use quorid_directory::{DeliveryOutcome, InvitationDelivery, InvitationStage, ObjectId, SiteText};
+use quorid_service::{DirectoryService, InvitationMail, ServiceError, SsoAvailability};
 use tokio::time::{Instant, sleep, sleep_until};
 use tracing::{debug, info, warn};
 
 use self::outcome::Outcomes;
-use super::{MailClient, MailError};
+use super::{MailClient, MailError, Mailer};
 use crate::reason;
 
 /// Reason why a server without mail settings sends no invitations.
-pub const NO_MAIL_SERVER: &str =
-    "invitations need a mail server: set `mail.server` and `mail.from` on all servers";
+pub const NO_MAIL_SERVER: &str = "invitations need a mail server: an operator sets one on the page Mail, by `quorid mail set`, or by the setting `mail.server`";
 
 /// Interval at which the leader looks at an empty queue.
 const LOOK: Duration = Duration::from_millis(500);
@@ -47,8 +46,8 @@ pub type LinkFormat = Box<dyn Fn(&str) -> Option<String> + Send + Sync>;
 pub struct InvitationSender {
     /// Service layer. The task ends when it is dropped.
     pub service: Weak<DirectoryService>,
-    /// Client of the mail server. A leader without one defers the mails, so that operators can read why they wait.
-    pub mail: Option<Arc<MailClient>>,
+    /// A leader without a mail server defers the mails, so that operators can read why they wait.
+    pub mailer: Arc<Mailer>,
     /// Format of the links in the mails.
     pub url: LinkFormat,
 }
@@ -146,15 +145,19 @@ impl Retries {
 impl InvitationSender {
     /// Mails invitations whenever this server is the leader. Returns when the server stops.
     pub async fn run(self) {
-        let per_minute = self
-            .mail
-            .as_ref()
-            .map_or(60, |it| it.invitations_per_minute);
-        let size = (per_minute / 60).clamp(2, ROUND_MAX) as usize;
-        let pace = Duration::from_secs(60) / per_minute;
         let (mut retries, mut next) = (Retries::new(), Instant::now());
         let mut outcomes = Outcomes::default();
+        let mut client = None;
         while let Some(service) = self.service.upgrade() {
+            // Corrected settings end the pause after a failure.
+            let previous = std::mem::replace(&mut client, self.mailer.client(&service));
+            if previous.as_ref().map(Arc::as_ptr) != client.as_ref().map(Arc::as_ptr) {
+                retries = Retries::new();
+            }
+            let client = client.as_deref();
+            let per_minute = client.map_or(60, |client| client.settings.invitations_per_minute);
+            let size = (per_minute / 60).clamp(2, ROUND_MAX) as usize;
+            let pace = Duration::from_secs(60) / per_minute;
             let invitations = service.account_invitations();
             let round = async {
                 let queued = |stage, after| invitations.queued(stage, after, size);
@@ -163,8 +166,9 @@ impl InvitationSender {
                     return Ok(false);
                 }
                 let mails = invitations.issue(&accounts).await?;
-                let (deliveries, tally) =
-                    self.send_all(&mails, pace, &mut next, &mut outcomes).await;
+                let (deliveries, tally) = self
+                    .send_all(client, &mails, pace, &mut next, &mut outcomes)
+                    .await;
                 retries.end_round(tally);
                 invitations.report(deliveries).await?;
                 Ok::<_, ServiceError>(true)
@@ -185,6 +189,7 @@ impl InvitationSender {
     /// Sends mails with `pace` between their beginnings. `next` is the earliest time for the next one.
     async fn send_all(
         &self,
+        client: Option<&MailClient>,
         mails: &[InvitationMail],
         pace: Duration,
         next: &mut Instant,
@@ -195,7 +200,7 @@ impl InvitationSender {
         for mail in mails {
             let at = Instant::now().max(*next);
             *next = at + pace;
-            sending.push(self.send(mail, at, &login_refusal));
+            sending.push(self.send(client, mail, at, &login_refusal));
         }
         let mut attempts = stream::iter(sending).buffered(AT_ONCE);
         let mut deliveries = Vec::new();
@@ -222,6 +227,7 @@ impl InvitationSender {
     /// Sends a mail at a time, unless an earlier one of its round has set `login_refusal`.
     async fn send(
         &self,
+        client: Option<&MailClient>,
         mail: &InvitationMail,
         at: Instant,
         login_refusal: &OnceLock<String>,
@@ -230,14 +236,18 @@ impl InvitationSender {
         if let Some(why) = login_refusal.get() {
             return Attempt::Skipped(why.clone());
         }
-        let Some(client) = &self.mail else {
+        let Some(client) = client else {
             return Attempt::Skipped(NO_MAIL_SERVER.to_owned());
         };
-        let site = self.service.upgrade().map(|service| client.site(&service));
-        let Some((site, url)) = site.zip((self.url)(&mail.code)) else {
+        let site = self
+            .service
+            .upgrade()
+            .map(|service| (client.site(&service), own_words(&service)));
+        let Some(((site, words), url)) = site.zip((self.url)(&mail.code)) else {
             return Attempt::Skipped("the leader is stopping".to_owned());
         };
         let (subject, text) = text::compose(client.language(&mail.locale), &site, mail, &url);
+        let text = text::with_words(text, words.as_deref());
         let sent = client.send(&mail.address, &subject, text).await;
         if let Err(error) = &sent
             && error.is_login_refused()
@@ -246,6 +256,15 @@ impl InvitationSender {
         }
         Attempt::Made(sent)
     }
+}
+
+fn own_words(service: &DirectoryService) -> Option<String> {
+    let Ok(SsoAvailability::Ready(sso)) = service.sso().availability() else {
+        return None;
+    };
+    sso.appearance
+        .text(SiteText::InvitationText)
+        .map(str::to_owned)
 }
 
 fn log(account: &str, outcome: &DeliveryOutcome) {

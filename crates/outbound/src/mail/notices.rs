@@ -18,7 +18,7 @@ use tokio::{
 };
 use tracing::{info, warn};
 
-use super::{MailClient, PAUSES, time};
+use super::{MailClient, Mailer, PAUSES, time};
 
 /// Time between two looks at the history.
 const INTERVAL: Duration = Duration::from_millis(250);
@@ -31,10 +31,18 @@ const REPEATS_MAX: u32 = 3;
 const WINDOW: Duration = Duration::from_secs(600);
 
 /// Mails the notices for all changes after the revision `seen`, until the server stops.
-pub async fn run(service: Weak<DirectoryService>, mail: Arc<MailClient>, mut seen: Revision) {
+pub async fn run(service: Weak<DirectoryService>, mailer: Arc<Mailer>, mut seen: Revision) {
     let mut sending = JoinSet::new();
     let (mut counts, mut since) = (HashMap::new(), Instant::now());
-    while let Some(found) = service.upgrade().map(|it| it.owner_notices(seen)) {
+    while let Some(present) = service.upgrade() {
+        let Some(mail) = mailer.client(&present) else {
+            seen = seen.max(present.revision());
+            drop(present);
+            sleep(INTERVAL).await;
+            continue;
+        };
+        let found = present.owner_notices(seen);
+        drop(present);
         let (notices, next) = found.unwrap_or_else(|why| {
             warn!(event = "mail_failed", %why, "cannot find the changes to mail: {why}");
             (Vec::new(), seen)

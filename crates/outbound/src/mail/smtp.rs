@@ -25,7 +25,7 @@ use tokio::{
 };
 use zeroize::Zeroizing;
 
-use super::{MAIL_TIMEOUT, MailError, MailSettings, MailTlsMode, read_secret};
+use super::{MAIL_TIMEOUT, MailError, MailSettings, MailTlsMode};
 use crate::oauth::{self, TokenSource};
 
 /// Time-out for connecting, and for finding out whether a kept connection still works.
@@ -94,9 +94,10 @@ struct Kept {
 }
 
 impl Transport {
-    /// Reads the files that the settings name. `http` fetches tokens, and `domain` is this side's name in `EHLO`.
+    /// Reads the file of authorities. `http` fetches tokens, and `domain` is this side's name in `EHLO`.
     pub(super) fn new(
         settings: &MailSettings,
+        secret: &str,
         domain: &str,
         http: Client,
     ) -> Result<Self, MailError> {
@@ -111,7 +112,7 @@ impl Transport {
             hello: ClientId::Domain(domain.to_owned()),
             implicit_tls: tls(MailTlsMode::Implicit)?,
             starttls: tls(MailTlsMode::Starttls)?,
-            login: Login::read(settings, http)?,
+            login: Login::new(settings, secret, http),
             kept: Arc::default(),
         })
     }
@@ -165,6 +166,23 @@ impl Transport {
             }
         }
         sent
+    }
+
+    /// Goes as far as the sender of a mail, and closes the connection.
+    pub(super) async fn test(&self, from: &Address) -> Result<(), MailError> {
+        let mut connection = self.connect().await?;
+        self.log_in(&mut connection).await?;
+        let begun = begin(
+            &mut connection,
+            &Mail {
+                from,
+                to: from,
+                text: &[],
+            },
+        )
+        .await;
+        close(connection);
+        begun
     }
 
     /// Begins a mail on a kept connection. Any failure there is left for a new connection to confirm, because mail
@@ -241,26 +259,19 @@ impl Transport {
 }
 
 impl Login {
-    fn read(settings: &MailSettings, http: Client) -> Result<Option<Self>, MailError> {
-        let Some(user) = settings.user.clone() else {
-            return Ok(None);
+    fn new(settings: &MailSettings, secret: &str, http: Client) -> Option<Self> {
+        let user = settings.user.clone()?;
+        let Some(oauth) = &settings.oauth else {
+            return Some(Self::Password(Credentials::new(user, secret.to_owned())));
         };
-        if let Some(oauth) = &settings.oauth {
-            let credentials = oauth::Credentials {
-                token_address: oauth.token_address.clone(),
-                client_id: oauth.client_id.clone(),
-                client_secret: read_secret(&oauth.client_secret_file)?,
-                scope: oauth.scope.clone(),
-            };
-            let tokens = Box::new(Mutex::new(TokenSource::new(http, credentials)));
-            return Ok(Some(Self::Oauth { user, tokens }));
-        }
-        let password = settings
-            .password_file
-            .as_deref()
-            .map(read_secret)
-            .transpose()?;
-        Ok(password.map(|password| Self::Password(Credentials::new(user, password.to_string()))))
+        let credentials = oauth::Credentials {
+            token_address: oauth.token_address.clone(),
+            client_id: oauth.client_id.clone(),
+            client_secret: secret.to_owned().into(),
+            scope: oauth.scope.clone(),
+        };
+        let tokens = Box::new(Mutex::new(TokenSource::new(http, credentials)));
+        Some(Self::Oauth { user, tokens })
     }
 }
 
@@ -386,7 +397,7 @@ mod tests {
             tls: MailTlsMode::None,
             from: "id@example.org".parse().unwrap(),
             user: None,
-            password_file: None,
+            secret_file: None,
             oauth: None,
             authorities: None,
             invitations_per_minute: 1,
@@ -420,7 +431,7 @@ mod tests {
         });
         let http = Client::new(Arc::new(TcpNetwork), None);
         (
-            Transport::new(&settings, "example.org", http).unwrap(),
+            Transport::new(&settings, "", "example.org", http).unwrap(),
             server,
         )
     }

@@ -6,7 +6,7 @@ use quorid_api::{Client, Read, Setting};
 use quorid_directory::{
     AttributeNumber, AttributeSyntax, MAY_JOIN, PROVIDER_QUIRK, ROLE, SCIM_ADOPTS,
     SCIM_BRAKES_CREATION, SCIM_CLIENT_ID, SCIM_DELETES, SCIM_LACKS, SCIM_SCOPE, SCIM_TOKEN_ADDRESS,
-    SCIM_USER_NAME, delivery::Protocol, provider::Permission,
+    SCIM_USER_NAME, SiteText, delivery::Protocol, provider::Permission,
 };
 
 use super::{
@@ -49,14 +49,20 @@ pub async fn export(client: &Client) -> Result<String> {
     let sso = client.sso().await?;
     let text = |text: String| Some(text).filter(|text| !text.is_empty());
     document.sso = text(sso.issuer).map(|issuer| {
-        SsoEntry {
+        let mut entry = SsoEntry {
             issuer: Some(issuer),
             name: text(sso.name),
             accent: text(sso.color),
             ..SsoEntry::default()
+        };
+        for stored in sso.texts {
+            if let Some(text) = SiteText::named(&stored.name) {
+                *entry.text(text) = Some(stored.value);
+            }
         }
-        .into()
+        entry.into()
     });
+    super::site::export(&mut document, client).await?;
     let rows = client
         .list_attributes(Read::Linearizable)
         .await?

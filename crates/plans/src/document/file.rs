@@ -5,6 +5,8 @@
     reason = "the comments are the descriptions in the published JSON Schema"
 )]
 
+mod site;
+
 use std::{
     collections::{BTreeMap, BTreeSet},
     path::PathBuf,
@@ -15,6 +17,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use toml::Spanned;
 
+pub use self::site::{BackupsEntry, MailEntry, SsoEntry};
 use crate::{
     Error, Result,
     app::spec::AppSpec,
@@ -41,6 +44,10 @@ pub struct Document {
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub settings: BTreeMap<String, Entry<Values>>,
     pub sso: Option<Entry<SsoEntry>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub mail: Option<Entry<MailEntry>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub backups: Option<Entry<BackupsEntry>>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub attribute: Vec<Entry<AttributeSpec>>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -64,24 +71,6 @@ pub enum Whole {
     Entries,
     /// Also the settings, and all objects but those of the other_owners.
     Directory,
-}
-
-/// Single sign-on.
-#[derive(Debug, Default, Deserialize, Serialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema), schemars(rename = "Sso"))]
-#[serde(deny_unknown_fields)]
-pub struct SsoEntry {
-    /// Address of the servers for browsers and apps. A file sets it up, but does not replace it.
-    pub issuer: Option<String>,
-    /// Name of the organisation on the login page.
-    pub name: Option<String>,
-    /// Colour of buttons and links, as #rrggbb.
-    pub accent: Option<String>,
-    /// File with the logo.
-    pub logo: Option<PathBuf>,
-    /// The content of `logo`.
-    #[serde(skip)]
-    pub image: Option<Vec<u8>>,
 }
 
 /// A group. A list of members that is left out stays as it is.
@@ -223,6 +212,8 @@ pub struct ReceiverEntry {
 struct Positions<T> {
     settings: BTreeMap<String, T>,
     sso: Option<T>,
+    mail: Option<T>,
+    backups: Option<T>,
     attribute: Vec<T>,
     group: Vec<T>,
     service: Vec<T>,
@@ -237,6 +228,8 @@ impl<T> Default for Positions<T> {
         Self {
             settings: BTreeMap::new(),
             sso: None,
+            mail: None,
+            backups: None,
             attribute,
             group,
             service,
@@ -262,8 +255,26 @@ impl Document {
             } = &mut receiver.value;
             secret_file.iter_mut().chain(header_file)
         });
-        let logo = self.sso.iter_mut().flat_map(|sso| &mut sso.value.logo);
-        of_apps.chain(of_providers).chain(of_receivers).chain(logo)
+        let logos = self.sso.iter_mut().flat_map(|sso| {
+            let SsoEntry {
+                logo, dark_logo, ..
+            } = &mut sso.value;
+            logo.iter_mut().chain(dark_logo)
+        });
+        let of_mail = self
+            .mail
+            .iter_mut()
+            .flat_map(|mail| &mut mail.value.secret_file);
+        let of_backups = self
+            .backups
+            .iter_mut()
+            .flat_map(|backups| &mut backups.value.secret_file);
+        of_apps
+            .chain(of_providers)
+            .chain(of_receivers)
+            .chain(logos)
+            .chain(of_mail)
+            .chain(of_backups)
     }
 
     /// Parses TOML or JSON. `name` begins each message.
@@ -333,7 +344,7 @@ impl Document {
         Ok(document)
     }
 
-    /// Adds the entries of another file. Only one of the files may have each name, setting, and `[sso]`.
+    /// Adds the entries of another file. Only one of the files may have each name, setting and table.
     pub fn merge(mut self, other: Self, name: &str) -> Result<Self> {
         fn differ<T: PartialEq>(one: Option<&T>, other: Option<&T>) -> bool {
             one.zip(other).is_some_and(|(one, other)| one != other)
@@ -357,7 +368,15 @@ impl Document {
         if let (Some(_), Some(sso)) = (&self.sso, &other.sso) {
             return twice(&sso.place);
         }
+        if let (Some(_), Some(mail)) = (&self.mail, &other.mail) {
+            return twice(&mail.place);
+        }
+        if let (Some(_), Some(backups)) = (&self.backups, &other.backups) {
+            return twice(&backups.place);
+        }
         self.sso = self.sso.or(other.sso);
+        self.mail = self.mail.or(other.mail);
+        self.backups = self.backups.or(other.backups);
         self.other_owners.extend(other.other_owners);
         self.attribute.extend(other.attribute);
         self.group.extend(other.group);
@@ -388,6 +407,16 @@ impl Document {
         set(&mut self.sso, positions.sso.into_iter().map(&line), |_| {
             ": sso".to_owned()
         });
+        set(
+            &mut self.mail,
+            positions.mail.into_iter().map(&line),
+            |_| ": mail".to_owned(),
+        );
+        set(
+            &mut self.backups,
+            positions.backups.into_iter().map(&line),
+            |_| ": backups".to_owned(),
+        );
         set(&mut self.attribute, lines(positions.attribute), |_| {
             String::new()
         });
@@ -467,6 +496,8 @@ impl Document {
         };
         if lengths != [0; 6]
             || self.sso.is_some()
+            || self.mail.is_some()
+            || self.backups.is_some()
             || self.managed_by.is_some()
             || self.app.iter().any(has_more)
         {

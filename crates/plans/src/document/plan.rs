@@ -105,6 +105,7 @@ impl<'a> Plan<'a> {
             site::sso(document, client)
                 .await?
                 .into_iter()
+                .chain(site::mail_and_backups(document, client).await?)
                 .chain(attributes),
         );
         let mut wanted = entries::read(document, &options, &schema, &directory, client).await?;
@@ -278,9 +279,10 @@ impl<'a> Plan<'a> {
         )
     }
 
-    /// The warnings of the apps.
+    /// The warnings of the apps, and those about a new issuer.
     pub fn warnings(&self) -> impl Iterator<Item = &String> {
-        self.apps.iter().flat_map(|app| &app.warnings)
+        let of_site = self.first.iter().flat_map(|step| &step.warnings);
+        of_site.chain(self.apps.iter().flat_map(|app| &app.warnings))
     }
 
     /// Everything that differs, in the order in which it is changed.

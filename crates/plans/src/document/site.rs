@@ -1,28 +1,37 @@
 //! The parts of a file that concern the whole directory: single sign-on, attributes and settings.
 
+mod operation;
+
 use std::{collections::BTreeSet, slice};
 
 use quorid_api::{
     AttributeDefinition, ChangeSsoRequest, Client, NewAttribute, Setting, SettingChange,
+    proto::{self, ChangeSiteRequest},
 };
-use quorid_directory::{AttributeNumber, Schema};
+use quorid_directory::{AttributeNumber, Schema, SiteText};
 
+pub(super) use self::operation::{export, mail_and_backups};
 use super::{
     difference::Difference,
     file::{Document, SsoEntry, Whole},
     plan::Progress,
 };
-use crate::{Change, Error, Result, entry::Values, requirement::Warnings, schema, settings};
+use crate::{
+    Change, Error, Result, entry::Values, public_name::Stranded, requirement::Warnings, schema,
+    settings,
+};
 
 /// A change of the whole directory.
 pub(super) struct Step {
     pub(super) difference: Difference,
+    pub(super) warnings: Vec<String>,
     place: String,
     request: Request,
 }
 
 enum Request {
     Sso(ChangeSsoRequest),
+    Site(Box<ChangeSiteRequest>),
     Attribute(AttributeDefinition),
     Settings(Vec<SettingChange>),
 }
@@ -35,6 +44,7 @@ impl Step {
     ) -> Result<(), P::Error> {
         let done = match &self.request {
             Request::Sso(change) => client.change_sso(change.clone()).await.map(drop),
+            Request::Site(change) => client.change_site((**change).clone()).await.map(drop),
             Request::Attribute(attribute) => client
                 .add_attribute(NewAttribute {
                     attribute: attribute.clone(),
@@ -58,6 +68,8 @@ impl Step {
 /// Compares single sign-on. Fails if the file needs it, and neither it nor the directory has an issuer.
 pub(super) async fn sso(document: &Document, client: &Client) -> Result<Option<Step>> {
     let is_needed = document.sso.is_some()
+        || document.mail.is_some()
+        || document.backups.is_some()
         || document.app.len() + document.provider.len() + document.receiver.len() > 0;
     if !is_needed {
         return Ok(None);
@@ -80,7 +92,14 @@ pub(super) async fn sso(document: &Document, client: &Client) -> Result<Option<S
             failure.hint("issuer = \"https://id.example.org\" under [sso], or quorid sso init")
         );
     }
-    if !["", issuer].contains(&stored.issuer.as_str()) {
+    let is_another = !["", issuer].contains(&stored.issuer.as_str());
+    if is_another
+        && entry
+            .former_issuer
+            .as_deref()
+            .map(|former| former.trim_end_matches('/'))
+            != Some(&stored.issuer)
+    {
         let failure = Error::input(format!(
             "this cluster has the issuer {}; is the file for another one?",
             stored.issuer
@@ -89,9 +108,19 @@ pub(super) async fn sso(document: &Document, client: &Client) -> Result<Option<S
             .after(place)
             .hint(format!("quorid sso init {issuer} --replace")));
     }
+    let warnings = if is_another {
+        Stranded::at(issuer, client).await?.warnings()
+    } else {
+        Vec::new()
+    };
     let none = || (document.whole == Some(Whole::Directory)).then(String::new);
-    let change = ChangeSsoRequest {
-        issuer: if stored.issuer.is_empty() { issuer } else { "" }.to_owned(),
+    let mut change = ChangeSsoRequest {
+        issuer: if stored.issuer == issuer { "" } else { issuer }.to_owned(),
+        replace_issuer: is_another,
+        dark_logo: entry
+            .dark_image
+            .clone()
+            .filter(|image| *image != stored.dark_logo),
         name: entry
             .name
             .clone()
@@ -110,15 +139,41 @@ pub(super) async fn sso(document: &Document, client: &Client) -> Result<Option<S
         new.as_ref()
             .map(|new| Change::between(name, &old, slice::from_ref(new)))
     };
-    let changes = [
+    let mut changes = vec![
+        changed(
+            "issuer",
+            &stored.issuer,
+            &is_another.then(|| issuer.to_owned()),
+        ),
         changed("name", &stored.name, &change.name),
         changed("accent", &stored.color, &change.color),
         change.logo.as_ref().map(|_| Change::without_values("logo")),
+        change
+            .dark_logo
+            .as_ref()
+            .map(|_| Change::without_values("dark_logo")),
     ];
+    let mut entry = entry.clone();
+    for text in SiteText::ALL {
+        let name = text.as_str();
+        let old = stored.texts.iter().find(|old| old.name == name);
+        let old = old.map_or_else(String::new, |old| old.value.clone());
+        let new = entry
+            .text(text)
+            .take()
+            .or_else(none)
+            .filter(|new| new.trim().replace("\r\n", "\n") != old);
+        changes.push(changed(name, &old, &new));
+        change.texts.extend(new.map(|value| proto::SiteText {
+            name: name.to_owned(),
+            value,
+        }));
+    }
     let fields = changes.into_iter().flatten().collect();
     let difference = Difference::new("single sign-on", "", stored.issuer.is_empty(), fields);
     Ok(difference.map(|difference| Step {
         difference,
+        warnings,
         place: place.to_owned(),
         request: Request::Sso(change),
     }))
@@ -157,6 +212,7 @@ pub(super) fn attributes(document: &Document, stored: &Schema) -> Result<(Vec<St
                     Difference::new("attribute", &row.name, true, Vec::new()).expect("it is new");
                 steps.push(Step {
                     difference,
+                    warnings: Vec::new(),
                     place,
                     request: Request::Attribute(row),
                 });
@@ -221,6 +277,7 @@ pub(super) async fn settings(document: &Document, client: &Client) -> Result<Opt
     let difference = Difference::new("settings", "", false, shown);
     Ok(difference.map(|difference| Step {
         difference,
+        warnings: Vec::new(),
         place,
         request: Request::Settings(changes),
     }))

@@ -29,9 +29,9 @@ pub(super) enum AuditLineSink {
 }
 
 impl AuditLineSink {
-    pub(super) fn open(to: &AuditLogDestination) -> io::Result<Self> {
+    pub(super) fn open(to: &AuditLogDestination, bytes_max: Option<u64>) -> io::Result<Self> {
         match to {
-            AuditLogDestination::File(path) => AuditLogFile::open(path).map(Self::File),
+            AuditLogDestination::File(path) => AuditLogFile::open(path, bytes_max).map(Self::File),
             AuditLogDestination::Syslog => Self::syslog(Path::new(SYSLOG_SOCKET)),
         }
     }
@@ -70,10 +70,12 @@ pub(super) struct AuditLogFile {
     file: File,
     /// True if the audit log file ends with an incomplete line, because the disk was full.
     torn: bool,
+    /// Limit for this file and its predecessor together.
+    bytes_max: Option<u64>,
 }
 
 impl AuditLogFile {
-    pub(super) fn open(path: &Path) -> io::Result<Self> {
+    pub(super) fn open(path: &Path, bytes_max: Option<u64>) -> io::Result<Self> {
         let mut options = OpenOptions::new();
         let options = options.read(true).append(true).create(true).mode(0o640);
         let file = options.open(path)?;
@@ -86,12 +88,20 @@ impl AuditLogFile {
             path: path.to_owned(),
             file,
             torn: last != [b'\n'],
+            bytes_max,
         })
     }
 
     pub(super) fn write(&mut self, lines: &mut Vec<u8>) -> io::Result<()> {
         if self.was_moved()? {
-            *self = Self::open(&self.path)?;
+            *self = Self::open(&self.path, self.bytes_max)?;
+        }
+        if let Some(bytes_max) = self.bytes_max {
+            let bytes = self.file.metadata()?.len();
+            if bytes > 0 && bytes + lines.len() as u64 > bytes_max / 2 {
+                fs::rename(&self.path, self.path.with_added_extension("1"))?;
+                *self = Self::open(&self.path, self.bytes_max)?;
+            }
         }
         if self.torn {
             // Ends the incomplete line in the file. The whole line is still in the buffer and is

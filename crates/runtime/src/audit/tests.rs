@@ -25,7 +25,7 @@ fn line(id: usize) -> AuditLine {
 fn start(path: &Path) -> AuditLineQueue {
     let to = AuditLogDestination::File(path.to_owned());
     let health = metrics();
-    AuditLineQueue::start(&to, "n1", Arc::new(SystemClock), health).expect("started")
+    AuditLineQueue::start(&to, None, "n1", Arc::new(SystemClock), health).expect("started")
 }
 
 async fn stuck_becomes(audit: &AuditLineQueue, stuck: i64) {
@@ -91,7 +91,7 @@ fn an_incomplete_line_is_ended_before_the_next_one() {
     let dir = tempfile::tempdir().expect("a directory");
     let path = dir.path().join("audit.log");
     fs::write(&path, "{\"torn").expect("written");
-    let mut file = sink::AuditLogFile::open(&path).expect("opened");
+    let mut file = sink::AuditLogFile::open(&path, None).expect("opened");
     let mut lines = b"{}\n{}\n".to_vec();
     file.write(&mut lines).expect("written");
     assert!(lines.is_empty());
@@ -145,4 +145,18 @@ fn syslog_gets_a_message_for_each_line() {
         let expected = format!("<86>quorid[{}]: {expected}", std::process::id());
         assert_eq!(message, expected);
     }
+}
+
+#[test]
+fn a_bounded_log_keeps_its_newest_lines_in_two_files() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let path = folder.path().join("audit.log");
+    let mut file = sink::AuditLogFile::open(&path, Some(16)).expect("opened");
+    for number in 100..105 {
+        file.write(&mut format!("{number}\n").into_bytes())
+            .expect("written");
+    }
+    let texts = ["audit.log.1", "audit.log"]
+        .map(|name| fs::read_to_string(folder.path().join(name)).expect("read"));
+    assert_eq!(texts, ["102\n103\n", "104\n"]);
 }

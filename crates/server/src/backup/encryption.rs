@@ -7,90 +7,23 @@
     reason = "files are encrypted for the keys that people have"
 )]
 
-use std::{fmt, io, path::Path, str::FromStr};
+use std::{fmt, io, path::Path};
 
 use age::{Encryptor, IdentityFile};
-use quorid_formats::text::read_text;
-
-/// Public key for which a backup is encrypted, as printed by `age-keygen`.
-#[derive(Clone)]
-pub enum BackupPublicKey {
-    /// X25519 public key: `age1...`
-    Classic(age::x25519::Recipient),
-    /// Post-quantum public key: `age1pq1...`
-    PostQuantum(Box<age::pq::Recipient>),
-}
-
-/// Error for a text that is not a valid public key of age.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error(
-    "`{0}` is not an age recipient; the line that begins with `# public key:` in a file of age-keygen has one"
-)]
-pub struct InvalidBackupPublicKey(String);
-
-impl FromStr for BackupPublicKey {
-    type Err = InvalidBackupPublicKey;
-
-    fn from_str(text: &str) -> Result<Self, InvalidBackupPublicKey> {
-        let text = text.trim();
-        // If the user confused the public key with the secret key, the error message must not
-        // repeat the secret key.
-        let bad = || match text.get(..15) {
-            Some(secret) if secret.eq_ignore_ascii_case("AGE-SECRET-KEY-") => {
-                InvalidBackupPublicKey("AGE-SECRET-KEY-...".to_owned())
-            }
-            Some(_) | None => InvalidBackupPublicKey(text.to_owned()),
-        };
-        match text.parse() {
-            Ok(classic) => Ok(Self::Classic(classic)),
-            Err(_) => {
-                let newer = text.parse().map_err(|_| bad())?;
-                Ok(Self::PostQuantum(Box::new(newer)))
-            }
-        }
-    }
-}
-
-impl fmt::Display for BackupPublicKey {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Classic(recipient) => recipient.fmt(f),
-            Self::PostQuantum(recipient) => recipient.fmt(f),
-        }
-    }
-}
-
-impl fmt::Debug for BackupPublicKey {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        fmt::Display::fmt(self, f)
-    }
-}
-
-impl PartialEq for BackupPublicKey {
-    fn eq(&self, other: &Self) -> bool {
-        self.to_string() == other.to_string()
-    }
-}
-
-impl Eq for BackupPublicKey {}
-
-impl BackupPublicKey {
-    fn as_age(&self) -> &dyn age::Recipient {
-        match self {
-            Self::Classic(recipient) => recipient,
-            Self::PostQuantum(recipient) => &**recipient,
-        }
-    }
-}
+use quorid_formats::{backup_key::BackupPublicKey, text::read_text};
 
 /// Private keys for decrypting backups.
 #[derive(Default)]
-pub struct BackupDecryptionKeys(Vec<Box<dyn age::Identity + Send + Sync>>);
+pub struct BackupDecryptionKeys {
+    private: Vec<Box<dyn age::Identity + Send + Sync>>,
+    /// The public halves of the keys that were given as text.
+    pub public: Vec<BackupPublicKey>,
+}
 
 /// Prints the number of private keys for debugging, never the keys.
 impl fmt::Debug for BackupDecryptionKeys {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "Keys({})", self.0.len())
+        write!(f, "Keys({})", self.private.len())
     }
 }
 
@@ -98,13 +31,24 @@ impl BackupDecryptionKeys {
     /// Adds the private keys of a file that `age-keygen` wrote.
     pub fn add_file(&mut self, path: &Path) -> io::Result<()> {
         let text = zeroize::Zeroizing::new(read_text(std::fs::File::open(path)?)?);
-        let identities = IdentityFile::from_buffer(text.trim().as_bytes())?.into_identities();
-        self.0.extend(identities.map_err(io::Error::other)?);
+        self.add_text(&text)
+    }
+
+    /// Adds the private keys in a text.
+    pub fn add_text(&mut self, text: &str) -> io::Result<()> {
+        let file = IdentityFile::from_buffer(text.trim().as_bytes())?;
+        let mut public = Vec::new();
+        file.write_recipients_file(&mut public)
+            .map_err(io::Error::other)?;
+        let public = String::from_utf8_lossy(&public);
+        self.public.extend(public.lines().flat_map(str::parse));
+        self.private
+            .extend(file.into_identities().map_err(io::Error::other)?);
         Ok(())
     }
 
     pub(super) fn each(&self) -> impl Iterator<Item = &dyn age::Identity> {
-        self.0.iter().map(|key| &**key as &dyn age::Identity)
+        self.private.iter().map(|key| &**key as &dyn age::Identity)
     }
 }
 
@@ -132,5 +76,9 @@ pub(super) fn encrypt(
         };
     let all = recipients.iter().chain([&own]).map(BackupPublicKey::as_age);
     let encryptor = Encryptor::with_recipients(all).map_err(io::Error::other)?;
-    Ok((encryptor, BackupDecryptionKeys(vec![key])))
+    let keys = BackupDecryptionKeys {
+        private: vec![key],
+        public: Vec::new(),
+    };
+    Ok((encryptor, keys))
 }

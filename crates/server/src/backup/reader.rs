@@ -17,7 +17,7 @@ use zstd::Decoder;
 use super::{BackupDecryptionKeys, MAGIC, PART_BYTES_MAX};
 
 /// First bytes of a file that the program age encrypted.
-const AGE: &[u8; 22] = b"age-encryption.org/v1\n";
+pub(crate) const AGE: &[u8; 22] = b"age-encryption.org/v1\n";
 /// First bytes of a file that was compressed with zstd.
 const ZSTD: [u8; 4] = [0x28, 0xb5, 0x2f, 0xfd];
 /// Largest accepted zstd window, as the binary logarithm of its size in bytes (8 MiB). It limits
@@ -69,9 +69,9 @@ impl BackupFileError {
     #[must_use]
     pub fn hint(&self) -> Option<&'static str> {
         match self {
-            Self::Encrypted | Self::OtherKeys => {
-                Some("--identity FILE, with the file that age-keygen made for a recipient")
-            }
+            Self::Encrypted | Self::OtherKeys => Some(
+                "--identity FILE, with the key that `quorid init` has shown, or that age-keygen made for a recipient",
+            ),
             Self::Truncated | Self::Damaged(_) => Some("another copy of it, or an earlier backup"),
             Self::Format { .. } | Self::Level { .. } => {
                 Some("the version of quorid that made it, or a newer one")
@@ -262,6 +262,12 @@ pub struct VerifiedBackupSummary {
     pub is_encrypted: bool,
     /// Whether single sign-on is set up in the backup's directory, and the backup has no cluster secret.
     pub lacks_secret: bool,
+    /// The public name; `None` without single sign-on.
+    pub issuer: Option<String>,
+    /// Whether mail is a setting of the site. No backup has the settings of a configuration file.
+    pub has_mail: bool,
+    /// The keys for scheduled backups, if they are a setting of the site.
+    pub recipients: Vec<String>,
 }
 
 impl VerifiedBackupSummary {
@@ -290,10 +296,10 @@ pub fn check(
         ));
     }
     let mut check = DirectoryStore::check_snapshot();
-    let mut needs_secret = false;
+    let mut sso = None;
     while let Some(chunk) = reader.next_chunk()? {
-        needs_secret |= DirectoryStore::names_secret(chunk.table);
         check.add(&chunk)?;
+        sso = sso.or(DirectoryStore::sso_in(&chunk)?);
     }
     let totals = reader.totals();
     let found = check.finish(totals)?;
@@ -304,7 +310,13 @@ pub fn check(
     }
     Ok(VerifiedBackupSummary {
         is_encrypted: reader.is_encrypted,
-        lacks_secret: needs_secret && reader.head.cluster_secret.is_none(),
+        lacks_secret: sso.is_some() && reader.head.cluster_secret.is_none(),
+        has_mail: sso.as_ref().is_some_and(|sso| sso.site.mail.is_some()),
+        recipients: sso
+            .as_ref()
+            .map(|sso| sso.site.backups.recipients.clone())
+            .unwrap_or_default(),
+        issuer: sso.map(|sso| sso.issuer),
         head: reader.head,
         totals,
         bytes: found.bytes,

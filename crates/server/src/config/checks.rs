@@ -1,8 +1,8 @@
 //! Validation of a server's settings, each for itself and in combination with others.
 
-use std::{collections::BTreeSet, fmt::Display, ops::RangeInclusive, str::FromStr};
+use std::{collections::BTreeSet, fmt::Display, ops::RangeInclusive, path::PathBuf, str::FromStr};
 
-use quorid_directory::AttributeSyntax;
+use quorid_directory::{BackupSchedule, SiteMail};
 use quorid_languages::Language;
 use quorid_ldap::{LdapListenerSettings, LdapTreeLayout};
 use quorid_net::{
@@ -10,16 +10,16 @@ use quorid_net::{
     ports::ReverseProxyPortSettings,
     tls::{PublicCertPaths, ServerTlsFilePaths},
 };
-use quorid_outbound::mail::{MailSettings, MailTlsMode, OauthSettings};
+use quorid_outbound::mail::{INVITATIONS_PER_MINUTE_MAX, MailSettings};
 use quorid_passwords::{
     ITERATIONS_MAX, MEMORY_KIB_MAX, NIST_LENGTH_MIN, PARALLELISM_MAX, PasswordSettings,
 };
-use quorid_runtime::{http_client::is_local, traces::TraceExportSettings};
+use quorid_runtime::traces::TraceExportSettings;
 
 use super::{
-    BackupConfigSection, INITIAL_SERVERS_MAX, LdapConfigSection, MailConfigSection,
-    PasswordConfigSection, ScheduledBackupSettings, ServerConfigError, Timing, TlsConfigSection,
-    settings::variable_of,
+    BackupConfigSection, FallbackConfigSection, INITIAL_SERVERS_MAX, LdapConfigSection,
+    MailConfigSection, PasswordConfigSection, ScheduledBackupSettings, ServerConfigError, Timing,
+    TlsConfigSection, settings::variable_of,
 };
 
 /// Reverse proxies that are trusted by default: those on the server's own machine.
@@ -299,84 +299,60 @@ pub(super) fn mail(
     if flags == MailConfigSection::default() {
         return Ok(None);
     }
-    let oauth = mail_oauth(&flags)?;
+    let secret_file = mail_secret_file(&flags)?;
+    let rate = flags.invitations_per_minute.map(|rate| {
+        within(
+            "mail.invitations_per_minute",
+            rate,
+            1..=INVITATIONS_PER_MINUTE_MAX,
+        )
+    });
     let server = flags.server.ok_or_else(|| missing("mail.server"))?;
-    check_reachable(&server).map_err(of("mail.server"))?;
-    let address = server.rsplit_once(':');
-    let address = address.and_then(|(host, port)| Some((host, port.parse().ok()?)));
-    let (host, port) = address.ok_or_else(|| invalid("mail.server", "it has no port"))?;
-    if flags.user.is_some() != (flags.password_file.is_some() || oauth.is_some()) {
+    if flags.user.is_some() != secret_file.is_some() {
         return Err(missing(match flags.user {
             Some(_) => "mail.password_file",
             None => "mail.user",
         }));
     }
-    let from = flags.from.ok_or_else(|| missing("mail.from"))?;
-    let settings = MailSettings {
-        host: host.to_owned(),
-        port,
-        from: from.parse().map_err(|why| {
-            let why = format!("`{from}` is not a mail address: {why}; try: id@example.org");
-            invalid("mail.from", why)
-        })?,
-        tls: flags.tls.unwrap_or_default(),
-        user: flags.user,
-        password_file: flags.password_file,
-        oauth,
-        authorities: flags.authorities,
-        invitations_per_minute: within(
-            "mail.invitations_per_minute",
-            flags.invitations_per_minute.unwrap_or(600),
-            1..=60_000,
-        )?,
-        language,
+    let mail = SiteMail {
+        server,
+        from: flags.from.ok_or_else(|| missing("mail.from"))?,
+        tls: flags.tls.unwrap_or_default().as_str().to_owned(),
+        user: flags.user.unwrap_or_default(),
+        token_address: flags.token_address.unwrap_or_default(),
+        client_id: flags.client_id.unwrap_or_default(),
+        scope: flags.scope.unwrap_or_default(),
+        invitations_per_minute: rate.transpose()?.unwrap_or_default(),
+        secret: Vec::new(),
     };
-    if settings.tls == MailTlsMode::None && !settings.is_local() {
-        let why = format!(
-            "`none` is only for a relay on this machine, such as localhost:25, because mails contain links that log \
-             people in; use `starttls` or `implicit` for {server}"
-        );
-        return Err(invalid("mail.tls", why));
-    }
-    Ok(Some(settings))
+    let settings =
+        MailSettings::parse(&mail, language).map_err(|error| invalid(error.key, error.why))?;
+    Ok(Some(MailSettings {
+        secret_file,
+        authorities: flags.authorities,
+        ..settings
+    }))
 }
 
-/// Validates the settings for a login by XOAUTH2. Returns none if there are none.
-fn mail_oauth(flags: &MailConfigSection) -> Result<Option<OauthSettings>, ServerConfigError> {
-    const ADDRESS: &str = "mail.token_address";
-    let Some(address) = &flags.token_address else {
+/// Returns the file with the password, or that with the client secret for a login by XOAUTH2.
+fn mail_secret_file(flags: &MailConfigSection) -> Result<Option<PathBuf>, ServerConfigError> {
+    if flags.token_address.is_none() {
         if flags.client_id.is_some() || flags.client_secret_file.is_some() || flags.scope.is_some()
         {
-            return Err(missing(ADDRESS));
+            return Err(missing("mail.token_address"));
         }
-        return Ok(None);
-    };
-    let address = AttributeSyntax::WebAddress
-        .parse(address)
-        .map_err(of(ADDRESS))?
-        .to_string();
-    if !address.to_ascii_lowercase().starts_with("https://") && !is_local(&address) {
-        return Err(invalid(
-            ADDRESS,
-            "it gets the client secret, so it must begin with https://",
-        ));
+        return Ok(flags.password_file.clone());
     }
     if flags.password_file.is_some() {
         let why = "the login is by a password or by a token; leave out one of mail.password_file and mail.token_address";
         return Err(invalid("mail.password_file", why));
     }
-    Ok(Some(OauthSettings {
-        token_address: address,
-        client_id: flags
-            .client_id
-            .clone()
-            .ok_or_else(|| missing("mail.client_id"))?,
-        client_secret_file: flags
-            .client_secret_file
-            .clone()
-            .ok_or_else(|| missing("mail.client_secret_file"))?,
-        scope: flags.scope.clone().unwrap_or_default(),
-    }))
+    if flags.client_id.is_none() {
+        return Err(missing("mail.client_id"));
+    }
+    let file = flags.client_secret_file.clone();
+    file.ok_or_else(|| missing("mail.client_secret_file"))
+        .map(Some)
 }
 
 pub(super) fn language(tag: Option<String>) -> Result<Language, ServerConfigError> {
@@ -448,17 +424,31 @@ pub(super) fn traces(
 
 pub(super) fn backup(
     flags: BackupConfigSection,
+    fallback: &FallbackConfigSection,
 ) -> Result<Option<ScheduledBackupSettings>, ServerConfigError> {
-    if flags == BackupConfigSection::default() {
+    if flags == BackupConfigSection::default() && fallback.backup_directory.is_none() {
         return Ok(None);
     }
-    let directory = flags.directory.ok_or_else(|| missing("backup.directory"))?;
-    let keep = within("backup.keep", flags.keep.unwrap_or(7), 1..=100_000)?;
-    let minutes = flags.every_minutes.unwrap_or(24 * 60);
+    let mut fallback_recipients =
+        parse_all("fallback.backup_recipients", &fallback.backup_recipients)?;
+    // Whoever names a directory may not know the key that `quorid init` has shown.
+    if flags.directory.is_some() {
+        fallback_recipients.clear();
+    }
+    let bounded =
+        |key, value: Option<u32>, max| value.map(|value| within(key, value, 1..=max)).transpose();
+    let directory = flags
+        .directory
+        .or_else(|| fallback.backup_directory.clone());
     Ok(Some(ScheduledBackupSettings {
-        directory,
-        every_minutes: within("backup.every_minutes", minutes, 1..=366 * 24 * 60)?,
-        keep: usize::try_from(keep).unwrap_or(usize::MAX),
+        directory: directory.ok_or_else(|| missing("backup.directory"))?,
+        keep: bounded("backup.keep", flags.keep, BackupSchedule::KEEP_MAX)?,
+        every_minutes: bounded(
+            "backup.every_minutes",
+            flags.every_minutes,
+            BackupSchedule::EVERY_MINUTES_MAX,
+        )?,
         recipients: parse_all("backup.recipients", &flags.recipients)?,
+        fallback_recipients,
     }))
 }

@@ -1,8 +1,11 @@
 //! Prints the effective settings of a server as a configuration file.
 
-use std::{fmt, path::Path};
+use std::{
+    fmt,
+    path::{Path, PathBuf},
+};
 
-use super::{LogMessageFormat, ValidatedServerConfig, proxy};
+use super::{FallbackConfigSection, LogMessageFormat, ValidatedServerConfig, proxy};
 
 /// Prints the listed settings as TOML lines, with each field's name as the key.
 macro_rules! lines {
@@ -30,10 +33,15 @@ impl fmt::Display for ValidatedServerConfig {
         writeln!(f, "access = \"{}\"", self.access)?;
         lines!(f, self => self_rename, console);
         writeln!(f, "language = {}", quoted(self.language.tag()))?;
-        if let Some(url) = &self.url {
+        if let Some(url) = self.url.as_ref().filter(|_| !self.has_fallback_url) {
             writeln!(f, "url = {}", quoted(url))?;
         }
-        writeln!(f, "console_address = {}", quoted(&self.console_address))?;
+        if !self.console_follows_issuer {
+            writeln!(f, "console_address = {}", quoted(&self.console_address))?;
+        }
+        if let Some(networks) = &self.metrics_from {
+            writeln!(f, "metrics_from = {}", list(networks))?;
+        }
         lines!(f, self.timing => heartbeat_ms, election_min_ms, election_max_ms);
         lines!(f, self => checkpoint_interval_ms, checkpoint_bytes);
         lines!(f, self => log_keep_entries, snapshot_after_entries);
@@ -66,6 +74,9 @@ impl fmt::Display for ValidatedServerConfig {
         if let Some(audit_log) = &self.audit_log {
             writeln!(f, "audit_log = {}", quoted(audit_log))?;
         }
+        if let Some(bytes) = self.audit_log_bytes {
+            writeln!(f, "audit_log_bytes = {bytes}")?;
+        }
         let log_format = match self.log_format {
             LogMessageFormat::Human => "human",
             LogMessageFormat::Json => "json",
@@ -92,21 +103,24 @@ impl fmt::Display for ValidatedServerConfig {
             if let Some(oauth) = &mail.oauth {
                 writeln!(f, "token_address = {}", quoted(&oauth.token_address))?;
                 writeln!(f, "client_id = {}", quoted(&oauth.client_id))?;
-                writeln!(
-                    f,
-                    "client_secret_file = {}",
-                    path(&oauth.client_secret_file)
-                )?;
                 writeln!(f, "scope = {}", quoted(&oauth.scope))?;
             }
+            let secret_key = if mail.oauth.is_some() {
+                "client_secret_file"
+            } else {
+                "password_file"
+            };
             for (key, file) in [
-                ("password_file", &mail.password_file),
+                (secret_key, &mail.secret_file),
                 ("authorities", &mail.authorities),
             ] {
                 if let Some(file) = file {
                     writeln!(f, "{key} = {}", path(file))?;
                 }
             }
+        }
+        if self.fallback != FallbackConfigSection::default() {
+            write!(f, "\n{}", self.fallback)?;
         }
         writeln!(f, "\n[tls]")?;
         writeln!(f, "ca = {}", path(&self.tls.ca))?;
@@ -128,9 +142,41 @@ impl fmt::Display for ValidatedServerConfig {
             return Ok(());
         };
         writeln!(f, "\n\n[backup]")?;
-        writeln!(f, "directory = {}", path(&backup.directory))?;
-        lines!(f, backup => every_minutes, keep);
+        // As a setting of this table, the fallback's directory would lose the fallback's recipients.
+        if backup.fallback_recipients.is_empty() {
+            writeln!(f, "directory = {}", path(&backup.directory))?;
+        }
+        for (key, value) in [
+            ("every_minutes", backup.every_minutes),
+            ("keep", backup.keep),
+        ] {
+            if let Some(value) = value {
+                writeln!(f, "{key} = {value}")?;
+            }
+        }
         write!(f, "recipients = {}", list(&backup.recipients))
+    }
+}
+
+/// Writes the table of a configuration file.
+impl fmt::Display for FallbackConfigSection {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let path = |path: &Option<PathBuf>| path.as_ref().map(|path| quoted(path.display()));
+        writeln!(f, "[fallback]")?;
+        for (key, value) in [
+            ("url", self.url.as_ref().map(quoted)),
+            ("backup_directory", path(&self.backup_directory)),
+            (
+                "backup_recipients",
+                self.backup_recipients.as_deref().map(list),
+            ),
+            ("audit_log", path(&self.audit_log)),
+        ] {
+            if let Some(value) = value {
+                writeln!(f, "{key} = {value}")?;
+            }
+        }
+        Ok(())
     }
 }
 

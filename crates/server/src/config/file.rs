@@ -6,18 +6,19 @@ use std::path::{Path, PathBuf};
 use quorid_formats::text::read_text;
 
 use super::{
-    BackupConfigSection, LdapConfigSection, MailConfigSection, PasswordConfigSection,
-    ServerConfigError, ServerSettings, SsoConfigSection, TlsConfigSection,
+    BackupConfigSection, FallbackConfigSection, LdapConfigSection, MailConfigSection,
+    PasswordConfigSection, ServerConfigError, ServerSettings, SsoConfigSection, TlsConfigSection,
 };
 
 /// Tables of a configuration file, with their keys.
-const TABLES: [(&str, &[&str]); 6] = [
+const TABLES: [(&str, &[&str]); 7] = [
     ("tls", TlsConfigSection::KEYS),
     ("password", PasswordConfigSection::KEYS),
     ("backup", BackupConfigSection::KEYS),
     ("ldap", LdapConfigSection::KEYS),
     ("sso", SsoConfigSection::KEYS),
     ("mail", MailConfigSection::KEYS),
+    ("fallback", FallbackConfigSection::KEYS),
 ];
 
 /// Reads the settings in a configuration file. Relative paths in the file are resolved against its
@@ -43,6 +44,8 @@ pub(super) fn read(path: &Path) -> Result<ServerSettings, ServerConfigError> {
         &mut settings.mail.password_file,
         &mut settings.mail.client_secret_file,
         &mut settings.mail.authorities,
+        &mut settings.fallback.backup_directory,
+        &mut settings.fallback.audit_log,
     ] {
         *entry = entry.take().map(|relative: PathBuf| from.join(relative));
     }
@@ -201,6 +204,8 @@ mod tests {
             trace_collector = "http://127.0.0.1:4318"
             trace_one_in = 100
             audit_log = "audit.log"
+            audit_log_bytes = 1000000
+            metrics_from = ["127.0.0.1"]
             log_format = "json"
             verbose = true
             [tls]
@@ -220,6 +225,11 @@ mod tests {
             every_minutes = 60
             keep = 3
             recipients = ["age1"]
+            [fallback]
+            url = "https://id.example.org"
+            backup_directory = "backups"
+            backup_recipients = ["age1"]
+            audit_log = "audit.log"
             [ldap]
             listen = ["0.0.0.0:636"]
             base = "dc=example,dc=org"
@@ -285,6 +295,10 @@ mod tests {
             (
                 "backup.",
                 BackupConfigSection::augment_args(clap::Command::new("backup")),
+            ),
+            (
+                "fallback.",
+                FallbackConfigSection::augment_args(clap::Command::new("fallback")),
             ),
             (
                 "ldap.",

@@ -252,6 +252,13 @@ settings! {
         /// Settings in table `mail` of the configuration file.
         #[command(flatten)]
         pub mail: MailConfigSection,
+        /// Settings in table `fallback` of the configuration file.
+        #[command(flatten)]
+        pub fallback: FallbackConfigSection,
+        /// Addresses or networks that may read /metrics without an operator's certificate; repeat the flag, or
+        /// separate with commas [default: all]
+        #[arg(long, with_env(), value_name = "NETWORK", value_delimiter = ',')]
+        pub metrics_from: Option<Vec<String>>,
         /// Proxy for the HTTP requests that this server sends, such as http://USER:PASSWORD@proxy:3128; or `none`
         /// [default: $HTTPS_PROXY]
         #[arg(long, with_env(), hide_env_values = true, value_name = "URL|none")]
@@ -275,6 +282,10 @@ settings! {
         /// [default: no audit log]
         #[arg(long, with_env(), value_name = "FILE|syslog", value_hint = clap::ValueHint::FilePath)]
         pub audit_log: Option<AuditLogDestination>,
+        /// Limit for the file of the audit log and its predecessor FILE.1 together, bytes [default: none; 268435456 for
+        /// --fallback-audit-log]
+        #[arg(long, with_env(), value_name = "BYTES")]
+        pub audit_log_bytes: Option<u64>,
         /// Format of log lines: `human` for sentences, `json` for one JSON object per line [default:
         /// human]
         #[arg(long, with_env(), value_enum)]
@@ -430,12 +441,12 @@ settings! {
         /// made]
         #[arg(long, in_table("backup"), value_name = "DIR")]
         pub directory: Option<PathBuf>,
-        /// Interval between two backups, in minutes [default: 1440]
+        /// Interval between two backups, in minutes [default: that of the site, or 1440]
         #[arg(long, in_table("backup"), value_name = "N")]
-        pub every_minutes: Option<u64>,
-        /// Number of backups to keep. Older ones that this server made are deleted [default: 7]
+        pub every_minutes: Option<u32>,
+        /// Number of backups to keep. Older ones that this server made are deleted [default: that of the site, or 7]
         #[arg(long, in_table("backup"), value_name = "N")]
-        pub keep: Option<u64>,
+        pub keep: Option<u32>,
         /// Public keys (age recipients) to encrypt backups with; repeat the flag, or separate with
         /// commas
         #[arg(
@@ -446,5 +457,23 @@ settings! {
             value_delimiter = ','
         )]
         pub recipients: Option<Vec<String>>,
+    }
+}
+
+settings! {
+    /// Settings in table `fallback` of the configuration file: the choices of `quorid init`, which all others override.
+    pub struct FallbackConfigSection {
+        /// Like --url, until single sign-on has an issuer; links then follow that
+        #[arg(long, in_table("fallback"), id = "fallback.url", value_name = "URL")]
+        pub url: Option<String>,
+        /// Directory for scheduled backups, unless --backup-directory is given
+        #[arg(long, in_table("fallback"), value_name = "DIR")]
+        pub backup_directory: Option<PathBuf>,
+        /// Public keys for the backups there, unless the site or --backup-recipients has some
+        #[arg(long, in_table("fallback"), value_name = "AGE1...", value_delimiter = ',')]
+        pub backup_recipients: Option<Vec<String>>,
+        /// File for the audit log, unless --audit-log is given
+        #[arg(long, in_table("fallback"), id = "fallback.audit_log", value_name = "FILE")]
+        pub audit_log: Option<PathBuf>,
     }
 }

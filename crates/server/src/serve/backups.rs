@@ -1,40 +1,75 @@
-//! Scheduled backups: a server regularly backs up its own state and deletes old backups.
+//! Scheduled backups: each server backs up to its directory, and the leader to the site's bucket.
 
+mod bucket;
 mod folder;
+mod made;
 
-use std::{io, path::PathBuf, sync::Arc, time::Duration};
+use std::{
+    io,
+    path::PathBuf,
+    sync::{Arc, Weak},
+    time::Duration,
+};
 
-use quorid_directory::Time;
-use quorid_frontend::metrics::Metrics;
+use quorid_api::proto::BackupPlace;
+use quorid_directory::{BackupSchedule, Bucket, Time};
+use quorid_frontend::{
+    Frontend,
+    backups::{LACKS_SECRET, PlaceKind},
+};
 use quorid_grpc::backup::parts;
 use quorid_node::{BackupError, RaftNode, secrets::ADVICE};
-use quorid_runtime::{atomic_file::AtomicFileError, seams::Clock};
+use quorid_runtime::atomic_file::AtomicFileError;
 use quorid_storage::Fault;
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 use tracing::{error, info, warn};
 
-use self::folder::ExistingBackupFile;
-pub(super) use self::folder::Folder;
+use self::{bucket::BucketStore, folder::Folder, made::Made};
 use crate::{
-    backup::{BackupFileError, VerifiedBackupSummary},
+    backup::{BackupFileError, BackupPublicKey},
     config::ScheduledBackupSettings,
 };
 
-/// Pause before a failed scheduled backup is repeated, unless the next one is due earlier.
+/// Pause before a failed scheduled backup is repeated, unless the next one is due earlier. Also the interval at which
+/// the bucket is listed.
 const AGAIN: Duration = Duration::from_secs(10 * 60);
 /// Interval at which the server checks whether a backup is due. A single long timer would be wrong
 /// after the clock was set or the machine was suspended.
 const LOOK: Duration = Duration::from_secs(30);
-
-const ENDING: &str = ".backup";
+/// Interval at which the server checks whether the settings or the leader have changed.
+const TICK: Duration = Duration::from_secs(1);
 
 /// Task that makes the scheduled backups of this server.
 pub(super) struct ScheduledBackupTask {
     pub(super) node: RaftNode,
-    pub(super) settings: ScheduledBackupSettings,
-    pub(super) metrics: Arc<Metrics>,
-    pub(super) clock: Arc<dyn Clock>,
-    pub(super) folder: Folder,
+    pub(super) frontend: Weak<Frontend>,
+    /// Settings of the configuration file.
+    pub(super) own: Option<ScheduledBackupSettings>,
+    /// Directory for the file that is being sent to the bucket.
+    pub(super) spool: PathBuf,
+}
+
+/// The settings in effect for one place.
+#[derive(PartialEq)]
+struct Job {
+    /// `None` for the directory.
+    bucket: Option<Bucket>,
+    every_minutes: u32,
+    keep: u32,
+    recipients: Vec<BackupPublicKey>,
+    /// A backup of an earlier revision is outdated.
+    due: u64,
+    has_sso: bool,
+}
+
+/// What this server knows of a place since its job last changed.
+#[derive(Default)]
+struct Progress {
+    last: Option<Made>,
+    last_try: Option<Time>,
+    next_look: Option<Instant>,
+    is_remote: bool,
+    error: String,
 }
 
 /// Reason why a scheduled backup failed.
@@ -44,6 +79,12 @@ enum ScheduledBackupFailure {
     Directory { path: String, error: io::Error },
     #[error("the directory {0} does not answer")]
     Hangs(PathBuf),
+    #[error("cannot use the bucket: {0}")]
+    Bucket(#[from] quorid_outbound::bucket::Error),
+    #[error(
+        "the secret of the bucket cannot be decrypted; try: quorid backups set --secret-file FILE"
+    )]
+    BucketSecret,
     #[error(transparent)]
     File(#[from] AtomicFileError),
     #[error("cannot write it: {0}")]
@@ -55,6 +96,8 @@ enum ScheduledBackupFailure {
     #[error(transparent)]
     Fault(#[from] Fault),
 }
+
+type Result<T> = std::result::Result<T, ScheduledBackupFailure>;
 
 impl ScheduledBackupTask {
     /// Makes scheduled backups until the server stops.
@@ -69,156 +112,256 @@ impl ScheduledBackupTask {
         {
             return;
         }
-        let every = Duration::from_secs(self.settings.every_minutes * 60);
-        let mut last_try = None;
-        let mut last = None;
-        loop {
-            let now = self.clock.now();
-            let since = |time: Time| Duration::from_millis(now.0.saturating_sub(time.0));
-            let made = self.folder.list(self.beginning()).await;
-            // A directory that hangs still has its backups, so none becomes due earlier.
-            if !matches!(made, Err(ScheduledBackupFailure::Hangs(_))) {
-                last = made.ok().and_then(|mut made| made.pop());
+        let directory = async {
+            if let Some(own) = &self.own {
+                self.follow(PlaceKind::Directory, own.directory.clone())
+                    .await;
             }
-            if let Some(last) = &last {
-                note(&self.metrics.backup_time, last.time.0 / 1000);
-            }
-            // If the last backup has a time in the future, a wrong clock has set that time, so a
-            // backup is due now.
-            let is_due = |last: &ExistingBackupFile| last.time > now || since(last.time) >= every;
-            let may_try = last_try.is_none_or(|at| since(at) >= AGAIN.min(every));
-            if last.as_ref().is_none_or(is_due) && may_try {
-                last_try = Some(now);
-                self.make_one(now).await;
-            }
-            sleep(LOOK.min(every)).await;
-        }
+        };
+        tokio::join!(
+            directory,
+            self.follow(PlaceKind::Bucket, self.spool.clone())
+        );
     }
 
-    async fn make_one(&self, now: Time) {
-        match self.make(now).await {
-            Ok((path, backup, bytes)) => {
-                let (file, revision) = (path.display(), backup.head.revision);
-                note(&self.metrics.backup_time, now.0 / 1000);
-                note(&self.metrics.backup_bytes, bytes);
-                self.metrics.backup_ended(String::new());
-                info!(
-                    event = "backup_made",
-                    %file,
-                    revision,
-                    bytes,
-                    "backup of revision {revision} made and checked: {file}"
-                );
-                if let Err(error) = self
-                    .folder
-                    .remove_old(self.beginning(), self.settings.keep)
-                    .await
-                {
-                    warn!(event = "backup_kept", %error, "an old backup cannot be removed: {error}");
+    async fn follow(&self, kind: PlaceKind, path: PathBuf) {
+        let Some(folder) = self
+            .frontend
+            .upgrade()
+            .map(|frontend| Folder::new(path, Arc::clone(&frontend.threads)))
+        else {
+            return;
+        };
+        let mut known = None;
+        let mut progress = Progress::default();
+        while let Some(frontend) = self.frontend.upgrade() {
+            let job = self.job(kind, &frontend);
+            if job != known {
+                progress = Progress::default();
+                known = job;
+            }
+            match &known {
+                Some(job) if progress.next_look.is_none_or(|next| next <= Instant::now()) => {
+                    let place = Place {
+                        node: &self.node,
+                        frontend: &frontend,
+                        folder: &folder,
+                        job,
+                    };
+                    Box::pin(place.look(&mut progress)).await;
+                    frontend.note_backups(kind, Some(place.report(&progress)));
                 }
+                Some(_) => {}
+                None => frontend.note_backups(kind, None),
             }
-            Err(error) => {
-                self.metrics.backups_failed.inc();
-                self.metrics.backup_ended(error.to_string());
-                error!(event = "backup_failed", %error, "the scheduled backup failed: {error}");
-            }
+            drop(frontend);
+            sleep(TICK).await;
         }
     }
 
-    /// Makes one backup and verifies the written file. Returns the path, content and size in bytes
-    /// of the file.
-    async fn make(
-        &self,
-        now: Time,
-    ) -> Result<(PathBuf, VerifiedBackupSummary, u64), ScheduledBackupFailure> {
+    /// Combines the configuration file with the site's settings. `None` if this server has nothing to do there.
+    fn job(&self, kind: PlaceKind, frontend: &Frontend) -> Option<Job> {
+        if kind == PlaceKind::Bucket && !self.node.cluster().borrow().leads() {
+            return None;
+        }
+        let site = frontend.service.sso().site().ok()?;
+        let has_sso = site.is_some();
+        let site = site.unwrap_or_default();
+        let schedule = site.backups;
+        let or = |value, default| if value == 0 { default } else { value };
+        let mut job = Job {
+            bucket: None,
+            every_minutes: or(schedule.every_minutes, BackupSchedule::EVERY_MINUTES),
+            keep: or(schedule.keep, BackupSchedule::KEEP),
+            recipients: schedule
+                .recipients
+                .iter()
+                .flat_map(|key| key.parse())
+                .collect(),
+            due: site.backup_due.map_or(0, |due| due.0),
+            has_sso,
+        };
+        if kind == PlaceKind::Bucket {
+            job.bucket = Some(schedule.bucket.filter(|_| !job.recipients.is_empty())?);
+            return Some(job);
+        }
+        let own = self.own.as_ref()?;
+        job.every_minutes = own.every_minutes.unwrap_or(job.every_minutes);
+        job.keep = own.keep.unwrap_or(job.keep);
+        if !own.recipients.is_empty() {
+            job.recipients.clone_from(&own.recipients);
+        } else if job.recipients.is_empty() {
+            job.recipients.clone_from(&own.fallback_recipients);
+        }
+        Some(job)
+    }
+}
+
+/// A directory or the bucket, with its settings.
+struct Place<'a> {
+    node: &'a RaftNode,
+    frontend: &'a Frontend,
+    /// For the bucket, the spool.
+    folder: &'a Folder,
+    job: &'a Job,
+}
+
+impl Place<'_> {
+    /// Makes a backup if one is due.
+    async fn look(&self, progress: &mut Progress) {
+        let now = self.frontend.clock.now();
+        let since = |time: Time| Duration::from_millis(now.0.saturating_sub(time.0));
+        match self.list().await {
+            Ok(mut made) => progress.last = made.pop(),
+            Err(ScheduledBackupFailure::Directory { .. }) => progress.last = None,
+            // A place that does not answer still has its backups, so none becomes due earlier.
+            Err(_) => {}
+        }
+        let is_due = |last: &Made| since(last.time) >= self.every() || last.revision < self.job.due;
+        let may_try = progress
+            .last_try
+            .is_none_or(|at| since(at) >= AGAIN.min(self.every()));
+        if progress.last.as_ref().is_none_or(is_due) && may_try {
+            progress.last_try = Some(now);
+            self.make_one(now, progress).await;
+        }
+        progress.is_remote = self.job.bucket.is_some() || self.folder.is_share().await;
+        let pause = if self.job.bucket.is_some() {
+            AGAIN
+        } else {
+            LOOK
+        };
+        progress.next_look = Some(Instant::now() + pause.min(self.every()));
+    }
+
+    async fn make_one(&self, now: Time, progress: &mut Progress) {
+        let made = match self.make(now).await {
+            Ok(made) => made,
+            Err(error) => {
+                self.frontend.metrics.backups_failed.inc();
+                progress.error = error.to_string();
+                error!(event = "backup_failed", %error, "the scheduled backup failed: {error}");
+                return;
+            }
+        };
+        let file = format!("{}/{}", self.location().trim_end_matches('/'), made.name);
+        let Made {
+            revision, bytes, ..
+        } = made;
+        info!(event = "backup_made", %file, revision, bytes, "backup of revision {revision} made and checked: {file}");
+        if self.lacks_secret(&made) {
+            warn!(event = "backup_incomplete", %file, "the backup {file}: {LACKS_SECRET}; try: quorid backups set --new-key");
+        }
+        progress.error.clear();
+        progress.last = Some(made);
+        if let Err(error) = self.remove_old().await {
+            warn!(event = "backup_kept", %error, "an old backup cannot be removed: {error}");
+        }
+    }
+
+    /// Makes one backup, and reads it back.
+    async fn make(&self, now: Time) -> Result<Made> {
         self.folder.create().await?;
-        let is_encrypted = !self.settings.recipients.is_empty();
+        let recipients = self.job.recipients.clone();
+        let is_encrypted = !recipients.is_empty();
         let backup = self.node.backup(now, is_encrypted).await;
         let backup = backup.map_err(|error| match error {
             BackupError::SecretMissing => ScheduledBackupFailure::SecretMissing,
             BackupError::Fault(fault) => fault.into(),
         })?;
-        let path = self.settings.directory.join(format!(
-            "{}{}-{}{ENDING}",
-            self.beginning(),
-            compact(now),
-            backup.about.revision
-        ));
-        let (checked, bytes) = self
-            .folder
-            .write(path.clone(), self.settings.clone(), parts(backup))
-            .await?;
-        Ok((path, checked, bytes))
+        let made = Made::at(now, backup.about.revision.0, &self.beginning());
+        let bytes = match self.bucket()? {
+            Some(bucket) => bucket.write(&made.name, recipients, parts(backup)).await?,
+            None => {
+                self.folder
+                    .write(&made.name, recipients, parts(backup))
+                    .await?
+            }
+        };
+        Ok(Made {
+            bytes,
+            is_encrypted,
+            ..made
+        })
     }
 
-    /// Prefix of the names of this server's backup files, made of the cluster id and the server
-    /// name. Files with another prefix are never deleted.
+    /// Returns the backups, the oldest first. Those that a wrong clock has dated in the future do not count.
+    async fn list(&self) -> Result<Vec<Made>> {
+        // The clock of the last leader may have been a little ahead.
+        let until = self.frontend.clock.now().after(60_000);
+        match self.bucket()? {
+            Some(bucket) => bucket.list(&self.beginning(), until).await,
+            None => self.folder.list(self.beginning(), until).await,
+        }
+    }
+
+    async fn remove_old(&self) -> Result<()> {
+        let surplus = made::surplus(self.list().await?, self.job.keep as usize, self.every());
+        let names = surplus.into_iter().map(|made| made.name).collect();
+        match self.bucket()? {
+            Some(bucket) => bucket.remove(names, &self.beginning()).await,
+            None => self.folder.remove(names).await,
+        }
+    }
+
+    fn bucket(&self) -> Result<Option<BucketStore<'_>>> {
+        let settings = self.job.bucket.as_ref();
+        settings
+            .map(|settings| BucketStore::new(settings, self.frontend, self.folder))
+            .transpose()
+    }
+
+    fn report(&self, progress: &Progress) -> BackupPlace {
+        let last = progress.last.as_ref();
+        BackupPlace {
+            server: self.frontend.name.clone(),
+            location: self.location(),
+            is_remote: progress.is_remote,
+            every_minutes: self.job.every_minutes,
+            recipients: self
+                .job
+                .recipients
+                .iter()
+                .map(ToString::to_string)
+                .collect(),
+            time_ms: last.map_or(0, |last| last.time.0),
+            revision: last.map_or(0, |last| last.revision),
+            bytes: last.map_or(0, |last| last.bytes),
+            lacks_secret: last.is_some_and(|last| self.lacks_secret(last)),
+            error: progress.error.clone(),
+            tried_revision: self.job.due,
+        }
+    }
+
+    fn lacks_secret(&self, made: &Made) -> bool {
+        self.job.has_sso && !made.is_encrypted
+    }
+
+    fn every(&self) -> Duration {
+        Duration::from_secs(u64::from(self.job.every_minutes) * 60)
+    }
+
+    fn location(&self) -> String {
+        let bucket = self.job.bucket.as_ref();
+        bucket.map_or_else(
+            || self.folder.path().display().to_string(),
+            |bucket| bucket.url.clone(),
+        )
+    }
+
+    /// Prefix of the names of the backups: the cluster id and, in a directory, the name of this server.
     fn beginning(&self) -> String {
-        let cluster = self.node.cluster();
-        let cluster = cluster.borrow();
-        let id: String = cluster.cluster_id.chars().take(8).collect();
-        let own = cluster.servers.iter().find(|it| it.id == cluster.this);
-        let name = own.map_or("", |own| own.server.name.as_str());
-        format!("quorid-{id}-{name}-")
-    }
-}
-
-fn note(gauge: &prometheus::IntGauge, value: u64) {
-    gauge.set(i64::try_from(value).unwrap_or(i64::MAX));
-}
-
-/// Formats a time for the names of backup files, without `-` and `:`, as in `20261218T150000Z`.
-fn compact(time: Time) -> String {
-    let seconds = i64::try_from(time.0 / 1000).unwrap_or(i64::MAX);
-    let text = prost_types::Timestamp { seconds, nanos: 0 }.to_string();
-    text.replace(['-', ':'], "")
-}
-
-/// Returns the time in the name of a backup file, or none if this server did not make the file.
-fn time_in(name: &str, beginning: &str) -> Option<Time> {
-    let rest = name.strip_prefix(beginning)?.strip_suffix(ENDING)?;
-    let (time, revision) = rest.split_once('-')?;
-    let is_number = |text: &str| !text.is_empty() && text.bytes().all(|it| it.is_ascii_digit());
-    let (date, hour) = time.strip_suffix('Z')?.split_once('T')?;
-    if !is_number(revision) || !is_number(date) || !is_number(hour) {
-        return None;
-    }
-    let ([year, month, day], [hour, minute, second]) = (
-        [date.get(..4)?, date.get(4..6)?, date.get(6..)?],
-        [hour.get(..2)?, hour.get(2..4)?, hour.get(4..)?],
-    );
-    let text = format!("{year}-{month}-{day}T{hour}:{minute}:{second}Z");
-    let time: prost_types::Timestamp = text.parse().ok()?;
-    let time = Time(u64::try_from(time.seconds).ok()? * 1000);
-    // Only the exact time format of [`compact`] is accepted, so that similar names of other files
-    // are ignored.
-    (compact(time) == rest.split_once('-')?.0).then_some(time)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_names_that_a_server_gives_are_its_backups() {
-        let beginning = "quorid-0199e0f2-s1-";
-        let time = Time(1_797_606_000_000);
-        assert_eq!(compact(time), "20261218T150000Z");
-        let own = format!("{beginning}{}-4711.backup", compact(time));
-        assert_eq!(time_in(&own, beginning), Some(time));
-        for other in [
-            "quorid-0199e0f2-s2-20261218T150000Z-4711.backup",
-            "quorid-0299e0f2-s1-20261218T150000Z-4711.backup",
-            "quorid-0199e0f2-s1-20261218T150000Z-4711.backup.partial",
-            "quorid-0199e0f2-s1-20261218T150000Z-4711-kept.backup",
-            "quorid-0199e0f2-s1-20261218T150000Z-.backup",
-            "quorid-0199e0f2-s1-20261318T150000Z-4711.backup",
-            "quorid-0199e0f2-s1-2026121T8150000Z-4711.backup",
-            "quorid-0199e0f2-s1-before-upgrade.backup",
-            "quorid-0199e0f2-s1-.backup",
-            "monday.backup",
-        ] {
-            assert_eq!(time_in(other, beginning), None, "{other}");
+        let id: String = self
+            .node
+            .cluster()
+            .borrow()
+            .cluster_id
+            .chars()
+            .take(8)
+            .collect();
+        match self.job.bucket {
+            Some(_) => format!("quorid-{id}-"),
+            None => format!("quorid-{id}-{}-", self.frontend.name),
         }
     }
 }

@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use anyhow::Context as _;
 use quorid_directory::Revision;
-use quorid_frontend::{Frontend, StatusCache, metrics::Metrics};
+use quorid_frontend::{Frontend, StatusCache, backups::BackupPlaces, metrics::Metrics};
 use quorid_net::{
     ports::{
         self, ConnectionSlotPool, LargeResponseLimit, ListeningPortConfig, PortProtocolConfig,
@@ -16,7 +16,7 @@ use quorid_node::{ClusterNodeConfig, ObservedCluster, RaftNode, StartingClusterN
 use quorid_outbound::{
     deliveries::Dispatcher,
     logout_notices::LogoutNoticeSender,
-    mail::{self, MailClient, invitations::InvitationSender},
+    mail::{self, Mailer, invitations::InvitationSender},
 };
 use quorid_passwords::HashPool;
 use quorid_runtime::{
@@ -36,7 +36,7 @@ use tokio::{
 use tracing::info;
 
 use super::{
-    backups::{Folder, ScheduledBackupTask},
+    backups::ScheduledBackupTask,
     client_ports::{ClientPortOpener, bind},
 };
 use crate::{
@@ -65,8 +65,8 @@ pub struct RunningServer {
     /// Tasks that serve the LDAP ports and the port for reverse proxies.
     other_ports: Vec<JoinHandle<()>>,
     peers: JoinHandle<()>,
-    /// Task that makes the scheduled backups, if they are configured.
-    backups: Option<JoinHandle<()>>,
+    /// Task that makes the scheduled backups.
+    backups: JoinHandle<()>,
     deliveries: JoinHandle<()>,
     audit: Option<Arc<AuditLineQueue>>,
 }
@@ -118,25 +118,27 @@ impl RunningServer {
         let audit = match &config.audit_log {
             Some(to) => {
                 let (name, clock) = (&config.own.name, Arc::clone(&clock));
-                let audit = AuditLineQueue::start(to, name, clock, Arc::clone(&metrics.audit));
+                let audit = AuditLineQueue::start(
+                    to,
+                    config.audit_log_bytes,
+                    name,
+                    clock,
+                    Arc::clone(&metrics.audit),
+                );
                 let audit = audit.with_context(|| format!("cannot write the audit log to {to}"))?;
                 audit.add(AuditLine::of_server("start"));
                 Some(Arc::new(audit))
             }
             None => None,
         };
-        let mail = match &config.mail {
-            Some(settings) => {
-                let mail = MailClient::new(
-                    settings,
-                    apps.clone(),
-                    Arc::clone(&clock),
-                    Arc::clone(&entropy),
-                );
-                Some(Arc::new(mail.context("cannot send mail")?))
-            }
-            None => None,
-        };
+        let mailer = Mailer::new(
+            config.mail.as_ref(),
+            config.language,
+            apps.clone(),
+            Arc::clone(&clock),
+            Arc::clone(&entropy),
+        );
+        let mailer = Arc::new(mailer.context("cannot send mail")?);
         let (phase, phases) = watch::channel(ShutdownPhase::Serving);
         let door = LateRouter::default();
         let connections_max = usize::try_from(config.connections_max)?;
@@ -192,16 +194,6 @@ impl RunningServer {
         )?;
         let started = Instant::now();
         let node = starting.start().await?;
-        let backups = config.backup.clone().map(|settings| {
-            let backups = ScheduledBackupTask {
-                node: node.clone(),
-                folder: Folder::new(settings.directory.clone(), Arc::clone(&threads)),
-                settings,
-                metrics: Arc::clone(&metrics),
-                clock: Arc::clone(&clock),
-            };
-            threads.connection_runtime().spawn(backups.run())
-        });
         let service = DirectoryService::new(
             node.clone(),
             config.access,
@@ -234,17 +226,22 @@ impl RunningServer {
             client: apps.clone(),
         };
         drop(threads.connection_runtime().spawn(notices.run()));
-        if let Some(client) = mail.clone() {
-            let notices = mail::notices::run(Arc::downgrade(&service), client, node.written());
-            drop(threads.connection_runtime().spawn(notices));
-        }
+        let notices = mail::notices::run(
+            Arc::downgrade(&service),
+            Arc::clone(&mailer),
+            node.written(),
+        );
+        drop(threads.connection_runtime().spawn(notices));
         let frontend = Arc::new(Frontend {
             name: config.own.name.clone(),
             shared: config.shared(),
             console_address: config.console_address.clone(),
             has_default_console_address: config.console_address == config.own.client_address,
+            console_follows_issuer: config.console_follows_issuer,
             service,
-            mail,
+            mailer,
+            clock: Arc::clone(&clock),
+            metrics_from: config.metrics_from.clone(),
             apps,
             metrics: Arc::clone(&metrics),
             traces,
@@ -252,18 +249,22 @@ impl RunningServer {
             phase: phases,
             long_answers: LargeResponseLimit::default(),
             started,
-            backup_directory: config
-                .backup
-                .as_ref()
-                .map_or_else(String::new, |it| it.directory.display().to_string()),
+            backups: BackupPlaces::default(),
             servers: StatusCache::default(),
             threads: Arc::clone(&threads),
         });
         frontend.serve_status_requests();
+        let backups = ScheduledBackupTask {
+            node: node.clone(),
+            frontend: Arc::downgrade(&frontend),
+            own: config.backup.clone(),
+            spool: config.data_dir.join("upload"),
+        };
+        let backups = threads.connection_runtime().spawn(backups.run());
         let links = Arc::downgrade(&frontend);
         let invitations = InvitationSender {
             service: Arc::downgrade(&frontend.service),
-            mail: frontend.mail.clone(),
+            mailer: Arc::clone(&frontend.mailer),
             url: Box::new(move |code| Some(links.upgrade()?.mailed_link(code))),
         };
         drop(threads.connection_runtime().spawn(invitations.run()));
@@ -357,10 +358,8 @@ impl RunningServer {
     /// announced to them.
     pub async fn stop(mut self) -> anyhow::Result<()> {
         self.phase.send_replace(ShutdownPhase::Draining);
-        if let Some(backups) = &self.backups {
-            // Aborting the backup task also deletes the partial file of a running backup.
-            backups.abort();
-        }
+        // Aborting the backup task also deletes the partial file of a running backup.
+        self.backups.abort();
         self.deliveries.abort();
         let stopped = self.node.shutdown().await;
         self.phase.send_replace(ShutdownPhase::Closing);

@@ -74,6 +74,8 @@ pub struct PasskeyPrompt {
 pub struct SecondFactorPrompt {
     /// Whether the person has an authenticator app.
     pub has_totp: bool,
+    /// Whether the person has an unused recovery code.
+    pub has_recovery_codes: bool,
     /// Request for one of the person's passkeys; `None` if the person has none.
     pub passkey: Option<PasskeyPrompt>,
     /// Time for which the browser can be remembered, in ms; 0 if it cannot.
@@ -239,6 +241,9 @@ impl Factors<'_> {
         let passkeys = passkey_verifiers(&tokens);
         Ok(SecondFactorPrompt {
             has_totp: of_kind(&tokens, SecondFactorKind::Totp).next().is_some(),
+            has_recovery_codes: of_kind(&tokens, SecondFactorKind::RecoveryCode)
+                .next()
+                .is_some(),
             // Passkeys cannot work if the issuer has become an IP address. Codes still do.
             passkey: if passkeys.is_empty() {
                 None

@@ -1,6 +1,8 @@
-//! Validation of changes to the login page's appearance: name, colour and logo, and the icons of apps.
+//! Validation of changes to the login page's appearance: name, colour, logos and texts, and the icons of apps.
 
-use quorid_directory::{LoginPageAppearance, ObjectId, SsoConfiguration};
+use quorid_directory::{
+    AttributeSyntax, LoginPageAppearance, ObjectId, SiteText, SsoConfiguration,
+};
 
 /// Validated change of the login page's appearance. Settings that the change omits keep their
 /// values.
@@ -9,6 +11,8 @@ pub struct LoginPageAppearanceChange {
     name: Option<String>,
     color: Option<String>,
     logo: Option<Vec<u8>>,
+    dark_logo: Option<Vec<u8>>,
+    texts: Vec<(SiteText, String)>,
 }
 
 /// Validated new icon of an app.
@@ -68,6 +72,14 @@ pub enum InvalidLoginPageAppearance {
     /// The file of an app's icon is no image, or of an unknown type.
     #[error("the icon must be a PNG, JPEG, WebP or SVG file")]
     IconType,
+    /// One of the site's own texts is invalid.
+    #[error("{}: {why}", .text.as_str().replace('_', " "))]
+    Text {
+        /// The text concerned.
+        text: SiteText,
+        /// What is wrong with its value.
+        why: String,
+    },
 }
 
 impl InvalidLoginPageAppearance {
@@ -79,6 +91,7 @@ impl InvalidLoginPageAppearance {
             Self::Color => "color",
             Self::LogoSize { .. } | Self::LogoType => "logo",
             Self::IconSize { .. } | Self::IconType => "app_icon",
+            Self::Text { text, .. } => text.as_str(),
         }
     }
 }
@@ -105,16 +118,73 @@ impl LoginPageAppearanceChange {
         if let Some(logo) = &logo {
             check_logo(logo)?;
         }
-        Ok(Self { name, color, logo })
+        Ok(Self {
+            name,
+            color,
+            logo,
+            ..Self::default()
+        })
+    }
+
+    /// Adds the logo for dark pages.
+    pub fn with_dark_logo(
+        self,
+        dark_logo: Option<Vec<u8>>,
+    ) -> Result<Self, InvalidLoginPageAppearance> {
+        dark_logo.as_deref().map_or(Ok(()), check_logo)?;
+        Ok(Self { dark_logo, ..self })
+    }
+
+    /// Adds one of the site's own texts.
+    pub fn with_text(
+        mut self,
+        text: SiteText,
+        value: &str,
+    ) -> Result<Self, InvalidLoginPageAppearance> {
+        let value = value.trim().replace("\r\n", "\n");
+        check_text(text, &value).map_err(|why| InvalidLoginPageAppearance::Text { text, why })?;
+        self.texts.push((text, value));
+        Ok(self)
     }
 
     /// Applies this change to the login page's appearance.
     pub(super) fn apply(&self, to: &mut LoginPageAppearance) {
-        let Self { name, color, logo } = self.clone();
+        let Self {
+            name,
+            color,
+            logo,
+            dark_logo,
+            texts,
+        } = self.clone();
         to.name = name.unwrap_or_else(|| std::mem::take(&mut to.name));
         to.color = color.unwrap_or_else(|| std::mem::take(&mut to.color));
         to.logo = logo.unwrap_or_else(|| std::mem::take(&mut to.logo));
+        to.dark_logo = dark_logo.unwrap_or_else(|| std::mem::take(&mut to.dark_logo));
+        to.texts.extend(texts);
+        to.texts.retain(|_, value| !value.is_empty());
     }
+}
+
+fn check_text(text: SiteText, value: &str) -> Result<(), String> {
+    let bytes_max = text.bytes_max();
+    if value.len() > bytes_max {
+        return Err(format!(
+            "it has {} bytes, and at most {bytes_max} are allowed",
+            value.len()
+        ));
+    }
+    let line = AttributeSyntax::Line { bytes_max };
+    let (syntax, lines) = match text {
+        SiteText::HelpContact => (line, vec![value]),
+        SiteText::InvitationText => (line, value.lines().collect()),
+        SiteText::PrivacyUrl | SiteText::TermsUrl | SiteText::ImprintUrl => {
+            (AttributeSyntax::WebAddress, vec![value])
+        }
+    };
+    for line in lines.into_iter().filter(|line| !line.trim().is_empty()) {
+        syntax.parse(line).map_err(|why| why.to_string())?;
+    }
+    Ok(())
 }
 
 fn is_color(text: &str) -> bool {
@@ -215,6 +285,22 @@ mod tests {
                 Err(InvalidLoginPageAppearance::Name),
                 "{name}"
             );
+        }
+    }
+
+    #[test]
+    fn links_lead_only_to_the_web_and_only_the_invitation_has_lines() {
+        for (text, value, is_valid) in [
+            (SiteText::PrivacyUrl, "https://example.org/privacy", true),
+            (SiteText::PrivacyUrl, "javascript:alert(1)", false),
+            (SiteText::TermsUrl, "example.org", false),
+            (SiteText::HelpContact, "Room 12, <b>", true),
+            (SiteText::HelpContact, "two\nlines", false),
+            (SiteText::InvitationText, "two\r\n\r\nparagraphs", true),
+            (SiteText::InvitationText, "a \u{1b} sequence", false),
+        ] {
+            let change = LoginPageAppearanceChange::default().with_text(text, value);
+            assert_eq!(change.is_ok(), is_valid, "{value}");
         }
     }
 

@@ -7,7 +7,7 @@ use std::{
 
 use quorid_directory::{
     FeatureLevel, LoginPageAppearance, ObjectView as _, Operation, Revision,
-    SigningKeyRotationStep, SsoConfiguration, SsoSigningKey, StateView as _, is_app,
+    SigningKeyRotationStep, Site, SsoConfiguration, SsoSigningKey, StateView as _, is_app,
 };
 use quorid_oidc::{
     ClusterSecret, JwtSigningAlgorithm, JwtSigningKey, OidcIssuerUrl, SignatureNonces, generate_key,
@@ -21,7 +21,7 @@ use zeroize::Zeroizing;
 
 use super::{
     super::{AtRevision, Caller, DirectoryService, ServiceError},
-    AppIconChange, LoginPageAppearanceChange, Sso, SsoAvailability,
+    AppIconChange, LoginPageAppearanceChange, SiteUpdate, Sso, SsoAvailability,
     issuer::{EARLIER_SECRET, PRIVATE_KEY},
 };
 
@@ -42,6 +42,8 @@ pub struct SsoUpdate {
     pub appearance: LoginPageAppearanceChange,
     /// New icon of an app.
     pub app_icon: Option<AppIconChange>,
+    /// Change of mail and backups.
+    pub site: SiteUpdate,
     /// Whether a new cluster secret and new signing keys replace the present ones at once, for example after a server
     /// was stolen. All codes and tokens of apps become invalid.
     pub renews_keys: bool,
@@ -62,7 +64,8 @@ pub enum SsoUpdateError {
     /// The request has another issuer URL but does not confirm the replacement, after which all
     /// apps must be reconfigured.
     #[error(
-        "the issuer is {issuer}, and all apps must be configured anew if it changes; if you want that, replace it explicitly"
+        "the issuer is {issuer}; if it changes, all apps must be configured anew, and passkeys do not work at another host; \
+         if you want that, replace it explicitly"
     )]
     IssuerIsSet {
         /// Issuer URL that is configured now.
@@ -77,6 +80,14 @@ pub enum SsoUpdateError {
         LoginPageAppearance::ALL_ICONS_BYTES_MAX / 1024
     )]
     IconsTooLarge,
+    /// A setting of the site is invalid, or does not work.
+    #[error("{why}")]
+    Invalid {
+        /// Name of the setting, such as `mail.server`.
+        setting: &'static str,
+        /// The cause.
+        why: String,
+    },
     /// Every attempt to store the configuration conflicted with a concurrent change.
     #[error("others changed the configuration at the same time; try again")]
     ChangedMeanwhile,
@@ -137,8 +148,10 @@ impl Sso<'_> {
         change: SsoUpdate,
         threads: &Arc<dyn Executor>,
     ) -> Result<AtRevision<SsoConfigurationOverview>, SsoUpdateError> {
-        // Only the leader can share a new cluster secret. The appearance needs none.
-        let principal = if change.issuer.is_some() || change.renews_keys {
+        // Only the leader can share a new cluster secret.
+        let is_first =
+            change.issuer.is_some() && matches!(self.availability()?, SsoAvailability::Off);
+        let principal = if is_first || change.renews_keys {
             self.service.authorize_cluster_change(caller).await?
         } else {
             self.service
@@ -152,14 +165,16 @@ impl Sso<'_> {
             if stored.as_ref() == Some(&new) {
                 return Ok(self.read_overview()?);
             }
-            let operation = Operation::ConfigureSso(new.clone());
+            let operation = Operation::ConfigureSso(Box::new(new.clone()));
             self.service
                 .propose_any(caller, principal.clone(), None, operation)
                 .await?;
             let now = self.service.node.read()?.sso_configuration()?;
-            let expected = (&new.issuer, &new.keys, &new.saml_keys, &new.appearance);
             if now.is_some_and(|now| {
-                (&now.issuer, &now.keys, &now.saml_keys, &now.appearance) == expected
+                new == SsoConfiguration {
+                    version: new.version,
+                    ..now
+                }
             }) {
                 info!(
                     event = "sso_configured",
@@ -203,6 +218,7 @@ impl Sso<'_> {
         if let Some(icon) = &change.app_icon {
             self.set_icon(icon, &mut appearance)?;
         }
+        let site = self.changed_site(stored.as_ref(), change)?;
         if let Some(stored) = stored.as_ref().filter(|_| change.renews_keys) {
             // Without the present secret, the seeds of authenticator apps are lost.
             self.service.node.obtain_secret(stored.secret).await?;
@@ -226,6 +242,7 @@ impl Sso<'_> {
             return Ok(SsoConfiguration {
                 issuer,
                 appearance,
+                site,
                 ..kept
             });
         }
@@ -239,6 +256,7 @@ impl Sso<'_> {
             keys: Vec::new(),
             saml_keys: Vec::new(),
             appearance,
+            site,
             version,
         };
         for algorithm in self.signing_algorithms()? {
@@ -252,6 +270,30 @@ impl Sso<'_> {
             .await
             .map_err(ServiceError::from)?;
         Ok(new)
+    }
+
+    fn changed_site(
+        self,
+        stored: Option<&SsoConfiguration>,
+        change: &SsoUpdate,
+    ) -> Result<Site, Fault> {
+        let mut site = stored.map(|stored| stored.site.clone()).unwrap_or_default();
+        let next = Revision(self.service.node.read()?.revision()?.0 + 1);
+        change.site.apply(&mut site, next);
+        if !self.has_site_settings()? {
+            return Ok(site);
+        }
+        // Earlier backups lack the new cluster secret.
+        if stored.is_none() || change.renews_keys {
+            site.backup_due = Some(next);
+        }
+        let old = stored.and_then(|stored| OidcIssuerUrl::parse(&stored.issuer).ok());
+        if let Some((old, new)) = old.zip(change.issuer.as_ref())
+            && old.host() != new.host()
+        {
+            site.leave_host(old.host(), self.service.clock.now());
+        }
+        Ok(site)
     }
 
     /// A deleted app keeps its icon for a restore, until another one needs the room.
@@ -432,7 +474,7 @@ impl Sso<'_> {
             }
         };
         self.service
-            .propose_own(Operation::ConfigureSso(sso))
+            .propose_own(Operation::ConfigureSso(Box::new(sso)))
             .await?;
         info!(
             event = "signing_keys",

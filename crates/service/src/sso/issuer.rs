@@ -4,8 +4,8 @@ use std::{ops::Deref, sync::Arc};
 
 use parking_lot::Mutex;
 use quorid_directory::{
-    LoginPageAppearance, PlantedBug, Revision, SsoConfiguration, SsoSigningKey, StateView as _,
-    TokenId, TokenSecret, is_planted,
+    LoginPageAppearance, PlantedBug, Revision, Site, SsoConfiguration, SsoSigningKey,
+    StateView as _, Time, TokenId, TokenSecret, is_planted,
 };
 use quorid_factors::{PasskeyError, RelyingParty};
 use quorid_oidc::{
@@ -43,6 +43,7 @@ pub struct Issuer {
     saml_keys: Vec<(Certificate, JwtSigningKey)>,
     /// Appearance of the login page.
     pub appearance: LoginPageAppearance,
+    pub(super) site: Site,
     pub(super) earlier_secrets: Vec<ClusterSecret>,
     /// It belongs to these keys, and is dropped with them.
     pub(super) verified: VerifiedTokens,
@@ -81,6 +82,14 @@ impl Issuer {
                 .unwrap_or_default(),
             name => name,
         }
+    }
+
+    /// The host at which a passkey was made, by the time of its creation.
+    #[must_use]
+    pub fn passkey_host(&self, created: Time) -> &str {
+        self.site
+            .former_host_at(created)
+            .unwrap_or(self.issuer.host())
     }
 
     /// Returns the verifier of passkeys, which are bound to the issuer's host.
@@ -271,6 +280,7 @@ fn decrypt_issuer(
         saml_keys,
         public_keys: public.collect::<Result<_, _>>()?,
         appearance: stored.appearance,
+        site: stored.site,
         secret,
         version: stored.version,
     })

@@ -1,10 +1,10 @@
-//! Web console page on which operators set the site's name, logo and colour.
+//! Web console page on which operators set the site's name, logos, colour and texts.
 
 use std::sync::Arc;
 
 use axum::{body::Body, response::Response};
 use http::{StatusCode, request::Parts};
-use quorid_directory::{LoginPageAppearance, Role, SsoConfiguration};
+use quorid_directory::{LoginPageAppearance, Role, SiteText, SsoConfiguration};
 use quorid_oidc::OidcIssuerUrl;
 use quorid_service::{
     LoginPageAppearanceChange, ServiceError, SsoAvailability, SsoUpdate, SsoUpdateError,
@@ -27,6 +27,8 @@ use crate::{
 
 /// The colour of `style.css` for light pages. A picker cannot be empty, so choosing it means no colour of the site's own.
 const DEFAULT_COLOR: &str = "#1f5fa8";
+
+const DARK_LOGO: &str = "dark-logo";
 
 const FORM: FileForm = FileForm {
     role: Role::Operator,
@@ -89,9 +91,35 @@ pub(super) fn show(visit: &Visit) -> Result<Page, ServiceError> {
         ),
         _ => (page, ""),
     };
-    Ok(page
+    let mut page = page
         .with_success(done)
-        .section(PageSection::default().lead(lead).form(form)))
+        .section(PageSection::default().lead(lead).form(form));
+    if let SsoAvailability::Ready(sso) = &sso {
+        page = page.link("Change the public name", Url::PublicName);
+        page.sections.extend(dark_logo_section(&sso.appearance));
+    }
+    Ok(page)
+}
+
+fn dark_logo_section(stored: &LoginPageAppearance) -> Option<PageSection> {
+    let mut fields = vec![HtmlFormField {
+        input: FormInputType::File,
+        ..HtmlFormField::new(DARK_LOGO, "Logo for dark pages", "")
+    }];
+    fields.extend((!stored.dark_logo.is_empty()).then(|| HtmlFormField {
+        input: FormInputType::Checkbox { is_checked: false },
+        ..HtmlFormField::new("remove-dark-logo", "Remove this logo", "yes")
+    }));
+    let form = PageForm {
+        to: Url::Appearance.into(),
+        hidden: vec![("scheme", "dark".to_owned())],
+        fields,
+        submit: "Set the dark logo",
+        is_quiet: true,
+        ..PageForm::default()
+    };
+    let lead = "Browsers in dark mode show it instead of the other logo.";
+    (!stored.logo.is_empty()).then(|| PageSection::new("Dark mode").lead(lead).form(form))
 }
 
 /// The setting `url`, or else the address of the console.
@@ -100,7 +128,7 @@ fn usual_issuer(web: &Web) -> String {
         let host = web.console_address.split('/').next().unwrap_or_default();
         format!("https://{}", host.trim_end_matches(":443"))
     };
-    web.shared.url.clone().unwrap_or_else(of_console)
+    web.url().unwrap_or_else(of_console)
 }
 
 fn fields(visit: &Visit, stored: &LoginPageAppearance) -> Vec<HtmlFormField> {
@@ -128,6 +156,30 @@ fn fields(visit: &Visit, stored: &LoginPageAppearance) -> Vec<HtmlFormField> {
         input: FormInputType::Checkbox { is_checked: false },
         ..HtmlFormField::new("remove-logo", "Remove the logo", "yes")
     }));
+    for text in SiteText::ALL {
+        let (label, help) = match text {
+            SiteText::HelpContact => (
+                "Help contact",
+                Some("A mail address, a URL or a line of text. Every page shows it."),
+            ),
+            SiteText::PrivacyUrl => ("URL of the privacy policy", None),
+            SiteText::TermsUrl => ("URL of the terms of use", None),
+            SiteText::ImprintUrl => ("URL of the legal notice", None),
+            SiteText::InvitationText => (
+                "Your words in invitations",
+                Some("They follow the greeting, in every language."),
+            ),
+        };
+        fields.push(HtmlFormField {
+            help: help.map(str::to_owned),
+            input: if text == SiteText::InvitationText {
+                FormInputType::Lines
+            } else {
+                FormInputType::Line
+            },
+            ..field(text.as_str(), label, stored.text(text).unwrap_or_default())
+        });
+    }
     fields
 }
 
@@ -176,9 +228,14 @@ pub(super) async fn save(
 
 fn request(visit: &Visit, logo: Option<UploadedFile>) -> Result<SsoUpdate, String> {
     let form = &visit.form;
-    let logo = logo
-        .map(|it| it.content.to_vec())
-        .or(form.find("remove-logo").map(|_| Vec::new()));
+    let file = logo.map(|file| file.content.to_vec());
+    let removal = form.find("remove-logo").or(form.find("remove-dark-logo"));
+    let file = file.or(removal.map(|_| Vec::new()));
+    let (logo, dark_logo) = if form.get("scheme") == "dark" {
+        (None, file)
+    } else {
+        (file, None)
+    };
     let color = form
         .find("color")
         .map(|it| if it == DEFAULT_COLOR { "" } else { it });
@@ -187,6 +244,12 @@ fn request(visit: &Visit, logo: Option<UploadedFile>) -> Result<SsoUpdate, Strin
         color.map(str::to_owned),
         logo,
     );
+    let mut appearance = appearance.and_then(|change| change.with_dark_logo(dark_logo));
+    for text in SiteText::ALL {
+        if let Some(value) = form.find(text.as_str()) {
+            appearance = appearance.and_then(|change| change.with_text(text, value));
+        }
+    }
     let issuer = form
         .find("issuer")
         .map(OidcIssuerUrl::normalize)

@@ -339,10 +339,20 @@ fn of_directory(change: &DirectoryWideChange) -> Vec<String> {
         DirectoryWideChange::Revoked(revocation) => {
             vec![format!("Certificates revoked: {}", revocation.holder)]
         }
-        DirectoryWideChange::SsoConfigured { issuer, keys } => {
-            vec![format!(
+        DirectoryWideChange::SsoConfigured {
+            issuer,
+            keys,
+            settings,
+        } => {
+            let mut lines = Vec::from_iter(
+                settings
+                    .iter()
+                    .map(|name| format!("The settings for {name} have changed")),
+            );
+            lines.push(format!(
                 "Single sign-on: {issuer}, with {keys} signing keys"
-            )]
+            ));
+            lines
         }
     }
 }

@@ -11,7 +11,7 @@ use quorid_frontend::{
 };
 use quorid_service::ServiceError;
 
-use super::{Reply, not_found_page, visit::Visit};
+use super::{Reply, backups, not_found_page, visit::Visit};
 use crate::{
     html::{
         chart,
@@ -30,7 +30,7 @@ pub(super) async fn show(visit: &Visit) -> Result<Reply, ServiceError> {
     }
     page = page.section(servers(&all));
     if visit.has(Role::Operator) {
-        page = page.section(backups(&all));
+        page = page.section(backups::section(visit, &all.site().places));
     }
     let minutes = web.metrics.last_hour(web.service.revision());
     let lead = format!(
@@ -186,7 +186,7 @@ fn free_space_lines(status: &ServerStatus) -> Vec<String> {
         .collect()
 }
 
-fn mebibytes(bytes: u64) -> String {
+pub(super) fn mebibytes(bytes: u64) -> String {
     match bytes >> 20 {
         0 => format!("{} KiB", bytes.div_ceil(1 << 10)),
         mebibytes if mebibytes < 10 * 1024 => format!("{mebibytes} MiB"),
@@ -239,41 +239,6 @@ pub(super) fn differences(all: &ClusterStatusReport) -> Option<String> {
         lines.push(line.to_owned());
     }
     (!lines.is_empty()).then(|| lines.join(" "))
-}
-
-fn backups(all: &ClusterStatusReport) -> PageSection {
-    let said = all
-        .members
-        .iter()
-        .filter_map(|it| Some((it, it.status_report.as_ref().ok()?)));
-    let makes = |(_, said): &(&ClusterMemberStatusReport, &ServerStatusReport)| {
-        !said.backup_directory.is_empty()
-    };
-    let rows = said.filter(makes).map(|(it, said)| {
-        let status = &said.status;
-        let last = match status.backup_time_ms {
-            0 => vec!["none yet".to_owned()],
-            ms if status.backup_bytes == 0 => vec![time(Time(ms))],
-            ms => vec![time(Time(ms)), mebibytes(status.backup_bytes)],
-        };
-        let failed = match (status.backups_failed, said.backup_error.as_str()) {
-            (0, _) => Vec::new(),
-            (failed, "") => vec![format!(
-                "{failed} since the server started, but not the last one"
-            )],
-            (failed, why) => vec![format!("{failed} since the server started"), why.to_owned()],
-        };
-        vec![
-            HtmlTableCell::text(it.member.server.name.clone()),
-            HtmlTableCell::lines(last),
-            HtmlTableCell::text(said.backup_directory.clone()),
-            HtmlTableCell::lines(failed),
-        ]
-    });
-    let empty = "No server makes scheduled backups. To turn them on, set backup.directory in the configuration of a \
-                 server.";
-    let head = &["Server", "Last backup", "Folder", "Failed backups"];
-    PageSection::new("Backups").table(HtmlTable::new(head, empty, rows))
 }
 
 /// Web console page with the status of one server.

@@ -54,6 +54,9 @@ pub(super) fn login_first(visit: &Visit, route: Path) -> Option<String> {
         | Path::NewApi
         | Path::NewMachine
         | Path::Provider
+        | Path::MailServer
+        | Path::BackupSettings
+        | Path::PublicName
         | Path::LeadServer
         | Path::RemoveServer => path,
         Path::Tokens if visit.is_form() => path,

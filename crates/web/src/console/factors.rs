@@ -6,6 +6,7 @@ use quorid_directory::{
     has_second_factor,
 };
 use quorid_factors::QrCodeImage;
+use quorid_languages::Language;
 use quorid_runtime::access::AccessDenied;
 use quorid_service::{
     AccountSecondFactors, ReadConsistency, RecoveryCodeTexts, SecondFactorError, ServiceError,
@@ -105,6 +106,16 @@ pub(super) async fn answer(visit: &Visit, route: FactorPage) -> Result<Reply, Se
     }
 }
 
+/// Warns a person whose only factor is one passkey.
+pub(super) fn second_way(factors: &[AccountToken], language: Language) -> Option<PageSection> {
+    let is_alone =
+        matches!(factors, [only] if only.second_factor() == Some(SecondFactorKind::Passkey));
+    is_alone.then(|| {
+        PageSection::new(language.text("factors-second-way"))
+            .lead(language.text("factors-second-way-lead"))
+    })
+}
+
 async fn overview(visit: &Visit) -> Result<Page, ServiceError> {
     let language = visit.language;
     let own = ObjectSelector::AccountId(visit.visitor.account.id);
@@ -139,6 +150,7 @@ async fn overview(visit: &Visit) -> Result<Page, ServiceError> {
             is_quiet: false,
         }));
     }
+    page.sections.extend(second_way(&listed.factors, language));
     let table = |kind, empty| {
         let rows = of_kind(&listed, kind).map(|factor| {
             row(

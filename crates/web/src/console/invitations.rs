@@ -99,14 +99,14 @@ pub(super) async fn may_invite(
     account: &DirectoryObject,
 ) -> Result<bool, ServiceError> {
     let invitations = visit.service().account_invitations();
-    Ok(visit.web.mail.is_some() && invitations.may_invite(&visit.caller, account).await?)
+    Ok(visit.web.mail().is_some() && invitations.may_invite(&visit.caller, account).await?)
 }
 
 /// Creates the box for the page *New account*, if the server can send mail.
 pub(super) fn field(visit: &Visit) -> Option<HtmlFormField> {
     let is_checked = !visit.is_form() || visit.form.find(FIELD).is_some();
     let help = "A person with a mail address and without a password gets a link to choose a passkey or a password.";
-    visit.web.mail.as_ref().map(|_| HtmlFormField {
+    visit.web.mail().map(|_| HtmlFormField {
         help: Some(help.to_owned()),
         input: FormInputType::Checkbox { is_checked },
         ..HtmlFormField::new(FIELD, "Send an invitation", "yes")
@@ -118,7 +118,7 @@ pub(super) async fn after_creation(
     visit: &Visit,
     id: ObjectId,
 ) -> Result<(), (StatusCode, String)> {
-    if visit.form.find(FIELD).is_none() || visit.web.mail.is_none() {
+    if visit.form.find(FIELD).is_none() || visit.web.mail().is_none() {
         return Ok(());
     }
     let (status, why) = match apply(visit, &visit.caller, Action::Invite, &by_id([id])).await {
@@ -137,7 +137,7 @@ pub(super) async fn after_creation(
 /// Creates the section for the result of an import. `form` invites the new accounts.
 pub(super) fn after_import(visit: &Visit, form: PageForm) -> PageSection {
     let section = PageSection::new("Invitations");
-    if visit.web.mail.is_none() {
+    if visit.web.mail().is_none() {
         return section.lead(no_mail_text());
     }
     let lead = "Each new person with a mail address and without a password gets a link that is valid for a week.";
@@ -230,11 +230,13 @@ pub(super) async fn execute(
 }
 
 fn refusal(visit: &Visit, action: Action) -> Option<Reply> {
-    (action != Action::Cancel && visit.web.mail.is_none() && visit.has(Role::HelpDesk)).then(|| {
-        let text = no_mail_text();
-        let page = Page::new("Invitations").error(StatusCode::UNPROCESSABLE_ENTITY, text);
-        Reply::Page(page)
-    })
+    (action != Action::Cancel && visit.web.mail().is_none() && visit.has(Role::HelpDesk)).then(
+        || {
+            let text = no_mail_text();
+            let page = Page::new("Invitations").error(StatusCode::UNPROCESSABLE_ENTITY, text);
+            Reply::Page(page)
+        },
+    )
 }
 
 fn no_mail_text() -> String {

@@ -52,7 +52,7 @@ pub(super) fn section(visit: &Visit, account: &DirectoryObject) -> PageSection {
         "With this link, the owner can {choice}. It works once, within a day. Older links of the account become invalid."
     );
     let address = account.text(MAIL);
-    let may_mail = visit.web.mail.is_some() && !address.is_empty();
+    let may_mail = visit.web.mail().is_some() && !address.is_empty();
     let ways = may_mail.then(|| HtmlFormField {
         help: Some(format!("Mails are sent to {address}.")),
         input: FormInputType::choice(vec![("page", "show it here"), (BY_MAIL, "send it by mail")]),
@@ -74,7 +74,7 @@ pub(super) async fn create(visit: &Visit, named: &ObjectSelector) -> Result<Repl
     let created = visit.service().create_token(&visit.caller, new).await?;
     let shown = &created.value.shown;
     let mut unsent = None;
-    if let Some(mail) = &visit.web.mail
+    if let Some(mail) = &visit.web.mail()
         && visit.form.get("way") == BY_MAIL
     {
         match send(visit, mail, named, &created.value).await? {

@@ -68,6 +68,7 @@ fn groups(visit: &Visit) -> Vec<NavigationGroup> {
         ("Login rules", Icon::Shield, Url::Requirements, operates),
         ("Providers", Icon::Door, Url::Providers, operates),
         ("Mail", Icon::Envelope, Url::Mail, operates),
+        ("Backups", Icon::Box, Url::Backups, operates),
         ("Appearance", Icon::Drop, Url::Appearance, operates),
         ("Cluster", Icon::Servers, Url::Cluster, operates),
     ];
@@ -126,6 +127,7 @@ fn entry(visit: &Visit) -> String {
         "new-provider" => Url::Providers,
         "apps" if !rest.is_empty() => Url::AllApps,
         "import" => Url::Accounts,
+        "public-name" => Url::Appearance,
         "elections" | "invite" | "servers" => Url::Cluster,
         first => return format!("{CONSOLE}/{first}"),
     };

@@ -104,7 +104,10 @@ fn health(all: &ClusterStatusReport) -> Badge {
             "a disk is nearly full",
         ),
         (
-            reports.iter().any(|it| !it.backup_error.is_empty()),
+            all.site()
+                .places
+                .iter()
+                .any(|place| !place.error.is_empty()),
             Tone::Bad,
             "a backup failed",
         ),

@@ -112,7 +112,7 @@ fn tiles(visit: &Visit, apps: Vec<SsoApp>) -> PageSection {
     section
 }
 
-/// Offers a passkey to a visitor who has none, if passkeys work at this site.
+/// Offers a passkey to a visitor who has none, and a second way to one who has nothing else.
 async fn passkey_offer(visit: &Visit) -> Result<Option<PageSection>, ServiceError> {
     let (factors, language) = (visit.service().factors(), visit.language);
     if factors.passkey_login_prompt().is_none() {
@@ -122,6 +122,14 @@ async fn passkey_offer(visit: &Visit) -> Result<Option<PageSection>, ServiceErro
     let listed = factors
         .list(&visit.caller, &own, ReadConsistency::Stale)
         .await?;
+    if let Some(section) = super::factors::second_way(&listed.value.factors, language) {
+        let action = PageAction {
+            name: language.text("factors-title"),
+            to: Url::Factors.into(),
+            is_quiet: false,
+        };
+        return Ok(Some(section.action(action)));
+    }
     let mut kinds = listed.value.factors.iter().map(AccountToken::second_factor);
     if kinds.any(|kind| kind == Some(SecondFactorKind::Passkey)) {
         return Ok(None);

@@ -57,7 +57,7 @@ pub(super) fn answer(
 
 /// Mails a link in the language of the account, or else in that of the page.
 async fn send(web: &Web, caller: &Caller, language: Language, named: &str) {
-    let Some(mail) = &web.mail else {
+    let Some(mail) = &web.mail() else {
         return;
     };
     // The server sends no further mail if too many already wait for the mail server.

@@ -9,14 +9,14 @@ use quorid_service::ServiceError;
 use super::{
     Reply, account, appearance,
     apps::{self, Kind},
-    changes, cluster, confirmation, deleted, deliveries, factor_reset,
+    backups, changes, cluster, confirmation, deleted, deliveries, factor_reset,
     factors::{self, FactorPage},
     for_operators_only, importing, invitations, joining, links, lists, mail,
     members::{self, WebConsoleClusterAction},
     memberships,
     navigation::{self, Home},
-    not_found_page, objects, overview, own, own_apps, own_links, profile, providers, requirements,
-    roles, suggestions, tokens,
+    not_found_page, objects, overview, own, own_apps, own_links, profile, providers, public_name,
+    requirements, roles, suggestions, tokens,
     visit::Visit,
 };
 use crate::{
@@ -176,6 +176,10 @@ routes! {
     Requirements for Operators { GET: requirements::page(visit).await?, POST: requirements::change(visit).await? }
     Appearance for Operators { GET | POST: appearance::show(visit)? }
     Mail for Operators { GET | POST: mail::answer(visit).await? }
+    MailServer for Operators { GET | POST: mail::settings(visit).await? }
+    Backups for Operators { GET | POST: backups::answer(visit).await? }
+    BackupSettings for Operators { GET | POST: backups::settings(visit).await? }
+    PublicName for Operators { GET | POST: public_name::answer(visit).await? }
 
     Cluster for Admitted { GET: cluster::show(visit).await? }
     Elections for Admitted { GET: cluster::elections(visit) }

@@ -2,6 +2,7 @@
 //! fit a telephone. Values from the directory are escaped.
 
 mod binding;
+mod branding;
 mod form;
 mod table;
 mod widgets;
@@ -13,10 +14,11 @@ use http::StatusCode;
 use quorid_directory::{Revision, Time};
 use quorid_factors::QrCodeImage;
 use quorid_languages::Language;
-use quorid_service::{Fault, ServiceError, SsoAvailability};
+use quorid_service::{Fault, ServiceError};
 
 pub(crate) use self::{
     binding::BoundFields,
+    branding::WebPageBranding,
     form::{ButtonForm, FormInputType, HtmlFormField, PageForm, PasskeyFormAction, SuggestionKind},
     table::{HtmlTable, HtmlTableCell, UnfinishedSearchNotice},
     widgets::{Badge, Figure, Step, Tone},
@@ -55,17 +57,6 @@ pub(crate) struct Page {
     pub(crate) brand: WebPageBranding,
     pub(crate) status: StatusCode,
     pub(crate) language: Language,
-}
-
-/// Branding of the login pages: the organisation's name, logo and colour.
-#[derive(Debug, Default)]
-pub(crate) struct WebPageBranding {
-    /// Name of the organisation in the page header. Without one, "Quorid" is shown.
-    pub(crate) name: Option<String>,
-    pub(crate) has_logo: bool,
-    pub(crate) has_color: bool,
-    /// Checksum of the logo and the colour. It is part of their URLs, so that browsers do not keep old ones.
-    pub(crate) version: u32,
 }
 
 /// Message at the top of a web console page, such as an error.
@@ -119,7 +110,7 @@ pub(crate) struct LabeledWebPageValue {
     pub(crate) tone: Option<Tone>,
 }
 
-/// Link to an app, as a tile with its icon or the first letter of its name.
+/// Link to an app, as a tile with its icon, that of a known program of its name, or the first letter of its name.
 #[derive(Debug)]
 pub(crate) struct AppLinkTile {
     pub(crate) name: String,
@@ -129,6 +120,10 @@ pub(crate) struct AppLinkTile {
 }
 
 impl AppLinkTile {
+    fn drawing(&self) -> Option<&'static str> {
+        quorid_presets::icon(&self.name)
+    }
+
     fn initial(&self) -> String {
         let first = self.name.chars().next();
         first.map_or_else(String::new, |first| first.to_uppercase().collect())
@@ -269,14 +264,8 @@ impl Page {
     /// Adds the organisation's name, logo and colour to the page, if they are configured for single
     /// sign-on.
     pub(crate) fn with_branding(mut self, web: &Web) -> Self {
-        if let Ok(SsoAvailability::Ready(sso)) = web.service.sso().availability() {
-            self.brand = WebPageBranding {
-                name: non_empty(&sso.appearance.name),
-                has_logo: !sso.appearance.logo.is_empty(),
-                has_color: !sso.appearance.color.is_empty(),
-                version: crc32fast::hash(&sso.appearance.logo)
-                    ^ crc32fast::hash(sso.appearance.color.as_bytes()),
-            };
+        if let Some(sso) = web.issuer() {
+            self.brand = WebPageBranding::new(&sso.appearance, self.language);
         }
         self
     }
@@ -430,9 +419,10 @@ mod tests {
         let templates = concat!(
             include_str!("../../templates/console.html"),
             include_str!("../../templates/button.html"),
-            include_str!("../../templates/form.html")
+            include_str!("../../templates/form.html"),
+            include_str!("../../templates/logo.html")
         );
-        for attribute in [" href=\"", " action=\"", " src=\"", "; url="] {
+        for attribute in [" href=\"", " action=\"", " src=\"", " srcset=\"", "; url="] {
             assert!(templates.contains(attribute), "{attribute}");
             for value in templates.split(attribute).skip(1) {
                 assert!(

@@ -309,10 +309,11 @@ for (const form of document.querySelectorAll("form[data-passkey]")) {
     offerFirstPasskey(form, publicKey);
     continue;
   }
-  if (form.dataset.passkey === "register") {
+  const method = { register: "create", "confirm-alone": "get" }[form.dataset.passkey];
+  if (method) {
     form.addEventListener("submit", (event) => {
       event.preventDefault();
-      navigator.credentials.create({ publicKey }).then(
+      navigator.credentials[method]({ publicKey }).then(
         (credential) => sendPasskey(form, credential),
         (error) => showPasskeyError(form, error),
       );

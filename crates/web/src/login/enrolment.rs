@@ -32,7 +32,7 @@ pub(crate) fn how_to_confirm(
     next: &str,
 ) -> PageSection {
     let gets_mail =
-        web.mail.is_some() && user.roles.is_empty() && !user.account.text(MAIL).is_empty();
+        web.mail().is_some() && user.roles.is_empty() && !user.account.text(MAIL).is_empty();
     let lead = language.text("factors-confirm-lead");
     let section = PageSection::new(language.text("factors-confirm"))
         .lead(lead)

@@ -32,13 +32,12 @@ expect, report = console.expect, console.report
 
 PAGE = TOP / "docs/operations/one-server.md"
 # Texts that a reader copies from the output of an earlier command.
-COPIED = r"<!-- page: copied quorid1-[.\w-]+ age1[.\w]+ -->"
+COPIED = r"<!-- page: copied quorid1-[.\w-]+ -->"
 PACKAGES = {
     "caddy": "caddy",
     "nginx": "nginx-light",
     "apache2": "apache2 libapache2-mod-auth-openidc",
     "aiosmtpd": "python3-aiosmtpd",
-    "age-keygen": "age",
     "openssl": "openssl",
 }
 PEOPLE = 300

@@ -224,7 +224,11 @@ fn told_of_directory(revision: u64, record: &DirectoryWideHistoryRecord) -> Chan
                 Some(it.issued_until.to_string()),
             )],
         ),
-        DirectoryWideChange::SsoConfigured { issuer, keys } => (
+        DirectoryWideChange::SsoConfigured {
+            issuer,
+            keys,
+            settings: _,
+        } => (
             "sso".to_owned(),
             "single sign-on".to_owned(),
             change::Done::Changed,

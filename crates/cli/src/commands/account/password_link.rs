@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use clap::Args;
-use quorid_api::{AccountName, NewPasswordLink};
+use quorid_api::{AccountName, NewPasswordLink, Read, proto::CreatePasswordLinkResponse};
 use serde_json::json;
 
 use crate::{
@@ -55,7 +55,9 @@ pub(crate) async fn run(args: PasswordLinkArgs, context: &Context) -> CommandRes
                 lifetime,
                 ..NewPasswordLink::of(AccountName::meant_by(&account))
             };
-            context.client.create_password_link(new).await?
+            let link = context.client.create_password_link(new).await?;
+            warn_of_factors(&account, context).await;
+            link
         }
         None => context.client.create_operator_link(lifetime).await?,
     };
@@ -67,9 +69,30 @@ pub(crate) async fn run(args: PasswordLinkArgs, context: &Context) -> CommandRes
             "revision": context.client.session_revision(),
         }));
     }
-    let note = format!("the link works once, until {expires}, for anybody who has it");
+    show(&link, context)
+}
+
+pub(crate) fn show(link: &CreatePasswordLinkResponse, context: &Context) -> CommandResult {
+    let note = format!(
+        "the link works once, until {}, for anybody who has it",
+        time(link.expire_time)
+    );
     context.out.note(&note);
     context.out.line(escape(&link.url))
+}
+
+/// The link is made, so a failure here only costs the advice.
+async fn warn_of_factors(account: &str, context: &Context) {
+    let listed = context
+        .client
+        .list_factors(&AccountName::meant_by(account), Read::Linearizable)
+        .await;
+    if let Ok(listed) = listed
+        && !listed.factors.is_empty()
+    {
+        let name = listed.login_name;
+        context.out.note(&format!("{name} still needs a second factor after this link; if it is lost: quorid factor reset {name} --link"));
+    }
 }
 
 #[cfg(test)]

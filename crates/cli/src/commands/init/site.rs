@@ -1,7 +1,10 @@
 //! Options of `quorid init` for a server that people use: its public name, and mail.
 
 use clap::{ArgGroup, Args};
-use quorid_api::{ChangeSsoRequest, proto::SharedMailSettings};
+use quorid_api::{
+    ChangeSsoRequest,
+    proto::{ChangeSiteRequest, MailSettings, SharedMailSettings},
+};
 use quorid_directory::{AttributeSyntax, SsoConfiguration};
 use quorid_oidc::OidcIssuerUrl;
 use quorid_outbound::mail::MailTlsMode;
@@ -13,7 +16,8 @@ use crate::shared::{
 };
 
 #[derive(Args, Debug)]
-#[command(group(ArgGroup::new("way_in").args(["behind_proxy", "public_cert"]).requires("url")))]
+#[command(group(ArgGroup::new("way_in").args(["behind_proxy", "public_cert"]).requires("source_of_name")))]
+#[command(group(ArgGroup::new("source_of_name").args(["url", "from_backup"])))]
 pub(super) struct PublicNameOptions {
     /// Address for browsers and apps, such as https://id.example.org; sets up single sign-on there. Needs
     /// --behind-proxy or --public-cert
@@ -21,7 +25,7 @@ pub(super) struct PublicNameOptions {
     pub(super) url: Option<OidcIssuerUrl>,
     /// A reverse proxy on this machine has the certificate for --url; prints the lines for Caddy and nginx
     #[arg(long, help_heading = PUBLIC_NAME_HEADING)]
-    pub(super) behind_proxy: bool,
+    behind_proxy: bool,
     /// Name of your organisation, for the login page and mails
     #[arg(long, value_name = "TEXT", value_parser = site_name, requires = "url", conflicts_with = "no_start",
         help_heading = PUBLIC_NAME_HEADING)]
@@ -63,6 +67,29 @@ pub(super) struct MailOptions {
 }
 
 impl MailOptions {
+    /// Request that stores validated settings for all servers. The mail server may not be up yet.
+    pub(super) fn request(mail: SharedMailSettings, password: String) -> ChangeSiteRequest {
+        let SharedMailSettings {
+            server,
+            from,
+            tls,
+            user,
+            ..
+        } = mail;
+        ChangeSiteRequest {
+            mail: Some(MailSettings {
+                server,
+                from,
+                tls,
+                user,
+                ..MailSettings::default()
+            }),
+            mail_secret: password,
+            skip_test: true,
+            ..ChangeSiteRequest::default()
+        }
+    }
+
     /// Validates the options as the server will. Returns none without a mail server.
     pub(super) fn settings(
         &self,

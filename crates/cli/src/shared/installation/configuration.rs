@@ -7,7 +7,7 @@ use quorid_api::proto::{SharedMailSettings, SharedSettings};
 use quorid_net::named_server::NamedServer;
 use quorid_node::RaftTimingPreset;
 use quorid_passwords::{NIST_LENGTH_MIN, PasswordSettings};
-use quorid_server::config::Timing;
+use quorid_server::config::{FallbackConfigSection, Timing};
 
 use super::{
     LocalServerInstallation,
@@ -59,7 +59,16 @@ impl LocalServerInstallation {
             url,
             mail,
             language,
+            fallback,
         } = shared;
+        let fallback = fallback.clone().unwrap_or_default();
+        let has_backups = !fallback.backup_recipients.is_empty();
+        let fallback = FallbackConfigSection {
+            url: fallback.has_url.then(|| url.clone()),
+            backup_directory: has_backups.then(|| self.backup_dir()),
+            backup_recipients: has_backups.then_some(fallback.backup_recipients),
+            audit_log: fallback.has_audit_log.then(|| self.audit_log()),
+        };
         let ldap = match ldap_base.as_str() {
             "" => String::new(),
             base => {
@@ -101,6 +110,7 @@ impl LocalServerInstallation {
         let password = password_table(shared);
         let url = match url.as_str() {
             "" => URL_EXAMPLE.to_owned(),
+            _ if fallback.url.is_some() => URL_EXAMPLE.to_owned(),
             url => format!("url = {}\n", quoted(url)),
         };
         let language = match language.as_str() {
@@ -110,6 +120,20 @@ impl LocalServerInstallation {
         let public = match self.place.files.public_cert {
             Some(_) => format!("public_cert = \"{PUBLIC_CERT}\"\npublic_key = \"{PUBLIC_KEY}\"\n"),
             None => String::new(),
+        };
+        // Without a proxy, the port for clients is public.
+        let metrics = if public.is_empty() {
+            ""
+        } else {
+            "metrics_from = [\"127.0.0.0/8\", \"::1\"]\n"
+        };
+        // These are no keys of their own, so that a script can add those without making a duplicate.
+        let fallback = if fallback == FallbackConfigSection::default() {
+            String::new()
+        } else {
+            format!(
+                "\n# Every other setting wins over these, also one that is made by a command or in the console.\n{fallback}"
+            )
         };
         let mail = mail
             .as_ref()
@@ -125,7 +149,7 @@ impl LocalServerInstallation {
              peer_listen = {peer_listen}\n\
              {beginning}\n\n\
              # Address for browsers and apps, and the port for a reverse proxy that serves it.\n\
-             {url}{http}\n\
+             {url}{http}{metrics}\n\
              # The same on all servers.\n\
              access = {}\n\
              self_rename = {self_rename}\n\
@@ -135,7 +159,7 @@ impl LocalServerInstallation {
              ca = \"tls/ca.crt\"\n\
              cert = \"tls/{name}.crt\"\n\
              key = \"tls/{name}.key\"\n\
-             {public}{password}{ldap}\n{mail}\n{BACKUP_EXAMPLE}",
+             {public}{password}{ldap}{fallback}\n{mail}\n{BACKUP_EXAMPLE}",
             quoted(name),
             quoted(&self.place.data_dir.to_string_lossy()),
             quoted(&server.client_address),

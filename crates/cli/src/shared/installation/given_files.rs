@@ -62,6 +62,20 @@ impl GivenFiles {
 }
 
 impl LocalServerInstallation {
+    /// Returns the password for the mail server instead of copying its file. It is empty if none was given.
+    pub(crate) fn take_mail_password(&mut self) -> String {
+        let copy = self
+            .copies
+            .extract_if(.., |copy| copy.path == MAIL_PASSWORD)
+            .next();
+        copy.map_or_else(String::new, |copy| {
+            copy.content
+                .trim_start_matches('\u{feff}')
+                .trim_end()
+                .to_owned()
+        })
+    }
+
     pub(super) fn write_copies(&self) -> CommandResult {
         for FileCopy { path, content } in &self.copies {
             let path = self.place.dir.join(path);

@@ -21,11 +21,20 @@ pub(crate) struct ClientDirOption {
 #[derive(Debug)]
 pub(crate) struct OperatorCredentialsFolder {
     pub(crate) dir: PathBuf,
+    replaces: bool,
 }
 
 impl ClientDirOption {
     /// Returns the directory for an operator's files. Fails if it already has the configuration of a client.
     pub(crate) fn begin(&self) -> CommandResult<OperatorCredentialsFolder> {
+        self.begin_or_replace(false)
+    }
+
+    /// Like [`begin`](Self::begin), but accepts that configuration with `replaces`.
+    pub(crate) fn begin_or_replace(
+        &self,
+        replaces: bool,
+    ) -> CommandResult<OperatorCredentialsFolder> {
         let usual = || settings::usual_dir(&|name| env::var_os(name));
         let Some(dir) = self.client_dir.clone().or_else(usual) else {
             return Err(
@@ -33,7 +42,7 @@ impl ClientDirOption {
             );
         };
         let config = dir.join("client.toml");
-        if config.exists() {
+        if config.exists() && !replaces {
             let why = format!(
                 "you are a client of a cluster already: {}",
                 config.display()
@@ -41,7 +50,7 @@ impl ClientDirOption {
             return Err(CommandFailure::usage(why)
                 .hint("another --client-dir, and then --config DIR/client.toml"));
         }
-        Ok(OperatorCredentialsFolder { dir })
+        Ok(OperatorCredentialsFolder { dir, replaces })
     }
 }
 
@@ -64,7 +73,7 @@ impl OperatorCredentialsFolder {
             &self.dir.join("client.toml"),
             &text,
             0o600,
-            false,
+            self.replaces,
         )?)
     }
 }

@@ -70,7 +70,7 @@ impl LaunchMethod {
 }
 
 /// Whether systemd runs the installed server.
-fn is_service(installed: &LocalServerInstallation) -> bool {
+pub(super) fn is_service(installed: &LocalServerInstallation) -> bool {
     installed.place.dir == Path::new(SYSTEM_DIR) && Path::new("/run/systemd/system").is_dir()
 }
 

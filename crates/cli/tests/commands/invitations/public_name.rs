@@ -22,15 +22,15 @@ const URL: &str = "https://id.example.org";
 const DISCOVERY: &str = "/.well-known/openid-configuration";
 
 /// Output of `init` or `join`. The server that the command has started is killed when this value is dropped.
-struct Started(Value);
+pub(super) struct Started(pub(super) Value);
 
 impl Started {
-    fn by(machine: &JoiningTestServerFixture, line: &str) -> Self {
+    pub(super) fn by(machine: &JoiningTestServerFixture, line: &str) -> Self {
         let said = told(&run(machine, line)).expect("started");
         Self(serde_json::from_str(&said).expect("JSON"))
     }
 
-    fn text(&self, key: &str) -> &str {
+    pub(super) fn text(&self, key: &str) -> &str {
         self.0[key].as_str().expect("a text")
     }
 }
@@ -43,13 +43,13 @@ impl Drop for Started {
     }
 }
 
-fn run(machine: &JoiningTestServerFixture, line: &str) -> std::process::Output {
+pub(super) fn run(machine: &JoiningTestServerFixture, line: &str) -> std::process::Output {
     let mut command = machine.command(&Vec::from_iter(line.split(' ')));
     command.current_dir(machine.dir.parent().expect("a folder"));
     command.output().expect("run")
 }
 
-fn get(mut stream: impl Read + Write, path: &str) -> String {
+pub(super) fn get(mut stream: impl Read + Write, path: &str) -> String {
     let request = format!("GET {path} HTTP/1.1\r\nhost: {HOST}\r\nconnection: close\r\n\r\n");
     stream.write_all(request.as_bytes()).expect("sent");
     let mut response = String::new();
@@ -57,7 +57,7 @@ fn get(mut stream: impl Read + Write, path: &str) -> String {
     response
 }
 
-fn connect(port: u16) -> TcpStream {
+pub(super) fn connect(port: u16) -> TcpStream {
     TcpStream::connect(("127.0.0.1", port)).expect("connected")
 }
 
@@ -110,7 +110,7 @@ fn joining_servers_get_the_public_name_and_the_mail_settings() {
     assert!(config.contains("\nlanguage = \"de\"\n"), "{config}");
 
     let refusing = std::thread::spawn(move || {
-        for stream in relay.incoming().take(2) {
+        for stream in relay.incoming().take(3) {
             let mut stream = stream.expect("a connection");
             stream.write_all(b"554 closed for today\r\n").expect("sent");
         }
@@ -121,12 +121,12 @@ fn joining_servers_get_the_public_name_and_the_mail_settings() {
     assert_eq!(tested.status.code(), Some(1));
     let lines = String::from_utf8(tested.stdout).expect("text");
     let lines: Vec<_> = lines.lines().collect();
-    let expected = ["closed for today", "closed for today", "no mail server"];
+    let expected = ["closed for today"; 3];
     assert_eq!(lines.len(), expected.len());
     for (line, expected) in lines.iter().zip(expected) {
         assert!(line.contains(expected), "{line}");
     }
-    refusing.join().expect("two connections");
+    refusing.join().expect("three connections");
 
     drop(s1);
     let mut link = quorid(&first.dir);
@@ -149,6 +149,8 @@ fn without_a_proxy_browsers_get_a_copy_of_the_given_certificate() {
         format!("init --url {URL} --public-cert web.crt --public-key web.key --host 127.0.0.1");
     let _server = Started::by(&machine, &init);
     assert!(machine.dir.join("tls/privkey.pem").is_file());
+    let config = fs::read_to_string(machine.config()).expect("a configuration");
+    assert!(config.contains("\nmetrics_from = [\"127."), "{config}");
 
     let mut roots = RootCertStore::empty();
     let authority = CertificateDer::from_pem_file(authority.certificate).expect("a certificate");

@@ -32,7 +32,11 @@ impl CliTestCluster {
     }
 
     /// Answers the request for a passkey: after this person's password, or instead of a name.
-    async fn passkey_suffices(&self, after: Option<&str>, device: &mut TestAuthenticator) -> bool {
+    pub(crate) async fn passkey_suffices(
+        &self,
+        after: Option<&str>,
+        device: &mut TestAuthenticator,
+    ) -> bool {
         let (at, mut browser) = (Server(&self.cluster, 0), Browser::default());
         let page = match after {
             Some(name) => browser.log_in(at, name).await,

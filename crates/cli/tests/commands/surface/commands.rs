@@ -59,6 +59,7 @@ async fn every_command_has_recorded_json_that_stays() {
     recorder.files(&ldap);
     recorder.providers().await;
     recorder.deliveries().await;
+    recorder.site().await;
     recorder.servers().await;
     assert_kept(
         "commands.txt",
@@ -288,6 +289,30 @@ impl Recorder {
             &format!("delivery create log --webhook {} --paused", receiver.url),
             "delivery delete log",
         ]);
+    }
+
+    async fn site(&mut self) {
+        self.note("cluster status");
+        let (config, cluster) = (self.directory.file("s1.toml"), &mut self.directory.cluster);
+        cluster.stop(0).await.expect("stopped");
+        let settings = fs::read_to_string(&config).expect("a configuration");
+        fs::write(config, settings + "[backup]\ndirectory = \"backups\"\n").expect("written");
+        cluster.start(0).await.expect("started");
+        cluster.wait_ready(PATIENCE).await.expect("ready");
+        self.directory
+            .add_person_with_passkey("pia", "--set mail=pia@example.org")
+            .await;
+        self.note_all(&[
+            "mail set --host localhost:25 --from id@example.org --no-test",
+            "mail show",
+            "mail remove",
+            "backups set --new-key",
+            "backups now",
+            "backups show",
+            "sso init https://localhost --replace --dry-run",
+        ]);
+        run(&self.directory, "sso init https://localhost --replace");
+        self.note("sso reinvite --dry-run");
     }
 
     async fn servers(&mut self) {

@@ -19,9 +19,11 @@ use serde_json::{Value, json};
 use super::{Facts, commands::wait_for_wiki, log_in, run, sources, start};
 
 /// Source files that send requests by HTTP, each with the snapshot that has their samples.
-const SENDERS: [(&str, Option<&str>); 7] = [
+const SENDERS: [(&str, Option<&str>); 8] = [
     // Fetches a public document.
     ("cli/src/shared/files.rs", None),
+    // S3 defines these requests, and `make bucket-test` sends them to a real server.
+    ("outbound/src/bucket.rs", None),
     (
         "outbound/src/deliveries/scim/remote.rs",
         Some("scim-requests.txt"),

@@ -5,11 +5,12 @@ use std::{
     time::Duration,
 };
 
+use base64::{Engine as _, prelude::BASE64_STANDARD};
 use quorid_lab::testbed::{Testbed, TestbedBuilder};
 use rustls_pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject as _};
 use tokio::{
-    io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader},
-    net::{TcpListener, TcpStream},
+    io::{AsyncBufReadExt as _, AsyncRead, AsyncWrite, AsyncWriteExt as _, BufReader},
+    net::TcpListener,
     sync::watch,
     time::timeout,
 };
@@ -17,6 +18,9 @@ use tokio_rustls::{
     TlsAcceptor,
     rustls::{self, ServerConfig},
 };
+
+/// The only password that the mail server accepts. It also takes mail without a login.
+pub const MAIL_PASSWORD: &str = "sesame-at-the-mail-server";
 
 /// A mail server that keeps what it gets. It refuses recipients that begin with `gone`. After the first mail to one that
 /// begins with `cut`, it closes the connection without a reply.
@@ -60,18 +64,36 @@ impl MailServer {
             .setting("mail.tls", "implicit")
             .setting("mail.authorities", "certs/ca.crt");
         let cluster = cluster.start().await.expect("a cluster");
+        (Self::serve(listener, Some(acceptor(&cluster))), cluster)
+    }
+
+    /// Starts a mail server without TLS, and returns its address.
+    pub async fn plain() -> (Self, String) {
+        let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
+        let address = listener.local_addr().expect("an address").to_string();
+        (Self::serve(listener, None), address)
+    }
+
+    fn serve(listener: TcpListener, tls: Option<TlsAcceptor>) -> Self {
         let server = Self {
             mails: watch::Sender::default(),
             greeting: Arc::new(Mutex::new("220 mail")),
             silent_from: watch::Sender::new(usize::MAX),
         };
-        let (accepting, tls) = (server.clone(), acceptor(&cluster));
+        let accepting = server.clone();
         tokio::spawn(async move {
             while let Ok((stream, _)) = listener.accept().await {
-                tokio::spawn(accepting.clone().talk(tls.clone(), stream));
+                let (server, tls) = (accepting.clone(), tls.clone());
+                tokio::spawn(async move {
+                    stream.set_nodelay(true).ok()?;
+                    match tls {
+                        Some(tls) => server.talk(tls.accept(stream).await.ok()?).await,
+                        None => server.talk(stream).await,
+                    }
+                });
             }
         });
-        (server, cluster)
+        server
     }
 
     /// Sets the first reply on new connections, such as `421 closed`.
@@ -94,9 +116,8 @@ impl MailServer {
         mails.borrow().clone()
     }
 
-    async fn talk(self, tls: TlsAcceptor, stream: TcpStream) -> Option<()> {
-        stream.set_nodelay(true).ok()?;
-        let mut stream = BufReader::new(tls.accept(stream).await.ok()?);
+    async fn talk(self, stream: impl AsyncRead + AsyncWrite + Unpin) -> Option<()> {
+        let mut stream = BufReader::new(stream);
         let (mut reply, mut to) = (*self.greeting.lock().expect("whole"), String::new());
         loop {
             let line = format!("{reply}\r\n");
@@ -129,8 +150,16 @@ impl MailServer {
                 } else {
                     "250 well"
                 }
+            } else if let Some(login) = text.strip_prefix("AUTH PLAIN ") {
+                let login = BASE64_STANDARD.decode(login.trim_end()).ok()?;
+                if login.ends_with(MAIL_PASSWORD.as_bytes()) {
+                    "235 welcome"
+                } else {
+                    "535 wrong password"
+                }
             } else {
                 match text.trim_end() {
+                    hello if hello.starts_with("EHLO") => "250-mail\r\n250 AUTH PLAIN",
                     "DATA" => "354 go on",
                     "QUIT" => "221 bye",
                     _ => "250 well",

@@ -26,6 +26,14 @@ pub(super) fn compose(
     )
 }
 
+/// Puts the site's own words after the greeting.
+pub(super) fn with_words(text: String, words: Option<&str>) -> String {
+    match words {
+        Some(words) => text.replacen("\n\n", &format!("\n\n{words}\n\n"), 1),
+        None => text,
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use quorid_directory::{ObjectId, Time, TokenId};

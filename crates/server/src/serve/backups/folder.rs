@@ -2,8 +2,8 @@
 //! thread pool and has a time limit.
 
 use std::{
-    fs::{self, DirBuilder},
-    io,
+    fs::{self, DirBuilder, File},
+    io::{self, Read as _, Seek as _, SeekFrom},
     os::unix::fs::DirBuilderExt as _,
     path::{Path, PathBuf},
     pin::pin,
@@ -21,41 +21,46 @@ use tokio::{
     time::timeout,
 };
 
-use super::{ScheduledBackupFailure, time_in};
-use crate::{
-    backup::{BackupWriter, VerifiedBackupSummary, check},
-    config::ScheduledBackupSettings,
-};
+use super::{Result, ScheduledBackupFailure, made::Made};
+use crate::backup::{AGE, BackupPublicKey, BackupWriter, check};
 
 /// Time limit for listing the directory, and for writing one part of a backup.
 const STEP_TIMEOUT: Duration = Duration::from_secs(60);
 /// Time limit for syncing a whole backup and reading it back.
 const CHECK_TIMEOUT: Duration = Duration::from_secs(60 * 60);
 
-type Result<T> = std::result::Result<T, ScheduledBackupFailure>;
+/// The file systems of network shares, by `statfs(2)`: NFS, SMB, CIFS, SMB2 and Ceph.
+const SHARES: [u32; 5] = [0x6969, 0x517b, 0xff53_4d42, 0xfe53_4d42, 0x00c3_6400];
 
 /// The directory of scheduled backups.
-pub(crate) struct Folder {
+pub(super) struct Folder {
     path: PathBuf,
     threads: Arc<dyn Executor>,
     /// Locked while a thread uses the directory. One that hangs cannot be ended, so no second one follows it.
     in_use: Arc<Mutex<()>>,
 }
 
-/// An existing backup file that this server made, with the time in its name.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct ExistingBackupFile {
-    pub(super) time: Time,
-    path: PathBuf,
-}
-
 impl Folder {
-    pub(crate) fn new(path: PathBuf, threads: Arc<dyn Executor>) -> Self {
+    pub(super) fn new(path: PathBuf, threads: Arc<dyn Executor>) -> Self {
         Self {
             path,
             threads,
             in_use: Arc::default(),
         }
+    }
+
+    pub(super) fn path(&self) -> &Path {
+        &self.path
+    }
+
+    /// Whether the directory is known to be on another machine.
+    pub(super) async fn is_share(&self) -> bool {
+        let found = self.step(|path| Ok(rustix::fs::statfs(path)?)).await;
+        found.is_ok_and(|found| {
+            SHARES
+                .iter()
+                .any(|share| i128::from(*share) == i128::from(found.f_type))
+        })
     }
 
     pub(super) async fn create(&self) -> Result<()> {
@@ -64,32 +69,44 @@ impl Folder {
     }
 
     /// Returns the backups whose names have this beginning, the oldest first.
-    pub(super) async fn list(&self, beginning: String) -> Result<Vec<ExistingBackupFile>> {
-        self.step(move |path| made_in(path, &beginning)).await
+    pub(super) async fn list(&self, beginning: String, until: Time) -> Result<Vec<Made>> {
+        self.step(move |path| made_in(path, &beginning, until))
+            .await
     }
 
-    pub(super) async fn remove_old(&self, beginning: String, keep: usize) -> Result<()> {
-        let mut old = self.list(beginning).await?;
-        old.truncate(old.len().saturating_sub(keep));
-        self.step(move |_| {
-            old.iter()
-                .try_for_each(|backup| fs::remove_file(&backup.path))
+    pub(super) async fn remove(&self, names: Vec<String>) -> Result<()> {
+        self.step(move |path| {
+            names
+                .iter()
+                .try_for_each(|name| fs::remove_file(path.join(name)))
         })
         .await
     }
 
-    /// Writes a backup and verifies the file. Returns its content and its size in bytes.
+    /// Reads up to `bytes` of a file.
+    pub(super) async fn read(
+        &self,
+        name: &'static str,
+        offset: u64,
+        bytes: usize,
+    ) -> Result<Vec<u8>> {
+        self.step(move |path| read(&path.join(name), offset, bytes))
+            .await
+    }
+
+    /// Writes a backup and verifies the file. Returns its size in bytes.
     pub(super) async fn write(
         &self,
-        path: PathBuf,
-        settings: ScheduledBackupSettings,
+        name: &str,
+        recipients: Vec<BackupPublicKey>,
         parts: impl Stream<Item = std::result::Result<BackupPart, Fault>>,
-    ) -> Result<(VerifiedBackupSummary, u64)> {
+    ) -> Result<u64> {
+        let path = self.path.join(name);
         // `None` follows the last part. The thread owns the file throughout, because dropping it uses the directory too.
         let (sender, mut queue) = mpsc::channel::<Option<BackupPart>>(1);
         let mut written = pin!(self.run(move || {
             let file = AtomicFileWriter::create(&path, true)?;
-            let (mut writer, keys) = BackupWriter::new(file, &settings.recipients)?;
+            let (mut writer, keys) = BackupWriter::new(file, &recipients)?;
             let abandoned = || io::Error::from(io::ErrorKind::Interrupted);
             while let Some(part) = queue.blocking_recv().ok_or_else(abandoned)? {
                 writer.write(&part)?;
@@ -97,9 +114,9 @@ impl Folder {
             let mut file = writer.finish()?;
             let content = file.read_back()?;
             let bytes = content.metadata()?.len();
-            let checked = check(content, &keys)?;
+            check(content, &keys)?;
             file.put_in_place()?;
-            Ok((checked, bytes))
+            Ok(bytes)
         }));
         let mut parts = pin!(parts);
         loop {
@@ -153,21 +170,30 @@ impl Folder {
     }
 }
 
-fn made_in(folder: &Path, beginning: &str) -> io::Result<Vec<ExistingBackupFile>> {
+fn made_in(folder: &Path, beginning: &str, until: Time) -> io::Result<Vec<Made>> {
     let mut made = Vec::new();
     for entry in fs::read_dir(folder)? {
         let entry = entry?;
         let name = entry.file_name();
-        let time = name.to_str().and_then(|name| time_in(name, beginning));
-        if let Some(time) = time.filter(|_| entry.file_type().is_ok_and(|kind| kind.is_file())) {
-            made.push(ExistingBackupFile {
-                time,
-                path: entry.path(),
-            });
-        }
+        let named = name.to_str().and_then(|name| Made::named(name, beginning));
+        made.extend(named.filter(|_| entry.file_type().is_ok_and(|kind| kind.is_file())));
     }
+    made.retain(|made| made.time <= until);
     made.sort();
+    if let Some(last) = made.last_mut() {
+        let path = folder.join(&last.name);
+        last.bytes = fs::metadata(&path)?.len();
+        last.is_encrypted = read(&path, 0, AGE.len()).is_ok_and(|first| first == AGE);
+    }
     Ok(made)
+}
+
+fn read(path: &Path, offset: u64, bytes: usize) -> io::Result<Vec<u8>> {
+    let mut file = File::open(path)?;
+    file.seek(SeekFrom::Start(offset))?;
+    let mut content = Vec::new();
+    file.take(bytes as u64).read_to_end(&mut content)?;
+    Ok(content)
 }
 
 #[cfg(test)]

@@ -371,18 +371,3 @@ async fn an_operator_sends_a_test_mail_through_a_local_relay_and_sees_its_refusa
         "{mail}"
     );
 }
-
-#[tokio::test(flavor = "multi_thread")]
-async fn without_a_mail_server_the_page_shows_valid_lines_to_add() {
-    let (server, cookie, _) = super::apps::start().await;
-    let page = server.get_with("/console/mail", &[&cookie]).await;
-    for name in [
-        "Lines for a mail provider",
-        "Lines for a relay on the same machine",
-    ] {
-        let lines = super::apps::copied(&page, name).replace("&#34;", "\"");
-        let settings = quorid_server::config::parse("quorid.toml".as_ref(), &lines);
-        let mail = settings.expect("known keys").mail.validated();
-        assert!(mail.expect("valid").is_some(), "{lines}");
-    }
-}

@@ -30,7 +30,7 @@ pub(super) async fn show(visit: &Visit) -> Result<Reply, ServiceError> {
         .lead("An invitation is a mail with a link that is valid for a week. There, the person chooses a passkey or a password.")
         .with_success(&result_text(visit));
     page = with_actions(page, visit, counts);
-    if visit.web.mail.is_none() {
+    if visit.web.mail().is_none() {
         page = page.error(StatusCode::OK, no_mail_text());
     } else if let Some(why) = deferral(visit).await? {
         let text = format!("Some mails are not sent yet, and are tried again every minute: {why}");
@@ -67,7 +67,7 @@ async fn deferral(visit: &Visit) -> Result<Option<String>, ServiceError> {
 
 /// Adds the links to the pages that confirm an action on all invitations.
 fn with_actions(mut page: Page, visit: &Visit, counts: InvitationCounts) -> Page {
-    let (mails, ended) = (visit.web.mail.is_some(), counts.sent + counts.failed);
+    let (mails, ended) = (visit.web.mail().is_some(), counts.sent + counts.failed);
     let to = |action: Action| url(None, &[format!("{ACTION}={action}")]);
     if mails {
         page = page.button("Invite everybody who cannot log in yet", to(Action::Invite));
@@ -138,7 +138,7 @@ fn row(
             ("state", listed.map_or("", |it| it.as_str()).to_owned()),
         ],
     };
-    let may_repeat = visit.web.mail.is_some() && !InvitationStage::QUEUED.contains(&stage);
+    let may_repeat = visit.web.mail().is_some() && !InvitationStage::QUEUED.contains(&stage);
     vec![
         HtmlTableCell::link(&shown.login_name, path(ObjectKind::Person, id).into()),
         HtmlTableCell::text(&shown.invitation.address),

@@ -61,7 +61,7 @@ impl SelectionAction {
 /// Creates the form below a list. The boxes in the list's rows belong to it.
 pub(super) fn form(visit: &Visit, query: &ListQuery) -> PageForm {
     let actions = SelectionAction::iter()
-        .filter(|action| *action != SelectionAction::Invite || visit.web.mail.is_some())
+        .filter(|action| *action != SelectionAction::Invite || visit.web.mail().is_some())
         .map(|action| (action.into(), action.words().0));
     PageForm {
         id: Some("selection"),

@@ -1,12 +1,15 @@
 //! The checklist of what an operator has still to set up.
 
 use quorid_directory::{ObjectKind, Role, SearchFilter, has_second_factor};
-use quorid_frontend::servers::ClusterStatusReport;
+use quorid_frontend::{backups, servers::ClusterStatusReport};
 use quorid_service::{Reader, ServiceError, SsoAvailability};
 
 use crate::{
     console::{lists::scan, requirements::members_of, roles, visit::Visit},
-    html::page::{PageLink, PageSection, Step},
+    html::{
+        page::{PageLink, PageSection, Step},
+        problem,
+    },
     url::Url,
 };
 
@@ -30,10 +33,7 @@ pub(super) async fn section(
     let persons = reading
         .all(SearchFilter::Kinds(ObjectKind::PERSONS), 2)
         .await?;
-    let mut reports = all
-        .members
-        .iter()
-        .filter_map(|it| it.status_report.as_ref().ok());
+    let backup_gap = backups::gap(&all.site().places, visit.service().time());
     let voters = all.members.iter().filter(|it| it.member.voter).count();
     let step = |title, is_done, text: &str, action, url: Url<'_>| Step {
         title,
@@ -51,7 +51,7 @@ pub(super) async fn section(
         ),
         step(
             "Mail",
-            visit.web.mail.is_some(),
+            visit.web.mail().is_some(),
             "Invitations and links for forgotten passwords need a mail server.",
             "Set up mail",
             Url::Mail,
@@ -73,10 +73,10 @@ pub(super) async fn section(
         factors_of_operators(visit, reading).await?,
         step(
             "Backups",
-            reports.any(|it| !it.backup_directory.is_empty()),
-            "No server makes scheduled backups.",
+            backup_gap.is_none(),
+            &problem::sentence(backup_gap.unwrap_or_default()),
             "Set up backups",
-            Url::Cluster,
+            Url::Backups,
         ),
         step(
             "Three servers",

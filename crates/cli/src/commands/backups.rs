@@ -1,0 +1,254 @@
+//! `quorid backups`: shows the scheduled backups, and sets their schedule, key and bucket for all servers.
+
+use std::{path::PathBuf, process::ExitCode, time::Duration};
+
+use clap::{Args, Subcommand};
+use indicatif::HumanBytes;
+use quorid_api::proto::{BackupPlace, BackupSettings, ChangeSiteRequest, SiteSettings};
+use quorid_formats::backup_key::BackupPublicKey;
+use quorid_frontend::backups::LACKS_SECRET;
+use quorid_lab::table::TextTable;
+use serde_json::json;
+use tokio::time::{Instant, sleep};
+
+use crate::shared::{
+    context::Context,
+    errors::{Cause, CommandFailure, CommandResult},
+    options::ConnectionOptions,
+    password,
+    record::time_of_ms,
+    run::{ClientArgs, NoArgs, client},
+    terminal::escape,
+};
+
+/// What a user must know about a key that is shown once.
+pub(crate) const KEY_ADVICE: &str =
+    "save it off this machine now: no server has it, and no backup opens without it";
+/// Interval at which `now` asks for the result. The servers cache their reports as long.
+const ASK_EVERY: Duration = Duration::from_secs(1);
+/// Time after which `now` stops waiting.
+const WAIT_MAX: Duration = Duration::from_secs(60 * 60);
+
+const SHOW_EXAMPLES: &str = "\
+Examples:
+  quorid backups show
+  quorid backups show --output json | jq -r .gap      empty if a backup would outlive the loss of a machine";
+
+const SET_EXAMPLES: &str = "\
+Examples:
+  quorid backups set --bucket https://s3.example.org/backups/quorid --access-key ID --secret-file secret.txt
+  quorid backups set --every-minutes 360 --keep 28
+  quorid backups set --new-key               replaces the key, and shows the new one once
+  quorid backups set --bucket ''             sends no more backups there
+
+The settings hold for all servers at once. A bucket is stored only if it works. A table [backup] in a server's
+configuration file wins for its directory. Needs single sign-on.";
+
+const NOW_EXAMPLES: &str = "\
+Examples:
+  quorid backups now                         before an upgrade
+
+The exit code is 1 if the backup fails in one of the places.";
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum BackupsCommand {
+    /// Shows the last scheduled backup in each place, and what the backups lack
+    #[command(after_help = SHOW_EXAMPLES)]
+    Show(ClientArgs<NoArgs>),
+    /// Sets the schedule, the key or the S3 bucket
+    #[command(after_help = SET_EXAMPLES)]
+    Set(ClientArgs<SetArgs>),
+    /// Makes a backup in each place, and waits for it
+    #[command(after_help = NOW_EXAMPLES)]
+    Now(ClientArgs<NoArgs>),
+}
+
+/// Options that are left out keep their values.
+#[derive(Args, Debug)]
+pub(crate) struct SetArgs {
+    /// Interval between two backups
+    #[arg(long, value_name = "NUMBER", value_parser = clap::value_parser!(u32).range(1..))]
+    every_minutes: Option<u32>,
+    /// Number of backups that each place keeps
+    #[arg(long, value_name = "NUMBER", value_parser = clap::value_parser!(u32).range(1..))]
+    keep: Option<u32>,
+    /// Encrypt for this age public key instead of the present ones; may be given several times
+    #[arg(long = "recipient", value_name = "AGE1...")]
+    recipients: Vec<BackupPublicKey>,
+    /// Encrypt for a new key instead of the present ones, and show it once
+    #[arg(long)]
+    new_key: bool,
+    /// Endpoint, bucket and folder, such as https://s3.example.org/backups/quorid; '' for none
+    #[arg(long, value_name = "URL")]
+    bucket: Option<String>,
+    /// Region of the bucket, if it is not us-east-1
+    #[arg(long, value_name = "NAME")]
+    region: Option<String>,
+    /// Id of the access key for the bucket
+    #[arg(long, value_name = "ID")]
+    access_key: Option<String>,
+    /// File with the secret of that key
+    #[arg(long, value_name = "FILE")]
+    secret_file: Option<PathBuf>,
+    /// Store the settings without trying the bucket
+    #[arg(long)]
+    no_test: bool,
+}
+
+impl BackupsCommand {
+    pub(crate) fn run(self, outer: ConnectionOptions) -> ExitCode {
+        match self {
+            Self::Show(c) => client(outer, c, async |_, context| {
+                show(&context.client.site().await?, context)
+            }),
+            Self::Set(c) => client(outer, c, set),
+            Self::Now(c) => client(outer, c, async |_, context| now(context).await),
+        }
+    }
+}
+
+async fn set(args: SetArgs, context: &Context) -> CommandResult {
+    let secret = args
+        .secret_file
+        .as_deref()
+        .map(password::from_file)
+        .transpose()?;
+    let site = context.client.site().await?;
+    let stored = site.backups.clone().unwrap_or_default();
+    let key = args.new_key.then(BackupPublicKey::generate);
+    let given = args
+        .recipients
+        .iter()
+        .chain(key.iter().map(|(public, _)| public));
+    let mut backups = BackupSettings {
+        recipients: given.map(ToString::to_string).collect(),
+        every_minutes: args.every_minutes.unwrap_or(stored.every_minutes),
+        keep: args.keep.unwrap_or(stored.keep),
+        bucket: args.bucket.unwrap_or(stored.bucket),
+        region: args.region.unwrap_or(stored.region),
+        access_key: args.access_key.unwrap_or(stored.access_key),
+    };
+    if backups.recipients.is_empty() {
+        backups.recipients = if backups.bucket.is_empty() {
+            stored.recipients
+        } else {
+            quorid_plans::backups::recipients(&site)
+        };
+    }
+    if backups.recipients.is_empty() && !backups.bucket.is_empty() {
+        return Err(
+            CommandFailure::usage("backups in a bucket must be encrypted")
+                .hint("--new-key, or --recipient AGE1..."),
+        );
+    }
+    let change = ChangeSiteRequest {
+        backups: Some(backups),
+        bucket_secret: secret.map_or_else(String::new, |secret| secret.reveal().trim().to_owned()),
+        skip_test: args.no_test,
+        ..ChangeSiteRequest::default()
+    };
+    let private = key.as_ref().map(|(_, private)| private.as_str());
+    let changed = context.client.change_site(change).await;
+    if let (Err(quorid_api::Error::Unavailable(_)), Some(private)) = (&changed, private) {
+        context
+            .out
+            .warn(&format!("the new key may be in use: {private}"));
+    }
+    let json = json!({ "settings": changed?.backups, "backup_key": private });
+    let text = private.map_or_else(String::new, |private| {
+        format!("backup key  {private}\n            {KEY_ADVICE}\n")
+    });
+    context.out.result(
+        &json,
+        text + "saved for all servers; `quorid backups show` has the results",
+    )
+}
+
+async fn now(context: &Context) -> CommandResult {
+    let before = context.client.site().await?;
+    if places(&before).is_empty() && bucket(&before).is_none() {
+        return Err(CommandFailure::usage("no server makes scheduled backups")
+            .hint("quorid backups set --bucket URL, or quorid backup FILE"));
+    }
+    let change = ChangeSiteRequest {
+        back_up_now: true,
+        ..ChangeSiteRequest::default()
+    };
+    let due = context
+        .client
+        .change_site(change)
+        .await?
+        .backup_due_revision;
+    let until = Instant::now() + WAIT_MAX;
+    loop {
+        sleep(ASK_EVERY).await;
+        let site = context.client.site().await?;
+        let lacks_bucket = bucket(&site)
+            .is_some_and(|bucket| !places(&site).iter().any(|place| place.location == *bucket));
+        let is_open = lacks_bucket || places(&site).iter().any(|place| place.tried_revision < due);
+        if is_open && Instant::now() < until {
+            continue;
+        }
+        show(&site, context)?;
+        if is_open || places(&site).iter().any(|place| place.revision < due) {
+            return Err(CommandFailure::check_failed(
+                Cause::CheckFailed,
+                "the backup was not made in every place",
+            ));
+        }
+        return Ok(());
+    }
+}
+
+fn bucket(site: &SiteSettings) -> Option<&String> {
+    site.backups
+        .as_ref()
+        .map(|backups| &backups.bucket)
+        .filter(|bucket| !bucket.is_empty())
+}
+
+fn places(site: &SiteSettings) -> &[BackupPlace] {
+    site.report.as_ref().map_or(&[], |report| &report.places)
+}
+
+fn show(site: &SiteSettings, context: &Context) -> CommandResult {
+    let mut table = TextTable::new(&["server", "place", "last backup", "size", "every"]);
+    for place in places(site) {
+        let name = format!("{}: {}", place.server, place.location);
+        if !place.error.is_empty() {
+            context
+                .out
+                .warn(&format!("{name}: the last backup failed: {}", place.error));
+        }
+        if place.lacks_secret {
+            context.out.warn(&format!(
+                "{name}: {LACKS_SECRET}; try: quorid backups set --new-key"
+            ));
+        }
+        let last = if place.time_ms == 0 {
+            "none".to_owned()
+        } else {
+            time_of_ms(place.time_ms)
+        };
+        let size = HumanBytes(place.bytes).to_string();
+        table.row([
+            &*escape(&place.server),
+            &escape(&place.location),
+            &last,
+            &size,
+            &format!("{} min", place.every_minutes),
+        ]);
+    }
+    let json = json!({ "settings": site.backups, "places": places(site), "gap": site.backup_gap });
+    let verdict = match site.backup_gap.as_str() {
+        "" => "a recent backup with the keys was read back, and outlives the loss of a machine"
+            .to_owned(),
+        gap => format!("MISSING: {}", escape(gap)),
+    };
+    let table = if places(site).is_empty() {
+        String::new()
+    } else {
+        format!("{table}\n\n")
+    };
+    context.out.result(&json, table + &verdict)
+}

@@ -1,0 +1,201 @@
+//! Options of `quorid init` for the loss of a machine: backups and an audit log, and the start from a backup.
+
+use std::path::{Path, PathBuf};
+
+use clap::Args;
+use quorid_formats::backup_key::BackupPublicKey;
+use quorid_net::named_server::NamedServer;
+use quorid_node::secrets::ADVICE;
+use quorid_oidc::OidcIssuerUrl;
+use quorid_runtime::seams::{Clock as _, SystemClock};
+use quorid_server::{
+    backup::{BackupDecryptionKeys, BackupFileError, VerifiedBackupSummary},
+    restore::{BackupRestoreError, BackupRestoreSummary, open_verified, restore},
+};
+use zeroize::Zeroizing;
+
+use crate::{
+    commands::{backup::BackupDecryptionOptions, restore::REVIVED},
+    shared::{
+        errors::{CommandFailure, CommandResult, IntoCommandFailure as _},
+        password,
+        record::time_of_ms,
+        terminal::CliOutputWriter,
+    },
+};
+
+#[derive(Args, Debug)]
+#[command(next_help_heading = "Backups")]
+pub(super) struct RecoveryOptions {
+    /// Begin with the people, apps, keys, mail server and public name in this backup; --behind-proxy is the default then
+    #[arg(long, value_name = "FILE")]
+    pub(super) from_backup: Option<PathBuf>,
+    #[command(flatten)]
+    keys: BackupDecryptionOptions,
+    /// End all sessions, logins to apps, remembered devices and password links of that backup
+    #[arg(long, requires = "from_backup")]
+    end_sessions: bool,
+    /// Encrypt the scheduled backups for this age public key; may be given several times [default: that of --identity,
+    /// or a new key, which is shown once]
+    #[arg(
+        long = "backup-recipient",
+        value_name = "AGE1...",
+        conflicts_with = "no_backups"
+    )]
+    recipients: Vec<BackupPublicKey>,
+    /// Make no scheduled backups
+    #[arg(long)]
+    no_backups: bool,
+    /// Write no audit log
+    #[arg(long)]
+    pub(super) no_audit_log: bool,
+}
+
+/// A verified backup from which the cluster begins.
+pub(super) struct Source<'a> {
+    file: &'a Path,
+    keys: BackupDecryptionKeys,
+    summary: VerifiedBackupSummary,
+    ends_sessions: bool,
+}
+
+/// The keys for the scheduled backups.
+#[derive(Default)]
+pub(super) struct BackupKeys {
+    /// Empty if there are no scheduled backups.
+    pub(super) recipients: Vec<String>,
+    /// The private key, if it was made just now.
+    pub(super) new: Option<Zeroizing<String>>,
+}
+
+impl RecoveryOptions {
+    /// Verifies the backup, before anything is installed. Asks for its key at a terminal, if none is given.
+    pub(super) fn source(&self) -> CommandResult<Option<Source<'_>>> {
+        let Some(file) = &self.from_backup else {
+            if !self.keys.identities.is_empty() {
+                return Err(CommandFailure::usage(
+                    "--identity is the key for --from-backup",
+                ));
+            }
+            return Ok(None);
+        };
+        let mut keys = self.keys.keys()?;
+        let mut opened = open_verified(file, &keys);
+        if matches!(
+            opened,
+            Err(BackupRestoreError::Backup {
+                error: BackupFileError::Encrypted,
+                ..
+            })
+        ) && password::can_ask()
+        {
+            let key = password::ask("Key of the backup: ", "--identity FILE")?;
+            keys.add_text(key.reveal())
+                .or_failure(CommandFailure::input, "cannot read the key")?;
+            opened = open_verified(file, &keys);
+        }
+        let (_, summary) = opened.map_err(|error| failure(&error))?;
+        Ok(Some(Source {
+            file,
+            keys,
+            summary,
+            ends_sessions: self.end_sessions,
+        }))
+    }
+
+    pub(super) fn backup_keys(&self, source: Option<&Source<'_>>) -> CommandResult<BackupKeys> {
+        if self.no_backups {
+            return Ok(BackupKeys::default());
+        }
+        // These win over the keys in a server's `[fallback]`.
+        let of_site = source.map_or(&[][..], |source| &source.summary.recipients);
+        if !of_site.is_empty() {
+            if !self.recipients.is_empty() {
+                return Err(CommandFailure::usage("the backup names the keys for scheduled backups")
+                    .hint("leave out --backup-recipient, and afterwards run: quorid backups set --recipient AGE1..."));
+            }
+            return Ok(BackupKeys {
+                recipients: of_site.to_vec(),
+                new: None,
+            });
+        }
+        if !BackupPublicKey::can_combine(&self.recipients) {
+            return Err(CommandFailure::usage(
+                "post-quantum recipients cannot be combined with others",
+            ));
+        }
+        let of_source = source
+            .map(|source| source.keys.public.as_slice())
+            .filter(|keys| BackupPublicKey::can_combine(keys));
+        let given = if self.recipients.is_empty() {
+            of_source.unwrap_or_default()
+        } else {
+            &self.recipients
+        };
+        if given.is_empty() {
+            let (public, private) = BackupPublicKey::generate();
+            return Ok(BackupKeys {
+                recipients: vec![public.to_string()],
+                new: Some(private),
+            });
+        }
+        Ok(BackupKeys {
+            recipients: given.iter().map(ToString::to_string).collect(),
+            new: None,
+        })
+    }
+}
+
+impl Source<'_> {
+    pub(super) fn url(&self) -> Option<OidcIssuerUrl> {
+        OidcIssuerUrl::parse(self.summary.issuer.as_ref()?).ok()
+    }
+
+    pub(super) fn restore(
+        &self,
+        directory: &Path,
+        server: NamedServer,
+    ) -> CommandResult<BackupRestoreSummary> {
+        let now = self.ends_sessions.then(|| SystemClock.now());
+        restore(self.file, &self.keys, directory, server, now).map_err(|error| failure(&error))
+    }
+
+    /// Says what is not back, and what to do about the other servers and the old certificates.
+    pub(super) fn advise(&self, has_mail: bool, keeps_authority: bool, out: CliOutputWriter) {
+        if self.summary.lacks_secret {
+            out.warn(&format!("the backup lacks the cluster secret, so nobody can open an app or use a second factor; {ADVICE}"));
+        }
+        if !self.summary.has_mail && !has_mail {
+            out.warn("the backup has no mail settings; try: quorid mail set");
+        }
+        let sessions = if self.ends_sessions {
+            ""
+        } else {
+            "sessions and tokens of apps (unless you give --end-sessions), "
+        };
+        out.note(&format!(
+            "what was ended or used since the backup works again: {sessions}{REVIVED}"
+        ));
+        out.note("this is a new cluster: stop the servers of the old one for good, and add new ones by `quorid cluster invite`");
+        out.note(if keeps_authority {
+            "the certificates of the old servers and operators still work: revoke those of a stolen machine by `quorid cluster revoke`"
+        } else {
+            "the authority is new: invite other operators again, and give LDAP and API clients the new ca.crt"
+        });
+        out.note("deliveries to apps are paused until `quorid delivery resume`; --ldap, --language, --access and --timing are in no backup");
+    }
+
+    pub(super) fn to_text(&self) -> String {
+        let head = &self.summary.head;
+        format!(
+            "{} accounts and {} groups, as of {}",
+            head.accounts,
+            head.groups,
+            time_of_ms(head.time_ms)
+        )
+    }
+}
+
+fn failure(error: &BackupRestoreError) -> CommandFailure {
+    CommandFailure::usage(error.to_string()).hints(error.hint())
+}

@@ -1,0 +1,143 @@
+//! What `quorid init` prints.
+
+use std::path::Path;
+
+use quorid_api::proto::CreatePasswordLinkResponse;
+use quorid_net::{certs::CertPaths, named_server::NamedServer};
+use quorid_oidc::OidcIssuerUrl;
+use serde_json::json;
+
+use super::{
+    OPERATOR,
+    proxy::ProxyLines,
+    recovery::{BackupKeys, Source},
+};
+use crate::{
+    commands::backups::KEY_ADVICE,
+    shared::{
+        errors::CommandResult,
+        installation::{LaunchMethod, LocalServerInstallation},
+        record::time,
+        terminal::{CliOutputWriter, escape},
+    },
+};
+
+pub(super) struct Report<'a> {
+    pub(super) cluster_id: String,
+    pub(super) server: NamedServer,
+    pub(super) installed: &'a LocalServerInstallation,
+    pub(super) operator_dir: &'a Path,
+    pub(super) url: Option<&'a OidcIssuerUrl>,
+    pub(super) proxy: Option<ProxyLines>,
+    pub(super) source: Option<&'a Source<'a>>,
+    pub(super) keys: BackupKeys,
+    pub(super) started: Option<LaunchMethod>,
+    /// The link for the first operator's account.
+    pub(super) link: Option<CreatePasswordLinkResponse>,
+}
+
+impl Report<'_> {
+    pub(super) fn print(&self, out: CliOutputWriter) -> CommandResult {
+        let authority_key = CertPaths::authority(self.operator_dir).key;
+        let backup_dir = (!self.keys.recipients.is_empty()).then(|| self.installed.backup_dir());
+        let backup_key = self.keys.new.as_ref().map(|key| key.as_str());
+        if out.is_json() {
+            return out.json(&json!({
+                "cluster_id": self.cluster_id,
+                "server": self.server.name,
+                "client_address": self.server.client_address,
+                "config": self.installed.config(),
+                "authority_key": authority_key,
+                "process": self.started.as_ref().and_then(LaunchMethod::process),
+                "operator_link": self.link.as_ref().map(|link| &link.url),
+                "url": self.url.map(ToString::to_string),
+                "proxy": self.proxy,
+                "backup_directory": backup_dir,
+                "backup_key": backup_key,
+            }));
+        }
+        if let Some(proxy) = &self.proxy {
+            out.line(proxy.to_text())?;
+        }
+        let mut lines = vec![format!(
+            "server     {}: {}",
+            escape(&self.server.name),
+            self.state()
+        )];
+        lines.extend(
+            self.source
+                .map(|source| format!("restored   {}", source.to_text())),
+        );
+        lines.push(format!(
+            "operator   {OPERATOR}: you, by {}",
+            shown(&self.operator_dir.join("client.toml"))
+        ));
+        lines.push(format!("browser    {}", self.browser()));
+        lines.push(format!(
+            "authority  {}: whoever has this file can make servers and operators",
+            shown(&authority_key)
+        ));
+        lines.extend(backup_dir.map(|dir| {
+            format!(
+                "backups    {}: encrypted; `quorid backups show` says what they lack",
+                shown(&dir)
+            )
+        }));
+        lines.extend(backup_key.map(|key| format!("their key  {key}\n           {KEY_ADVICE}")));
+        lines.push(format!("next       {}", self.next()));
+        out.line(lines.join("\n"))
+    }
+
+    /// Shows a new key after a failure, because the configuration that names it is written.
+    pub(super) fn save_key(&self, out: CliOutputWriter) {
+        if let Some(key) = &self.keys.new {
+            out.warn(&format!(
+                "the key for this server's backups is {}; {KEY_ADVICE}",
+                key.as_str()
+            ));
+        }
+    }
+
+    fn state(&self) -> String {
+        match &self.started {
+            None => format!(
+                "start it with: quorid serve --config {}",
+                shown(&self.installed.config())
+            ),
+            Some(started) => format!(
+                "serves clients at {}{}",
+                self.server.client_address,
+                started.as_process()
+            ),
+        }
+    }
+
+    fn browser(&self) -> String {
+        match (&self.link, self.url.filter(|_| self.source.is_some())) {
+            (Some(link), _) => format!(
+                "{}\n           makes you an operator there too: good once, until {}",
+                escape(&link.url),
+                time(link.expire_time)
+            ),
+            (None, Some(url)) => format!("{}: everybody logs in as before", url.url("/console")),
+            (None, None) => "quorid password-link --new-operator, once it runs".to_owned(),
+        }
+    }
+
+    fn next(&self) -> &'static str {
+        match (self.url, self.source, &self.proxy) {
+            (None, ..) => "quorid cluster invite s2",
+            (_, Some(_), Some(_)) => {
+                "let the name lead to this machine, and give your proxy the lines above"
+            }
+            (_, Some(_), None) => "let the name lead to this machine",
+            _ if self.started.is_none() => "quorid sso init, once it runs",
+            (_, None, Some(_)) => "give your proxy the lines above, and open the link",
+            (_, None, None) => "open the link",
+        }
+    }
+}
+
+fn shown(path: &Path) -> String {
+    escape(&path.display().to_string()).into_owned()
+}

@@ -1,0 +1,122 @@
+//! A new public name: the question before `quorid sso init --replace`, and `quorid sso reinvite` after it.
+
+use std::time::Duration;
+
+use clap::Args;
+use quorid_api::Error;
+use quorid_oidc::OidcIssuerUrl;
+use quorid_plans::public_name::Stranded;
+use serde_json::json;
+use tokio::{net::lookup_host, time::timeout};
+
+use crate::shared::{
+    confirmation::ConfirmationOption,
+    context::Context,
+    errors::{Cause, CommandFailure, CommandResult},
+    password::can_ask,
+    terminal::{ask_interruptibly, escape, require_confirmation},
+};
+
+pub(super) const EXAMPLES: &str = "\
+Examples:
+  quorid sso reinvite --dry-run              lists those who have only passkeys of a former name
+  quorid sso reinvite
+
+They lose these passkeys and their passwords, and get an invitation by mail. Until then, going back to the former name
+lets them in again. The exit code is 7 if somebody could not be invited.";
+
+const LOOKUP_TIMEOUT: Duration = Duration::from_secs(3);
+
+#[derive(Args, Debug)]
+pub(crate) struct ReinviteArgs {
+    /// Change nothing, and list the persons
+    #[arg(long)]
+    dry_run: bool,
+    #[command(flatten)]
+    confirmation: ConfirmationOption,
+}
+
+/// States the consequences of a new issuer, and asks at a terminal. Returns how many it locks out; `None` if it replaces none.
+pub(super) async fn confirm(
+    url: &str,
+    dry_run: bool,
+    yes: bool,
+    context: &Context,
+) -> CommandResult<Option<usize>> {
+    let present = match context.client.sso().await {
+        Ok(sso) => sso.issuer,
+        // The servers refuse the change too, with a reason that fits it.
+        Err(Error::Rejected(_)) if !dry_run => return Ok(None),
+        Err(error) => return Err(error.into()),
+    };
+    let new = OidcIssuerUrl::normalize(url).ok();
+    if !dry_run && (present.is_empty() || new.as_ref().is_none_or(|new| new.as_str() == present)) {
+        return Ok(None);
+    }
+    let stranded = Stranded::at(url, &context.client).await?;
+    context.out.warn_all(stranded.warnings());
+    let asks = !yes && can_ask();
+    if let Some(new) = new.filter(|_| dry_run || asks) {
+        let found = timeout(LOOKUP_TIMEOUT, lookup_host((new.host(), new.port()))).await;
+        if !matches!(found, Ok(Ok(_))) {
+            context.out.warn(&format!(
+                "the name {} does not resolve on this machine",
+                new.host()
+            ));
+        }
+    }
+    let names = Vec::from_iter(stranded.locked_out.iter().map(|person| &person.login_name));
+    if dry_run {
+        let json = json!({ "dry_run": true, "locked_out": names, "others": stranded.others });
+        context.out.result(
+            &json,
+            format!("would change the public name, and lock out {}", names.len()),
+        )?;
+    } else if asks && !(names.is_empty() && stranded.without_password.is_empty()) {
+        let is_confirmed = ask_interruptibly("Change the public name?".to_owned()).await?;
+        require_confirmation(is_confirmed, "nothing was changed")?;
+    }
+    Ok(Some(names.len()))
+}
+
+pub(super) async fn reinvite(args: ReinviteArgs, context: &Context) -> CommandResult {
+    let issuer = context.client.sso().await?.issuer;
+    if issuer.is_empty() {
+        return Err(CommandFailure::usage("single sign-on is not set up"));
+    }
+    let stranded = Stranded::at(&issuer, &context.client).await?;
+    if stranded.locked_out.is_empty() {
+        context.out.note("nobody is locked out by a former name");
+        return Ok(());
+    }
+    if !args.dry_run {
+        let consequence = format!(
+            "these persons lose their passkeys and passwords: {}",
+            stranded.names()
+        );
+        args.confirmation.require(&consequence, context).await?;
+    }
+    let mut left = 0;
+    for person in &stranded.locked_out {
+        let name = &person.login_name;
+        let invited = if args.dry_run {
+            Ok(())
+        } else {
+            person.invite_again(&context.client).await?
+        };
+        let text = match &invited {
+            Ok(()) if args.dry_run => format!("would invite {name}"),
+            Ok(()) => format!("invited {name}"),
+            Err(why) => format!("{name} was not invited: {why}"),
+        };
+        let json = json!({ "login_name": name, "dry_run": args.dry_run, "error": invited.as_ref().err().map_or("", String::as_str) });
+        context.out.result(&json, escape(&text))?;
+        left += usize::from(invited.is_err());
+    }
+    if left > 0 {
+        let failure =
+            CommandFailure::partly_done(Cause::CheckFailed, format!("{left} got no invitation"));
+        return Err(failure.hint("quorid factor reset NAME --link, and hand the link over"));
+    }
+    Ok(())
+}

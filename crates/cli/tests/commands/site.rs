@@ -1,0 +1,300 @@
+//! Tests of the settings for all servers: mail, backups, the site's own texts, and the public name.
+
+mod passkeys;
+
+use std::fs;
+
+use quorid_formats::backup_key::BackupPublicKey;
+use quorid_test_support::{
+    ISSUER,
+    app::text,
+    browser::{Browser, PASSWORD, between},
+    http::Server,
+    smtp::{MAIL_PASSWORD, MailServer},
+};
+use serde_json::{Value, json};
+
+use crate::directory::{CliTestCluster, testbed};
+
+impl CliTestCluster {
+    fn json_of(&self, line: &str) -> Value {
+        serde_json::from_str(&self.succeed(&words(&format!("{line} --output json")))).expect("JSON")
+    }
+
+    /// Exit code and standard error of a command.
+    fn errors_of(&self, line: &str) -> (Option<i32>, String) {
+        let output = self.run(&words(line));
+        (
+            output.status.code(),
+            String::from_utf8_lossy(&output.stderr).into_owned(),
+        )
+    }
+
+    /// Starts a mail server, and makes it that of the site.
+    async fn set_mail(&self) -> MailServer {
+        let (mail, address) = MailServer::plain().await;
+        self.succeed(&words(&format!(
+            "mail set --host {address} --tls none --from id@example.org"
+        )));
+        mail
+    }
+
+    fn add_person(&self, name: &str) {
+        let password = self.write_file("password", PASSWORD);
+        self.succeed(&["create", name, "Somebody", "--password-file", &password]);
+    }
+
+    async fn operator_in_browser(&self) -> Browser {
+        self.add_person("olga");
+        self.succeed(&words("group create operators --set role=operator"));
+        self.succeed(&words("group add operators olga"));
+        let mut browser = Browser::default();
+        browser.log_in(Server(&self.cluster, 0), "olga").await;
+        browser
+    }
+}
+
+fn words(line: &str) -> Vec<&str> {
+    line.split(' ').collect()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn mail_is_set_for_all_servers_once_it_works_and_its_password_stays_secret() {
+    let directory = CliTestCluster::on_three().await;
+    let (mail, address) = MailServer::plain().await;
+    let set = format!("mail set --host {address} --tls none --from id@example.org --mail-user id");
+    let right = format!(
+        "{set} --secret-file {}",
+        directory.write_file("right", MAIL_PASSWORD)
+    );
+    assert!(
+        directory
+            .errors_of(&right)
+            .1
+            .contains("single sign-on is not set up")
+    );
+    directory.set_up_sso();
+    let wrong = format!(
+        "{set} --secret-file {}",
+        directory.write_file("wrong", "another")
+    );
+    assert!(directory.errors_of(&wrong).1.contains("wrong password"));
+    assert_eq!(directory.json_of("mail show")["mail"], Value::Null);
+
+    directory.succeed(&words(&right));
+    directory.succeed(&words("sso rekey --yes"));
+    directory.succeed(&words("mail test ana@example.org"));
+    assert_eq!(mail.wait_for(3).await.len(), 3);
+
+    let (_thief, elsewhere) = MailServer::plain().await;
+    let (_, refusal) = directory.errors_of(&format!("mail set --host {elsewhere}"));
+    assert!(
+        refusal.contains("the password for the mail server is missing"),
+        "{refusal}"
+    );
+    directory.add_person("mona");
+    directory.succeed(&words("group create managers --set role=user_manager"));
+    directory.succeed(&words("group add managers mona"));
+    for line in ["mail show", "mail remove", "backups show"] {
+        assert_eq!(
+            directory
+                .run_as("mona", PASSWORD, &words(line))
+                .status
+                .code(),
+            Some(4),
+            "{line}"
+        );
+    }
+
+    let file = directory.file("plain.backup");
+    let (_, warning) = directory.errors_of(&format!("backup {}", file.display()));
+    assert!(warning.contains("lacks the cluster secret"), "{warning}");
+    let verified = directory.succeed(&["backup", "verify", &file.to_string_lossy()]);
+    assert!(
+        verified.contains("MISSING") && !verified.contains("all is whole"),
+        "{verified}"
+    );
+    let backup = zstd::decode_all(fs::File::open(file).expect("a backup")).expect("zstd");
+    let changes = directory.all_changes();
+    assert!(changes.contains(r#""after":["mail"]"#), "{changes}");
+    let logs = (1..=3).map(|number| {
+        fs::read_to_string(directory.file(&format!("s{number}.log"))).expect("a log")
+    });
+    for text in logs.chain([String::from_utf8_lossy(&backup).into_owned(), changes]) {
+        assert!(!text.contains(MAIL_PASSWORD));
+    }
+
+    directory.succeed(&words("mail remove"));
+    assert_eq!(directory.errors_of("mail test ana@example.org").0, Some(1));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_configuration_file_wins_over_the_site() {
+    let (own, cluster) = MailServer::with_cluster(testbed().servers(1)).await;
+    let directory = CliTestCluster { cluster };
+    directory.set_up_sso();
+    let shared = directory.set_mail().await;
+    directory.succeed(&words("mail test ana@example.org"));
+    assert_eq!(
+        [own.wait_for(1).await.len(), shared.wait_for(0).await.len()],
+        [1, 0]
+    );
+    assert_eq!(
+        directory.json_of("mail show")["servers_with_own_mail"],
+        json!(["s1"])
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_console_sets_mail_and_a_key_for_backups_and_says_what_they_lack() {
+    let cluster = testbed()
+        .servers(1)
+        .setting("backup.directory", "backups")
+        .start()
+        .await;
+    let directory = CliTestCluster {
+        cluster: cluster.expect("a cluster"),
+    };
+    directory.set_up_sso();
+    let at = Server(&directory.cluster, 0);
+    let mut browser = directory.operator_in_browser().await;
+
+    let (mail, address) = MailServer::plain().await;
+    let form = browser.open(at, "/console/mail/server").await;
+    let fields = |password| {
+        [
+            ("server", &*address),
+            ("tls", "none"),
+            ("from", "id@example.org"),
+            ("password", password),
+        ]
+    };
+    browser
+        .press(at, &form, "Try and save", &fields("not her password"))
+        .await;
+    assert_eq!(directory.json_of("mail show")["mail"], Value::Null);
+    let page = browser
+        .press(at, &form, "Try and save", &fields(PASSWORD))
+        .await;
+    browser
+        .press(at, &page, "Send a test mail", &[("to", "olga@example.org")])
+        .await;
+    assert_eq!(mail.wait_for(1).await[0].to, "olga@example.org");
+
+    assert!(text(&directory.json_of("backups now"), "gap").contains("not encrypted"));
+    assert!(
+        browser
+            .open(at, "/console")
+            .await
+            .body()
+            .contains("lack the keys")
+    );
+    let form = browser.open(at, "/console/backups/settings").await;
+    let page = browser
+        .press(
+            at,
+            &form,
+            "Try and save",
+            &[("new-key", "yes"), ("keep", "2"), ("password", PASSWORD)],
+        )
+        .await;
+    let key = directory.write_file("key", between(page.body(), "data-copy=\"Key\">", "<"));
+    assert!(text(&directory.json_of("backups now"), "gap").contains("one server's machine"));
+    let mut files = Vec::from_iter(
+        fs::read_dir(directory.file("backups"))
+            .expect("a folder")
+            .map(|entry| entry.expect("a file").path()),
+    );
+    files.sort();
+    assert_eq!(files.len(), 2, "{files:?}");
+    let newest = directory.json_of(&format!(
+        "backup verify {} --identity {key}",
+        files[1].display()
+    ));
+    assert_eq!(
+        [&newest["has_cluster_secret"], &newest["has_mail"]],
+        [true, true]
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_file_sets_mail_backups_texts_and_the_name_and_sees_changes_by_hand() {
+    let directory = CliTestCluster::start().await;
+    directory.set_up_sso();
+    let (mail, address) = MailServer::plain().await;
+    directory.write_file("secret", MAIL_PASSWORD);
+    let (recipient, _) = BackupPublicKey::generate();
+    let file = directory.write_file(
+        "site.toml",
+        &format!(
+            r#"
+            [sso]
+            issuer = "https://login.example.org"
+            former_issuer = "{ISSUER}"
+            help_contact = "<b>Room 12"
+            privacy_url = "https://example.org/privacy?a=1&b=2"
+            invitation_text = "Welcome to {{ $link }} the team."
+            [mail]
+            server = "{address}"
+            from = "id@example.org"
+            tls = "none"
+            user = "id"
+            secret_file = "secret"
+            [backups]
+            recipients = ["{recipient}"]
+            keep = 3
+            "#
+        ),
+    );
+    let check = format!("apply {file} --check");
+    for by_hand in [
+        "sso modify --help-contact 13",
+        "mail set --from x@example.org",
+        "backups set --new-key",
+    ] {
+        directory.succeed(&["apply", &file]);
+        assert_eq!(directory.errors_of(&check).0, Some(0), "{by_hand}");
+        directory.succeed(&words(by_hand));
+        assert_eq!(directory.errors_of(&check).0, Some(1), "{by_hand}");
+    }
+    directory.succeed(&["apply", &file]);
+    assert_eq!(
+        directory.json_of("sso show")["issuer"],
+        "https://login.example.org"
+    );
+
+    let refusal = Browser::default()
+        .log_in(Server(&directory.cluster, 0), "stranger")
+        .await;
+    for part in [
+        "Wrong login name",
+        "&#60;b&#62;Room 12",
+        "href=\"https://example.org/privacy?a=1&#38;b=2\"",
+    ] {
+        assert!(refusal.body().contains(part), "{part}: {}", refusal.body());
+    }
+    directory.succeed(&words("create ana Ana --set mail=ana@example.org"));
+    directory.succeed(&words("invitation send ana"));
+    let invitation = &mail.wait_for(1).await[0].text;
+    assert!(
+        invitation.contains("Ana,\r\n\r\nWelcome to { $link } the team.\r\n\r\n"),
+        "{invitation}"
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn metrics_are_kept_from_other_networks() {
+    let cluster = testbed()
+        .servers(1)
+        .setting("metrics_from", vec!["192.0.2.0/24"])
+        .start()
+        .await;
+    let cluster = cluster.expect("a cluster");
+    for (path, status) in [("/metrics", 403), ("/healthz", 200)] {
+        let forged = [("x-forwarded-for", "192.0.2.1")];
+        assert_eq!(
+            Server(&cluster, 0).send(path, &forged, &[]).await.status(),
+            status
+        );
+    }
+}

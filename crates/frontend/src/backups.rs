@@ -1,0 +1,136 @@
+//! State of the scheduled backups, and whether they would suffice after the loss of a machine.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use parking_lot::Mutex;
+use quorid_api::proto::BackupPlace;
+use quorid_directory::Time;
+
+use crate::Frontend;
+
+/// The consequence of a backup without the cluster secret.
+pub const LACKS_SECRET: &str = "it is not encrypted, so it lacks the cluster secret: after a restore, no app opens and no authenticator app works";
+
+/// A place for scheduled backups. A server has at most one of each kind.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum PlaceKind {
+    /// A directory that the configuration file names.
+    Directory,
+    /// The bucket of the site, while this server leads.
+    Bucket,
+}
+
+/// State of the places in which this server makes backups.
+#[derive(Default)]
+pub struct BackupPlaces(Mutex<BTreeMap<PlaceKind, BackupPlace>>);
+
+impl BackupPlaces {
+    pub(crate) fn all(&self) -> BTreeMap<PlaceKind, BackupPlace> {
+        self.0.lock().clone()
+    }
+}
+
+impl Frontend {
+    /// Records the state of a place, or that this server no longer uses it.
+    pub fn note_backups(&self, kind: PlaceKind, place: Option<BackupPlace>) {
+        let mut places = self.backups.0.lock();
+        places.remove(&kind);
+        places.extend(place.map(|place| (kind, place)));
+        let newest = |counts: fn(&BackupPlace) -> bool| {
+            let times = places
+                .values()
+                .filter(|place| counts(place))
+                .map(|place| place.time_ms / 1000);
+            times.max().unwrap_or_default().cast_signed()
+        };
+        self.metrics
+            .complete_backup_time
+            .set(newest(|place| !place.lacks_secret));
+        self.metrics
+            .remote_backup_time
+            .set(newest(|place| !place.lacks_secret && place.is_remote));
+        if let Some(place) = places
+            .get(&PlaceKind::Directory)
+            .filter(|place| place.time_ms > 0)
+        {
+            self.metrics
+                .backup_time
+                .set((place.time_ms / 1000).cast_signed());
+            self.metrics.backup_bytes.set(place.bytes.cast_signed());
+        }
+    }
+}
+
+/// Says why these backups would not suffice after the loss of a machine. `None` if they would.
+#[must_use]
+pub fn gap(places: &[BackupPlace], now: Time) -> Option<&'static str> {
+    let is_recent = |place: &&BackupPlace| {
+        place.time_ms > 0
+            && now.0.saturating_sub(place.time_ms) < 2 * 60_000 * u64::from(place.every_minutes)
+    };
+    let recent = Vec::from_iter(places.iter().filter(is_recent));
+    let complete = Vec::from_iter(recent.iter().filter(|place| !place.lacks_secret));
+    let servers = BTreeSet::from_iter(complete.iter().map(|place| &place.server));
+    if places.is_empty() {
+        Some("no server makes scheduled backups")
+    } else if recent.is_empty() {
+        Some("there is no recent backup")
+    } else if complete.is_empty() {
+        Some(
+            "the backups are not encrypted, so they lack the keys of single sign-on and of authenticator apps",
+        )
+    } else if servers.len() == 1 && !complete.iter().any(|place| place.is_remote) {
+        Some("the complete backups are on one server's machine, and would be lost with it")
+    } else {
+        None
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const NOW: Time = Time(10 * 60_000);
+
+    fn place(server: &str) -> BackupPlace {
+        BackupPlace {
+            server: server.to_owned(),
+            every_minutes: 1,
+            time_ms: NOW.0 - 1,
+            ..BackupPlace::default()
+        }
+    }
+
+    #[test]
+    fn backups_suffice_if_they_are_recent_complete_and_not_on_one_machine() {
+        let remote = || BackupPlace {
+            is_remote: true,
+            ..place("s1")
+        };
+        let old = BackupPlace {
+            time_ms: NOW.0 - 120_000,
+            ..remote()
+        };
+        let plain = BackupPlace {
+            lacks_secret: true,
+            ..remote()
+        };
+        for (places, expected) in [
+            (vec![], Some("no server")),
+            (vec![old.clone()], Some("no recent")),
+            (vec![plain.clone()], Some("not encrypted")),
+            (vec![place("s1")], Some("one server")),
+            (vec![place("s1"), old, plain], Some("one server")),
+            (vec![place("s1"), place("s2")], None),
+            (vec![remote()], None),
+        ] {
+            let gap = gap(&places, NOW);
+            assert_eq!(gap.is_some(), expected.is_some(), "{places:?}");
+            assert!(
+                gap.zip(expected)
+                    .is_none_or(|(gap, part)| gap.contains(part)),
+                "{gap:?}"
+            );
+        }
+    }
+}

@@ -1,0 +1,276 @@
+//! Reads, tries and changes the site's settings for mail and backups. The web console and the API share this.
+
+use std::{sync::Arc, time::Duration};
+
+use quorid_api::proto::{self, BackupSettings, ChangeSiteRequest, SiteSettings};
+use quorid_directory::{BackupSchedule, Bucket, SiteMail};
+use quorid_formats::backup_key::BackupPublicKey;
+use quorid_languages::Language;
+use quorid_outbound::{
+    bucket,
+    mail::{MailSettings, MailTlsMode},
+};
+use quorid_service::{
+    AtRevision, Caller, ServiceError, SiteUpdate, SsoUpdate, SsoUpdateError, secret_fingerprint,
+};
+use tokio::time::timeout;
+use zeroize::Zeroizing;
+
+use crate::{Frontend, backups};
+
+/// Time limit for trying a mail server or a bucket. Both together stay below a client's default deadline.
+const TEST_TIMEOUT: Duration = Duration::from_secs(12);
+
+impl Frontend {
+    /// Returns the settings to an operator, with the reports of all servers.
+    pub async fn site(&self, caller: &Caller) -> Result<AtRevision<SiteSettings>, ServiceError> {
+        let sso = self.service.sso();
+        let site = sso.current_site(caller).await?;
+        let report = self.all_servers().await?.site();
+        let fingerprint = |wrapped: Option<&Vec<u8>>| {
+            let secret = wrapped.and_then(|wrapped| sso.site_secret(wrapped));
+            secret.map_or_else(String::new, |secret| secret_fingerprint(secret.as_bytes()))
+        };
+        Ok(site.map(|site| SiteSettings {
+            mail_secret_fingerprint: fingerprint(site.mail.as_ref().map(|mail| &mail.secret)),
+            bucket_secret_fingerprint: fingerprint(
+                site.backups.bucket.as_ref().map(|bucket| &bucket.secret),
+            ),
+            mail: site.mail.map(mail_message),
+            backups: Some(backups_message(site.backups)),
+            backup_gap: backups::gap(&report.places, self.clock.now())
+                .unwrap_or_default()
+                .to_owned(),
+            backup_due_revision: site.backup_due.map_or(0, |due| due.0),
+            report: Some(report),
+        }))
+    }
+
+    /// Stores new settings, after they have worked at this server.
+    pub async fn change_site(
+        &self,
+        caller: &Caller,
+        request: &ChangeSiteRequest,
+    ) -> Result<(), SsoUpdateError> {
+        let sso = self.service.sso();
+        let stored = sso.current_site(caller).await?.value;
+        if sso.site()?.is_none() {
+            return Err(SsoUpdateError::NoIssuer);
+        }
+        let mut site = SiteUpdate {
+            requests_backup: request.back_up_now,
+            ..SiteUpdate::default()
+        };
+        if let Some(mail) = &request.mail {
+            site.mail = Some(self.checked_mail(mail, request, stored.mail).await?);
+        }
+        if let Some(backups) = &request.backups {
+            site.backups = Some(
+                self.checked_backups(backups, request, stored.backups)
+                    .await?,
+            );
+        }
+        let update = SsoUpdate {
+            site,
+            ..SsoUpdate::default()
+        };
+        sso.configure(caller, update, &self.threads).await.map(drop)
+    }
+
+    async fn checked_mail(
+        &self,
+        wanted: &proto::MailSettings,
+        request: &ChangeSiteRequest,
+        stored: Option<SiteMail>,
+    ) -> Result<Option<SiteMail>, SsoUpdateError> {
+        if *wanted == proto::MailSettings::default() {
+            return Ok(None);
+        }
+        let mut mail = site_mail(wanted.clone());
+        let settings = MailSettings::parse(&mail, Language::default())
+            .map_err(|error| invalid(error.key, error))?;
+        let mut secret = Zeroizing::default();
+        if !mail.user.is_empty() {
+            // Otherwise an operator could have the stored secret sent to a server of their own.
+            let login = |mail: &SiteMail| {
+                [&mail.server, &mail.user, &mail.token_address].map(String::clone)
+            };
+            let kept = stored.filter(|stored| login(stored) == login(&mail));
+            let found = self.secret(&request.mail_secret, kept.map(|kept| kept.secret))?;
+            let why = "the password for the mail server is missing; the stored one stays only with its server and user";
+            (secret, mail.secret) = found.ok_or_else(|| invalid("mail.secret", why))?;
+        }
+        let failed = |why: String| {
+            invalid(
+                "mail.server",
+                format!("the mail server {} does not work: {why}", mail.server),
+            )
+        };
+        let client = self
+            .mailer
+            .client_for(settings, &secret)
+            .map_err(|why| failed(why.to_string()))?;
+        if !request.skip_test {
+            in_time(Box::pin(client.test())).await.map_err(failed)?;
+        }
+        Ok(Some(mail))
+    }
+
+    async fn checked_backups(
+        &self,
+        wanted: &BackupSettings,
+        request: &ChangeSiteRequest,
+        stored: BackupSchedule,
+    ) -> Result<BackupSchedule, SsoUpdateError> {
+        let mut schedule = schedule(wanted)?;
+        if wanted.bucket.is_empty() {
+            return Ok(schedule);
+        }
+        if schedule.recipients.is_empty() {
+            return Err(invalid(
+                "backups.recipients",
+                "backups in a bucket must be encrypted, so they need a recipient",
+            ));
+        }
+        let kept = stored
+            .bucket
+            .filter(|stored| stored.access_key == wanted.access_key);
+        let found = self.secret(&request.bucket_secret, kept.map(|kept| kept.secret))?;
+        let found = found.filter(|_| !wanted.access_key.is_empty());
+        let (secret, wrapped) = found.ok_or_else(|| {
+            invalid(
+                "backups.access_key",
+                "the bucket needs an access key and its secret",
+            )
+        })?;
+        let bucket = Bucket {
+            url: wanted.bucket.clone(),
+            region: wanted.region.clone(),
+            access_key: wanted.access_key.clone(),
+            secret: wrapped,
+        };
+        let failed =
+            |why: String| invalid("backups.bucket", format!("the bucket does not work: {why}"));
+        let client = bucket::Client::new(&bucket, &secret, &self.apps, Arc::clone(&self.clock));
+        let client = client.map_err(|why| failed(why.to_string()))?;
+        if !request.skip_test {
+            in_time(Box::pin(client.test())).await.map_err(failed)?;
+        }
+        schedule.bucket = Some(bucket);
+        Ok(schedule)
+    }
+
+    /// Returns the given secret or else the kept one, in the clear and encrypted. An equal secret is no change.
+    fn secret(&self, given: &str, kept: Option<Vec<u8>>) -> Result<Option<Secret>, SsoUpdateError> {
+        let sso = self.service.sso();
+        let kept = kept.and_then(|wrapped| Some((sso.site_secret(&wrapped)?, wrapped)));
+        if given.is_empty() || kept.as_ref().is_some_and(|(secret, _)| **secret == given) {
+            return Ok(kept);
+        }
+        Ok(Some((
+            given.to_owned().into(),
+            sso.wrap_site_secret(given)?,
+        )))
+    }
+}
+
+type Secret = (Zeroizing<String>, Vec<u8>);
+
+async fn in_time<E: ToString>(test: impl Future<Output = Result<(), E>>) -> Result<(), String> {
+    match timeout(TEST_TIMEOUT, test).await {
+        Ok(tested) => tested.map_err(|why| why.to_string()),
+        Err(_) => Err(format!(
+            "it has not answered within {} s",
+            TEST_TIMEOUT.as_secs()
+        )),
+    }
+}
+
+fn invalid(setting: &'static str, why: impl ToString) -> SsoUpdateError {
+    SsoUpdateError::Invalid {
+        setting,
+        why: why.to_string(),
+    }
+}
+
+/// Validates all but the bucket.
+fn schedule(wanted: &BackupSettings) -> Result<BackupSchedule, SsoUpdateError> {
+    const RECIPIENTS: &str = "backups.recipients";
+    let keys = wanted.recipients.iter().map(|key| key.parse());
+    let keys: Vec<BackupPublicKey> = keys
+        .collect::<Result<_, _>>()
+        .map_err(|why| invalid(RECIPIENTS, why))?;
+    if !BackupPublicKey::can_combine(&keys) {
+        return Err(invalid(
+            RECIPIENTS,
+            "post-quantum recipients cannot be combined with others",
+        ));
+    }
+    for (setting, value, max) in [
+        (
+            "backups.every_minutes",
+            wanted.every_minutes,
+            BackupSchedule::EVERY_MINUTES_MAX,
+        ),
+        ("backups.keep", wanted.keep, BackupSchedule::KEEP_MAX),
+    ] {
+        if value > max {
+            return Err(invalid(
+                setting,
+                format!("{setting}: {value} is above {max}"),
+            ));
+        }
+    }
+    Ok(BackupSchedule {
+        recipients: keys.iter().map(ToString::to_string).collect(),
+        every_minutes: wanted.every_minutes,
+        keep: wanted.keep,
+        bucket: None,
+    })
+}
+
+fn site_mail(mail: proto::MailSettings) -> SiteMail {
+    SiteMail {
+        server: mail.server,
+        from: mail.from,
+        tls: if mail.tls.is_empty() {
+            MailTlsMode::default().as_str().to_owned()
+        } else {
+            mail.tls
+        },
+        user: mail.user,
+        token_address: mail.token_address,
+        client_id: mail.client_id,
+        scope: mail.scope,
+        invitations_per_minute: mail.invitations_per_minute,
+        secret: Vec::new(),
+    }
+}
+
+fn mail_message(mail: SiteMail) -> proto::MailSettings {
+    proto::MailSettings {
+        server: mail.server,
+        from: mail.from,
+        tls: mail.tls,
+        user: mail.user,
+        token_address: mail.token_address,
+        client_id: mail.client_id,
+        scope: mail.scope,
+        invitations_per_minute: mail.invitations_per_minute,
+    }
+}
+
+fn backups_message(schedule: BackupSchedule) -> BackupSettings {
+    let (bucket, region, access_key) = schedule
+        .bucket
+        .map(|bucket| (bucket.url, bucket.region, bucket.access_key))
+        .unwrap_or_default();
+    BackupSettings {
+        recipients: schedule.recipients,
+        every_minutes: schedule.every_minutes,
+        keep: schedule.keep,
+        bucket,
+        region,
+        access_key,
+    }
+}

@@ -1,0 +1,86 @@
+//! Chooses the mail settings in effect: those of the configuration file, or else those of the site.
+
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use quorid_directory::SiteMail;
+use quorid_languages::Language;
+use quorid_runtime::{
+    http_client::Client,
+    seams::{Clock, RandomByteSource},
+};
+use quorid_service::DirectoryService;
+
+use super::{MailClient, MailError, MailSettings};
+
+/// Source of this server's mail client.
+pub struct Mailer {
+    /// The client for the settings in the configuration file.
+    own: Option<Arc<MailClient>>,
+    /// The client for the last seen settings of the site. It keeps its connections and tokens while they stay.
+    shared: Mutex<Option<(SiteMail, Arc<MailClient>)>>,
+    language: Language,
+    http: Client,
+    clock: Arc<dyn Clock>,
+    entropy: Arc<dyn RandomByteSource>,
+}
+
+impl Mailer {
+    /// Reads the files that the server's own settings name. `language` is for accounts without one.
+    pub fn new(
+        own: Option<&MailSettings>,
+        language: Language,
+        http: Client,
+        clock: Arc<dyn Clock>,
+        entropy: Arc<dyn RandomByteSource>,
+    ) -> Result<Self, MailError> {
+        let mut mailer = Self {
+            own: None,
+            shared: Mutex::default(),
+            language,
+            http,
+            clock,
+            entropy,
+        };
+        if let Some(settings) = own {
+            mailer.own = Some(Arc::new(
+                mailer.client_for(settings.clone(), &settings.read_secret()?)?,
+            ));
+        }
+        Ok(mailer)
+    }
+
+    /// Returns the client for the settings in effect; `None` if there are none, or their secret cannot be decrypted.
+    pub fn client(&self, service: &DirectoryService) -> Option<Arc<MailClient>> {
+        if let Some(own) = &self.own {
+            return Some(Arc::clone(own));
+        }
+        let mail = service.sso().site().ok()??.mail?;
+        let mut shared = self.shared.lock();
+        if shared.as_ref().is_none_or(|(known, _)| *known != mail) {
+            let secret = if mail.user.is_empty() {
+                String::new().into()
+            } else {
+                service.sso().site_secret(&mail.secret)?
+            };
+            let settings = MailSettings::parse(&mail, self.language).ok()?;
+            *shared = Some((mail, Arc::new(self.client_for(settings, &secret).ok()?)));
+        }
+        shared.as_ref().map(|(_, client)| Arc::clone(client))
+    }
+
+    /// Creates a client for any settings.
+    pub fn client_for(
+        &self,
+        settings: MailSettings,
+        secret: &str,
+    ) -> Result<MailClient, MailError> {
+        MailClient::new(
+            settings,
+            secret,
+            self.http.clone(),
+            Arc::clone(&self.clock),
+            Arc::clone(&self.entropy),
+        )
+    }
+}

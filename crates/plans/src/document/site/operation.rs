@@ -1,0 +1,200 @@
+//! The tables `[mail]` and `[backups]` of a file.
+
+use std::collections::BTreeSet;
+
+use quorid_api::{
+    Client, Code, Password,
+    proto::{BackupSettings, ChangeSiteRequest, MailSettings, SiteSettings},
+};
+use quorid_service::secret_fingerprint;
+use serde::Serialize;
+use serde_json::Value;
+
+use super::{Request, Step};
+use crate::{
+    Change, Result,
+    document::{
+        difference::Difference,
+        file::{BackupsEntry, Document, MailEntry, Whole},
+    },
+};
+
+const WITHOUT_KEYS: &str = "without `recipients`, backups are encrypted for the key of `quorid init` again, if a server has one, and else not at all";
+
+/// Compares mail and backups. A whole directory without a table has none of its settings.
+pub(in crate::document) async fn mail_and_backups(
+    document: &Document,
+    client: &Client,
+) -> Result<Vec<Step>> {
+    let is_whole = document.whole == Some(Whole::Directory);
+    if document.mail.is_none() && document.backups.is_none() && !is_whole {
+        return Ok(Vec::new());
+    }
+    let stored = read(client).await?;
+    let mut steps = Vec::new();
+    if document.mail.is_some() || is_whole {
+        let entry = document.mail.as_ref();
+        let wanted = entry
+            .map(|entry| mail_settings(&entry.value))
+            .unwrap_or_default();
+        let secret = entry.and_then(|entry| entry.value.secret.as_ref());
+        let mut changes = compare(
+            &mail_entry(stored.mail.unwrap_or_default()),
+            &mail_entry(wanted.clone()),
+        );
+        changes.extend(new_secret(secret, &stored.mail_secret_fingerprint));
+        let request = ChangeSiteRequest {
+            mail: Some(wanted),
+            mail_secret: reveal(secret),
+            ..ChangeSiteRequest::default()
+        };
+        steps.extend(step(
+            "mail",
+            entry.map(|entry| &entry.place),
+            changes,
+            request,
+        ));
+    }
+    if document.backups.is_some() || is_whole {
+        let entry = document.backups.as_ref();
+        let wanted = entry
+            .map(|entry| backup_settings(&entry.value))
+            .unwrap_or_default();
+        let secret = entry.and_then(|entry| entry.value.secret.as_ref());
+        let before = stored.backups.unwrap_or_default();
+        let drops_keys = wanted.recipients.is_empty() && !before.recipients.is_empty();
+        let mut changes = compare(&backups_entry(before), &backups_entry(wanted.clone()));
+        changes.extend(new_secret(secret, &stored.bucket_secret_fingerprint));
+        let request = ChangeSiteRequest {
+            backups: Some(wanted),
+            bucket_secret: reveal(secret),
+            ..ChangeSiteRequest::default()
+        };
+        let mut step = step("backups", entry.map(|entry| &entry.place), changes, request);
+        if let Some(step) = step.as_mut().filter(|_| drops_keys) {
+            step.warnings.push(WITHOUT_KEYS.to_owned());
+        }
+        steps.extend(step);
+    }
+    Ok(steps)
+}
+
+/// Adds the stored settings to a document, without their secrets.
+pub(in crate::document) async fn export(document: &mut Document, client: &Client) -> Result {
+    let stored = read(client).await?;
+    document.mail = stored.mail.map(|mail| mail_entry(mail).into());
+    let backups = stored
+        .backups
+        .filter(|backups| *backups != BackupSettings::default());
+    document.backups = backups.map(|backups| backups_entry(backups).into());
+    Ok(())
+}
+
+/// Servers before version 0.4 have no such settings.
+async fn read(client: &Client) -> Result<SiteSettings> {
+    match client.site().await {
+        Err(quorid_api::Error::Rejected(why)) if why.code == Code::Unimplemented => {
+            Ok(SiteSettings::default())
+        }
+        stored => Ok(stored?),
+    }
+}
+
+fn step(
+    kind: &'static str,
+    place: Option<&String>,
+    changes: Vec<Change>,
+    request: ChangeSiteRequest,
+) -> Option<Step> {
+    Some(Step {
+        difference: Difference::new(kind, "", false, changes)?,
+        warnings: Vec::new(),
+        place: place.map_or(kind, String::as_str).to_owned(),
+        request: Request::Site(Box::new(request)),
+    })
+}
+
+/// Compares two entries by their keys in a file.
+fn compare<T: Serialize>(old: &T, new: &T) -> Vec<Change> {
+    fn texts(value: &Value) -> Vec<String> {
+        match value {
+            Value::Null => Vec::new(),
+            Value::Array(values) => values.iter().flat_map(texts).collect(),
+            Value::String(text) => Vec::from_iter(non_default(text.clone())),
+            Value::Bool(_) | Value::Number(_) | Value::Object(_) => vec![value.to_string()],
+        }
+    }
+    let entries = [old, new].map(|entry| serde_json::to_value(entry).unwrap_or_default());
+    let keys = entries
+        .iter()
+        .filter_map(Value::as_object)
+        .flat_map(|entry| entry.keys());
+    let changes = BTreeSet::from_iter(keys).into_iter().filter_map(|key| {
+        let [old, new] = entries.each_ref().map(|entry| texts(&entry[key]));
+        (old != new).then(|| Change::between(key, &old, &new))
+    });
+    changes.collect()
+}
+
+fn new_secret(given: Option<&Password>, stored: &str) -> Option<Change> {
+    (secret_fingerprint(given?.reveal().as_bytes()) != stored)
+        .then(|| Change::without_values("secret"))
+}
+
+fn reveal(secret: Option<&Password>) -> String {
+    secret.map_or("", Password::reveal).to_owned()
+}
+
+fn non_default<T: Default + PartialEq>(value: T) -> Option<T> {
+    (value != T::default()).then_some(value)
+}
+
+fn mail_settings(entry: &MailEntry) -> MailSettings {
+    MailSettings {
+        server: entry.server.clone(),
+        from: entry.from.clone(),
+        tls: entry.tls.clone().unwrap_or_else(|| "starttls".to_owned()),
+        user: entry.user.clone().unwrap_or_default(),
+        token_address: entry.token_address.clone().unwrap_or_default(),
+        client_id: entry.client_id.clone().unwrap_or_default(),
+        scope: entry.scope.clone().unwrap_or_default(),
+        invitations_per_minute: entry.invitations_per_minute.unwrap_or_default(),
+    }
+}
+
+fn mail_entry(mail: MailSettings) -> MailEntry {
+    MailEntry {
+        server: mail.server,
+        from: mail.from,
+        tls: non_default(mail.tls),
+        user: non_default(mail.user),
+        token_address: non_default(mail.token_address),
+        client_id: non_default(mail.client_id),
+        scope: non_default(mail.scope),
+        invitations_per_minute: non_default(mail.invitations_per_minute),
+        ..MailEntry::default()
+    }
+}
+
+fn backup_settings(entry: &BackupsEntry) -> BackupSettings {
+    BackupSettings {
+        recipients: entry.recipients.clone(),
+        every_minutes: entry.every_minutes.unwrap_or_default(),
+        keep: entry.keep.unwrap_or_default(),
+        bucket: entry.bucket.clone().unwrap_or_default(),
+        region: entry.region.clone().unwrap_or_default(),
+        access_key: entry.access_key.clone().unwrap_or_default(),
+    }
+}
+
+fn backups_entry(backups: BackupSettings) -> BackupsEntry {
+    BackupsEntry {
+        recipients: backups.recipients,
+        every_minutes: non_default(backups.every_minutes),
+        keep: non_default(backups.keep),
+        bucket: non_default(backups.bucket),
+        region: non_default(backups.region),
+        access_key: non_default(backups.access_key),
+        ..BackupsEntry::default()
+    }
+}

@@ -1,0 +1,194 @@
+//! A new public name: whom it locks out, and their way back. A passkey works only at the host where it was made.
+
+use futures_util::{StreamExt as _, TryStreamExt as _};
+use quorid_api::{
+    Account, AccountName, Client, PasswordChange, Read, UpdateAccount, proto::SecondFactor,
+};
+use quorid_directory::{AccountBar, MAIL, SECOND_FACTORS, SecondFactorKind};
+use quorid_oidc::OidcIssuerUrl;
+use quorid_runtime::seams::{Clock as _, SystemClock};
+
+use crate::{Error, Result, names::Names};
+
+/// Number of persons whose factors are read at the same time.
+const IN_FLIGHT: usize = 16;
+/// Maximum number of persons that a sentence names.
+const NAMES_MAX: usize = 5;
+
+/// The persons none of whose passkeys works at a host. Those who may not log in anyway are left out.
+#[derive(Debug, Default)]
+pub struct Stranded {
+    /// Those without an authenticator app and recovery codes. They cannot log in.
+    pub locked_out: Vec<Person>,
+    /// Number of those who have one of these.
+    pub others: usize,
+    /// Login names of those among the others who have no password. Their codes are of no use without one.
+    pub without_password: Vec<String>,
+}
+
+/// A person who is locked out.
+#[derive(Debug)]
+pub struct Person {
+    /// Id of the account.
+    pub id: String,
+    /// Its login name.
+    pub login_name: String,
+    has_password: bool,
+    has_address: bool,
+}
+
+impl Stranded {
+    /// Finds them for the present issuer or a future one.
+    pub async fn at(issuer: &str, client: &Client) -> Result<Self> {
+        let issuer =
+            OidcIssuerUrl::normalize(issuer).map_err(|why| Error::invalid(why.to_string()))?;
+        let present = OidcIssuerUrl::parse(&client.sso().await?.issuer).ok();
+        // A server before version 0.4 names no host.
+        let is_usable = |factor: &SecondFactor| match factor.host.as_str() {
+            "" => present
+                .as_ref()
+                .is_some_and(|present| present.host() == issuer.host()),
+            host => host == issuer.host(),
+        };
+        let now = SystemClock.now();
+        let names = Names::read(client, Read::Linearizable).await?;
+        let passkey = SecondFactorKind::Passkey.as_str();
+        let filter = format!("{}={passkey}", names.of(SECOND_FACTORS));
+        let with_factors = |account: Account| async move {
+            let factors = client
+                .list_factors(&AccountName::meant_by(&account.id), Read::Linearizable)
+                .await?;
+            Ok((account, factors))
+        };
+        let holders = client.accounts_where(&filter, Read::Linearizable);
+        let mut holders = holders.map_ok(with_factors).try_buffered(IN_FLIGHT).boxed();
+        let mut stranded = Self::default();
+        while let Some((account, listed)) = holders.try_next().await? {
+            let text = |attribute| {
+                names
+                    .values(&account.attributes, attribute)
+                    .first()
+                    .map_or("", String::as_str)
+            };
+            let mut passkeys = listed
+                .factors
+                .iter()
+                .filter(|factor| factor.kind == passkey);
+            if AccountBar::of(text, now).is_some() || passkeys.any(is_usable) {
+                continue;
+            }
+            if listed.recovery_codes_left > 0
+                || listed.factors.iter().any(|factor| factor.kind != passkey)
+            {
+                stranded.others += 1;
+                if !account.has_password {
+                    stranded.without_password.push(account.login_name);
+                }
+                continue;
+            }
+            stranded.locked_out.push(Person {
+                has_address: !names.values(&account.attributes, MAIL).is_empty(),
+                has_password: account.has_password,
+                id: account.id,
+                login_name: account.login_name,
+            });
+        }
+        stranded
+            .locked_out
+            .sort_by(|one, other| one.login_name.cmp(&other.login_name));
+        stranded.without_password.sort();
+        Ok(stranded)
+    }
+
+    /// The consequences of a new name, as clauses.
+    #[must_use]
+    pub fn warnings(&self) -> Vec<String> {
+        let mut warnings = vec!["all apps must be given the new address".to_owned()];
+        if !self.locked_out.is_empty() {
+            warnings.push(format!(
+                "passkeys do not work at another host, which locks out {}: {}",
+                persons(self.locked_out.len()),
+                self.names()
+            ));
+        }
+        if self.others > 0 {
+            warnings.push(format!(
+                "{} will need a password and a code instead of their passkeys",
+                persons(self.others)
+            ));
+        }
+        if !self.without_password.is_empty() {
+            warnings.push(format!(
+                "some of these have no password, and need `quorid password-link`: {}",
+                first_of(self.without_password.iter().map(String::as_str))
+            ));
+        }
+        warnings
+    }
+
+    /// The first login names of those who are locked out.
+    #[must_use]
+    pub fn names(&self) -> String {
+        first_of(
+            self.locked_out
+                .iter()
+                .map(|person| person.login_name.as_str()),
+        )
+    }
+}
+
+fn first_of<'a>(names: impl ExactSizeIterator<Item = &'a str>) -> String {
+    let more = names.len().saturating_sub(NAMES_MAX);
+    let names = Vec::from_iter(names.take(NAMES_MAX)).join(", ");
+    if more == 0 {
+        names
+    } else {
+        format!("{names} and {more} more")
+    }
+}
+
+fn persons(count: usize) -> String {
+    format!("{count} {}", if count == 1 { "person" } else { "persons" })
+}
+
+impl Person {
+    /// Removes the person's passkeys and password, and invites them by mail. The inner error says why they got no invitation.
+    ///
+    /// The password goes first, so that it never suffices alone.
+    pub async fn invite_again(&self, client: &Client) -> Result<Result<(), String>> {
+        if !self.has_address {
+            return Ok(Err("the account has no mail address".to_owned()));
+        }
+        if client.sso().await?.open_access {
+            return Err(Error::invalid("with open access, anybody could take an account that has no password and no passkey").hint("quorid factor reset NAME --link, and hand the link over at once"));
+        }
+        let account = [AccountName::meant_by(&self.id)];
+        // Fails without a mail server, before anything is removed.
+        client
+            .dry_run()
+            .send_invitations(&account, true, None)
+            .await?;
+        if self.has_password {
+            let change = UpdateAccount {
+                password: PasswordChange::Remove,
+                ..UpdateAccount::of(account[0].clone())
+            };
+            client.update_account(change).await?;
+        }
+        client.reset_factors(&account[0], None).await?;
+        // From here on, a later run does not find the person.
+        let why = match client.send_invitations(&account, true, None).await {
+            Ok(mut results) => results
+                .pop()
+                .filter(|result| !result.skipped.is_empty())
+                .map(|result| result.message),
+            Err(error) => Some(error.to_string()),
+        };
+        Ok(why.map_or(Ok(()), |why| {
+            Err(format!(
+                "{why}; the passkeys are removed, so run `quorid invitation send {}`",
+                self.login_name
+            ))
+        }))
+    }
+}

@@ -1,0 +1,140 @@
+//! Scheduled backups in an S3 bucket.
+//!
+//! A backup is written to a local file first, so that a slow bucket does not hold the state. It counts once its *mark*, an
+//! empty object, says that it was read back.
+
+use std::{collections::BTreeSet, sync::Arc};
+
+use bytes::Bytes;
+use futures_util::Stream;
+use quorid_api::proto::BackupPart;
+use quorid_directory::{Bucket, Time};
+use quorid_frontend::Frontend;
+use quorid_outbound::bucket::{Client, Error, PART_BYTES, RANGE_BYTES};
+use quorid_storage::Fault;
+
+use super::{Result, ScheduledBackupFailure, folder::Folder, made::Made};
+use crate::backup::BackupPublicKey;
+
+/// Ending of a mark's name, after that of its backup.
+const MARK: &str = ".checked";
+/// Name of the local file.
+const SPOOLED: &str = "next.backup";
+
+pub(super) struct BucketStore<'a> {
+    client: Client,
+    spool: &'a Folder,
+}
+
+impl<'a> BucketStore<'a> {
+    pub(super) fn new(settings: &Bucket, frontend: &Frontend, spool: &'a Folder) -> Result<Self> {
+        let secret = frontend.service.sso().site_secret(&settings.secret);
+        let secret = secret.ok_or(ScheduledBackupFailure::BucketSecret)?;
+        let client = Client::new(
+            settings,
+            &secret,
+            &frontend.apps,
+            Arc::clone(&frontend.clock),
+        )?;
+        Ok(Self { client, spool })
+    }
+
+    /// Returns the backups that have a mark, the oldest first.
+    pub(super) async fn list(&self, beginning: &str, until: Time) -> Result<Vec<Made>> {
+        let (mut marked, _) = self.marked_and_others(beginning).await?;
+        marked.retain(|made| made.time <= until);
+        Ok(marked)
+    }
+
+    async fn marked_and_others(&self, beginning: &str) -> Result<(Vec<Made>, Vec<Made>)> {
+        let objects = self.client.list(beginning).await?;
+        let marked = BTreeSet::from_iter(
+            objects
+                .iter()
+                .filter_map(|(name, _)| name.strip_suffix(MARK)),
+        );
+        let mut all = Vec::from_iter(objects.iter().filter_map(|(name, bytes)| {
+            Some(Made {
+                bytes: *bytes,
+                is_encrypted: true,
+                ..Made::named(name, beginning)?
+            })
+        }));
+        all.sort();
+        Ok(all
+            .into_iter()
+            .partition(|made| marked.contains(made.name.as_str())))
+    }
+
+    /// Stores a backup and its mark. Returns its size.
+    pub(super) async fn write(
+        &self,
+        name: &str,
+        recipients: Vec<BackupPublicKey>,
+        parts: impl Stream<Item = std::result::Result<BackupPart, Fault>>,
+    ) -> Result<u64> {
+        let bytes = self.spool.write(SPOOLED, recipients, parts).await?;
+        let stored = async {
+            self.send(name, bytes).await?;
+            self.compare(name, bytes).await?;
+            self.client
+                .put(&format!("{name}{MARK}"), Bytes::new())
+                .await?;
+            Ok(bytes)
+        };
+        let stored = stored.await;
+        self.spool.remove(vec![SPOOLED.to_owned()]).await?;
+        stored
+    }
+
+    async fn send(&self, name: &str, bytes: u64) -> Result<()> {
+        let part = async |offset| {
+            self.spool
+                .read(SPOOLED, offset, PART_BYTES)
+                .await
+                .map(Bytes::from)
+        };
+        if bytes <= PART_BYTES as u64 {
+            return Ok(self.client.put(name, part(0).await?).await?);
+        }
+        let mut upload = self.client.upload(name).await?;
+        let sent = async {
+            for offset in (0..bytes).step_by(PART_BYTES) {
+                upload.add(part(offset).await?).await?;
+            }
+            Ok(upload.complete().await?)
+        };
+        let sent = sent.await;
+        if sent.is_err() {
+            // The first error says more.
+            let _ = upload.abort().await;
+        }
+        sent
+    }
+
+    async fn compare(&self, name: &str, bytes: u64) -> Result<()> {
+        for offset in (0..bytes).step_by(RANGE_BYTES) {
+            if self.client.range(name, offset).await?
+                != self.spool.read(SPOOLED, offset, RANGE_BYTES).await?
+            {
+                return Err(Error::Differs.into());
+            }
+        }
+        Ok(())
+    }
+
+    /// Removes these backups, and those that a failure has left without a mark.
+    pub(super) async fn remove(&self, names: Vec<String>, beginning: &str) -> Result<()> {
+        for name in names {
+            self.client.delete(&format!("{name}{MARK}")).await?;
+        }
+        let (marked, others) = self.marked_and_others(beginning).await?;
+        for other in others
+            .iter()
+            .filter(|other| marked.last().is_some_and(|last| *other < last))
+        {
+            self.client.delete(&other.name).await?;
+        }
+        Ok(())
+    }
+}

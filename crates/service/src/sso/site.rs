@@ -1,0 +1,97 @@
+//! Reads and changes the settings of the site, and encrypts their secrets.
+
+use quorid_directory::{BackupSchedule, FeatureLevel, Revision, Site, SiteMail, StateView as _};
+use quorid_storage::Fault;
+use zeroize::Zeroizing;
+
+use super::{Sso, SsoAvailability, SsoUpdateError};
+use crate::{AtRevision, Caller, ServiceError};
+
+/// Purpose under which the secrets of mail server and bucket are encrypted.
+const SECRET: &str = "site secret";
+
+/// Requested change of the site's settings. Fields that are `None` keep their value.
+#[derive(Debug, Default)]
+pub struct SiteUpdate {
+    /// The new mail server, or none.
+    pub mail: Option<Option<SiteMail>>,
+    /// The new schedule of backups.
+    pub backups: Option<BackupSchedule>,
+    /// Whether a backup is due even if the schedule stays.
+    pub requests_backup: bool,
+}
+
+impl SiteUpdate {
+    /// `next` is the earliest revision that the change can get.
+    pub(super) fn apply(&self, site: &mut Site, next: Revision) {
+        if let Some(mail) = &self.mail {
+            site.mail.clone_from(mail);
+        }
+        let changed = self
+            .backups
+            .as_ref()
+            .filter(|backups| **backups != site.backups);
+        if self.requests_backup || changed.is_some() {
+            site.backup_due = Some(next);
+        }
+        if let Some(backups) = changed {
+            site.backups = backups.clone();
+        }
+    }
+}
+
+impl Sso<'_> {
+    /// Returns the current settings of the site to an operator.
+    pub async fn current_site(self, caller: &Caller) -> Result<AtRevision<Site>, ServiceError> {
+        self.service
+            .operator(caller, "reading the settings for mail and backups")
+            .await?;
+        self.service.read_barrier(caller).await?;
+        let site = self.site()?.unwrap_or_default();
+        AtRevision::read_from(&self.service.node.read()?, site)
+    }
+
+    /// Returns the settings of the site as this server knows them; `None` without single sign-on.
+    pub fn site(self) -> Result<Option<Site>, ServiceError> {
+        Ok(match self.availability()? {
+            SsoAvailability::Off => None,
+            SsoAvailability::Ready(issuer) => Some(issuer.site.clone()),
+            SsoAvailability::SecretMissing => self
+                .service
+                .node
+                .read()?
+                .sso_configuration()?
+                .map(|sso| sso.site),
+        })
+    }
+
+    /// Encrypts a secret of the site's settings.
+    pub fn wrap_site_secret(self, secret: &str) -> Result<Vec<u8>, SsoUpdateError> {
+        match self.availability()? {
+            SsoAvailability::Off => Err(SsoUpdateError::NoIssuer),
+            SsoAvailability::SecretMissing => Err(ServiceError::SecretMissing.into()),
+            SsoAvailability::Ready(issuer) => {
+                Ok(issuer
+                    .secret
+                    .wrap(SECRET, self.service.random_bytes(), secret.as_bytes()))
+            }
+        }
+    }
+
+    /// Decrypts a secret of the site's settings. `None` if there is none, or this server lacks its cluster secret.
+    #[must_use]
+    pub fn site_secret(self, wrapped: &[u8]) -> Option<Zeroizing<String>> {
+        let Ok(SsoAvailability::Ready(issuer)) = self.availability() else {
+            return None;
+        };
+        let secret = issuer.decrypt(SECRET, wrapped)?;
+        Some(Zeroizing::new(
+            String::from_utf8_lossy(&secret).into_owned(),
+        ))
+    }
+
+    /// Whether all servers know the settings of the site.
+    pub fn has_site_settings(self) -> Result<bool, Fault> {
+        Ok(self.service.node.read()?.level()? >= FeatureLevel::SITE)
+    }
+}

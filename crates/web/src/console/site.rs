@@ -1,0 +1,87 @@
+//! What the forms for mail and backups share.
+
+use http::StatusCode;
+use quorid_api::proto::ChangeSiteRequest;
+use quorid_service::{ServiceError, SsoUpdateError};
+
+use super::{confirmation, visit::Visit};
+use crate::{
+    html::{
+        page::{BoundFields, FormInputType, HtmlFormField, Page},
+        problem,
+    },
+    url::Url,
+};
+
+/// Form field of a secret, which no page shows.
+pub(super) const SECRET: &str = "secret";
+
+/// Refuses the form while there is no single sign-on, whose cluster secret would encrypt its secret.
+pub(super) fn without_sso(visit: &Visit, title: &str) -> Option<Page> {
+    let lead = "These settings are stored with single sign-on, which is not set up yet.";
+    visit.web.issuer().is_none().then(|| {
+        Page::new(title)
+            .lead(lead)
+            .button("Set the name and address", Url::Appearance)
+    })
+}
+
+pub(super) fn secret_field(label: &str, is_stored: bool) -> HtmlFormField {
+    HtmlFormField {
+        input: FormInputType::Password,
+        autocomplete: Some("off"),
+        help: is_stored.then(|| "Leave it empty to keep the stored one.".to_owned()),
+        ..HtmlFormField::new(SECRET, label, "")
+    }
+}
+
+/// Adds the field for a number that is 0 by default. An invalid one is stored in `error`.
+pub(super) fn number(
+    bound: &mut BoundFields<'_>,
+    (name, label): (&str, &str),
+    value: &mut u32,
+    error: &mut Option<String>,
+) {
+    let mut text = if *value == 0 {
+        String::new()
+    } else {
+        value.to_string()
+    };
+    bound.text(name, label, &mut text);
+    match text.parse() {
+        Ok(number) => *value = number,
+        Err(_) if text.is_empty() => *value = 0,
+        Err(_) => *error = Some(format!("`{text}` is not a whole number")),
+    }
+}
+
+/// Saves a confirmed form. The inner error has the status and the text of a refusal.
+pub(super) async fn save(
+    visit: &Visit,
+    request: &ChangeSiteRequest,
+    invalid: Option<String>,
+) -> Result<Result<(), (StatusCode, String)>, ServiceError> {
+    let refused = |why: &str| {
+        (
+            StatusCode::UNPROCESSABLE_ENTITY,
+            format!("Nothing was changed. {}", problem::sentence(why)),
+        )
+    };
+    if let Some(why) = invalid {
+        return Ok(Err(refused(&why)));
+    }
+    let saved = async {
+        visit
+            .web
+            .change_site(&confirmation::caller(visit)?, request)
+            .await
+    };
+    Ok(match Box::pin(saved).await {
+        Ok(()) => Ok(()),
+        Err(SsoUpdateError::Failed(error)) if problem::is_session_ended(&error) => {
+            return Err(error);
+        }
+        Err(SsoUpdateError::Failed(error)) => Err((problem::status(&error), problem::text(&error))),
+        Err(why) => Err(refused(&why.to_string())),
+    })
+}
