@@ -57,7 +57,7 @@ PAGES ?= $(filter-out $(DOCKER_PAGES),$(shell grep -l '^<!-- page: [^h]' docs/op
 
 .DEFAULT_GOAL := release
 .PHONY: release build demo cluster test hosts-demo hosts-test balancer-test docker-demo docker-test one-machine-test monitor-test ldap-test python-test \
-	scim-test sso-test api-test saml-test shibboleth-test providers-test deliveries-test outgoing-test console-test console-pages-test factors-test daily-work-test first-day-test languages-test golden-test upgrade-test surface sim-build sim sim-runs \
+	scim-test sso-test api-test saml-test shibboleth-test providers-test deliveries-test outgoing-test bucket-test second-month-test console-test console-pages-test factors-test daily-work-test first-day-test languages-test golden-test upgrade-test surface sim-build sim sim-runs \
 	planted-bugs torture hosts-torture disk-test flips old-passwords invitations-test restored-test long-tests timing hosts-timing \
 	fuzz proof image check lint fix bench figures \
 	whitepaper video video-short video-check docs deb tarball packages package-test install-test reproducible kubernetes-test clean help
@@ -168,6 +168,9 @@ deliveries-test: build ## Deliver to scim2-server, a second Quorid and standardw
 outgoing-test: build ## Send a webhook through tinyproxy, and invitations through Dovecot by XOAUTH2 (needs root and Python 3.11)
 	QUORID=$(TARGET_DIR)/debug/quorid python3 tools/integrations/outgoing/try.py
 
+bucket-test: build ## Send backups to SeaweedFS, while leaders are killed (needs micromamba and Python 3.11)
+	QUORID=$(TARGET_DIR)/debug/quorid python3 tools/integrations/bucket/try.py
+
 console-test: console-pages-test factors-test daily-work-test languages-test ## Use the web console in Chromium, while the leader is killed (needs chromium and zbar-tools)
 
 console-pages-test: build
@@ -181,6 +184,9 @@ daily-work-test: build
 
 first-day-test: build ## Follow docs/operations/one-server.md to a login, and count commands and clicks (needs root, chromium and more)
 	QUORID=$(TARGET_DIR)/debug/quorid python3 crates/web/tests/browser/first_day.py
+
+second-month-test: build ## Lose the machine, a passkey and the name, and follow the manual (needs what first-day-test needs)
+	QUORID=$(TARGET_DIR)/debug/quorid python3 crates/web/tests/browser/second_month.py
 
 languages-test: build
 	QUORID=$(TARGET_DIR)/debug/quorid python3 crates/web/tests/browser/languages.py
