@@ -154,9 +154,9 @@ def check_rules(prometheus):
         if rule["health"] != "ok":
             sys.exit(f"error: {rule['name']} is {rule['health']}: {rule.get('lastError')}")
     active = sorted({alert["labels"]["alertname"] for alert in prometheus.get("alerts")["alerts"]})
-    if active:
-        sys.exit(f"error: a healthy cluster has alerts: {', '.join(active)}")
-    print(f"ok: {len(rules)} rules can be evaluated, and a healthy cluster has no alert")
+    if active != ["QuoridBackupsInsufficient"]:
+        sys.exit(f"error: a healthy cluster without backups has the alerts {active}")
+    print(f"ok: {len(rules)} rules can be evaluated, and the only alert is that the demo has no backups")
 
 
 if __name__ == "__main__":

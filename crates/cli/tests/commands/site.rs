@@ -218,6 +218,38 @@ async fn the_console_sets_mail_and_a_key_for_backups_and_says_what_they_lack() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_backup_that_a_wrong_clock_has_dated_displaces_no_other() {
+    let builder = testbed()
+        .servers(1)
+        .setting("backup.directory", "backups")
+        .setting("backup.keep", 1);
+    let directory = CliTestCluster {
+        cluster: builder.start().await.expect("a cluster"),
+    };
+    directory.set_up_sso();
+    let back_up = || directory.json_of("backups now")["places"][0].clone();
+    let files = || {
+        fs::read_dir(directory.file("backups"))
+            .expect("a folder")
+            .map(|entry| entry.expect("a file").path())
+    };
+    back_up();
+    let name = files().next().expect("a backup");
+    let name = name.file_name().expect("a name").to_string_lossy();
+    let beginning = name.rsplitn(3, '-').last().expect("a beginning");
+    let future = directory
+        .file("backups")
+        .join(format!("{beginning}-29990101T000000Z-1.backup"));
+    fs::write(&future, "").expect("written");
+
+    let place = back_up();
+    let own = format!("-{}.backup", place["revision"]);
+    assert!(place["revision"].as_u64() > Some(1), "{place}");
+    assert!(files().any(|file| file.to_string_lossy().ends_with(&own)));
+    assert!(future.exists());
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_file_sets_mail_backups_texts_and_the_name_and_sees_changes_by_hand() {
     let directory = CliTestCluster::start().await;
     directory.set_up_sso();

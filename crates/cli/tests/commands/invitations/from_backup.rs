@@ -55,6 +55,13 @@ async fn a_backup_and_its_key_bring_back_people_keys_mail_and_the_name() {
         .max_by_key(|path| path.metadata().and_then(|file| file.modified()).ok());
     let backup = fs::read(newest.expect("a backup")).expect("read");
     fs::write(file("key"), first.text("backup_key")).expect("written");
+    let (recipient, later_key) = BackupPublicKey::generate();
+    fs::write(file("later-key"), later_key).expect("written");
+    operate(&lost, &format!("backups set --recipient {recipient}"));
+    operate(
+        &lost,
+        &format!("backup {} --recipient {recipient}", file("later").display()),
+    );
     assert!(
         !fs::read_to_string(lost.config())
             .expect("read")
@@ -82,6 +89,10 @@ async fn a_backup_and_its_key_bring_back_people_keys_mail_and_the_name() {
         ("whole", "no key is given"),
         ("whole --identity other", "none of the given keys"),
         ("cut --identity key", "cannot be restored"),
+        (
+            &format!("later --identity later-key --backup-recipient {recipient}"),
+            "the backup names the keys",
+        ),
     ] {
         let refusal = told(&run(&new, &format!("{init} {rest}"))).expect_err(rest);
         assert!(refusal.contains(expected), "{refusal}");
