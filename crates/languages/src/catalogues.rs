@@ -13,6 +13,7 @@ macro_rules! files {
         files!($folder:
             "access",
             "consent",
+            "desk",
             "device",
             "factors",
             "frame",

@@ -19,6 +19,7 @@ mod file_forms;
 mod importing;
 mod invitations;
 mod joining;
+mod labels;
 mod links;
 mod lists;
 mod live;

@@ -12,3 +12,4 @@ frame-help = Hilfe:
 frame-privacy = Datenschutz
 frame-terms = Nutzungsbedingungen
 frame-imprint = Impressum
+frame-select-row = { $name } auswählen

@@ -10,3 +10,4 @@ frame-help = Help:
 frame-privacy = Privacy
 frame-terms = Terms of use
 frame-imprint = Legal notice
+frame-select-row = Select { $name }

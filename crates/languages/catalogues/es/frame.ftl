@@ -12,3 +12,4 @@ frame-help = Ayuda:
 frame-privacy = Privacidad
 frame-terms = Condiciones de uso
 frame-imprint = Aviso legal
+frame-select-row = Seleccionar { $name }

@@ -12,3 +12,4 @@ frame-help = Aide :
 frame-privacy = Confidentialité
 frame-terms = Conditions d’utilisation
 frame-imprint = Mentions légales
+frame-select-row = Sélectionner { $name }

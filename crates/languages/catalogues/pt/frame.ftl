@@ -12,3 +12,4 @@ frame-help = Ajuda:
 frame-privacy = Privacidade
 frame-terms = Termos de uso
 frame-imprint = Aviso legal
+frame-select-row = Selecionar { $name }

@@ -2,6 +2,7 @@
 //! password.
 
 mod activity;
+mod logins;
 
 use quorid_directory::{
     DEPARTMENT, DISABLED, DirectoryObject, MAIL, ObjectKind, ObjectSelector, REAL_NAME, Role,
@@ -31,20 +32,24 @@ pub(super) async fn page(visit: &Visit, subject: &Subject) -> Result<Page, Servi
     } = subject;
     let about = [REAL_NAME, DEPARTMENT, MAIL].map(|it| account.text(it));
     let about: Vec<_> = about.into_iter().filter(|it| !it.is_empty()).collect();
-    let mut page = Page::new(account.name()).lead(about.join(" \u{b7} "));
+    let mut page = Page::new(account.name())
+        .language(visit.language)
+        .lead(about.join(" \u{b7} "));
     let state = AccountState::of(reading, account);
-    page.badges.extend(state.map(|it| it.badge(account)));
+    page.badges
+        .extend(state.map(|it| it.badge(visit.language, account)));
     page = with_links(page, visit, account, allowed);
     if invitations::may_invite(visit, account).await? {
         page.buttons.push(ButtonForm {
-            name: "Send invitation",
+            name: visit.language.text("desk-send-invitation"),
             about: String::new(),
             to: Url::Invitation(account.id).into(),
             hidden: Vec::new(),
         });
     }
     if account.id != visit.visitor.account.id {
-        page.buttons.extend(switches(reading, account, allowed));
+        page.buttons
+            .extend(switches(visit.language, reading, account, allowed));
     }
     page = page.section(subject::facts(visit, reading, account)?);
     activity::add(&mut page, visit, subject).await?;
@@ -59,21 +64,39 @@ fn with_links(
     allowed: &AllowedObjectActions,
 ) -> Page {
     if !allowed.attributes.is_empty() {
-        page = page.button("Edit", Url::EditAccount(account.id));
+        page = page.button(
+            visit.language.text("profile-edit"),
+            Url::EditAccount(account.id),
+        );
     }
     if allowed.password {
-        page = page.link("New password", Url::SetPassword(account.id));
+        page = page.link(
+            visit.language.text("desk-new-password"),
+            Url::SetPassword(account.id),
+        );
     }
     if allowed.factors && has_second_factor(account) {
-        page = page.link("Reset second factors", Url::ResetFactors(account.id));
+        page = page.link(
+            visit.language.text("desk-reset-factors"),
+            Url::ResetFactors(account.id),
+        );
     }
     if allowed.history {
         page = page
-            .link("History", Url::AccountHistory(account.id))
-            .link("Tokens", Url::Tokens(account.id));
+            .link(
+                visit.language.text("profile-history"),
+                Url::AccountHistory(account.id),
+            )
+            .link(
+                visit.language.text("profile-tokens"),
+                Url::Tokens(account.id),
+            );
     }
     if is_provider(account) && visit.has(Role::Operator) {
-        page = page.link("Provider", Url::Provider(account.login_name()));
+        page = page.link(
+            visit.language.text("desk-provider"),
+            Url::Provider(account.login_name()),
+        );
     }
     if is_oauth_client(account) && visit.has(Role::Operator) {
         let kind = apps::Kind::all_of(account)[0];
@@ -84,6 +107,7 @@ fn with_links(
 
 /// Creates the buttons that unlock, disable or enable an account. Each sends one field of the form behind *Edit*.
 fn switches(
+    language: Language,
     reading: &Reader,
     account: &DirectoryObject,
     allowed: &AllowedObjectActions,
@@ -103,13 +127,13 @@ fn switches(
     };
     let mut buttons = Vec::new();
     if may_change("locked_until") && account.is_locked(reading.now()) {
-        buttons.push(button("Unlock", "a-locked_until", ""));
+        buttons.push(button(language.text("desk-unlock"), "a-locked_until", ""));
     }
     if may_change("disabled") {
         buttons.push(if account.text(DISABLED) == "true" {
-            button("Enable", "a-disabled", "")
+            button(language.text("desk-enable"), "a-disabled", "")
         } else {
-            button("Disable", "a-disabled", "true")
+            button(language.text("desk-disable"), "a-disabled", "true")
         });
     }
     buttons
@@ -123,25 +147,27 @@ pub(super) async fn password_page(
     let Subject {
         object, allowed, ..
     } = Subject::read(visit, named).await?;
-    let page = action_page("New password", &object);
+    let page = action_page(visit.language, "desk-new-password", &object);
     if !allowed.password {
-        return Ok(page.lead("You may not set the password of this account."));
+        return Ok(page.lead(visit.language.text("desk-no-password-right")));
     }
     let form = PageForm {
         to: Url::SetPassword(object.id).into(),
         username: Some(object.login_name().to_owned()),
         fields: vec![new_password::field(
             visit.service(),
-            Language::ENGLISH,
+            visit.language,
             Some(&object.id),
         )?],
-        submit: "Set password",
+        submit: visit.language.text("desk-set-password"),
         ..PageForm::default()
     };
-    let lead = "Then you know the password too, so prefer the link. The account's sessions end.";
-    Ok(page
-        .section(links::section(visit, &object))
-        .section(PageSection::new("Set it yourself").lead(lead).form(form)))
+    let lead = visit.language.text("desk-set-yourself-lead");
+    Ok(page.section(links::section(visit, &object)).section(
+        PageSection::new(visit.language.text("desk-set-yourself"))
+            .lead(lead)
+            .form(form),
+    ))
 }
 
 /// Creates the page that asks before the second factors of an account are reset.
@@ -152,15 +178,17 @@ pub(super) async fn reset_page(
     let Subject {
         object, allowed, ..
     } = Subject::read(visit, named).await?;
-    let page = action_page("Reset second factors", &object);
+    let page = action_page(visit.language, "desk-reset-factors", &object);
     Ok(if allowed.factors && has_second_factor(&object) {
-        page.section(factor_reset::section(&object))
+        page.section(factor_reset::section(visit.language, &object))
     } else {
-        page.lead("This account has no second factors that you may reset.")
+        page.lead(visit.language.text("desk-no-reset-right"))
     })
 }
 
-fn action_page(action: &str, account: &DirectoryObject) -> Page {
+fn action_page(language: Language, action: &'static str, account: &DirectoryObject) -> Page {
     let back = subject::path(ObjectKind::Person, account.id);
-    Page::new(format!("{action}: {}", account.name())).link("Back to the account", back)
+    Page::new(format!("{}: {}", language.text(action), account.name()))
+        .language(language)
+        .link(language.text("desk-back"), back)
 }

@@ -23,6 +23,7 @@ use quorid_directory::{
     client::{awaits_address, usual_id},
     is_api, is_app, is_oauth_client,
 };
+use quorid_languages::Language;
 use quorid_oidc::{
     AUTHORIZE_PATH, INTROSPECT_PATH, JWKS_PATH, LOGOUT_PATH, OPENID_CONFIGURATION_PATH, TOKEN_PATH,
     USERINFO_PATH,
@@ -344,7 +345,7 @@ pub(super) async fn page(
     Ok(page
         .section(preview::section(visit, &reading, &app).await?.folded())
         .section(details.folded_unless(given.is_some()))
-        .section(subject::delete_section(Url::DeleteApp(app.id), &app).folded()))
+        .section(subject::delete_section(Language::ENGLISH, Url::DeleteApp(app.id), &app).folded()))
 }
 
 /// Whether the visitor comes from the form at `path`: with its refusal, or with `done` after its success.

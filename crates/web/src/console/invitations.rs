@@ -10,6 +10,7 @@ use quorid_directory::{
     ObjectId, ObjectKind, ObjectSelector, Role, SearchFilter,
 };
 use quorid_frontend::links::NO_MAIL_SERVER;
+use quorid_languages::Language;
 use quorid_service::{Caller, InvitationQuery, ReadConsistency, Reader, ServiceError};
 use strum::{Display, EnumString};
 
@@ -77,20 +78,25 @@ pub(super) async fn status(
     let Some(shown) = listed.await?.value.page.items.pop() else {
         return Ok(None);
     };
-    let (address, time) = (&shown.invitation.address, visit.time(shown.time()));
-    Ok(Some(match shown.invitation.state {
+    let message = match shown.invitation.state {
         InvitationState::Answered { .. } => return Ok(None),
-        InvitationState::Waiting => format!("Waiting to be sent to {address}"),
-        InvitationState::Deferred { .. } => format!("Not sent yet: {}", shown.reason()),
-        InvitationState::Failed { .. } => format!("Failed: {}", shown.reason()),
-        InvitationState::Sent { .. } if shown.is_expired => {
-            format!("Sent to {address} on {time}; the link is no longer valid")
-        }
-        InvitationState::Sent { expires, .. } => {
-            let expires = visit.time(expires);
-            format!("Sent to {address} on {time}; valid until {expires}")
-        }
-    }))
+        InvitationState::Waiting => "desk-status-waiting",
+        InvitationState::Deferred { .. } => "desk-status-deferred",
+        InvitationState::Failed { .. } => "desk-status-failed",
+        InvitationState::Sent { .. } if shown.is_expired => "desk-status-expired",
+        InvitationState::Sent { .. } => "desk-status-sent",
+    };
+    let expires = shown
+        .expires()
+        .map(|it| visit.translated_time(it))
+        .unwrap_or_default();
+    let values = [
+        ("address", shown.invitation.address.as_str()),
+        ("time", &visit.translated_time(shown.time())),
+        ("why", &shown.reason()),
+        ("expires", &expires),
+    ];
+    Ok(Some(visit.language.format(message, &values)))
 }
 
 /// Whether a form to [`Url::Invitation`] would invite the account, for the first time or again.
@@ -138,7 +144,7 @@ pub(super) async fn after_creation(
 pub(super) fn after_import(visit: &Visit, form: PageForm) -> PageSection {
     let section = PageSection::new("Invitations");
     if visit.web.mail().is_none() {
-        return section.lead(no_mail_text());
+        return section.lead(no_mail_text(Language::ENGLISH));
     }
     let lead = "Each new person with a mail address and without a password gets a link that is valid for a week.";
     section.lead(lead).form(form)
@@ -174,7 +180,11 @@ pub(super) async fn change(
         | InvitationObstacle::AlreadyInvited
         | InvitationObstacle::NotInvited => StatusCode::UNPROCESSABLE_ENTITY,
     };
-    Ok(Err((status, format!("Nothing was changed: {obstacle}."))))
+    let why = obstacle_text(visit.language, *obstacle);
+    Ok(Err((
+        status,
+        visit.language.format("desk-unchanged", &[("why", why)]),
+    )))
 }
 
 /// Shows the page *Invitations*. The parameter `do` asks about an action on all of them, and the form executes it.
@@ -213,7 +223,12 @@ pub(super) async fn confirm(
     caller.dry_run = true;
     let tally = apply(visit, &caller, action, accounts).await?;
     form.hidden.push(("confirmed", "yes".to_owned()));
-    Ok(Reply::Page(page::confirmation(action, &tally, form)))
+    Ok(Reply::Page(page::confirmation(
+        visit.language,
+        action,
+        &tally,
+        form,
+    )))
 }
 
 /// Executes an action, and leads to the page *Invitations*, which has the result and the progress.
@@ -232,14 +247,31 @@ pub(super) async fn execute(
 fn refusal(visit: &Visit, action: Action) -> Option<Reply> {
     (action != Action::Cancel && visit.web.mail().is_none() && visit.has(Role::HelpDesk)).then(
         || {
-            let text = no_mail_text();
-            let page = Page::new("Invitations").error(StatusCode::UNPROCESSABLE_ENTITY, text);
+            let text = no_mail_text(visit.language);
+            let page = Page::translated(visit.language, "desk-invitations")
+                .error(StatusCode::UNPROCESSABLE_ENTITY, text);
             Reply::Page(page)
         },
     )
 }
 
-fn no_mail_text() -> String {
+fn obstacle_text(language: Language, obstacle: InvitationObstacle) -> &'static str {
+    language.text(match obstacle {
+        InvitationObstacle::NotFound => "desk-skip-not-found",
+        InvitationObstacle::NotPerson => "desk-skip-not-person",
+        InvitationObstacle::CanLogIn => "desk-skip-can-log-in",
+        InvitationObstacle::Inactive => "desk-skip-inactive",
+        InvitationObstacle::NoAddress => "desk-skip-no-address",
+        InvitationObstacle::NotPermitted => "desk-skip-not-permitted",
+        InvitationObstacle::AlreadyInvited => "desk-skip-already-invited",
+        InvitationObstacle::NotInvited => "desk-skip-not-invited",
+    })
+}
+
+fn no_mail_text(language: Language) -> String {
+    if language != Language::ENGLISH {
+        return language.text("desk-no-mail-server").to_owned();
+    }
     problem::sentence(&NO_MAIL_SERVER.replace('`', ""))
 }
 

@@ -43,27 +43,31 @@ const PROVIDER: &str = "provider";
 
 /// Creates the section on an account's page in which a visitor can create a password link.
 pub(super) fn section(visit: &Visit, account: &DirectoryObject) -> PageSection {
-    let choice = if has_credential(account) {
-        "set a new password"
+    let lead = visit.language.text(if has_credential(account) {
+        "desk-link-lead"
     } else {
-        "choose a passkey or a password"
-    };
-    let lead = format!(
-        "With this link, the owner can {choice}. It works once, within a day. Older links of the account become invalid."
-    );
+        "desk-link-lead-first"
+    });
     let address = account.text(MAIL);
     let may_mail = visit.web.mail().is_some() && !address.is_empty();
     let ways = may_mail.then(|| HtmlFormField {
-        help: Some(format!("Mails are sent to {address}.")),
-        input: FormInputType::choice(vec![("page", "show it here"), (BY_MAIL, "send it by mail")]),
-        ..HtmlFormField::new("way", "Delivery", "")
+        help: Some(
+            visit
+                .language
+                .format("desk-link-address", &[("address", address)]),
+        ),
+        input: FormInputType::choice(vec![
+            ("page", visit.language.text("desk-link-here")),
+            (BY_MAIL, visit.language.text("desk-link-by-mail")),
+        ]),
+        ..HtmlFormField::new("way", visit.language.text("desk-link-delivery"), "")
     });
-    PageSection::new("Link for a new password")
+    PageSection::new(visit.language.text("desk-link-title"))
         .lead(lead)
         .form(PageForm {
             to: Url::PasswordLink(account.id).into(),
             fields: ways.into_iter().collect(),
-            submit: "Create link",
+            submit: visit.language.text("desk-link-create"),
             ..PageForm::default()
         })
 }
@@ -83,26 +87,27 @@ pub(super) async fn create(visit: &Visit, named: &ObjectSelector) -> Result<Repl
         }
     }
     let link = visit.web.password_link(&created.value.text, false);
-    let mut section = PageSection::default().setting("Link", link);
+    let mut section = PageSection::default().setting(visit.language.text("desk-link"), link);
     if let Some(expires) = shown.token.expires {
-        section = section.fact("Valid until", visit.time(expires));
+        section = section.fact(
+            visit.language.text("desk-link-valid"),
+            visit.translated_time(expires),
+        );
     }
-    let lead = format!(
-        "Give this link to {} and to nobody else: whoever uses it first can log in to the account. It is shown only \
-         once.",
-        shown.login_name
-    );
-    let page = Page {
-        lead: Some(lead),
-        ..Page::new("Link for a new password")
-    };
+    let lead = visit
+        .language
+        .format("desk-link-give", &[("name", &shown.login_name)]);
+    let page = Page::translated(visit.language, "desk-link-title").lead(lead);
     let to = path(named.kind(), shown.token.account);
-    let page = page.section(section).link("Back to the account", to);
+    let page = page
+        .section(section)
+        .link(visit.language.text("desk-back"), to);
     Ok(Reply::Page(match unsent {
         None => page,
         Some(why) => {
-            let text =
-                format!("The mail was not sent: {why}. Give the link to its owner in another way.");
+            let text = visit
+                .language
+                .format("desk-link-not-sent", &[("why", &why.to_string())]);
             page.error(StatusCode::SERVICE_UNAVAILABLE, text)
         }
     }))
@@ -132,10 +137,12 @@ async fn send(
     };
     let sent = password_reset::post(&visit.web, mail, &link).await;
     Ok(sent.map(|()| {
-        let text = format!("The link is on its way to {}.", link.address);
+        let text = visit
+            .language
+            .format("desk-link-sent", &[("address", &link.address)]);
         let to = path(named.kind(), token.account);
-        let page = Page::new("Link for a new password").with_success(&text);
-        page.link("Back to the account", to)
+        let page = Page::translated(visit.language, "desk-link-title").with_success(&text);
+        page.link(visit.language.text("desk-back"), to)
     }))
 }
 

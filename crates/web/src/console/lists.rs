@@ -6,6 +6,7 @@ pub(super) mod scan;
 pub(super) mod selection;
 
 use quorid_directory::{DirectoryObject, Role};
+use quorid_languages::Language;
 use quorid_service::{Reader, ServiceError};
 
 use self::{
@@ -26,7 +27,7 @@ use crate::{
 pub(super) const PAGE: usize = 40;
 
 pub(super) async fn search(visit: &Visit, is_group: bool) -> Result<Reply, ServiceError> {
-    let query = ListQuery::parse(&visit.query, is_group);
+    let (query, language) = (ListQuery::parse(&visit.query, is_group), visit.language);
     let reading = visit.reading().await?;
     let columns = ListColumn::visible(visit, &reading, is_group)?;
     let table = match query.filter(&reading)? {
@@ -40,12 +41,19 @@ pub(super) async fn search(visit: &Visit, is_group: bool) -> Result<Reply, Servi
                 .map(|id| ListPosition { key, id });
             let found = scan::find(&reading, &query, filter, after.clone(), PAGE).await?;
             let mut table = table(visit, &reading, &query, &columns, &found.objects)?;
-            add_continuation(&mut table, &query, after.as_ref(), &found);
+            add_continuation(language, &mut table, &query, after.as_ref(), &found);
             table
         }
-        None => HtmlTable::new(&[], "There is no group of that name.", [].into_iter()),
+        None => HtmlTable::new(&[], language.text("desk-no-such-group"), [].into_iter()),
     };
-    let mut page = Page::new(if is_group { "Groups" } else { "Accounts" });
+    let mut page = Page::translated(
+        language,
+        if is_group {
+            "frame-groups"
+        } else {
+            "frame-accounts"
+        },
+    );
     if reading.shows_all_groups() {
         let status = visit.service().cluster().status()?;
         let total = if is_group {
@@ -54,13 +62,17 @@ pub(super) async fn search(visit: &Visit, is_group: bool) -> Result<Reply, Servi
             status.accounts
         };
         page.badges
-            .push(Tone::Plain.badge(format!("{total} in all")));
+            .push(Tone::Plain.badge(language.plural("desk-total", total, &[])));
     }
     if visit.query.get("done") == "deleted" {
-        page = page.with_success("Deleted. You can restore it for a while.");
+        page = page.with_success(language.text("desk-deleted"));
     }
     if visit.has(Role::UserManager) {
-        let new = if is_group { "New group" } else { "New account" };
+        let new = if is_group {
+            language.text("desk-new-group")
+        } else {
+            language.text("desk-new-account")
+        };
         page = page.button(
             new,
             if query.is_group {
@@ -70,24 +82,24 @@ pub(super) async fn search(visit: &Visit, is_group: bool) -> Result<Reply, Servi
             },
         );
         if !is_group {
-            page = page.link("Import a file", Url::Import);
+            page = page.link(language.text("desk-import"), Url::Import);
         }
     }
     if is_group && !reading.shows_all_groups() {
-        page = page.lead("These are the groups that you are in.");
+        page = page.lead(language.text("desk-own-groups"));
     }
     let section = PageSection::default()
-        .form(form(&query, &columns))
+        .form(form(language, &query, &columns))
         .table(table);
     Ok(Reply::Page(page.section(section)))
 }
 
 /// Creates the search form, with a filter for each column that the visitor sees.
-fn form(query: &ListQuery, columns: &[ListColumn]) -> PageForm {
+fn form(language: Language, query: &ListQuery, columns: &[ListColumn]) -> PageForm {
     let label = if columns.contains(&ListColumn::Mail) {
-        "Name, mail address"
+        language.text("desk-name-and-mail")
     } else {
-        "Name"
+        language.text("desk-name")
     };
     let mut fields = vec![HtmlFormField::new("q", label, &query.text)];
     let suggested = |name, label, value: &str, kind| HtmlFormField {
@@ -95,13 +107,18 @@ fn form(query: &ListQuery, columns: &[ListColumn]) -> PageForm {
         ..HtmlFormField::new(name, label, value)
     };
     let choice = |name, label, value: &str, choices: &[(&str, &str)]| HtmlFormField {
-        input: FormInputType::choice([("", "any")].iter().chain(choices).copied()),
+        input: FormInputType::choice(
+            [("", language.text("desk-any"))]
+                .iter()
+                .chain(choices)
+                .copied(),
+        ),
         ..HtmlFormField::new(name, label, value)
     };
     if !query.is_group {
         fields.push(suggested(
             "group",
-            "In group",
+            language.text("desk-in-group"),
             &query.group,
             SuggestionKind::Groups,
         ));
@@ -109,30 +126,35 @@ fn form(query: &ListQuery, columns: &[ListColumn]) -> PageForm {
     if columns.contains(&ListColumn::Department) {
         fields.push(suggested(
             "department",
-            "Department",
+            language.text("profile-department"),
             &query.department,
             SuggestionKind::Departments,
         ));
     }
     if columns.contains(&ListColumn::State) {
-        let states = AccountState::ALL.map(|it| (it.as_str(), it.label()));
+        let states = AccountState::ALL.map(|it| (it.as_str(), it.label(language)));
         fields.push(choice(
             "state",
-            "State",
+            language.text("desk-state"),
             query.state.map_or("", AccountState::as_str),
             &states,
         ));
     }
     if columns.contains(&ListColumn::LastLogin) {
-        let logins = LAST_LOGINS.map(|(value, label, _)| (value, label));
-        fields.push(choice("login", "Last login", &query.last_login, &logins));
+        let logins = LAST_LOGINS.map(|(value, label, _)| (value, language.text(label)));
+        fields.push(choice(
+            "login",
+            language.text("desk-last-login"),
+            &query.last_login,
+            &logins,
+        ));
     }
     PageForm {
         to: query.path().into(),
         is_search: true,
         hidden: query.order_parameters(),
         fields,
-        submit: "Search",
+        submit: language.text("desk-search"),
         ..PageForm::default()
     }
 }
@@ -144,6 +166,7 @@ fn table(
     columns: &[ListColumn],
     objects: &[DirectoryObject],
 ) -> Result<HtmlTable, ServiceError> {
+    let language = visit.language;
     let selects = !query.is_group && visit.has(Role::UserManager) && !objects.is_empty();
     let mut rows = Vec::new();
     for object in objects {
@@ -158,7 +181,7 @@ fn table(
         for column in &columns[1..] {
             row.push(
                 match AccountState::of(reading, object).filter(|_| *column == ListColumn::State) {
-                    Some(state) => HtmlTableCell::badge(state.badge(object)),
+                    Some(state) => HtmlTableCell::badge(state.badge(language, object)),
                     None => HtmlTableCell::lines(column.lines(reading, object)?),
                 },
             );
@@ -166,14 +189,14 @@ fn table(
         rows.push(row);
     }
     let head: Vec<_> = selects
-        .then_some("Select")
+        .then_some(language.text("desk-select"))
         .into_iter()
-        .chain(columns.iter().map(|it| it.heading()))
+        .chain(columns.iter().map(|it| it.heading(language)))
         .collect();
     let empty = if query.is_group {
-        "No group was found."
+        language.text("desk-no-group-found")
     } else {
-        "No account was found."
+        language.text("desk-no-account-found")
     };
     let mut table = HtmlTable::new(&head, empty, rows.into_iter());
     for (heading, column) in table.head.iter_mut().skip(selects.into()).zip(columns) {
@@ -196,6 +219,7 @@ fn table(
 
 /// Adds the link to the next page, and the notice of an unfinished search.
 fn add_continuation(
+    language: Language,
     table: &mut HtmlTable,
     query: &ListQuery,
     after: Option<&ListPosition>,
@@ -206,9 +230,9 @@ fn add_continuation(
         None => query.url(&[]),
     };
     let name = if found.is_unfinished {
-        "Continue the search"
+        language.text("desk-continue-search")
     } else {
-        "Next page"
+        language.text("desk-next-page")
     };
     table.more = found
         .next
@@ -219,10 +243,10 @@ fn add_continuation(
             is_complete: true,
             ..query.clone()
         };
-        table.empty = "Nothing was found so far.";
+        table.empty = language.text("desk-nothing-so-far");
         table.unfinished = Some(UnfinishedSearchNotice {
-            text: "The search is not finished: only a part of the directory was examined, so rows may be missing.",
-            link: PageLink::new("Search the whole directory", url(&complete, after)),
+            text: language.text("desk-unfinished"),
+            link: PageLink::new(language.text("desk-search-all"), url(&complete, after)),
         });
     }
 }

@@ -5,6 +5,7 @@ use quorid_directory::{
     DirectoryObject, GroupMemberEdits, GroupMembership, GroupName, LoginName, ObjectId, ObjectKind,
     ObjectSelector, REAL_NAME, ROLE, Role, TimedMembers, parse_reason,
 };
+use quorid_languages::Language;
 use quorid_service::{AllowedObjectActions, ChangeRequest, Reader, ServiceError};
 
 use super::{
@@ -23,16 +24,8 @@ use crate::{
 
 /// Maximum number of groups that the page of their member lists.
 const GROUPS_MAX: usize = 100;
-/// Choices for the length of a new membership: a number of hours, or what happens to its end.
-const TERMS: [(&str, &str); 7] = [
-    ("", "no end"),
-    ("1", "1 hour"),
-    ("8", "8 hours"),
-    ("24", "1 day"),
-    ("168", "7 days"),
-    ("720", "30 days"),
-    ("permanent", "no end, even if it has one now"),
-];
+/// Choices for the length of a new membership, in hours.
+const TERMS: [u64; 5] = [1, 8, 24, 168, 720];
 
 /// Creates the page section with the groups of an account or group, and the roles that they grant.
 pub(super) fn groups(
@@ -56,23 +49,30 @@ pub(super) fn groups(
             .flat_map(|it| it.values(ROLE))
             .map(ToString::to_string)
             .collect();
-        roles.extend(
-            granted
-                .iter()
-                .map(|role| format!("{role} (from group {})", group.name)),
-        );
+        roles.extend(granted.iter().map(|role| {
+            visit
+                .language
+                .format("desk-role-from", &[("role", role), ("group", &group.name)])
+        }));
         let remove = (manages && group.is_direct).then(|| ButtonForm {
-            name: "Remove",
-            about: format!("from {}", group.name),
+            name: visit.language.text("desk-remove"),
+            about: visit
+                .language
+                .format("desk-remove-from", &[("group", &group.name)]),
             to: to.clone(),
             hidden: vec![("remove", path(ObjectKind::Group, group.id).into())],
         });
         let mut row = vec![
             HtmlTableCell::link(group.name, path(ObjectKind::Group, group.id).into()),
             HtmlTableCell::text(if group.is_direct {
-                with_end(visit, reading, (&group.id, &object.id), "direct")?
+                with_end(
+                    visit,
+                    reading,
+                    (&group.id, &object.id),
+                    visit.language.text("desk-direct"),
+                )?
             } else {
-                "through another group".to_owned()
+                visit.language.text("desk-indirect").to_owned()
             }),
             HtmlTableCell::lines(granted),
         ];
@@ -81,26 +81,43 @@ pub(super) fn groups(
     }
     let sees_all = reading.shows_all_groups() || object.id == visit.visitor.account.id;
     let mut lead = match roles.as_slice() {
-        _ if !sees_all => "Only groups that you are in too are shown.".to_owned(),
-        [] => "Roles: none".to_owned(),
-        roles => format!("Roles: {}", roles.join(", ")),
+        _ if !sees_all => visit.language.text("desk-shared-groups").to_owned(),
+        [] => visit.language.text("desk-no-roles").to_owned(),
+        roles => visit
+            .language
+            .format("desk-its-roles", &[("roles", &roles.join(", "))]),
     };
     if rows.len() > GROUPS_MAX {
-        lead += &format!(
-            ". The table has the first {GROUPS_MAX} of {} groups.",
-            rows.len()
+        lead += ". ";
+        lead += &visit.language.plural(
+            "desk-first-groups",
+            rows.len() as u64,
+            &[("shown", &GROUPS_MAX.to_string())],
         );
     }
-    let head = &["Group", "Membership", "Roles", "Action"][..3 + usize::from(manages)];
+    let head = &[
+        visit.language.text("desk-group"),
+        visit.language.text("desk-membership"),
+        visit.language.text("desk-roles"),
+        visit.language.text("sessions-action"),
+    ][..3 + usize::from(manages)];
     let empty = if sees_all {
-        "It is in no group."
+        visit.language.text("desk-no-groups")
     } else {
-        "There are none."
+        visit.language.text("desk-there-are-none")
     };
     let table = HtmlTable::new(head, empty, rows.into_iter().take(GROUPS_MAX));
-    let section = PageSection::new("Groups and roles").lead(lead).table(table);
+    let section = PageSection::new(visit.language.text("desk-groups-and-roles"))
+        .lead(lead)
+        .table(table);
     Ok(if manages {
-        section.form(add_form(to, "Add to a group", "", SuggestionKind::Groups))
+        section.form(add_form(
+            visit.language,
+            to,
+            visit.language.text("desk-add-to-group"),
+            "",
+            SuggestionKind::Groups,
+        ))
     } else {
         section
     })
@@ -115,11 +132,28 @@ fn with_end(
 ) -> Result<String, ServiceError> {
     let end = reading.membership_end(group, member)?;
     Ok(end.map_or(word.to_owned(), |end| {
-        format!("{word}, until {}", visit.time(end))
+        visit.language.format(
+            "desk-until",
+            &[("what", word), ("time", &visit.translated_time(end))],
+        )
     }))
 }
 
-fn add_form(to: String, label: &str, help: &str, kind: SuggestionKind) -> PageForm {
+fn add_form(
+    language: Language,
+    to: String,
+    label: &str,
+    help: &str,
+    kind: SuggestionKind,
+) -> PageForm {
+    let hours = TERMS.map(|hours| (hours.to_string(), language.duration(hours * 60 * 60_000)));
+    let mut terms = vec![("", language.text("desk-no-end"))];
+    terms.extend(
+        hours
+            .iter()
+            .map(|(value, label)| (value.as_str(), label.as_str())),
+    );
+    terms.push(("permanent", language.text("desk-permanent")));
     PageForm {
         to,
         fields: vec![
@@ -130,12 +164,12 @@ fn add_form(to: String, label: &str, help: &str, kind: SuggestionKind) -> PageFo
                 ..HtmlFormField::new("add", label, "")
             },
             HtmlFormField {
-                input: FormInputType::choice(TERMS),
-                ..HtmlFormField::new("term", "Membership for", "")
+                input: FormInputType::choice(terms),
+                ..HtmlFormField::new("term", language.text("desk-term"), "")
             },
-            HtmlFormField::new("reason", "Reason, if it ends", ""),
+            HtmlFormField::new("reason", language.text("desk-reason"), ""),
         ],
-        submit: "Add",
+        submit: language.text("desk-add"),
         ..PageForm::default()
     }
 }
@@ -156,18 +190,26 @@ pub(super) async fn members(
     let search = PageForm {
         to: here.into(),
         is_search: true,
-        fields: vec![HtmlFormField::new("q", "Find accounts and groups", text)],
-        submit: "Search",
+        fields: vec![HtmlFormField::new(
+            "q",
+            visit.language.text("desk-find-members"),
+            text,
+        )],
+        submit: visit.language.text("desk-search"),
         is_quiet: true,
         ..PageForm::default()
     };
-    let mut sections = vec![PageSection::new("Members").form(search).table(table)];
+    let mut sections = vec![
+        PageSection::new(visit.language.text("desk-members"))
+            .form(search)
+            .table(table),
+    ];
     if allowed.members {
-        let help =
-            "A login name or the name of a group. The members of that group become members too.";
+        let help = visit.language.text("desk-add-member-help");
         let form = add_form(
+            visit.language,
             Url::Members(group.id).into(),
-            "Add a member",
+            visit.language.text("desk-add-member"),
             help,
             SuggestionKind::Members,
         );
@@ -197,14 +239,23 @@ async fn all_members(
     let (memberships, has_more) = reading.members_page(&group.id, after, PAGE).await?;
     let mut rows = Vec::new();
     for membership in &memberships {
-        let direct = with_end(visit, reading, (&group.id, &membership.member), "yes")?;
+        let direct = with_end(
+            visit,
+            reading,
+            (&group.id, &membership.member),
+            visit.language.text("desk-yes"),
+        )?;
         rows.extend(
             reading
                 .object(&membership.member)?
-                .map(|it| row(group, allowed, &it, Some(&direct), "")),
+                .map(|it| row(visit.language, group, allowed, &it, Some(&direct), "")),
         );
     }
-    let mut table = HtmlTable::new(head(allowed), "It has no members.", rows.into_iter());
+    let mut table = HtmlTable::new(
+        &head(visit.language, allowed),
+        visit.language.text("desk-no-members"),
+        rows.into_iter(),
+    );
     table.more = memberships.last().filter(|_| has_more).map(|last| {
         let to = format!(
             "{}?kind={}&after={}",
@@ -212,7 +263,7 @@ async fn all_members(
             last.kind.byte(),
             last.member
         );
-        PageLink::new("More members", to)
+        PageLink::new(visit.language.text("desk-more-members"), to)
     });
     Ok(table)
 }
@@ -233,24 +284,41 @@ async fn matches(
             let is_member = memberships
                 .iter()
                 .any(|it| it.id == group.id && it.is_direct);
-            let direct =
-                is_member.then(|| with_end(visit, reading, (&group.id, &object.id), "yes"));
+            let direct = is_member.then(|| {
+                with_end(
+                    visit,
+                    reading,
+                    (&group.id, &object.id),
+                    visit.language.text("desk-yes"),
+                )
+            });
             found.push((direct.transpose()?, object));
         }
     }
     found.sort_by_key(|(direct, _)| direct.is_none());
-    let rows = found
-        .iter()
-        .map(|(direct, object)| row(group, allowed, object, direct.as_deref(), text));
-    let mut table = HtmlTable::new(head(allowed), "Nothing was found.", rows);
+    let rows = found.iter().map(|(direct, object)| {
+        row(
+            visit.language,
+            group,
+            allowed,
+            object,
+            direct.as_deref(),
+            text,
+        )
+    });
+    let mut table = HtmlTable::new(
+        &head(visit.language, allowed),
+        visit.language.text("desk-nothing-found"),
+        rows,
+    );
     if is_partial {
         let query = form_urlencoded::Serializer::new(String::new())
             .extend_pairs([("q", text), ("group", group.name()), ("complete", "yes")])
             .finish();
         table.unfinished = Some(UnfinishedSearchNotice {
-            text: "The search is not finished, so rows may be missing.",
+            text: visit.language.text("desk-members-unfinished"),
             link: PageLink::new(
-                "List all members that match",
+                visit.language.text("desk-all-members"),
                 Url::Accounts.with_query(query),
             ),
         });
@@ -258,12 +326,19 @@ async fn matches(
     Ok(table)
 }
 
-fn head(allowed: &AllowedObjectActions) -> &'static [&'static str] {
-    &["Name", "Real name or kind", "Direct member", "Action"][..3 + usize::from(allowed.members)]
+fn head(language: Language, allowed: &AllowedObjectActions) -> Vec<&'static str> {
+    let all = [
+        "desk-name",
+        "desk-name-or-kind",
+        "desk-direct-member",
+        "sessions-action",
+    ];
+    all.map(|id| language.text(id))[..3 + usize::from(allowed.members)].to_vec()
 }
 
 /// Creates the row of an account or group, with the text for a direct member. Its button returns to the results of the search for `text`.
 fn row(
+    language: Language,
     group: &DirectoryObject,
     allowed: &AllowedObjectActions,
     object: &DirectoryObject,
@@ -271,9 +346,9 @@ fn row(
     text: &str,
 ) -> Vec<HtmlTableCell> {
     let (name, field) = if direct.is_some() {
-        ("Remove", "remove")
+        (language.text("desk-remove"), "remove")
     } else {
-        ("Add", "add-object")
+        (language.text("desk-add"), "add-object")
     };
     let mut button = ButtonForm {
         name,
@@ -285,13 +360,14 @@ fn row(
         button.hidden.push(("q", text.to_owned()));
     }
     let about = match object.kind {
-        ObjectKind::Person => object.text(REAL_NAME).to_owned(),
-        ObjectKind::Group | ObjectKind::Service => object.kind.to_string(),
+        ObjectKind::Person => object.text(REAL_NAME),
+        ObjectKind::Group => language.text("desk-kind-group"),
+        ObjectKind::Service => language.text("desk-kind-service"),
     };
     let mut row = vec![
         HtmlTableCell::link(object.name(), path(object.kind, object.id).into()),
         HtmlTableCell::text(about),
-        HtmlTableCell::text(direct.unwrap_or("no")),
+        HtmlTableCell::text(direct.unwrap_or(language.text("desk-no"))),
     ];
     row.extend(allowed.members.then(|| HtmlTableCell::button(Some(button))));
     row

@@ -53,11 +53,33 @@ fn groups(visit: &Visit) -> Vec<NavigationGroup> {
             !helps,
         ),
     ];
+    let desk = [
+        (
+            language.text("desk-overview"),
+            Icon::Gauge,
+            Url::Console,
+            helps,
+        ),
+        (
+            language.text("frame-accounts"),
+            Icon::List,
+            Url::Accounts,
+            helps,
+        ),
+        (
+            language.text("frame-groups"),
+            Icon::Group,
+            Url::Groups,
+            helps,
+        ),
+        (
+            language.text("desk-invitations"),
+            Icon::Plane,
+            Url::Invitations,
+            helps,
+        ),
+    ];
     let directory = [
-        ("Overview", Icon::Gauge, Url::Console, helps),
-        ("Accounts", Icon::List, Url::Accounts, helps),
-        ("Groups", Icon::Group, Url::Groups, helps),
-        ("Invitations", Icon::Plane, Url::Invitations, helps),
         ("Apps and APIs", Icon::Plug, Url::AllApps, operates),
         ("Deliveries", Icon::Arrows, Url::Deliveries, operates),
         ("Changes", Icon::Clock, Url::Changes, manages),
@@ -75,7 +97,8 @@ fn groups(visit: &Visit) -> Vec<NavigationGroup> {
     let here = entry(visit);
     let english = Language::ENGLISH;
     let groups = [
-        (&directory[..], english),
+        (&desk[..], language),
+        (&directory, english),
         (&site, english),
         (&own, language),
     ]

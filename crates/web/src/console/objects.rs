@@ -8,7 +8,7 @@ use quorid_service::{ChangeRequest, CreateRequest, DeleteRequest, PasswordChange
 use super::{
     Reply, account, apps,
     fields::{self, FormFieldErrors, WebFormWithErrors},
-    invitations, memberships, new_password, profile,
+    invitations, labels, memberships, new_password, profile,
     subject::{
         FormOutcome, Subject, delete_section, facts, is_app_page, is_profile, missing, path,
         path_here, path_of,
@@ -25,23 +25,20 @@ use crate::{
 
 pub(super) async fn show(visit: &Visit, named: &ObjectSelector) -> Result<Reply, ServiceError> {
     let page = page(visit, named, None).await?;
-    Ok(Reply::Page(
-        page.with_success(success_message(visit.query.get("done"))),
-    ))
+    let done = success_message(page.language, visit.query.get("done"));
+    Ok(Reply::Page(page.with_success(done)))
 }
 
 /// Message of the web console after a successful action. The URL contains only a keyword, so that a link cannot make
 /// the page show other text.
-fn success_message(what: &str) -> &'static str {
+fn success_message(language: Language, what: &str) -> &'static str {
     match what {
-        "saved" | apps::GRANTED | apps::SECRET_REVOKED => "Saved.",
-        "created" => "Created.",
-        "password" => "The password was changed. Sessions that began with the old one have ended.",
-        "sessions" => {
-            "All sessions have ended. Connected apps names those that may keep their own."
-        }
-        "restored" => "Restored.",
-        "reverted" => "The change was undone.",
+        "saved" | apps::GRANTED | apps::SECRET_REVOKED => language.text("profile-saved"),
+        "created" => language.text("desk-was-created"),
+        "password" => language.text("profile-password-changed"),
+        "sessions" => language.text("desk-sessions-ended"),
+        "restored" => language.text("desk-was-restored"),
+        "reverted" => language.text("desk-was-undone"),
         _ => "",
     }
 }
@@ -86,12 +83,18 @@ async fn group_page(visit: &Visit, subject: &Subject) -> Result<Page, ServiceErr
         object: group,
         allowed,
     } = subject;
-    let mut page = Page::new(group.name());
+    let mut page = Page::new(group.name()).language(visit.language);
     if !allowed.attributes.is_empty() {
-        page = page.button("Edit", Url::EditGroup(group.id));
+        page = page.button(
+            visit.language.text("profile-edit"),
+            Url::EditGroup(group.id),
+        );
     }
     if allowed.history {
-        page = page.link("History", Url::GroupHistory(group.id));
+        page = page.link(
+            visit.language.text("profile-history"),
+            Url::GroupHistory(group.id),
+        );
     }
     page.sections = memberships::members(visit, reading, group, allowed).await?;
     Ok(page
@@ -111,7 +114,13 @@ pub(super) async fn form_page(
         allowed,
     } = Subject::read(visit, named).await?;
     let back = path(object.kind, object.id);
-    let mut page = Page::new(format!("Edit {}", object.name())).link("Cancel", back);
+    let mut page = Page::new(
+        visit
+            .language
+            .format("desk-edit-title", &[("name", object.name())]),
+    )
+    .language(visit.language)
+    .link(visit.language.text("profile-cancel"), back);
     let fields = fields::fields(
         &reading,
         &visit.zone,
@@ -120,16 +129,24 @@ pub(super) async fn form_page(
         given.as_ref(),
     )?;
     if fields.is_empty() {
-        return Ok(page.lead("You may change nothing here."));
+        return Ok(page.lead(visit.language.text("desk-nothing-to-edit")));
     }
+    let mut fields = fields::in_sections(reading.schema(), fields);
+    labels::translate_for_staff(
+        visit.language,
+        reading.schema(),
+        &visit.zone,
+        &mut fields,
+        given.as_ref(),
+    );
     page = page.section(PageSection::default().form(PageForm {
         to: back.into(),
         hidden: vec![
             ("version", object.version.etag()),
             (fields::ZONE_FIELD, visit.zone.name().to_owned()),
         ],
-        fields: fields::in_sections(reading.schema(), fields),
-        submit: "Save",
+        fields,
+        submit: visit.language.text("profile-save"),
         ..PageForm::default()
     }));
     if allowed.delete {
@@ -138,7 +155,7 @@ pub(super) async fn form_page(
         } else {
             Url::DeleteAccount(object.id)
         };
-        page = page.section(delete_section(to, &object));
+        page = page.section(delete_section(visit.language, to, &object));
     }
     Ok(page)
 }
@@ -154,10 +171,10 @@ pub(super) async fn change(visit: &Visit, named: &ObjectSelector) -> Result<Repl
     let reading = visit.reading().await?;
     let found = reading.find(named)?;
     let object = found.ok_or_else(|| missing(&reading, named))?;
-    let language = if is_profile(visit) {
-        visit.language
-    } else {
+    let language = if is_app_page(visit) {
         Language::ENGLISH
+    } else {
+        visit.language
     };
     let again = |wrong, is_conflict| WebFormWithErrors {
         language,
@@ -207,7 +224,7 @@ pub(super) async fn change(visit: &Visit, named: &ObjectSelector) -> Result<Repl
                 Ok(_) => {
                     let page = page(visit, named, None)
                         .await?
-                        .with_success(success_message("saved"));
+                        .with_success(success_message(language, "saved"));
                     return Ok(Reply::Page(page.with_warnings(&warnings)));
                 }
                 Err(error) if problem::is_session_ended(&error) => return Err(error),
@@ -223,7 +240,7 @@ pub(super) async fn change(visit: &Visit, named: &ObjectSelector) -> Result<Repl
     )
     .await?;
     Ok(Reply::Page(match refused {
-        Some(error) => page.error(problem::status(&error), problem::text(&error)),
+        Some(error) => page.error(problem::status(&error), problem::text_in(language, &error)),
         None => page.error(StatusCode::CONFLICT, language.text("profile-conflict")),
     }))
 }
@@ -241,7 +258,7 @@ pub(super) async fn set_password(
         .filter(|_| visit.has(Role::Operator));
     let refused = match new_password::parse(
         visit.service(),
-        Language::ENGLISH,
+        visit.language,
         account.as_ref(),
         &visit.form,
     )? {
@@ -256,7 +273,10 @@ pub(super) async fn set_password(
                     return Ok(Reply::To(path_of(named).done("password")));
                 }
                 Err(error) if problem::is_session_ended(&error) => return Err(error),
-                Err(error) => (problem::status(&error), problem::text(&error)),
+                Err(error) => (
+                    problem::status(&error),
+                    problem::text_in(visit.language, &error),
+                ),
             }
         }
     };

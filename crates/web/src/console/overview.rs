@@ -4,6 +4,7 @@ mod setup;
 
 use quorid_directory::Role;
 use quorid_frontend::servers::ClusterStatusReport;
+use quorid_languages::Language;
 use quorid_service::ServiceError;
 
 use super::{cluster, own_apps::APPS_MAX, profile, visit::Visit};
@@ -14,7 +15,14 @@ use crate::{
 };
 
 pub(super) async fn page(visit: &Visit) -> Result<Page, ServiceError> {
-    let mut page = Page::new("Overview").with_success(profile::success_message(visit));
+    // The charts and the checklist, which the help desk does not get, are not translated.
+    let language = if visit.has(Role::UserManager) {
+        Language::ENGLISH
+    } else {
+        visit.language
+    };
+    let mut page =
+        Page::translated(language, "desk-overview").with_success(profile::success_message(visit));
     let status = visit.service().cluster().status()?;
     let figure = |name, value: &dyn ToString, url: Url<'_>| Figure {
         name,
@@ -25,8 +33,8 @@ pub(super) async fn page(visit: &Visit) -> Result<Page, ServiceError> {
     let apps = visit.reading().await?.clients(APPS_MAX).await?.len();
     let accounts = status.accounts.saturating_sub(apps as u64);
     page.figures = vec![
-        figure("Accounts", &accounts, Url::Accounts),
-        figure("Groups", &status.groups, Url::Groups),
+        figure(language.text("frame-accounts"), &accounts, Url::Accounts),
+        figure(language.text("frame-groups"), &status.groups, Url::Groups),
     ];
     if visit.has(Role::UserManager) {
         page = page
@@ -56,12 +64,12 @@ pub(super) async fn page(visit: &Visit) -> Result<Page, ServiceError> {
         is_query: true,
         fields: vec![HtmlFormField {
             suggestions: Some(SuggestionKind::Accounts),
-            ..HtmlFormField::new("q", "Name or mail address", "")
+            ..HtmlFormField::new("q", language.text("desk-name-or-mail"), "")
         }],
-        submit: "Find",
+        submit: language.text("desk-find"),
         ..PageForm::default()
     };
-    Ok(page.section(PageSection::new("Find an account").form(search)))
+    Ok(page.section(PageSection::new(language.text("desk-find-account")).form(search)))
 }
 
 /// Creates the charts of the last day's logins. `None` for the help desk, which may not see them.

@@ -279,20 +279,20 @@ pub(super) async fn links_section(
         .value;
     let rows = links.iter().map(|link| {
         let name = if link.provider_name.is_empty() {
-            "a removed provider"
+            visit.language.text("desk-removed-provider")
         } else {
             &link.provider_name
         };
         let button = subject.allowed.factors.then(|| ButtonForm {
-            name: "Unlink",
+            name: visit.language.text("desk-unlink"),
             about: name.to_owned(),
             to: Url::LinksOf(subject.object.id).into(),
             hidden: vec![("provider", link.provider.to_string())],
         });
         let state = if link.is_usable {
-            Tone::Good.badge("usable")
+            Tone::Good.badge(visit.language.text("desk-usable"))
         } else {
-            Tone::Warning.badge("not usable")
+            Tone::Warning.badge(visit.language.text("desk-not-usable"))
         };
         vec![
             HtmlTableCell::text(name),
@@ -301,9 +301,18 @@ pub(super) async fn links_section(
             HtmlTableCell::button(button),
         ]
     });
-    let table = HtmlTable::new(&["Provider", "Account there", "State", "Action"], "", rows);
-    let section = PageSection::new("Linked accounts")
-        .lead("A new password leaves these as they are. Unlinking ends all sessions.");
+    let table = HtmlTable::new(
+        &[
+            visit.language.text("desk-provider"),
+            visit.language.text("desk-account-there"),
+            visit.language.text("desk-state"),
+            visit.language.text("sessions-action"),
+        ],
+        "",
+        rows,
+    );
+    let section = PageSection::new(visit.language.text("desk-linked"))
+        .lead(visit.language.text("desk-linked-lead"));
     Ok((!links.is_empty()).then(|| section.table(table)))
 }
 

@@ -5,9 +5,10 @@ use quorid_directory::{
     DISABLED, DirectoryObject, GROUP_NAME, GroupName, LOGIN_NAME, ObjectId, ObjectKind,
     ObjectSelector, PROVIDER_LINK, Rejection, SECOND_FACTORS,
 };
+use quorid_languages::Language;
 use quorid_service::{AllowedObjectActions, Reader, ServiceError};
 
-use super::{Reply, fields, visit::Visit};
+use super::{Reply, fields, labels, visit::Visit};
 use crate::{
     html::page::{PageForm, PageSection, day},
     url::Url,
@@ -84,16 +85,22 @@ pub(super) fn missing(reading: &Reader, named: &ObjectSelector) -> ServiceError 
     ServiceError::rejected(Rejection::NotFound { object }, reading.revision())
 }
 
-/// Creates the "Delete" section for the page of an account or group.
-pub(super) fn delete_section(to: Url<'_>, object: &DirectoryObject) -> PageSection {
-    let lead = "For a while, you can restore it on the page Deleted.";
-    PageSection::new("Delete").lead(lead).form(PageForm {
-        to: to.into(),
-        hidden: vec![("version", object.version.etag())],
-        submit: "Delete",
-        is_danger: true,
-        ..PageForm::default()
-    })
+/// Creates the section *Delete* for the page of an account or group.
+pub(super) fn delete_section(
+    language: Language,
+    to: Url<'_>,
+    object: &DirectoryObject,
+) -> PageSection {
+    let lead = language.text("desk-delete-lead");
+    PageSection::new(language.text("desk-delete"))
+        .lead(lead)
+        .form(PageForm {
+            to: to.into(),
+            hidden: vec![("version", object.version.etag())],
+            submit: language.text("desk-delete"),
+            is_danger: true,
+            ..PageForm::default()
+        })
 }
 
 /// Creates the page section with the attributes that the visitor can read.
@@ -102,7 +109,7 @@ pub(super) fn facts(
     reading: &Reader,
     object: &DirectoryObject,
 ) -> Result<PageSection, ServiceError> {
-    let mut section = PageSection::new("Details");
+    let mut section = PageSection::new(visit.language.text("profile-details"));
     // The title, the badge and the ways to log in show these.
     let is_shown_elsewhere = |number| {
         [
@@ -117,16 +124,22 @@ pub(super) fn facts(
     for row in reading.schema().rows() {
         let value = fields::readable_values(reading, &visit.zone, row, object)?;
         if !value.is_empty() && !is_shown_elsewhere(row.number) {
-            section = section.fact(&fields::label(row), value);
+            section = section.fact(&labels::for_staff(visit.language, row), value);
         }
     }
     if let Some(login) = reading.last_login(&object.id)? {
-        section = section.fact("Last login", day(login));
+        section = section.fact(visit.language.text("desk-last-login"), day(login));
     }
     Ok(section
-        .fact("Created", visit.time(object.created.time))
-        .fact("Last change", visit.time(object.changed.time))
-        .setting("Id", object.id))
+        .fact(
+            visit.language.text("desk-created"),
+            visit.translated_time(object.created.time),
+        )
+        .fact(
+            visit.language.text("desk-last-change"),
+            visit.translated_time(object.changed.time),
+        )
+        .setting(visit.language.text("desk-id"), object.id))
 }
 
 /// Parses the URL path of an account's or group's web console page, without `/console/`.

@@ -16,6 +16,7 @@ const SCRIPT_TEXTS: &[&str] = &[
     "script-hard",
     "script-hide",
     "script-or",
+    "script-outdated",
     "script-passkey-advice",
     "script-passkey-confirm",
     "script-passkey-create",
@@ -25,6 +26,10 @@ const SCRIPT_TEXTS: &[&str] = &[
     "script-passkey-log-in",
     "script-passkey-unsupported",
     "script-passkey-unused",
+    "script-select-all",
+    "script-select-one",
+    "script-selected",
+    "script-selected-one",
     "script-show",
     "script-strength",
 ];

@@ -394,6 +394,12 @@ impl WebConsolePageTemplate<'_> {
         }
     }
 
+    fn select_label(&self, name: &str) -> String {
+        self.page
+            .language
+            .format("frame-select-row", &[("name", name)])
+    }
+
     /// Width and height of the charts on a web console page.
     fn chart_size(&self) -> String {
         chart::size()

@@ -47,8 +47,8 @@ function enhanceSelection() {
     const count = boxes.filter((box) => box.checked).length;
     all.checked = count === boxes.length;
     all.indeterminate = count > 0 && !all.checked;
-    scope.options[0].text = count === 1 ? "the selected account" : `the ${count || ""} selected accounts`;
-    scope.setCustomValidity(count || scope.value === "all" ? "" : "Select at least one account.");
+    scope.options[0].text = count === 1 ? say("script-selected-one") : say("script-selected", count || "");
+    scope.setCustomValidity(count || scope.value === "all" ? "" : say("script-select-one"));
     group.required = action.value === "add";
   };
   all.addEventListener("change", () => boxes.forEach((box) => (box.checked = all.checked)));
@@ -57,7 +57,7 @@ function enhanceSelection() {
   onpageshow = update;
   update();
   const label = document.createElement("label");
-  label.append(all, Object.assign(document.createElement("span"), { className: "narrow", textContent: "Select all" }));
+  label.append(all, Object.assign(document.createElement("span"), { className: "narrow", textContent: say("script-select-all") }));
   boxes[0].closest("table").querySelector("th").replaceChildren(label);
 }
 enhanceSelection();
@@ -143,7 +143,7 @@ if (document.querySelector("[data-live]")) {
   // Shows a notice with the time since when the page is out of date. An empty time hides the notice.
   const showOutdated = (since) => {
     clearTimeout(outdatedTimer);
-    notice.textContent = since && "This page has not been updated since " + since + ". Reload it.";
+    notice.textContent = since && say("script-outdated", since);
     notice.hidden = !since;
   };
   const showNewPage = () => {

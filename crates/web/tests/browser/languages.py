@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Walks through the pages of ordinary people in Chromium, in the pseudo-language and in German.
+"""Walks through the pages of ordinary people and of the help desk in Chromium, in the pseudo-language and in German.
 
     languages.py                       runs all tests
     languages.py --pictures FOLDER     also saves a screenshot of each German page
@@ -33,7 +33,7 @@ PSEUDO = "en-XA"
 SITE, APP, REAL_NAME = "Lumen Health", "<b>Wiki</b>", "=1+1"
 # Names and values that no language changes.
 NAMES = re.compile(
-    rf"{SITE}|{APP}|\b(?:person\d|closed|Chrome|Linux|UTC|https?://[\w.:/]+|localhost|[B-Z]{{4}}-[B-Z]{{4}})\b"
+    rf"{SITE}|{APP}|\b(?:person\d|colleague\d|colleague@example\.org|helpers|help_desk|wiki|nobody|closed|Chrome|Linux|UTC|https?://[\w.:/]+|localhost|[B-Z]{{4}}-[B-Z]{{4}})\b"
     "|Deutsch|English|Español|Français|Português"
 )
 # Attributes that people see or hear.
@@ -72,6 +72,7 @@ def set_up(cluster, mail_port):
     cluster.run("modify", "wiki", "--set", f"app_name={APP}", "--set", f"app_address={wiki.address}/")
     cluster.run("app", "add", "closed", *callback)
     cluster.run("group", "create", "nobody", "--set", "opens_app=closed")
+    cluster.run("group", "create", "helpers", "--set", "role=help_desk")
     return wiki
 
 
@@ -150,6 +151,7 @@ class Walk(console.Browser):
         self.check("second-factor", "[name=verified]")
         self.send(code=codes[0])
         self.check("home-again", ".tiles")
+        self.help_colleague(name)
         self.context.close()
 
     def use_link(self, name):
@@ -240,6 +242,32 @@ class Walk(console.Browser):
         self.send()
         self.check("passkey-sent", ".notice")
         return codes
+
+    def help_colleague(self, name):
+        self.cluster.run("group", "add", "helpers", name)
+        address = "mail=colleague@example.org"
+        colleague = self.cluster.run_json("create", name.replace("person", "colleague"), REAL_NAME, "--set", address)
+        account = f"/accounts/{colleague['id']}"
+        helper = f"/accounts/{self.cluster.run_json('lookup', name)['id']}"
+        group = f"/groups/{self.cluster.run_json('group', 'show', 'helpers')['id']}"
+        for title, path in [
+            ("overview", ""),
+            ("accounts", "/accounts"),
+            ("groups", "/groups"),
+            ("group", group),
+            ("helper", helper),
+            ("account", account),
+            ("account-edit", f"{account}/edit"),
+            ("reset-factors", f"{helper}/factors"),
+            ("invitations", "/invitations"),
+            ("invite-all", "/invitations?do=everybody"),
+            ("new-password", f"{account}/password"),
+        ]:
+            self.open(path)
+            self.check(f"desk-{title}", "main h1")
+        self.send()
+        self.check("desk-link", "[data-copy]")
+        self.cluster.run("modify", colleague["login_name"], "--clear", "mail")
 
     def log_out(self):
         self.go("/oauth2/logout")

@@ -1,4 +1,4 @@
-//! The sections of an account's page about its logins: the ways to log in, recent logins, sessions and connected apps.
+//! The sections of an account's page about its logins: the ways to log in, sessions and connected apps.
 
 use quorid_api::AccountName;
 use quorid_directory::{
@@ -6,7 +6,7 @@ use quorid_directory::{
 };
 use quorid_languages::Language;
 use quorid_plans::logout;
-use quorid_service::{LoginEntry, ReadConsistency, RecentLogins, ServiceError};
+use quorid_service::{ReadConsistency, ServiceError};
 
 use crate::{
     console::{
@@ -18,11 +18,12 @@ use crate::{
         page::{ButtonForm, HtmlTable, HtmlTableCell, Page, PageSection, Tone},
         problem,
     },
+    login::browsers,
     url::Url,
 };
 
 /// Maximum number of rows in each table.
-const ROWS_MAX: usize = 20;
+pub(super) const ROWS_MAX: usize = 20;
 
 /// Adds the sections that the visitor may see, and the button that ends all sessions.
 pub(super) async fn add(
@@ -43,7 +44,8 @@ pub(super) async fn add(
     if !allowed.logins {
         return Ok(());
     }
-    page.sections.push(logins(visit, account).await?);
+    page.sections
+        .push(super::logins::section(visit, account).await?);
     if !is_person {
         return Ok(());
     }
@@ -52,19 +54,24 @@ pub(super) async fn add(
     let apps = service.sso().connected_apps_of(caller, &account.id).await?;
     if allowed.sessions && !(sessions.is_empty() && apps.is_empty()) {
         page.buttons.push(ButtonForm {
-            name: "End all sessions",
+            name: visit.language.text("sessions-end-all"),
             about: String::new(),
             to: Url::SessionsOf(account.id).into(),
             hidden: Vec::new(),
         });
     }
     let rows = sessions.iter().map(|it| session_row(visit, it));
-    let head = &["Browser", "Since", "Last use"];
+    let head = &[
+        visit.language.text("sessions-browser"),
+        visit.language.text("sessions-since"),
+        visit.language.text("sessions-last-use"),
+    ];
     page.sections.push(
         first_rows(
-            "Sessions",
+            visit.language,
+            visit.language.text("sessions-title"),
             head,
-            "It is not logged in in any browser.",
+            visit.language.text("desk-no-sessions"),
             rows,
         )
         .half(),
@@ -78,12 +85,23 @@ pub(super) async fn add(
         let latest = grants.iter().map(|it| it.token.created.time).max();
         vec![
             HtmlTableCell::text(&app.registration.name),
-            HtmlTableCell::text(latest.map_or_else(String::new, |it| visit.time(it))),
+            HtmlTableCell::text(latest.map_or_else(String::new, |it| visit.translated_time(it))),
         ]
     });
-    let head = &["App", "Last login"];
-    page.sections
-        .push(first_rows("Connected apps", head, "", rows).half());
+    let head = &[
+        visit.language.text("desk-app"),
+        visit.language.text("desk-last-login"),
+    ];
+    page.sections.push(
+        first_rows(
+            visit.language,
+            visit.language.text("desk-apps"),
+            head,
+            "",
+            rows,
+        )
+        .half(),
+    );
     Ok(())
 }
 
@@ -98,29 +116,39 @@ async fn former_apps(
         Ok(apps) => apps,
         // The help desk may not read the history.
         Err(error) if error.is_denied() => {
-            let lead = "No app has access to its data. User managers also see those that may keep a session of their own.";
-            return Ok(PageSection::new("Connected apps").lead(lead));
+            let lead = visit.language.text("desk-no-apps-known");
+            return Ok(PageSection::new(visit.language.text("desk-apps")).lead(lead));
         }
         Err(error) => {
-            return Ok(PageSection::new("Connected apps").lead(problem::of_plan(&error)?.1));
+            return Ok(PageSection::new(visit.language.text("desk-apps"))
+                .lead(problem::of_plan(&error)?.1));
         }
     };
     let rows = apps.iter().map(|app| {
         vec![
             HtmlTableCell::text(&app.client_id),
-            HtmlTableCell::text(app.consequence()),
+            HtmlTableCell::text(visit.language.text(if app.told {
+                "desk-app-told"
+            } else {
+                "desk-app-not-told"
+            })),
         ]
     });
-    let head = &["App", "Its access has ended, and it"];
+    let head = &[
+        visit.language.text("desk-app"),
+        visit.language.text("desk-access-ended"),
+    ];
     Ok(first_rows(
-        "Connected apps",
+        visit.language,
+        visit.language.text("desk-apps"),
         head,
-        "No app has access to its data.",
+        visit.language.text("desk-no-apps"),
         rows,
     ))
 }
 
 fn first_rows(
+    language: Language,
     title: &str,
     head: &[&'static str],
     empty: &'static str,
@@ -129,7 +157,11 @@ fn first_rows(
     let count = rows.len();
     let section = PageSection::new(title).table(HtmlTable::new(head, empty, rows.take(ROWS_MAX)));
     if count > ROWS_MAX {
-        return section.lead(format!("The first {ROWS_MAX} of {count}."));
+        return section.lead(language.plural(
+            "desk-first-rows",
+            count as u64,
+            &[("shown", &ROWS_MAX.to_string())],
+        ));
     }
     section
 }
@@ -137,14 +169,14 @@ fn first_rows(
 fn session_row(visit: &Visit, session: &AccountToken) -> Vec<HtmlTableCell> {
     let began = session.created.time;
     let mut browser = vec![
-        session.label.as_str().to_owned(),
+        browsers::translate(visit.language, session.label.as_str()),
         session.created.client.without_port(),
     ];
     browser.retain(|it| !["", "-"].contains(&it.as_str()));
     vec![
         HtmlTableCell::lines(browser),
-        HtmlTableCell::text(visit.time(began)),
-        HtmlTableCell::text(visit.time(session.used.unwrap_or(began).max(began))),
+        HtmlTableCell::text(visit.translated_time(began)),
+        HtmlTableCell::text(visit.translated_time(session.used.unwrap_or(began).max(began))),
     ]
 }
 
@@ -166,9 +198,13 @@ async fn credentials(
     };
     let describe = |kind| {
         let lines = of_kind(kind).map(|factor| {
-            let used = factor.used.map_or("not used yet".to_owned(), |it| {
-                format!("last used {}", visit.time(it))
-            });
+            let used = factor
+                .used
+                .map_or(visit.language.text("desk-not-used").to_owned(), |it| {
+                    visit
+                        .language
+                        .format("desk-last-used", &[("time", &visit.translated_time(it))])
+                });
             match factor.label.as_str() {
                 "" => used,
                 label => format!("{label}, {used}"),
@@ -176,99 +212,54 @@ async fn credentials(
         });
         let lines: Vec<_> = lines.collect();
         if lines.is_empty() {
-            "none".to_owned()
+            visit.language.text("desk-none").to_owned()
         } else {
             lines.join("\n")
         }
     };
     let password = match account.password_version {
-        Some(_) => Tone::Good.badge("set"),
-        None => Tone::Plain.badge("none"),
+        Some(_) => Tone::Good.badge(visit.language.text("desk-set")),
+        None => Tone::Plain.badge(visit.language.text("desk-none")),
     };
-    let mut section = PageSection::new("Ways to log in")
-        .state("Password", password)
-        .fact("Passkeys", describe(SecondFactorKind::Passkey))
-        .fact("Authenticator app", describe(SecondFactorKind::Totp));
+    let mut section = PageSection::new(visit.language.text("desk-ways"))
+        .state(visit.language.text("desk-password"), password)
+        .fact(
+            visit.language.text("factors-passkeys"),
+            describe(SecondFactorKind::Passkey),
+        )
+        .fact(
+            visit.language.text("factors-app"),
+            describe(SecondFactorKind::Totp),
+        );
     if !listed.factors.is_empty() {
         section = section.fact(
-            "Recovery codes",
-            format!("{} left", of_kind(SecondFactorKind::RecoveryCode).count()),
+            visit.language.text("factors-codes"),
+            visit.language.plural(
+                "desk-codes-left",
+                of_kind(SecondFactorKind::RecoveryCode).count() as u64,
+                &[],
+            ),
         );
     }
     if let Some(until) = listed.codes_locked_until {
         section = section.state(
-            "Codes",
-            Tone::Bad.badge(format!("locked until {}", visit.time(until))),
+            visit.language.text("desk-codes"),
+            Tone::Bad.badge(visit.language.format(
+                "desk-codes-locked",
+                &[("time", &visit.translated_time(until))],
+            )),
         );
     }
     let requirement = match (listed.is_required, listed.factors.is_empty()) {
-        (true, true) => Tone::Warning.badge("required, and missing"),
-        (true, false) => Tone::Good.badge("required"),
-        (false, _) => Tone::Plain.badge("optional"),
+        (true, true) => Tone::Warning.badge(visit.language.text("desk-required-missing")),
+        (true, false) => Tone::Good.badge(visit.language.text("desk-required")),
+        (false, _) => Tone::Plain.badge(visit.language.text("desk-optional")),
     };
-    section = section.state("Second factor", requirement);
+    section = section.state(visit.language.text("desk-second-factor"), requirement);
     Ok(match invitations::status(visit, account).await? {
-        Some(status) => section.fact("Invitation", status),
+        Some(status) => section.fact(visit.language.text("desk-invitation"), status),
         None => section,
     })
-}
-
-async fn logins(visit: &Visit, account: &DirectoryObject) -> Result<PageSection, ServiceError> {
-    let named = ObjectSelector::AccountId(account.id);
-    let logins = visit.service().logins();
-    let recent = logins
-        .recent(&visit.caller, &named, ReadConsistency::Stale)
-        .await?
-        .value;
-    let mut lead = format!(
-        "Each server keeps the last {} successful and as many failed ones for {}, or until it restarts.",
-        RecentLogins::OF_ACCOUNT_MAX,
-        Language::ENGLISH.duration(RecentLogins::KEPT_MS),
-    );
-    if !recent.missing_servers.is_empty() {
-        lead += &format!(
-            " Those of {} are missing.",
-            recent.missing_servers.join(", ")
-        );
-    }
-    let has_addresses = recent.entries.iter().any(|it| it.address.is_some());
-    let head = &["Time", "Result", "Way", "To", "Address"][..4 + usize::from(has_addresses)];
-    // Both kinds get their rows, so that a guesser cannot hide the logins that succeeded.
-    let (mut succeeded, mut failed) = (0..ROWS_MAX, 0..ROWS_MAX);
-    let shown = recent.entries.iter().filter(|it| match it.failure {
-        None => succeeded.next().is_some(),
-        Some(_) => failed.next().is_some(),
-    });
-    let table = HtmlTable::new(
-        head,
-        "There are none.",
-        shown.map(|it| login_row(visit, it)),
-    );
-    Ok(PageSection::new("Recent logins").lead(lead).table(table))
-}
-
-fn login_row(visit: &Visit, entry: &LoginEntry) -> Vec<HtmlTableCell> {
-    let badge = match entry.failure {
-        Some(failure) => Tone::Bad.badge(failure.label()),
-        None => Tone::Good.badge("logged in"),
-    };
-    let repeats = (entry.count > 1).then(|| {
-        format!(
-            "{} times since {}",
-            entry.count,
-            visit.time(entry.first_time)
-        )
-    });
-    vec![
-        HtmlTableCell::text(visit.time(entry.time)),
-        HtmlTableCell {
-            badge: Some(badge),
-            ..HtmlTableCell::lines(Vec::from_iter(repeats))
-        },
-        HtmlTableCell::text(entry.way.label()),
-        HtmlTableCell::text(entry.app.as_deref().unwrap_or(entry.interface.label())),
-        HtmlTableCell::text(entry.address.map_or_else(String::new, |it| it.to_string())),
-    ]
 }
 
 /// Ends all sessions of an account, and the access of all apps to it.

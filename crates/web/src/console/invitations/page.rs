@@ -2,12 +2,13 @@
 
 use http::StatusCode;
 use quorid_directory::{InvitationObstacle, InvitationStage, ObjectId, ObjectKind};
+use quorid_languages::Language;
 use quorid_service::{
     InvitationCounts, InvitationList, InvitationQuery, ReadConsistency, ServiceError,
     ShownInvitation,
 };
 
-use super::{Action, Tally, no_mail_text};
+use super::{Action, Tally, no_mail_text, obstacle_text};
 use crate::{
     console::{Reply, subject::path, visit::Visit},
     html::{
@@ -26,17 +27,20 @@ pub(super) async fn show(visit: &Visit) -> Result<Reply, ServiceError> {
     let after = visit.query.get("after").parse().ok();
     let list = list(visit, &stages, after, ROWS).await?;
     let counts = list.counts;
-    let mut page = Page::new("Invitations")
-        .lead("An invitation is a mail with a link that is valid for a week. There, the person chooses a passkey or a password.")
+    let mut page = Page::translated(visit.language, "desk-invitations")
+        .lead(visit.language.text("desk-invitations-lead"))
         .with_success(&result_text(visit));
     page = with_actions(page, visit, counts);
     if visit.web.mail().is_none() {
-        page = page.error(StatusCode::OK, no_mail_text());
+        page = page.error(StatusCode::OK, no_mail_text(visit.language));
     } else if let Some(why) = deferral(visit).await? {
-        let text = format!("Some mails are not sent yet, and are tried again every minute: {why}");
+        let text = visit
+            .language
+            .format("desk-some-deferred", &[("why", &why)]);
         page = page.error(StatusCode::OK, text);
     }
-    let progress = PageSection::new("Progress").table(progress(counts));
+    let progress = PageSection::new(visit.language.text("desk-progress"))
+        .table(progress(visit.language, counts));
     Ok(Reply::Page(Page {
         is_live: true,
         ..page.section(progress).section(table(visit, stage, &list))
@@ -70,41 +74,64 @@ fn with_actions(mut page: Page, visit: &Visit, counts: InvitationCounts) -> Page
     let (mails, ended) = (visit.web.mail().is_some(), counts.sent + counts.failed);
     let to = |action: Action| url(None, &[format!("{ACTION}={action}")]);
     if mails {
-        page = page.button("Invite everybody who cannot log in yet", to(Action::Invite));
+        page = page.button(visit.language.text("desk-invite-all"), to(Action::Invite));
     }
     if mails && ended > 0 {
-        page = page.link("Send all again", to(Action::InviteAgain));
+        page = page.link(
+            visit.language.text("desk-send-all-again"),
+            to(Action::InviteAgain),
+        );
     }
     if ended + counts.waiting + counts.deferred > 0 {
-        page = page.link("Cancel all", to(Action::Cancel));
+        page = page.link(visit.language.text("desk-cancel-all"), to(Action::Cancel));
     }
     page
 }
 
 /// Creates the row of counts, which link to their lists.
-fn progress(counts: InvitationCounts) -> HtmlTable {
+fn progress(language: Language, counts: InvitationCounts) -> HtmlTable {
     let open = [counts.waiting, counts.deferred, counts.sent, counts.failed];
     let open = open.into_iter().zip(InvitationStage::UNANSWERED);
     let mut cells: Vec<_> = open
         .map(|(count, stage)| HtmlTableCell::link(count.to_string(), url(Some(stage), &[])))
         .collect();
     cells.push(HtmlTableCell::text(counts.answered.to_string()));
-    let head = ["Waiting", "Deferred", "Sent", "Failed", "Answered"];
+    let head = [
+        language.text("desk-count-waiting"),
+        language.text("desk-count-deferred"),
+        language.text("desk-count-sent"),
+        language.text("desk-count-failed"),
+        language.text("desk-count-answered"),
+    ];
     HtmlTable::new(&head, "", [cells].into_iter())
 }
 
 fn table(visit: &Visit, stage: Option<InvitationStage>, list: &InvitationList) -> PageSection {
     let rows = list.page.items.iter().map(|it| row(visit, stage, it));
-    let head = ["Login name", "Mail", "State", "Details", "Again", "Cancel"];
+    let head = [
+        visit.language.text("profile-login-name"),
+        visit.language.text("desk-mail"),
+        visit.language.text("desk-state"),
+        visit.language.text("profile-details"),
+        visit.language.text("desk-again"),
+        visit.language.text("desk-withdraw"),
+    ];
     let empty = match stage {
-        Some(_) => "No invitation is in this state.",
-        None => {
-            "No invitation is open. Invite everybody here, or select people in the list of accounts."
-        }
+        Some(_) => visit.language.text("desk-none-in-stage"),
+        None => visit.language.text("desk-none-open"),
     };
-    let more = |id: ObjectId| PageLink::new("Next page", url(stage, &[format!("after={id}")]));
-    let title = stage.map_or("Not answered".to_owned(), |it| {
-        format!("Not answered: {}", it.as_str())
+    let more = |id: ObjectId| {
+        PageLink::new(
+            visit.language.text("desk-next-page"),
+            url(stage, &[format!("after={id}")]),
+        )
+    };
+    let title = stage.map_or(visit.language.text("desk-not-answered").to_owned(), |it| {
+        format!(
+            "{}: {}",
+            visit.language.text("desk-not-answered"),
+            stage_text(visit.language, it)
+        )
     });
     PageSection::new(&title).table(HtmlTable {
         more: list.page.next.map(more),
@@ -125,9 +152,13 @@ fn row(
         InvitationStage::Sent | InvitationStage::Answered => Tone::Good,
         InvitationStage::Waiting => Tone::Plain,
     };
-    let mut details = vec![visit.time(shown.time())];
+    let mut details = vec![visit.translated_time(shown.time())];
     let expires = shown.expires().filter(|_| !shown.is_expired);
-    details.extend(expires.map(|it| format!("valid until {}", visit.time(it))));
+    details.extend(expires.map(|it| {
+        visit
+            .language
+            .format("desk-valid-until", &[("time", &visit.translated_time(it))])
+    }));
     details.extend(Some(shown.reason()).filter(|it| !it.is_empty()));
     let button = |name, action: Action| ButtonForm {
         name,
@@ -138,15 +169,35 @@ fn row(
             ("state", listed.map_or("", |it| it.as_str()).to_owned()),
         ],
     };
+    let state = if shown.is_expired {
+        visit.language.text("desk-stage-expired")
+    } else {
+        stage_text(visit.language, stage)
+    };
     let may_repeat = visit.web.mail().is_some() && !InvitationStage::QUEUED.contains(&stage);
     vec![
         HtmlTableCell::link(&shown.login_name, path(ObjectKind::Person, id).into()),
         HtmlTableCell::text(&shown.invitation.address),
-        HtmlTableCell::badge(tone.badge(shown.state_name())),
+        HtmlTableCell::badge(tone.badge(state)),
         HtmlTableCell::lines(details),
-        HtmlTableCell::button(may_repeat.then(|| button("Send again", Action::InviteAgain))),
-        HtmlTableCell::button(Some(button("Cancel", Action::Cancel))),
+        HtmlTableCell::button(
+            may_repeat.then(|| button(visit.language.text("desk-send-again"), Action::InviteAgain)),
+        ),
+        HtmlTableCell::button(Some(button(
+            visit.language.text("desk-withdraw"),
+            Action::Cancel,
+        ))),
     ]
+}
+
+fn stage_text(language: Language, stage: InvitationStage) -> &'static str {
+    language.text(match stage {
+        InvitationStage::Waiting => "desk-stage-waiting",
+        InvitationStage::Deferred => "desk-stage-deferred",
+        InvitationStage::Sent => "desk-stage-sent",
+        InvitationStage::Failed => "desk-stage-failed",
+        InvitationStage::Answered => "desk-stage-answered",
+    })
 }
 
 fn url(stage: Option<InvitationStage>, parameters: &[String]) -> String {
@@ -167,41 +218,53 @@ pub(super) fn result(action: Action, tally: &Tally, state: &str) -> Reply {
 
 /// Describes the [`result`] in the page's URL; empty if it has none.
 fn result_text(visit: &Visit) -> String {
-    let number = |name| visit.query.get(name).parse::<usize>().ok();
-    let done = [Action::Invite, Action::Cancel].map(Action::done);
-    let done = done.map(|done| number(done).map(|n| format!("{n} {done}.")));
-    let skipped = InvitationObstacle::ALL
-        .map(|it| number(it.as_str()).map(|n| format!("{n} skipped: {it}.")));
+    let (number, language) = (|name| visit.query.get(name).parse().ok(), visit.language);
+    let done = [
+        (Action::Invite, "desk-invited"),
+        (Action::Cancel, "desk-cancelled"),
+    ];
+    let done = done
+        .map(|(action, message)| number(action.done()).map(|n| language.plural(message, n, &[])));
+    let skipped = InvitationObstacle::ALL.map(|it| {
+        let why = obstacle_text(language, it);
+        number(it.as_str()).map(|n| language.plural("desk-skipped", n, &[("why", why)]))
+    });
     let sentences: Vec<_> = done.into_iter().chain(skipped).flatten().collect();
     sentences.join(" ")
 }
 
 /// Creates the page that asks before an action on many accounts.
-pub(super) fn confirmation(action: Action, tally: &Tally, form: PageForm) -> Page {
-    let (title, lead, submit) = match action {
+pub(super) fn confirmation(
+    language: Language,
+    action: Action,
+    tally: &Tally,
+    form: PageForm,
+) -> Page {
+    let (title, lead, done) = match action {
         Action::Invite | Action::InviteAgain => (
-            "Send invitations",
-            "Nothing was sent yet. Links in earlier mails stay valid.",
-            "Send invitations",
+            "desk-send-invitations",
+            "desk-send-lead",
+            "desk-will-invite",
         ),
         Action::Cancel => (
-            "Cancel invitations",
-            "Nothing was changed yet. Mails that wait will not be sent, and all links become invalid.",
-            "Cancel invitations",
+            "desk-cancel-invitations",
+            "desk-cancel-lead",
+            "desk-will-cancel",
         ),
     };
     let mut section = PageSection::default()
-        .lead(lead)
-        .fact(&format!("Will be {}", action.done()), tally.done);
+        .lead(language.text(lead))
+        .fact(language.text(done), tally.done);
     for (obstacle, count) in &tally.skipped {
-        section = section.fact(&format!("Skipped: {obstacle}"), count);
+        let why = obstacle_text(language, *obstacle);
+        section = section.fact(&language.format("desk-will-skip", &[("why", why)]), count);
     }
     section.form = (tally.done > 0).then_some(PageForm {
-        submit,
+        submit: language.text(title),
         is_danger: action == Action::Cancel,
         ..form
     });
-    Page::new(title)
-        .link("All invitations", Url::Invitations)
+    Page::translated(language, title)
+        .link(language.text("desk-all-invitations"), Url::Invitations)
         .section(section)
 }

@@ -4,6 +4,7 @@ use quorid_directory::{
     AttributeNumber, DEPARTMENT, DESCRIPTION, DISABLED, DirectoryObject, FeatureLevel, MAIL,
     ObjectKind, REAL_NAME, ROLE, Role, has_credential,
 };
+use quorid_languages::Language;
 use quorid_service::{Reader, ServiceError};
 use strum::IntoStaticStr;
 use unicode_normalization::{UnicodeNormalization as _, char::is_combining_mark};
@@ -75,21 +76,21 @@ impl ListColumn {
         self.names().0
     }
 
-    pub(super) fn heading(self) -> &'static str {
-        self.names().1
+    pub(super) fn heading(self, language: Language) -> &'static str {
+        language.text(self.names().1)
     }
 
     fn names(self) -> (&'static str, &'static str) {
         match self {
-            Self::LoginName => ("login_name", "Login name"),
-            Self::RealName => ("real_name", "Name"),
-            Self::Mail => ("mail", "Mail"),
-            Self::Department => ("department", "Department"),
-            Self::State => ("state", "State"),
-            Self::LastLogin => ("last_login", "Last login"),
-            Self::GroupName => ("group_name", "Name"),
-            Self::Description => ("description", "Description"),
-            Self::Roles => ("role", "Roles"),
+            Self::LoginName => ("login_name", "profile-login-name"),
+            Self::RealName => ("real_name", "desk-name"),
+            Self::Mail => ("mail", "desk-mail"),
+            Self::Department => ("department", "profile-department"),
+            Self::State => ("state", "desk-state"),
+            Self::LastLogin => ("last_login", "desk-last-login"),
+            Self::GroupName => ("group_name", "desk-name"),
+            Self::Description => ("description", "profile-description"),
+            Self::Roles => ("role", "desk-roles"),
         }
     }
 
@@ -117,9 +118,9 @@ impl ListColumn {
                     .map(|it| shortened(&it.to_string(), CHARS_MAX))
                     .collect()
             }
-            (Self::State, _) => {
-                Vec::from_iter(AccountState::of(reading, object).map(|it| it.label().to_owned()))
-            }
+            (Self::State, _) => Vec::from_iter(
+                AccountState::of(reading, object).map(|it| it.label(Language::ENGLISH).to_owned()),
+            ),
             (Self::LastLogin, _) => Vec::from_iter(reading.last_login(&object.id)?.map(day)),
             _ => vec![object.name().to_owned()],
         })
@@ -192,7 +193,7 @@ impl AccountState {
         })
     }
 
-    pub(in crate::console) fn badge(self, account: &DirectoryObject) -> Badge {
+    pub(in crate::console) fn badge(self, language: Language, account: &DirectoryObject) -> Badge {
         let tone = match self {
             Self::Active => Tone::Good,
             // Services log in by tokens.
@@ -200,7 +201,7 @@ impl AccountState {
             Self::WithoutPassword | Self::Locked => Tone::Warning,
             Self::Disabled | Self::OutsideValidity => Tone::Bad,
         };
-        tone.badge(self.label())
+        tone.badge(self.label(language))
     }
 
     pub(super) fn parse(text: &str) -> Option<Self> {
@@ -212,13 +213,13 @@ impl AccountState {
         self.into()
     }
 
-    pub(in crate::console) fn label(self) -> &'static str {
-        match self {
-            Self::Active => "active",
-            Self::Disabled => "disabled",
-            Self::OutsideValidity => "expired, or not valid yet",
-            Self::Locked => "locked after wrong passwords",
-            Self::WithoutPassword => "without a password",
-        }
+    pub(in crate::console) fn label(self, language: Language) -> &'static str {
+        language.text(match self {
+            Self::Active => "desk-active",
+            Self::Disabled => "desk-disabled",
+            Self::OutsideValidity => "desk-outside-validity",
+            Self::Locked => "desk-locked",
+            Self::WithoutPassword => "desk-without-password",
+        })
     }
 }

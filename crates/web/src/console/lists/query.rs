@@ -26,24 +26,32 @@ const SEARCHED: [&str; 6] = [
 
 /// Choices of the filter by last login: the parameter's value, its label, and its condition.
 pub(super) const LAST_LOGINS: [(&str, &str, LastLoginCondition); 6] = [
-    ("7", "within 7 days", LastLoginCondition::WithinDays(7)),
-    ("30", "within 30 days", LastLoginCondition::WithinDays(30)),
+    ("7", "desk-within-7-days", LastLoginCondition::WithinDays(7)),
+    (
+        "30",
+        "desk-within-30-days",
+        LastLoginCondition::WithinDays(30),
+    ),
     (
         "not-30",
-        "over 30 days ago",
+        "desk-over-30-days",
         LastLoginCondition::OverDaysAgo(30),
     ),
     (
         "not-90",
-        "over 90 days ago",
+        "desk-over-90-days",
         LastLoginCondition::OverDaysAgo(90),
     ),
     (
         "not-365",
-        "over a year ago",
+        "desk-over-a-year",
         LastLoginCondition::OverDaysAgo(365),
     ),
-    ("none", "none recorded", LastLoginCondition::NoneRecorded),
+    (
+        "none",
+        "desk-none-recorded",
+        LastLoginCondition::NoneRecorded,
+    ),
 ];
 
 /// Condition on the day of an account's last login.

@@ -7,6 +7,7 @@ use quorid_directory::{
     ObjectKind, ObjectSelector, Role,
 };
 use quorid_formats::{KIND, SERVICE, attributes, with_text_mark};
+use quorid_languages::Language;
 use quorid_service::{ChangeRequest, DeleteRequest, Reader, ServiceError};
 use strum::{EnumIter, EnumString, IntoEnumIterator as _, IntoStaticStr};
 use tokio::time::Instant;
@@ -45,15 +46,15 @@ enum SelectionAction {
 }
 
 impl SelectionAction {
-    /// The label, and the word for the result.
+    /// The message of the label, and the word for the result.
     fn words(self) -> (&'static str, &'static str) {
         match self {
-            Self::Export => ("Export as CSV", "exported"),
-            Self::AddToGroup => ("Add to a group", "added to the group"),
-            Self::Disable => ("Disable", "disabled"),
-            Self::Enable => ("Enable", "enabled"),
-            Self::Delete => ("Delete", "deleted"),
-            Self::Invite => ("Send invitation", "invited"),
+            Self::Export => ("desk-export", "exported"),
+            Self::AddToGroup => ("desk-add-to-group", "added to the group"),
+            Self::Disable => ("desk-disable", "disabled"),
+            Self::Enable => ("desk-enable", "enabled"),
+            Self::Delete => ("desk-delete", "deleted"),
+            Self::Invite => ("desk-send-invitation", "invited"),
         }
     }
 }
@@ -62,7 +63,7 @@ impl SelectionAction {
 pub(super) fn form(visit: &Visit, query: &ListQuery) -> PageForm {
     let actions = SelectionAction::iter()
         .filter(|action| *action != SelectionAction::Invite || visit.web.mail().is_some())
-        .map(|action| (action.into(), action.words().0));
+        .map(|action| (action.into(), visit.language.text(action.words().0)));
     PageForm {
         id: Some("selection"),
         to: Url::Selection.into(),
@@ -70,21 +71,21 @@ pub(super) fn form(visit: &Visit, query: &ListQuery) -> PageForm {
         fields: vec![
             HtmlFormField {
                 input: FormInputType::choice([
-                    ("selected", "the selected accounts"),
-                    ("all", "all that match, on all pages"),
+                    ("selected", visit.language.text("desk-selected")),
+                    ("all", visit.language.text("desk-all-matching")),
                 ]),
-                ..HtmlFormField::new("scope", "Apply to", "")
+                ..HtmlFormField::new("scope", visit.language.text("desk-apply-to"), "")
             },
             HtmlFormField {
                 input: FormInputType::choice(actions),
-                ..HtmlFormField::new(ACTION, "Action", "")
+                ..HtmlFormField::new(ACTION, visit.language.text("sessions-action"), "")
             },
             HtmlFormField {
                 suggestions: Some(SuggestionKind::Groups),
-                ..HtmlFormField::new("to-group", "Group to add them to", "")
+                ..HtmlFormField::new("to-group", visit.language.text("desk-target-group"), "")
             },
         ],
-        submit: "Apply",
+        submit: visit.language.text("desk-apply"),
         ..PageForm::default()
     }
 }
@@ -251,7 +252,7 @@ fn confirmation(
             ("id", ids.join(" ")),
             ("confirmed", "yes".to_owned()),
         ],
-        submit: label,
+        submit: Language::ENGLISH.text(label),
         is_danger: action == SelectionAction::Delete,
         ..PageForm::default()
     })
