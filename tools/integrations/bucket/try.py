@@ -63,7 +63,9 @@ class Store:
         identity = {"name": "quorid", "credentials": [{"accessKey": "quorid", "secretKey": SECRET}]}
         actions = [f"{action}:backups" for action in ["Read", "Write", "List"]]
         (data / "s3.json").write_text(json.dumps({"identities": [identity | {"actions": actions}]}))
-        ports = {f"{part}.port{kind}": free_port() for part in ["master", "volume", "filer", "s3"] for kind in ["", ".grpc"]}
+        ports = {
+            f"{part}.port{kind}": free_port() for part in ["master", "volume", "filer", "s3"] for kind in ["", ".grpc"]
+        }
         options = [f"-{name}={port}" for name, port in ports.items()]
         options += [f"-dir={data}", f"-s3.config={data}/s3.json", "-ip=127.0.0.1", "-ip.bind=127.0.0.1"]
         options += ["-s3.port.iceberg=0", "-master.volumeSizeLimitMB=64", "-volume.max=40", "-master.telemetry=false"]
@@ -82,7 +84,7 @@ class Store:
 
 
 class Relay(socketserver.ThreadingTCPServer):
-    """Passes connections on to the store. It withholds the next request that matches `trap`, and all after it on that connection."""
+    """Passes connections on to the store, but stalls the next one on which a request matches `trap`."""
 
     daemon_threads = True
 
@@ -171,7 +173,9 @@ def kill_leaders(cluster: Cluster, store: Store, relay: Relay, key: Path) -> Non
         store.download(counted()[-1], file)
         verified = cluster.run_json("backup", "verify", str(file), "--identity", str(key))
         expect("the backup has several parts", file.stat().st_size > PART_BYTES, True)
-        expect("its accounts and secret", [verified["accounts"], verified["has_cluster_secret"]], [7_001 + number, True])
+        expect(
+            "its accounts and secret", [verified["accounts"], verified["has_cluster_secret"]], [7_001 + number, True]
+        )
         report(f"the leader is killed {moment}: the next one makes the backup, and no other object counts")
 
 

@@ -2,7 +2,7 @@
 """Follows the manual through the first day, the loss of the machine, a lost passkey and a new public name.
 
     second_month.py                       runs all of it
-    second_month.py --pictures FOLDER     also saves a screenshot of each new page: light and dark, for a desktop and a phone
+    second_month.py --pictures FOLDER     also saves a screenshot of each new page: light and dark, wide and narrow
     second_month.py --can                 only checks whether the test can run: exit code 77 if not
 
 It needs what first_day.py needs.
@@ -82,7 +82,10 @@ class Month:
         self.operator.open("/appearance")
         self.operator.fill("Help contact", "help@example.org")
         self.operator.fill("URL of the privacy policy", "https://example.org/privacy")
-        for label, button, color in [("New logo", "Save", "#123"), ("Logo for dark pages", "Set the dark logo", "#fff")]:
+        for label, button, color in [
+            ("New logo", "Save", "#123"),
+            ("Logo for dark pages", "Set the dark logo", "#fff"),
+        ]:
             file = {"name": "logo.svg", "mimeType": "image/svg+xml", "buffer": LOGO.format(color).encode()}
             page.get_by_label(label, exact=True).set_input_files(file)
             self.operator.press(button)
@@ -104,9 +107,16 @@ class Month:
         app = AuthenticatorApp(ben.page.locator("[data-copy='Key']").inner_text())
         ben.page.locator("input[name=code]").fill(app.next_code())
         ben.press("Add the app")
-        query = {"client_id": self.notes["client_id"], "response_type": "code", "scope": "openid", "redirect_uri": CALLBACK}
+        query = {
+            "client_id": self.notes["client_id"],
+            "response_type": "code",
+            "scope": "openid",
+            "redirect_uri": CALLBACK,
+        }
         cookies = "; ".join(f"{cookie['name']}={cookie['value']}" for cookie in ben.context.cookies())
-        location = self.curl(f"/oauth2/authorize?{urllib.parse.urlencode(query)}", f"-b '{cookies}' -w '%{{redirect_url}}'")
+        location = self.curl(
+            f"/oauth2/authorize?{urllib.parse.urlencode(query)}", f"-b '{cookies}' -w '%{{redirect_url}}'"
+        )
         code = re.search(r"code=([^&\s]+)", location)[1]
         return app, self.token(f"grant_type=authorization_code&code={code}&redirect_uri={CALLBACK}")["refresh_token"]
 
@@ -128,7 +138,9 @@ class Month:
         self.shell("rm -rf /var/lib/quorid* /var/lib/caddy /etc/quorid ~/.config/quorid ~/.cache/quorid")
 
         self.host = "s2"
-        reader.arrange("s2", f"base64 -d >last.backup; echo {key} >key.txt; ip address add {FLOATING}/32 dev eth0", backup)
+        reader.arrange(
+            "s2", f"base64 -d >last.backup; echo {key} >key.txt; ip address add {FLOATING}/32 dev eth0", backup
+        )
         subprocess.run(["ip", "neighbour", "flush", "all"], check=True)
         reader.start_relay("s2")
         page = (TOP / "docs/operations/disaster-recovery.md").read_text()
@@ -208,7 +220,8 @@ class Month:
         operator.press("Change the name")
         operator.shows("does not reach the new address")
 
-        self.shell(f"sed -i 's/^{NAME} /{NAME}, {NEW_NAME} /' /etc/caddy/Caddyfile; caddy reload --force --config /run/Caddyfile")
+        edit = f"sed -i 's/^{NAME} /{NAME}, {NEW_NAME} /' /etc/caddy/Caddyfile"
+        self.shell(f"{edit}; caddy reload --force --config /run/Caddyfile")
         wait_for(lambda: self.shell(f"find /var/lib -name {NEW_NAME}.crt"), "Caddy's certificate")
         self.shell(f"quorid sso init https://{NEW_NAME} --replace")
         operator.open("/public-name")
