@@ -485,6 +485,7 @@ async fn a_server_makes_backups_by_itself_and_removes_only_its_own() {
     let path = folder.path().to_string_lossy().into_owned();
     let cluster = testbed()
         .servers(1)
+        .restored(false)
         .setting("backup.directory", path)
         .setting("backup.keep", 1)
         .start()

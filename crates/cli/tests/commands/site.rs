@@ -149,6 +149,7 @@ async fn the_configuration_file_wins_over_the_site() {
 async fn the_console_sets_mail_and_a_key_for_backups_and_says_what_they_lack() {
     let cluster = testbed()
         .servers(1)
+        .restored(false)
         .setting("backup.directory", "backups")
         .start()
         .await;
@@ -221,6 +222,7 @@ async fn the_console_sets_mail_and_a_key_for_backups_and_says_what_they_lack() {
 async fn a_backup_that_a_wrong_clock_has_dated_displaces_no_other() {
     let builder = testbed()
         .servers(1)
+        .restored(false)
         .setting("backup.directory", "backups")
         .setting("backup.keep", 1);
     let directory = CliTestCluster {

@@ -6,6 +6,7 @@ use std::{
     net::{TcpListener, TcpStream},
     path::Path,
     sync::Arc,
+    time::{Duration, Instant},
 };
 
 use quorid_lab::testbed::free_ports;
@@ -15,7 +16,7 @@ use rustls_pki_types::{CertificateDer, pem::PemObject as _};
 use serde_json::Value;
 use tokio_rustls::rustls::{self, ClientConnection, RootCertStore, StreamOwned};
 
-use super::{InviteCommandTestProcess, JoiningTestServerFixture, quorid, told};
+use super::{InviteCommandTestProcess, JoiningTestServerFixture, PATIENCE, quorid, told};
 
 const HOST: &str = "id.example.org";
 const URL: &str = "https://id.example.org";
@@ -109,6 +110,14 @@ fn joining_servers_get_the_public_name_and_the_mail_settings() {
     assert!(config.contains(&format!("\nurl = \"{URL}\"\n")), "{config}");
     assert!(config.contains("\nlanguage = \"de\"\n"), "{config}");
 
+    // A new server fetches the cluster secret, which decrypts the signing keys and the mail server's password.
+    let until = Instant::now() + PATIENCE;
+    for port in &ports {
+        while !get(connect(*port), "/oauth2/jwks").contains("RS256") {
+            assert!(Instant::now() < until, "no keys at port {port}");
+            std::thread::sleep(Duration::from_millis(50));
+        }
+    }
     let refusing = std::thread::spawn(move || {
         for stream in relay.incoming().take(3) {
             let mut stream = stream.expect("a connection");
