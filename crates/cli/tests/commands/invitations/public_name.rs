@@ -112,8 +112,9 @@ fn joining_servers_get_the_public_name_and_the_mail_settings() {
 
     // A new server fetches the cluster secret, which decrypts the signing keys and the mail server's password.
     let until = Instant::now() + PATIENCE;
+    let has_keys = |stream| get(stream, "/oauth2/jwks").contains("RS256");
     for port in &ports {
-        while !get(connect(*port), "/oauth2/jwks").contains("RS256") {
+        while !TcpStream::connect(("127.0.0.1", *port)).is_ok_and(has_keys) {
             assert!(Instant::now() < until, "no keys at port {port}");
             std::thread::sleep(Duration::from_millis(50));
         }
