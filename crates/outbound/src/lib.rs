@@ -1,4 +1,4 @@
-//! What a Quorid server sends on its own initiative: mail to people, requests to apps, and backups to a bucket.
+//! Messages that a Quorid server sends on its own initiative: mail to people, requests to apps, and backups to a bucket.
 //!
 //! This crate is internal: its public items may change in any version.
 

@@ -21,7 +21,7 @@ use crate::shared::{
     terminal::escape,
 };
 
-/// What a user must know about a key that is shown once.
+/// Advice for a key that is shown once.
 pub(crate) const KEY_ADVICE: &str =
     "save it off this machine now: no server has it, and no backup opens without it";
 /// Interval at which `now` asks for the result. The servers cache their reports as long.

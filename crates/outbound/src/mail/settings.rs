@@ -89,7 +89,7 @@ pub struct OauthSettings {
 pub struct InvalidMailSetting {
     /// Name of the setting, such as `mail.server`.
     pub key: &'static str,
-    /// What is wrong with it.
+    /// Reason why it is not valid.
     pub why: String,
 }
 

@@ -62,7 +62,7 @@ struct Job {
     has_sso: bool,
 }
 
-/// What this server knows of a place since its job last changed.
+/// State of a place at this server, since its job last changed.
 #[derive(Default)]
 struct Progress {
     last: Option<Made>,

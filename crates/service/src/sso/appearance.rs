@@ -77,7 +77,7 @@ pub enum InvalidLoginPageAppearance {
     Text {
         /// The text concerned.
         text: SiteText,
-        /// What is wrong with its value.
+        /// Reason why its value is not valid.
         why: String,
     },
 }

@@ -10,7 +10,7 @@ use crate::{AtRevision, Caller, ServiceError};
 /// Purpose under which the secrets of mail server and bucket are encrypted.
 const SECRET: &str = "site secret";
 
-/// Requested change of the site's settings. Fields that are `None` keep their value.
+/// A change of the site's settings. Fields that are `None` keep their value.
 #[derive(Debug, Default)]
 pub struct SiteUpdate {
     /// The new mail server, or none.

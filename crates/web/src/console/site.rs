@@ -1,4 +1,4 @@
-//! What the forms for mail and backups share.
+//! The common parts of the forms for mail and backups.
 
 use http::StatusCode;
 use quorid_api::proto::ChangeSiteRequest;

@@ -1,4 +1,4 @@
-//! What `quorid init` prints.
+//! The output of `quorid init`.
 
 use std::path::Path;
 

@@ -1,4 +1,4 @@
-//! What every page shows of the organisation: name, logos, colour, help contact and legal links.
+//! The organisation's branding on every page: name, logos, colour, help contact and legal links.
 
 use quorid_directory::{AttributeSyntax, LoginPageAppearance, SiteText};
 use quorid_languages::Language;
