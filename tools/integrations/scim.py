@@ -50,6 +50,7 @@ SAMPLES = {
     "role": lambda: "reader",
     "grants": lambda: "billing:read",
     "longest_membership": lambda: "2h",
+    "review_period": lambda: "90d",
     "follows_claim": lambda: "partner:groups=engineers",
     "ssh_public_key": lambda: "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIBmfVkfhWcKcSlTT3RiCEPlHfcTTFaqGSGw1rNHUhAXX",
     # Who has a POSIX number has a name for POSIX, too; and what has the form of an id is no name.
@@ -113,7 +114,7 @@ def tester(url, ca, _work):
     context = ssl.create_default_context(cafile=ca)
     with httpx2.Client(base_url=url, auth=(NAME, PASSWORD), verify=context, timeout=60) as client:
         testers = client.get("/Groups", params={"filter": 'displayName eq "Testers"'}).json()["Resources"][0]
-        SAMPLES["may_join"] = lambda: testers["id"]
+        SAMPLES["may_join"] = SAMPLES["owned_by_group"] = lambda: testers["id"]
         results = check_server(SyncSCIMClient(client))
     if len(results) < 100:
         raise SystemExit(f"error: only {len(results)} checks were made: {results}")

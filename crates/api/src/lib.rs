@@ -66,6 +66,7 @@ mod invitation;
 mod json;
 mod leader;
 mod login;
+mod membership_request;
 mod password_link;
 pub mod pem;
 mod ping_timer;

@@ -350,6 +350,10 @@ rpcs! {
     Groups.list_groups(ListGroupsRequest) -> proto::ListGroupsResponse;
     Groups.list_members(ListMembersRequest) -> proto::ListMembersResponse;
     Groups.add_timed_members(AddTimedMembersRequest) -> proto::Group;
+    Groups.request_membership(RequestMembershipRequest) -> ();
+    Groups.withdraw_request(WithdrawRequestRequest) -> ();
+    Groups.answer_request(AnswerRequestRequest) -> ();
+    Groups.list_membership_requests(ListMembershipRequestsRequest) -> proto::ListMembershipRequestsResponse;
     Deliveries.list_receivers(ListReceiversRequest) -> proto::ListReceiversResponse;
     Deliveries.control_receiver(ControlReceiverRequest) -> proto::Receiver;
     Deliveries.test_receiver(TestReceiverRequest) -> proto::TestReceiverResponse;
@@ -439,6 +443,9 @@ changes! {
     DeleteGroupRequest: DeleteGroup -> Deleted,
     ChangeMembersRequest: ChangeMembers -> Group,
     AddTimedMembersRequest: AddTimedMembers -> Group,
+    RequestMembershipRequest,
+    WithdrawRequestRequest,
+    AnswerRequestRequest,
     ControlReceiverRequest,
     TickOffRequest,
     ImportCredentialsRequest,

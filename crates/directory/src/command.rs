@@ -8,6 +8,7 @@ use crate::account_invitation::InvitationStep;
 use crate::assertion::Assertion;
 use crate::client::TriedAddress;
 use crate::definition::Definition;
+use crate::delegation;
 use crate::deleted::Tombstone;
 use crate::delivery::{ControlRequest, Question, Report, Tick};
 use crate::edit::AttributeEdit;
@@ -82,6 +83,8 @@ pub enum Operation {
     AddTimedMembers(TimedMembers),
     /// Adds the client to a group for a while, or ends that early.
     Join(Joining),
+    /// Makes or closes a request for membership.
+    Delegation(delegation::Step),
     /// Does the task of the first deadline, if it is due. Only servers propose this operation; clients cannot.
     PassDeadline,
     /// Pauses, resumes or otherwise changes the deliveries to an app.

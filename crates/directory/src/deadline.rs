@@ -4,6 +4,7 @@
 //! no reader needs a clock.
 
 use crate::change_record::ChangeRecord;
+use crate::delegation::{self, RequestKey};
 use crate::event::StateChangeEvent;
 use crate::execute::{Execution, OperationExecution, RuleResult};
 use crate::grant::Logins;
@@ -44,6 +45,10 @@ pub enum DueTask {
     EndSession(TokenId),
     /// Adds the deadlines of the sessions after this id, which were stored below feature level 14.
     ScheduleSessions(TokenId),
+    /// Removes this request for membership.
+    ExpireRequest(RequestKey),
+    /// Reminds the owners of this group of its review.
+    RemindOwners(ObjectId),
 }
 
 impl DueTask {
@@ -58,6 +63,8 @@ impl DueTask {
             Self::PassValidity(_)
             | Self::ScheduleAccounts(_)
             | Self::ForgetCopies(_)
+            | Self::ExpireRequest(_)
+            | Self::RemindOwners(_)
             | Self::EndSession(_)
             | Self::ScheduleSessions(_) => None,
         }
@@ -168,6 +175,8 @@ impl<V: StateView> OperationExecution<'_, V> {
             DueTask::ScheduleSessions(after) => {
                 events.extend(schedule_sessions(view, now, &after)?)
             }
+            DueTask::ExpireRequest(key) => events.extend(delegation::expire(view, key)?),
+            DueTask::RemindOwners(group) => events.extend(delegation::remind(view, now, group)?),
             DueTask::ForgetCopies(since) => {
                 let items = view.first_copies(since, STEP_ROWS)?;
                 events.extend((items.len() == STEP_ROWS).then(|| later(first.task)));

@@ -5,6 +5,7 @@ use crate::{
     account_invitation::follow_account,
     command::{Command, Operation, RequestFingerprint},
     deadline::follow_validity,
+    delegation,
     deleted::remove_expired,
     delivery::{follow_addresses, follow_departure},
     event::{CommandOutcome, CommandReply, Effect, ObjectChangeSummary, StateChangeEvent},
@@ -148,6 +149,7 @@ pub fn decide_with<V: StateView>(
                         && view.level()? >= FeatureLevel::DEADLINES
                     {
                         events.extend(follow_validity(record, &changed));
+                        events.extend(delegation::follow(view, record, &changed)?);
                         events.extend(follow_addresses(view, revision, record)?);
                         events.extend(follow_departure(view, revision, record, &changed, &events)?);
                     }
@@ -310,6 +312,7 @@ fn id_is_in_use<V: StateView>(view: &V, command: &Command) -> Result<bool, V::Er
         | Operation::Invitations(_)
         | Operation::AddTimedMembers(_)
         | Operation::Join(_)
+        | Operation::Delegation(_)
         | Operation::PassDeadline
         | Operation::ControlReceiver(_)
         | Operation::ReportDeliveries(_)

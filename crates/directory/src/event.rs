@@ -5,6 +5,7 @@ use crate::assertion::Assertion;
 use crate::change_record::GroupMemberChange;
 use crate::command::RequestFingerprint;
 use crate::deadline::Deadline;
+use crate::delegation::{Notice, Request, RequestKey};
 use crate::deleted::{LoginNameReservation, Tombstone};
 use crate::delivery::{Checklist, Item, Receiver, ReceiverId, RemoteCopy};
 use crate::grant::SweepCursor;
@@ -249,6 +250,14 @@ pub enum StateChangeEvent {
     DeadlineStored(Deadline),
     /// Removes a deadline, if it is stored.
     DeadlineRemoved(Deadline),
+    /// Stores a request for membership. An earlier one with its key must have been removed.
+    MembershipRequestStored(Request),
+    /// Removes a request for membership.
+    MembershipRequestRemoved(RequestKey),
+    /// Queues a mail about a delegated group, unless it is queued.
+    GroupNoticeStored(Notice),
+    /// Removes such a mail, if it is queued.
+    GroupNoticeRemoved(Notice),
     /// Stores a new or changed receiver of deliveries.
     ReceiverStored(Box<Receiver>),
     /// Removes a receiver, if it is stored.

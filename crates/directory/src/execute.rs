@@ -10,6 +10,7 @@ use crate::{
     command::{GroupMemberEdits, HashChange, ObjectSelector, Operation, Principal},
     deadline::{DueTask, schedule_sessions},
     definition::Definition,
+    delegation::{self, Term},
     deleted::{
         Ownership, Tombstone, end_own_reservation, find_owner, free_or_reserve, free_unique_values,
         tombstone,
@@ -150,6 +151,12 @@ impl<V: StateView> OperationExecution<'_, V> {
                 members,
             } => {
                 let before = find(view, target)?;
+                if let Some(change) = operation.as_members_only()
+                    && self.acts_as_owner(&before)?
+                {
+                    check_version(&before, *expected_version)?;
+                    return self.change_as_owner(before, change.members, Term::Usual, "");
+                }
                 if operation.as_members_only().is_none() {
                     may(Action::Change(&before, edits, verifier.into()))?;
                 }
@@ -169,6 +176,7 @@ impl<V: StateView> OperationExecution<'_, V> {
             }
             Operation::AddTimedMembers(timed) => self.add_timed_members(timed),
             Operation::Join(joining) => self.join(joining),
+            Operation::Delegation(step) => self.delegation_step(step),
             Operation::PassDeadline => self.pass_deadline(),
             Operation::ControlReceiver(request) => self.control_receiver(request),
             Operation::ReportDeliveries(report) => self.report_deliveries(report),
@@ -654,6 +662,7 @@ fn edit<V: StateView>(
         })
     })?;
     provider::check_edits(view, &former_name, object, &edits)?;
+    delegation::check_cycle(view, object, &edits)?;
     if let Some(before) = &former_service {
         client::check_change(view, Some(before), object)?;
     }

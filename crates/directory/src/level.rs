@@ -20,7 +20,7 @@
 //! | 11 | a long history is redacted in steps; a group with very many groups as members is not deleted |
 //! | 12 | settings for privacy and confirmations; the day of the last login; unused invitations are deleted |
 //! | 13 | staged changes of members; states of grants; unconfirmed second factors; marks of strangers; links end with an address; APIs and claims; passkeys instead of passwords; deadlines; deliveries; providers; imported credentials |
-//! | 14 | an app stays closed without groups; flows and PKCE of clients; unique client ids; every loss of access ends a grant; accounts are bound to their provider; confirmed login names; evidence and checklists for receipts, options of SCIM receivers, headers of webhooks; options of tokens, of SAML apps and of providers; several APIs in a login; tokens in Keycloak's format, tried addresses, further hashes; mail, backups and texts of the site |
+//! | 14 | an app stays closed without groups; flows and PKCE of clients; unique client ids; every loss of access ends a grant; accounts are bound to their provider; confirmed login names; evidence and checklists for receipts, options of SCIM receivers, headers of webhooks; options of tokens, of SAML apps and of providers; several APIs in a login; tokens in Keycloak's format, tried addresses, further hashes; mail, backups and texts of the site; owners of groups, requests and reviews |
 //!
 //! Every new field or operation of commands needs the next level. So does every change in the effect of an existing
 //! command.
@@ -163,6 +163,8 @@ impl FeatureLevel {
     pub const LIMITED_UNKNOWN_MAILS: Self = Self(14);
     /// Feature level from which receipts need evidence, leavers have checklists, and receivers have more options.
     pub const EVIDENCE: Self = Self(14);
+    /// Owners of groups, requests for membership, and reviews.
+    pub(crate) const DELEGATION: Self = Self(14);
     /// Options of tokens, of SAML apps and of providers; proofs of possession, pushed requests, and several APIs in a login.
     pub const APP_OPTIONS: Self = Self(14);
     /// Tokens in Keycloak's format, tried addresses, the state of migrated groups and clients, and further hashes.
@@ -257,6 +259,7 @@ impl Operation {
             } => FeatureLevel::LOCKS,
             Operation::DefineAttribute { definition: _ } => FeatureLevel::SITE_ATTRIBUTES,
             Operation::Invitations(_) => FeatureLevel::INVITATIONS,
+            Operation::Delegation(_) => FeatureLevel::DELEGATION,
             Operation::AddTimedMembers(_) | Operation::Join(_) | Operation::PassDeadline => {
                 FeatureLevel::DEADLINES
             }

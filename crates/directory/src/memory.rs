@@ -15,6 +15,7 @@ use crate::{
     command::Command,
     deadline::Deadline,
     decide::decide,
+    delegation::{Notice, Request, RequestKey, RequestState},
     deleted::{ExpiringItem, Expiry, LoginNameReservation, Tombstone},
     delivery::{Checklist, Item, Receiver, ReceiverId, RemoteCopy},
     event::{CommandOutcome, CommandReply, StateChangeEvent},
@@ -45,6 +46,8 @@ pub struct MemoryState {
     tokens: BTreeMap<TokenId, AccountToken>,
     last_logins: BTreeMap<ObjectId, Time>,
     checklists: BTreeMap<ObjectId, Checklist>,
+    membership_requests: BTreeMap<RequestKey, Request>,
+    group_notices: BTreeSet<Notice>,
     memberships: BTreeSet<GroupMembership>,
     suspended: BTreeSet<ObjectId>,
     ends: BTreeMap<(ObjectId, ObjectId), Time>,
@@ -168,6 +171,21 @@ impl MemoryState {
                 Some(copy) => drop(self.copies.insert((*since, *item), copy.clone())),
                 None => drop(self.copies.remove(&(*since, *item))),
             },
+            StateChangeEvent::MembershipRequestStored(request) => {
+                let earlier = self
+                    .membership_requests
+                    .insert(request.key, request.clone());
+                assert_eq!(earlier, None, "an earlier request is removed first");
+            }
+            StateChangeEvent::MembershipRequestRemoved(key) => {
+                drop(self.membership_requests.remove(key))
+            }
+            StateChangeEvent::GroupNoticeStored(notice) => {
+                self.group_notices.insert(*notice);
+            }
+            StateChangeEvent::GroupNoticeRemoved(notice) => {
+                self.group_notices.remove(notice);
+            }
             StateChangeEvent::ChecklistSet { account, checklist } => match checklist {
                 Some(checklist) => drop(self.checklists.insert(*account, checklist.clone())),
                 None => drop(self.checklists.remove(account)),
@@ -627,6 +645,14 @@ impl StateView for MemoryState {
     ) -> Result<Vec<DirectoryObject>, Infallible> {
         let later = self.objects.range(id..).filter(|(other, _)| *other != id);
         Ok(later.map(|(_, it)| it.clone()).take(limit).collect())
+    }
+
+    fn membership_requests(&self, id: &ObjectId) -> Result<Vec<Request>, Infallible> {
+        let requests = self.membership_requests.values().filter(|request| {
+            request.key.account == *id
+                || request.key.group == *id && request.state == RequestState::Open
+        });
+        Ok(requests.cloned().collect())
     }
 
     fn checklist(&self, account: &ObjectId) -> Result<Option<Checklist>, Infallible> {

@@ -214,6 +214,11 @@ pub enum SchemaViolation {
         "without a value every flow is allowed; set the flows that the client needs, or disable it"
     )]
     NoFlowLeft,
+    /// A group would own itself.
+    #[error(
+        "the group would own itself, directly or through other groups, or more than 1,000 would own it; name other owners"
+    )]
+    OwnerCycle,
 }
 
 /// State of an account that prevents all its logins.

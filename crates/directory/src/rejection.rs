@@ -1,6 +1,7 @@
 //! Reasons why the rules of the directory reject a command.
 
 use crate::command::ObjectSelector;
+use crate::delegation;
 use crate::deleted::OwnershipReason;
 use crate::id::{ObjectId, RequestId};
 use crate::level::FeatureLevel;
@@ -291,6 +292,9 @@ pub enum Rejection {
     /// A step that concerns a provider or a link is refused.
     #[error(transparent)]
     Provider(provider::Refusal),
+    /// A request for membership, its answer, or a change by a group's owner is refused.
+    #[error(transparent)]
+    Delegation(delegation::Refusal),
     /// The command needs a higher feature level than the directory has.
     #[error(
         "this needs feature level {needed}, and the directory is at level {is}; an operator raises the \
@@ -397,6 +401,7 @@ impl Rejection {
             | Self::FactorRefused { .. }
             | Self::CodesLocked { .. }
             | Self::Provider(_)
+            | Self::Delegation(_)
             | Self::NotReserved { .. }
             | Self::WrongKind { .. }
             | Self::GroupCycle { .. }

@@ -2,7 +2,7 @@
 //! in the state to which a command is applied, so a revoked right has no effect on later commands.
 //!
 //! An object is *privileged* if it is a group with a role, or a member of one, directly or through other groups. So
-//! are the groups that may join a privileged one, and their members. All other objects are *ordinary*.
+//! are the groups that may join a privileged one, their members, and its [owners](crate::delegation). All other objects are *ordinary*.
 //!
 //! | | operator | user manager | help desk | the account itself | anyone |
 //! | --- | --- | --- | --- | --- | --- |

@@ -6,6 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::command::{GroupMemberEdits, ObjectSelector, Principal};
+use crate::delegation::Term;
 use crate::event::StateChangeEvent;
 use crate::execute::{
     Execution, OperationExecution, RequestedObjectChanges, RuleResult, change, check_version, find,
@@ -27,7 +28,7 @@ use crate::token::TokenPurpose;
 use crate::view::{ObjectView, StateView};
 
 /// Maximum length of the reason for a membership, in bytes.
-const REASON_BYTES_MAX: usize = 256;
+pub(crate) const REASON_BYTES_MAX: usize = 256;
 /// Longest membership that people can give themselves in a group without `longest_membership`, in ms.
 const DEFAULT_LONGEST_MS: u64 = 60 * 60 * 1_000;
 
@@ -172,6 +173,15 @@ pub fn has_fresh_factor<O: ObjectView>(
 impl<V: StateView> OperationExecution<'_, V> {
     pub(crate) fn add_timed_members(self, timed: &TimedMembers) -> RuleResult<V> {
         let group = find(self.view, &timed.group)?;
+        let members = GroupMemberEdits {
+            add: timed.members.clone(),
+            remove: Vec::new(),
+        };
+        if self.acts_as_owner(&group)? {
+            check_version(&group, timed.expected_version)?;
+            let term = timed.duration_ms.map_or(Term::Permanent, Term::For);
+            return self.change_as_owner(group, &members, term, &timed.reason);
+        }
         self.check_rights(Action::ChangeMembers(&group))?;
         check_version(&group, timed.expected_version)?;
         let end = timed.duration_ms.map(|ms| self.stamp.time.after(ms));
@@ -179,10 +189,6 @@ impl<V: StateView> OperationExecution<'_, V> {
         for member in &timed.members {
             ends.insert(find(self.view, member)?.id, end);
         }
-        let members = GroupMemberEdits {
-            add: timed.members.clone(),
-            remove: Vec::new(),
-        };
         self.change_timed(group, &members, &ends, &timed.reason)
     }
 
@@ -270,7 +276,7 @@ impl<V: StateView> OperationExecution<'_, V> {
         Ok(executed)
     }
 
-    fn change_timed(
+    pub(crate) fn change_timed(
         self,
         group: DirectoryObject,
         members: &GroupMemberEdits,

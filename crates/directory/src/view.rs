@@ -6,6 +6,7 @@ use crate::account_invitation::AccountInvitation;
 use crate::assertion::Assertion;
 use crate::change_record::{ChangeRecord, GroupMemberChange};
 use crate::deadline::Deadline;
+use crate::delegation::Request;
 use crate::deleted::{Expiry, LoginNameReservation, Tombstone};
 use crate::delivery::{Checklist, Item, Receiver, ReceiverId, RemoteCopy};
 use crate::event::CommandOutcome;
@@ -170,6 +171,9 @@ pub trait StateView: DirectoryHistoryReader {
 
     /// The apps in which a person may have an account; `None` if none is recorded.
     fn checklist(&self, account: &ObjectId) -> Result<Option<Checklist>, Self::Error>;
+
+    /// All requests for membership of a person, or the open ones for a group, in the order of their keys.
+    fn membership_requests(&self, id: &ObjectId) -> Result<Vec<Request>, Self::Error>;
 
     /// The password hash of an account; `None` if the account has no password.
     fn verifier(&self, id: &ObjectId) -> Result<Option<StoredHash>, Self::Error>;

@@ -17,21 +17,30 @@ impl Frontend {
     /// owner of a new account, who also enters their name there.
     pub fn password_link(&self, code: &str, with_names: bool) -> String {
         let path = if with_names { WELCOME } else { NEW_PASSWORD };
+        self.console_link(&format!("{path}/{code}"))
+    }
+
+    fn console_link(&self, path: &str) -> String {
         // The link omits the default HTTPS port, as browsers do.
         let issuer = self.issuer().filter(|_| self.console_follows_issuer);
         let address = issuer
             .as_ref()
             .map_or(&*self.console_address, |sso| sso.issuer.authority());
         let address = format!("{address}/").replacen(":443/", "/", 1);
-        format!("https://{address}console/{path}/{code}")
+        format!("https://{address}console/{path}")
     }
 
     /// URL for a new password that a person gets by mail. By default it is at the issuer, because the
     /// cookies that lead back to an app and confirm a factor belong to that host.
     pub fn mailed_link(&self, code: &str) -> String {
+        self.mailed_page(&format!("{NEW_PASSWORD}/{code}"))
+    }
+
+    /// URL for a mail, of the page with this path below the console.
+    pub fn mailed_page(&self, path: &str) -> String {
         match self.issuer().filter(|_| self.has_default_console_address) {
-            Some(sso) => sso.issuer.url(&format!("/console/{NEW_PASSWORD}/{code}")),
-            None => self.password_link(code, false),
+            Some(sso) => sso.issuer.url(&format!("/console/{path}")),
+            None => self.console_link(path),
         }
     }
 

@@ -21,6 +21,10 @@ grpc_service!(Groups {
     change_members(ChangeMembersRequest) -> proto::Group;
     add_timed_members(AddTimedMembersRequest) -> proto::Group;
     list_members(ListMembersRequest) -> ListMembersResponse;
+    request_membership(proto::RequestMembershipRequest) -> ();
+    withdraw_request(proto::WithdrawRequestRequest) -> ();
+    answer_request(proto::AnswerRequestRequest) -> ();
+    list_membership_requests(proto::ListMembershipRequestsRequest) -> proto::ListMembershipRequestsResponse;
 });
 
 impl GrpcCall<'_> {

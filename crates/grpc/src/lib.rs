@@ -23,6 +23,7 @@ mod invitations;
 mod local;
 mod logins;
 mod mail;
+mod membership_requests;
 mod providers;
 mod requests;
 mod schema;

@@ -23,6 +23,7 @@ macro_rules! files {
             "login",
             "logout",
             "notice",
+            "owners",
             "password",
             "problem",
             "profile",

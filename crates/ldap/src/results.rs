@@ -191,6 +191,7 @@ fn rejected(rejection: &Rejection) -> LdapResultCode {
         Rejection::NotPermitted { .. }
         | Rejection::AppNotOpen { .. }
         | Rejection::Provider(_)
+        | Rejection::Delegation(_)
         | Rejection::SecondFactorNeeded { .. }
         | Rejection::FreshLoginNeeded { .. }
         | Rejection::FactorRefused { .. }

@@ -1,5 +1,6 @@
 //! Sends mail through the configured mail server. Without one, no mail is sent.
 
+pub mod groups;
 pub mod invitations;
 mod mailer;
 pub mod notices;

@@ -240,6 +240,7 @@ fn rejected(rejection: &Rejection, detail: String) -> ScimError {
         Rejection::NotPermitted { .. }
         | Rejection::AppNotOpen { .. }
         | Rejection::Provider(_)
+        | Rejection::Delegation(_)
         | Rejection::SecondFactorNeeded { .. }
         | Rejection::FreshLoginNeeded { .. }
         | Rejection::FactorRefused { .. }

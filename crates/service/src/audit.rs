@@ -4,6 +4,7 @@
 //! The service writes the audit log, because the requests of all interfaces pass through the
 //! service. So no interface can omit the audit lines.
 
+mod delegation;
 mod invitations;
 mod logins;
 mod oauth;
@@ -353,6 +354,7 @@ fn operation_line(operation: &Operation, schema: &Schema, by: AuditLine) -> Audi
                 ms => ("join_group", for_time(line, Some(ms), &joining.reason)),
             }
         }
+        Operation::Delegation(step) => delegation::line(step),
         Operation::NoteSweep(_) => ("note_sweep", AuditLine::default()),
         Operation::PassDeadline => ("pass_deadline", AuditLine::default()),
         Operation::ControlReceiver(request) => {

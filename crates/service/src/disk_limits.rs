@@ -5,7 +5,7 @@
 
 use quorid_directory::{
     AttributeEdit, AttributeValue, EditAction, Operation, PlantedBug, RequestId, StateView as _,
-    is_planted, provider::Step,
+    delegation, is_planted, provider::Step,
 };
 
 use super::{Caller, DirectoryService, ServiceError};
@@ -25,7 +25,12 @@ fn needs_disk_space(operation: &Operation) -> bool {
     let Operation::Change { edits, members, .. } = operation else {
         return matches!(
             operation,
-            Operation::Create { .. } | Operation::AddTimedMembers(_) | Operation::Import(_)
+            Operation::Create { .. }
+                | Operation::AddTimedMembers(_)
+                | Operation::Delegation(
+                    delegation::Step::Ask { .. } | delegation::Step::Answer { approves: true, .. }
+                )
+                | Operation::Import(_)
         );
     };
     let adds_members = members.as_ref().is_some_and(|it| !it.add.is_empty());

@@ -4,6 +4,7 @@ use quorid_directory::{
     Action, AttributeSyntax, AttributeValue, DirectoryObject, FeatureLevel, GROUP_NAME,
     GroupMemberEdits, GroupMembership, HashChange, ObjectId, ObjectKind, ObjectSelector,
     ObjectView as _, Operation, PasswordAction, Principal, RequestId, Time, UniqueValueKey,
+    delegation::{Authority, authority},
 };
 use quorid_runtime::turns::{SEARCHES, turn};
 
@@ -89,6 +90,12 @@ impl DirectoryService {
             Err(_) => vec![Action::Create(ObjectKind::Group, &[])],
         };
         for action in actions {
+            // The rules check the limits of an owner.
+            if let Action::ChangeMembers(group) = action
+                && authority(&view, self.clock.now(), &principal, group)? == Ok(Authority::Owner)
+            {
+                continue;
+            }
             let may = self.check_right(caller, &view, &principal, action);
             self.audit_refusal(caller, || refused(action, WHAT), may)?;
         }

@@ -16,6 +16,7 @@ mod by_token;
 mod changes;
 mod cluster;
 mod deadlines;
+pub mod delegation;
 mod deleted;
 pub mod deliveries;
 mod disk_limits;

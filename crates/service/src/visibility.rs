@@ -7,7 +7,7 @@ use std::{borrow::Cow, collections::BTreeSet, sync::Arc};
 use quorid_directory::{
     AttributeNumber, DirectoryObject, DirectorySetting, GROUP_NAME, ObjectId, ObjectKind,
     ObjectSelector, ObjectView as _, ReadAccess, Rejection, Role, Schema, SearchFilter, Time,
-    VisibleAttributes,
+    VisibleAttributes, delegation::owned_groups,
 };
 use quorid_state::ReadView;
 use quorid_storage::Fault;
@@ -77,7 +77,7 @@ impl Visibility {
         visibility.of_persons =
             VisibleAttributes(view.setting_in_effect(DirectorySetting::VisibleAttributes)?);
         if !visibility.of_persons.includes_all_groups() {
-            let groups = own.map(|id| view.all_groups_of(&id)).transpose()?;
+            let groups = own.map(|id| known_groups(view, &id)).transpose()?;
             visibility.groups = Some(Arc::new(groups.into_iter().flatten().collect()));
         }
         Ok(visibility)
@@ -277,4 +277,14 @@ impl Visibility {
             SearchFilter::And(vec![other_persons, SearchFilter::Undefined]),
         ])
     }
+}
+
+/// The groups that a person is in or owns, and the groups that are direct members of the owned ones.
+fn known_groups(view: &ReadView, person: &ObjectId) -> Result<Vec<ObjectId>, Fault> {
+    let mut groups = view.all_groups_of(person)?;
+    for owned in owned_groups(view, person)? {
+        groups.push(owned);
+        groups.extend(view.nested_groups(&owned)?);
+    }
+    Ok(groups)
 }

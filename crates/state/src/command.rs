@@ -112,6 +112,7 @@ stored_oneof! {
         Invitations(step) => Invitations(step),
         AddTimedMembers(timed) => AddTimedMembers(timed),
         Join(joining) => Join(joining),
+        Delegation(step) => Delegation(step),
         PassDeadline => PassDeadline(proto::Nothing {}),
         ControlReceiver(request) => ControlReceiver(request),
         ReportDeliveries(report) => ReportDeliveries(report),

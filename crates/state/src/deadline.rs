@@ -8,10 +8,12 @@ use quorid_storage::{
 };
 
 use super::{
+    ReadView,
     codec::{ProtobufFieldCodec, stored_struct},
+    delegation,
     field::{inconsistent, invalid_row, missing, object_id},
     member, proto,
-    scan::first_rows,
+    scan::{first_rows, rows_with_prefix},
     table,
     token::token_id,
 };
@@ -58,6 +60,18 @@ pub(super) fn first(rows: &impl StateTableReader, limit: usize) -> Result<Vec<De
     first_rows(rows, &TABLE, None, limit, |key, _| decode(key))
 }
 
+impl ReadView {
+    /// The ends of a group's memberships, each with its member, which may be deleted.
+    pub fn membership_ends(&self, group: &ObjectId) -> Result<Vec<(Time, ObjectId)>, Fault> {
+        rows_with_prefix(self.rows(), &ENDS, group.as_bytes(), |key, value| {
+            Ok((
+                Time(number(value)?),
+                object_id(&key[group.as_bytes().len()..])?,
+            ))
+        })
+    }
+}
+
 fn end_key(group: &ObjectId, member: &ObjectId) -> Vec<u8> {
     [*group.as_bytes(), *member.as_bytes()].concat()
 }
@@ -70,6 +84,8 @@ pub(super) fn key(deadline: &Deadline) -> Vec<u8> {
         DueTask::ForgetCopies(since) => (4, since.0.to_be_bytes().to_vec()),
         DueTask::EndSession(id) => (5, id.as_bytes().to_vec()),
         DueTask::ScheduleSessions(after) => (6, after.as_bytes().to_vec()),
+        DueTask::ExpireRequest(request) => (7, delegation::by_account(request)),
+        DueTask::RemindOwners(group) => (8, group.as_bytes().to_vec()),
     };
     [&deadline.time.0.to_be_bytes()[..], &[kind], &subject].concat()
 }
@@ -83,6 +99,8 @@ fn decode(key: &[u8]) -> Result<Deadline, Fault> {
         [4, subject @ ..] => DueTask::ForgetCopies(Revision(number(subject)?)),
         [5, subject @ ..] => DueTask::EndSession(token_id(subject)?),
         [6, subject @ ..] => DueTask::ScheduleSessions(token_id(subject)?),
+        [7, subject @ ..] => DueTask::ExpireRequest(delegation::decode_key(subject)?),
+        [8, subject @ ..] => DueTask::RemindOwners(object_id(subject)?),
         _ => return Err(missing("task of a deadline")),
     };
     Ok(Deadline {
@@ -105,6 +123,8 @@ fn check_row(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<()
         DueTask::PassValidity(_)
         | DueTask::ScheduleAccounts(_)
         | DueTask::ForgetCopies(_)
+        | DueTask::ExpireRequest(_)
+        | DueTask::RemindOwners(_)
         | DueTask::EndSession(_)
         | DueTask::ScheduleSessions(_) => true,
     };

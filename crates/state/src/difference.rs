@@ -44,6 +44,7 @@ impl ReadView {
             (&deadline::ENDS, model.ends().len()),
             (&delivery::COPIES, model.copies().len()),
             (&checklist::TABLE, model.checklists().len()),
+            (&crate::delegation::NOTICES, model.group_notices().len()),
         ];
         for (table, expected) in row_counts {
             if self.rows().count(table)? != expected as u64 {

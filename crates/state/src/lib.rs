@@ -15,6 +15,7 @@ mod codec;
 mod command;
 mod counts;
 mod deadline;
+mod delegation;
 mod delivery;
 #[cfg(any(test, feature = "model"))]
 mod difference;
@@ -122,6 +123,8 @@ const TABLES: StateTableDefinitions = &[
     &delivery::DUE,
     &tokens_by_app::TABLE,
     &checklist::TABLE,
+    &delegation::REQUESTS,
+    &delegation::NOTICES,
 ];
 
 /// Defines a table in the usual way: keys and values are bytes, the digest covers all rows, and a snapshot is valid if

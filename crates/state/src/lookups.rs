@@ -179,6 +179,13 @@ macro_rules! uncached_lookups {
             $crate::delivery::receiver(self.rows(), id)
         }
 
+        fn membership_requests(
+            &self,
+            id: &ObjectId,
+        ) -> Result<Vec<quorid_directory::delegation::Request>, Fault> {
+            $crate::delegation::requests(self.rows(), id)
+        }
+
         fn checklist(
             &self,
             account: &ObjectId,

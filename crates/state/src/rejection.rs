@@ -49,6 +49,7 @@ stored_oneof! {
         MembersNotSettled { group, change } => MembersNotSettled(proto::MembersNotSettled { group, change }),
         StagingFailed { group } => StagingFailed(group),
         Provider(why) => Provider(why),
+        Delegation(why) => Delegation(why),
         OutOfScope { needed } => OutOfScope(needed),
         RequestReused { request } => RequestReused(request),
     }
@@ -71,6 +72,7 @@ stored_oneof! {
         ProviderRenamed => ProviderRenamed(proto::Nothing {}),
         ProviderAndClient => ProviderAndClient(proto::Nothing {}),
         NoFlowLeft => NoFlowLeft(proto::Nothing {}),
+        OwnerCycle => OwnerCycle(proto::Nothing {}),
     }
 }
 

@@ -19,7 +19,7 @@ use quorid_storage::{
 use super::{
     account_invitation, assertion, change,
     command::PartlyDecodedLogCommand,
-    counts, deadline, delivery, expirations, last_login,
+    counts, deadline, delegation, delivery, expirations, last_login,
     lookups::uncached_lookups,
     member, object, outcome, redaction, revocation, schema,
     single_values::{
@@ -272,6 +272,17 @@ impl<'b, 't> StateWriteBatch<'b, 't> {
             StateChangeEvent::CopySet { since, item, copy } => {
                 delivery::set_copy(self.batch, *since, item, copy.as_ref())
             }
+            StateChangeEvent::MembershipRequestStored(request) => {
+                delegation::insert(self.batch, request)
+            }
+            StateChangeEvent::MembershipRequestRemoved(key) => delegation::remove(self.batch, key),
+            StateChangeEvent::GroupNoticeStored(notice) => {
+                self.batch
+                    .insert(&delegation::NOTICES, &delegation::notice_key(notice), &[])
+            }
+            StateChangeEvent::GroupNoticeRemoved(notice) => self
+                .batch
+                .remove(&delegation::NOTICES, &delegation::notice_key(notice)),
             StateChangeEvent::ChecklistSet { account, checklist } => {
                 crate::checklist::set(self.batch, account, checklist.as_ref())
             }

@@ -72,6 +72,10 @@ urls! {
         NewPassword = "new-password",
         Welcome = "welcome",
         OwnPassword = "password",
+        /// The page *Requests and reviews*.
+        Requests = "requests",
+        /// The members of a group, for its owners.
+        Review(id: ObjectId) = "requests/{id}",
         Sessions = "sessions",
         Factors = "factors",
         AddTotp = "factors/totp",

@@ -1,6 +1,7 @@
 //! `quorid group`: creates, changes and shows groups and their members.
 
 mod files;
+mod requests;
 
 use std::{collections::BTreeMap, convert::Infallible, process::ExitCode};
 
@@ -96,6 +97,21 @@ pub(crate) enum GroupCliCommand {
     /// Removes members from a group atomically
     #[command(after_help = MEMBERS_EXAMPLES)]
     Remove(ClientArgs<MembershipArgs>),
+    /// Asks a group's owners for membership
+    #[command(after_help = requests::EXAMPLES)]
+    Request(ClientArgs<requests::RequestArgs>),
+    /// Takes back your request for membership
+    #[command(after_help = requests::EXAMPLES)]
+    Withdraw(ClientArgs<requests::WithdrawArgs>),
+    /// Lists your requests for membership, and those that wait for your answer
+    #[command(after_help = requests::EXAMPLES)]
+    Requests(ClientArgs<ConsistencyOptions>),
+    /// Approves a request, which adds the person to the group
+    #[command(after_help = requests::EXAMPLES)]
+    Approve(ClientArgs<requests::AnswerArgs>),
+    /// Refuses a request for membership
+    #[command(after_help = requests::EXAMPLES)]
+    Refuse(ClientArgs<requests::AnswerArgs>),
     /// Writes all groups and their members to a CSV or JSON lines file
     #[command(after_help = files::EXPORT_EXAMPLES)]
     Export(ClientArgs<ExportFileCliOptions>),
@@ -226,6 +242,11 @@ impl GroupCliCommand {
                 let members = args.members();
                 change(args, Vec::new(), members, context).await
             }),
+            Self::Request(c) => client(outer, c, requests::request),
+            Self::Withdraw(c) => client(outer, c, requests::withdraw),
+            Self::Requests(c) => client(outer, c, requests::list),
+            Self::Approve(c) => client(outer, c, requests::approve),
+            Self::Refuse(c) => client(outer, c, requests::refuse),
             Self::Export(c) => client(outer, c, files::export),
             Self::Import(c) => client(outer, c, import_groups),
         }

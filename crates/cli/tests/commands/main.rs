@@ -12,6 +12,7 @@ mod certificates;
 mod changes;
 mod confirmations;
 mod damaged_disks;
+mod delegation;
 mod deleted;
 mod destinations;
 mod directory;

@@ -6,6 +6,7 @@ use super::{Command, GroupMemberEdits, HashChange, ObjectSelector, Operation, To
 use crate::{
     account_invitation::InvitationStep,
     definition::AttributeProperties,
+    delegation,
     delivery::Control,
     edit::{AttributeEdit, EditAction},
     factor::ImportedAccount,
@@ -197,6 +198,7 @@ impl Command {
                 hash.tag(42).bytes(it.group.as_bytes());
                 hash.number(it.duration_ms).text(&it.reason)
             }
+            Operation::Delegation(step) => hash.tag(53).delegation_step(step),
             Operation::NoteSweep(cursor) => hash
                 .tag(49)
                 .number(cursor.revision.0)
@@ -374,6 +376,24 @@ impl RequestFieldHasher {
             InvitationStep::Report(deliveries) => self
                 .tag(4)
                 .each(deliveries, |hash, it| hash.bytes(it.link.as_bytes())),
+        }
+    }
+
+    fn delegation_step(&mut self, step: &delegation::Step) -> &mut Self {
+        match step {
+            delegation::Step::Ask { group, reason } => self.tag(1).selector(group).text(reason),
+            delegation::Step::Withdraw(group) => self.tag(2).selector(group),
+            delegation::Step::Answer {
+                group,
+                account,
+                approves,
+            } => self
+                .tag(3)
+                .selector(group)
+                .selector(account)
+                .flag(*approves),
+            // Servers never repeat a request id.
+            delegation::Step::Mailed(_) => self.tag(4),
         }
     }
 

@@ -1,9 +1,10 @@
 //! The ends of memberships and the deliveries in the model.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::MemoryState;
 use crate::deadline::DueTask;
+use crate::delegation::Notice;
 use crate::delivery::{Checklist, Item, Receiver, RemoteCopy};
 use crate::id::ObjectId;
 use crate::members::GroupMembership;
@@ -35,6 +36,11 @@ impl MemoryState {
     /// All receivers of deliveries, in the order of their ids.
     pub fn receivers(&self) -> impl Iterator<Item = &Receiver> {
         self.receivers.values()
+    }
+
+    /// The queue of mails about delegated groups.
+    pub fn group_notices(&self) -> &BTreeSet<Notice> {
+        &self.group_notices
     }
 
     /// The checklists of all persons.

@@ -1,11 +1,12 @@
 //! Privileges that come from `may_join`: whoever can add themselves to a group with a role is protected like its members.
+//! So are the owners of such a group, who can remove its members.
 
 use std::collections::BTreeSet;
 
 use super::Role;
 use crate::id::ObjectId;
 use crate::object::SearchKey;
-use crate::schema::{MAY_JOIN, ROLE};
+use crate::schema::{MAY_JOIN, OWNED_BY, OWNED_BY_GROUP, ROLE};
 use crate::syntax::referenced;
 use crate::value::AttributeValue;
 use crate::view::ObjectView;
@@ -29,6 +30,8 @@ pub(super) fn can_reach_role<O: ObjectView>(objects: &O, id: &ObjectId) -> Resul
         {
             next.extend(objects.nested_groups(&id)?);
             next.extend(group.values(MAY_JOIN).iter().filter_map(referenced));
+            next.extend(group.values(OWNED_BY).iter().filter_map(referenced));
+            next.extend(group.values(OWNED_BY_GROUP).iter().filter_map(referenced));
         }
     }
     Ok(false)

@@ -413,6 +413,22 @@ pub(super) fn rows() -> Vec<SchemaAttribute> {
             "migrated_values",
             AttributeSyntax::Text { bytes_max: 16_384 },
         ),
+        SchemaAttribute {
+            values_max: 16,
+            indexed: true,
+            ..of_delegated_groups(118, "owned_by", AttributeSyntax::Reference)
+        },
+        SchemaAttribute {
+            values_max: 16,
+            indexed: true,
+            read_by: ReadAccess::Staff,
+            ..of_delegated_groups(119, "owned_by_group", AttributeSyntax::GroupReference)
+        },
+        SchemaAttribute {
+            indexed: true,
+            ..of_delegated_groups(120, "takes_requests", AttributeSyntax::Flag)
+        },
+        of_delegated_groups(121, "review_period", Oauth(OauthSyntax::RefreshLifetime)),
     ]
 }
 
@@ -527,6 +543,19 @@ fn of_receivers(number: u32, name: &'static str, syntax: AttributeSyntax) -> Sch
         level: FeatureLevel::DELIVERIES,
         read_by: ReadAccess::Staff,
         ..of_apps(number, name, syntax)
+    }
+}
+
+/// An attribute for the owners, requests and reviews of a group.
+fn of_delegated_groups(
+    number: u32,
+    name: &'static str,
+    syntax: AttributeSyntax,
+) -> SchemaAttribute {
+    SchemaAttribute {
+        kinds: ObjectKind::GROUPS,
+        level: FeatureLevel::DELEGATION,
+        ..managers(number, name, syntax)
     }
 }
 

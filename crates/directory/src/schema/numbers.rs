@@ -237,3 +237,11 @@ pub const GROUP_PATH: AttributeNumber = AttributeNumber(115);
 pub const SOURCE_ID: AttributeNumber = AttributeNumber(116);
 /// Number of the attribute for digests of the values that the last migration has set.
 pub const MIGRATED_VALUES: AttributeNumber = AttributeNumber(117);
+/// Number of the group attribute for the accounts that own it.
+pub(crate) const OWNED_BY: AttributeNumber = AttributeNumber(118);
+/// Number of the group attribute for the groups whose members own it.
+pub const OWNED_BY_GROUP: AttributeNumber = AttributeNumber(119);
+/// Number of the flag that lets people ask for membership of a group.
+pub(crate) const TAKES_REQUESTS: AttributeNumber = AttributeNumber(120);
+/// Number of the group attribute for the length of the memberships that owners give.
+pub(crate) const REVIEW_PERIOD: AttributeNumber = AttributeNumber(121);

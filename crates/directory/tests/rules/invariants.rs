@@ -327,6 +327,10 @@ fn assert_told_truly(outcome: &CommandOutcome, events: &[StateChangeEvent]) {
         | StateChangeEvent::ReceiverStored(_)
         | StateChangeEvent::ReceiverRemoved(_)
         | StateChangeEvent::CopySet { .. }
+        | StateChangeEvent::MembershipRequestStored(_)
+        | StateChangeEvent::MembershipRequestRemoved(_)
+        | StateChangeEvent::GroupNoticeStored(_)
+        | StateChangeEvent::GroupNoticeRemoved(_)
         | StateChangeEvent::ChecklistSet { .. }
         | StateChangeEvent::SsoConfigured(_)
         | StateChangeEvent::LoginEpochBegun(_)

@@ -334,6 +334,11 @@ fn operations() -> Vec<(Operation, FeatureLevel)> {
         ),
         (Operation::CommitStaged(commit(1, 9, 1)), FeatureLevel(13)),
         (finish(1), FeatureLevel(13)),
+        (crate::delegation::ask("team"), FeatureLevel(14)),
+        (
+            crate::delegation::configure("team", "owned_by", "ana"),
+            FeatureLevel(14),
+        ),
         (
             Operation::TickOff(Tick {
                 account: account_id(1),

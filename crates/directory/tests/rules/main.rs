@@ -6,6 +6,7 @@ mod accounts;
 mod apis;
 mod attributes;
 mod checklists;
+mod delegation;
 mod deleted;
 mod factors;
 mod filters;

@@ -73,6 +73,9 @@ pub(super) fn describe(rejection: &Rejection) -> GrpcErrorInfo {
         Rejection::Provider(Refusal::UnconfirmedName) => {
             info(PermissionDenied, Reason::NotPermitted).with("unconfirmed", "login_name")
         }
+        Rejection::Delegation(refusal) => {
+            info(PermissionDenied, Reason::NotPermitted).with("rule", <&str>::from(refusal))
+        }
         Rejection::Provider(_) => info(PermissionDenied, Reason::NotPermitted),
         Rejection::SecondFactorNeeded { .. }
         | Rejection::FreshLoginNeeded { .. }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use quorid_api::{Client, Read, Setting};
 use quorid_directory::{
-    AttributeNumber, AttributeSyntax, MAY_JOIN, PROVIDER_QUIRK, ROLE, SCIM_ADOPTS,
+    AttributeNumber, AttributeSyntax, MAY_JOIN, OWNED_BY_GROUP, PROVIDER_QUIRK, ROLE, SCIM_ADOPTS,
     SCIM_BRAKES_CREATION, SCIM_CLIENT_ID, SCIM_DELETES, SCIM_LACKS, SCIM_SCOPE, SCIM_TOKEN_ADDRESS,
     SCIM_USER_NAME, SiteText, delivery::Protocol, provider::Permission,
 };
@@ -155,7 +155,7 @@ pub async fn export(client: &Client) -> Result<String> {
     Ok(format!("{HEAD}{text}"))
 }
 
-/// The keys of the groups whose members have a role, or can get one by joining a group.
+/// The keys of the groups whose members have a role, can get one by joining a group, or own such a group.
 async fn privileged_groups(client: &Client, directory: &Directory) -> Result<BTreeSet<String>> {
     let with_role = directory
         .objects
@@ -178,6 +178,7 @@ async fn privileged_groups(client: &Client, directory: &Directory) -> Result<BTr
                 directory
                     .values(group, MAY_JOIN)
                     .iter()
+                    .chain(directory.values(group, OWNED_BY_GROUP))
                     .map(|name| directory.group_key(name)),
             );
         }

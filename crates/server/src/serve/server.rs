@@ -268,6 +268,13 @@ impl RunningServer {
             url: Box::new(move |code| Some(links.upgrade()?.mailed_link(code))),
         };
         drop(threads.connection_runtime().spawn(invitations.run()));
+        let links = Arc::downgrade(&frontend);
+        let group_mails = mail::groups::GroupMailSender {
+            service: Arc::downgrade(&frontend.service),
+            mailer: Arc::clone(&frontend.mailer),
+            url: Box::new(move |path| Some(links.upgrade()?.mailed_page(path))),
+        };
+        drop(threads.connection_runtime().spawn(group_mails.run()));
         let api = quorid_grpc::router(&frontend);
         let web = Arc::new(Web::new(
             Arc::clone(&frontend),

@@ -14,6 +14,7 @@ mod client_secrets;
 mod code_flow;
 mod consent;
 mod console;
+mod delegation;
 mod deliveries;
 mod devices;
 mod discovery;

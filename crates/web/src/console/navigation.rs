@@ -146,7 +146,7 @@ fn entry(visit: &Visit) -> String {
     let url = match first {
         "" if home(visit) == Home::Apps => Url::OwnApps,
         "" if home(visit) == Home::Overview => Url::Console,
-        "" | "password" | "factors" | "sessions" | "access" | "links" => Url::Profile,
+        "" | "password" | "factors" | "sessions" | "access" | "links" | "requests" => Url::Profile,
         "new-provider" => Url::Providers,
         "apps" if !rest.is_empty() => Url::AllApps,
         "import" => Url::Accounts,

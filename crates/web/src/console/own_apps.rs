@@ -54,7 +54,7 @@ pub(super) async fn show(visit: &Visit) -> Result<Reply, ServiceError> {
             .link(language.text("home-all-apps"), Url::AllApps)
             .link(language.text("home-new-app"), Url::NewApp);
     }
-    page = page.section(apps);
+    page = super::requests::with_link(visit, page)?.section(apps);
     page.sections.extend(passkey_offer(visit).await?);
     if has_apps || done == "ended" {
         let head = [

@@ -66,7 +66,7 @@ pub(super) async fn page(visit: &Visit) -> Result<Page, ServiceError> {
     if !visit.service().joinable_groups(&visit.visitor)?.is_empty() {
         page = page.link(language.text("access-title"), Url::Access);
     }
-    Ok(page.section(details))
+    super::requests::with_link(visit, page.section(details))
 }
 
 /// Message about the action that has led to the visitor's start page or to *My account*.

@@ -16,7 +16,7 @@ use super::{
     memberships,
     navigation::{self, Home},
     not_found_page, objects, overview, own, own_apps, own_links, profile, providers, public_name,
-    requirements, roles, suggestions, tokens,
+    requests, requirements, review, roles, suggestions, tokens,
     visit::Visit,
 };
 use crate::{
@@ -95,6 +95,8 @@ routes! {
     OwnApps for Admitted { GET: own_apps::show(visit).await?, POST: own_apps::end_access(visit).await? }
     OwnLinks for Admitted { GET | POST: own_links::answer(visit, headers).await? }
     Access for Admitted { GET | POST: joining::route(visit).await? }
+    Requests for Admitted { GET: requests::page(visit).await?, POST: requests::submit(visit).await? }
+    Review for Admitted { GET | POST: review::route(visit, id).await? }
 
     Factors for All { GET: factors::answer(visit, FactorPage::Overview).await? }
     AddTotp for All { GET | POST: factors::answer(visit, FactorPage::AddTotp).await? }

@@ -4,7 +4,7 @@ use std::{fmt::Display, time::Duration};
 
 use http::StatusCode;
 use quorid_api::{Code, Reason, Rejected};
-use quorid_directory::{Rejection, WeakPasswordReason, provider::Refusal};
+use quorid_directory::{Rejection, WeakPasswordReason, delegation, provider::Refusal};
 use quorid_languages::Language;
 use quorid_passwords::PasswordHashingError;
 use quorid_plans::ErrorKind;
@@ -78,6 +78,7 @@ fn rejection_id(rejection: &Rejection) -> Option<&'static str> {
         Rejection::VersionMismatch { .. } => "problem-conflict",
         Rejection::ValueTaken { .. } => "problem-taken",
         Rejection::FactorRefused { .. } => "problem-factor-used",
+        Rejection::Delegation(refusal) => delegation_id(*refusal),
         Rejection::Provider(Refusal::Bound) => "providers-bound",
         Rejection::Provider(Refusal::UnconfirmedName) => "providers-unconfirmed-name",
         Rejection::SecondFactorNeeded { .. }
@@ -86,6 +87,20 @@ fn rejection_id(rejection: &Rejection) -> Option<&'static str> {
         | Rejection::TokenEnded { .. } => "problem-log-in-again",
         _ => return None,
     })
+}
+
+fn delegation_id(refusal: delegation::Refusal) -> &'static str {
+    match refusal {
+        delegation::Refusal::OwnMembership => "owners-own-membership",
+        delegation::Refusal::Privileged => "owners-privileged",
+        delegation::Refusal::OtherGroup | delegation::Refusal::BeyondReview => "problem-forbidden",
+        delegation::Refusal::NotRequestable => "owners-not-requestable",
+        delegation::Refusal::ReasonNeeded => "access-reason-needed",
+        delegation::Refusal::AlreadyMember => "owners-already-member",
+        delegation::Refusal::AlreadyAsked => "owners-already-asked",
+        delegation::Refusal::TooManyRequests => "owners-too-many",
+        delegation::Refusal::NoRequest => "owners-no-request",
+    }
 }
 
 /// Formats a rare error that has no translation. Other languages quote the English message.
@@ -269,6 +284,7 @@ fn rejected(rejection: &Rejection) -> StatusCode {
         | Rejection::OutOfScope { .. }
         | Rejection::AppNotOpen { .. }
         | Rejection::Provider(_)
+        | Rejection::Delegation(_)
         | Rejection::SecondFactorNeeded { .. }
         | Rejection::FreshLoginNeeded { .. }
         | Rejection::FactorRefused { .. }

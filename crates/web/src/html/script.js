@@ -47,6 +47,7 @@ function enhanceSelection() {
     const count = boxes.filter((box) => box.checked).length;
     all.checked = count === boxes.length;
     all.indeterminate = count > 0 && !all.checked;
+    if (!scope) return;
     scope.options[0].text = count === 1 ? say("script-selected-one") : say("script-selected", count || "");
     scope.setCustomValidity(count || scope.value === "all" ? "" : say("script-select-one"));
     group.required = action.value === "add";

@@ -6,7 +6,7 @@ use quorid_oidc::{OauthError, OauthErrorCode};
 use quorid_service::{LoginFailure, LoginRefusal, SessionUser, SsoApp};
 
 use super::SsoHttpRequest;
-use crate::html::page::Page;
+use crate::{html::page::Page, url::Url};
 
 /// The error for the app.
 pub(super) fn error(refusal: LoginRefusal) -> OauthError {
@@ -64,5 +64,16 @@ pub(super) fn report(
         ("reason", &why),
     ];
     let text = language.format(id, &values);
-    Page::translated(language, "refusal-title").error(StatusCode::FORBIDDEN, text)
+    let page = Page::translated(language, "refusal-title").error(StatusCode::FORBIDDEN, text);
+    if request.web.console
+        && matches!(refusal, LoginRefusal::App(Refusal::NotInGroup))
+        && let Ok(groups) = request.service().requestable_groups(account, Some(&app.id))
+        && let Some(group) = groups.first()
+    {
+        return page.link(
+            language.text("owners-ask"),
+            format!("{}?group={}", Url::Requests, group.id),
+        );
+    }
+    page
 }

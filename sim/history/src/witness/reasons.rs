@@ -19,9 +19,10 @@ pub(super) fn reason(rejection: &Rejection) -> Reason {
         | Rejection::StagingFailed { .. } => Reason::ChangedSince,
         Rejection::NotReversible { .. } => Reason::NotReversible,
         Rejection::AttributeExists { .. } => Reason::AttributeExists,
-        Rejection::NotPermitted { .. } | Rejection::AppNotOpen { .. } | Rejection::Provider(_) => {
-            Reason::NotPermitted
-        }
+        Rejection::NotPermitted { .. }
+        | Rejection::AppNotOpen { .. }
+        | Rejection::Provider(_)
+        | Rejection::Delegation(_) => Reason::NotPermitted,
         Rejection::SecondFactorNeeded { .. }
         | Rejection::FreshLoginNeeded { .. }
         | Rejection::FactorRefused { .. }

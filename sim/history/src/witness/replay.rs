@@ -276,6 +276,10 @@ impl DirectoryModelFromCommittedLog {
             | StateChangeEvent::ReceiverStored(_)
             | StateChangeEvent::ReceiverRemoved(_)
             | StateChangeEvent::CopySet { .. }
+            | StateChangeEvent::MembershipRequestStored(_)
+            | StateChangeEvent::MembershipRequestRemoved(_)
+            | StateChangeEvent::GroupNoticeStored(_)
+            | StateChangeEvent::GroupNoticeRemoved(_)
             | StateChangeEvent::ChecklistSet { .. }
             | StateChangeEvent::InvitationStored(_)
             | StateChangeEvent::InvitationRemoved { .. }

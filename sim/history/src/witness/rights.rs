@@ -120,6 +120,7 @@ impl DirectoryModelFromCommittedLog {
             | Asks::Revert { .. }
             | Asks::AddTimedMembers(_)
             | Asks::Join(_)
+            | Asks::Delegation(_)
             | Asks::PassDeadline
             | Asks::ControlReceiver(_)
             | Asks::ReportDeliveries(_)

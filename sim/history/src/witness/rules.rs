@@ -77,6 +77,10 @@ impl<'e> EventForInvariantCheck<'e> {
             | StateChangeEvent::ReceiverStored(_)
             | StateChangeEvent::ReceiverRemoved(_)
             | StateChangeEvent::CopySet { .. }
+            | StateChangeEvent::MembershipRequestStored(_)
+            | StateChangeEvent::MembershipRequestRemoved(_)
+            | StateChangeEvent::GroupNoticeStored(_)
+            | StateChangeEvent::GroupNoticeRemoved(_)
             | StateChangeEvent::ChecklistSet { .. }
             | StateChangeEvent::SettingChanged(_)
             | StateChangeEvent::Revoked(_)

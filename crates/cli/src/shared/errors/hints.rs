@@ -48,6 +48,8 @@ pub(crate) fn of_refusal(rejected: &Rejected) -> Option<String> {
         Reason::NotPermitted if detail("unconfirmed").is_some() => {
             "as a user manager, if no host has a local account of that name: quorid modify NAME --set confirmed_login_name=NAME"
         }
+        // The message says what to do.
+        Reason::NotPermitted if detail("rule").is_some() => return None,
         Reason::NotPermitted => {
             "the same with --cert and --key of an operator, or with --user LOGIN of an account \
              that has the required role"

@@ -46,10 +46,10 @@ impl CliTestCluster {
 fn other_value(row: &SchemaAttribute) -> String {
     let value = match &*row.name {
         "login_name" | "group_name" => "renamed",
-        "manager" => "ana",
+        "manager" | "owned_by" => "ana",
         "opens_app" => "wiki",
         "calls_api" => "orders",
-        "may_join" => "staff",
+        "may_join" | "owned_by_group" => "staff",
         "grants" => "orders:read",
         "open_to" => "everybody",
         "follows_claim" => "github:groups=acme",

@@ -56,6 +56,7 @@ async fn every_command_has_recorded_json_that_stays() {
     };
     recorder.directory.set_up_sso();
     recorder.objects();
+    recorder.requests();
     recorder.files(&ldap);
     recorder.providers().await;
     recorder.deliveries().await;
@@ -171,6 +172,23 @@ impl Recorder {
             "service modify ci --set description=Builds",
             "schema create floor_number",
             "sso modify --name Example",
+        ]);
+    }
+
+    fn requests(&mut self) {
+        let as_ana = "--user ana --user-password-file password";
+        for group in ["choir", "band", "club"] {
+            run(
+                &self.directory,
+                &format!("group create {group} --set takes_requests=true"),
+            );
+            self.note(&format!("group request {group} --reason music {as_ana}"));
+        }
+        self.note_all(&[
+            "group requests",
+            "group approve choir ana",
+            "group refuse band ana",
+            &format!("group withdraw club {as_ana}"),
         ]);
     }
 

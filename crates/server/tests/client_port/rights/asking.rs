@@ -22,10 +22,12 @@ use quorid_api::proto::{
     validate_request::Request as Change,
 };
 use quorid_api::proto::{
-    AddTimedMembersRequest, CancelInvitationsRequest, ControlReceiverRequest, GetReceiptRequest,
-    ListInvitationsRequest, ListReceiversRequest, PreviewDeliveriesRequest, SendInvitationsRequest,
-    TestReceiverRequest, TickOffRequest, account_invitations_client::AccountInvitationsClient,
-    control_receiver_request, deliveries_client::DeliveriesClient,
+    AddTimedMembersRequest, AnswerRequestRequest, CancelInvitationsRequest, ControlReceiverRequest,
+    GetReceiptRequest, ListInvitationsRequest, ListMembershipRequestsRequest, ListReceiversRequest,
+    PreviewDeliveriesRequest, RequestMembershipRequest, SendInvitationsRequest,
+    TestReceiverRequest, TickOffRequest, WithdrawRequestRequest,
+    account_invitations_client::AccountInvitationsClient, control_receiver_request,
+    deliveries_client::DeliveriesClient,
 };
 use tonic::{Request, Status, transport::Channel};
 
@@ -142,6 +144,7 @@ impl AuthorizationTestGrpcClient {
             }
             "Hold an invitation" | "Take an invitation" => self.invitations(what).await,
             _ if what.starts_with("AddTimedMembers") => self.add_timed_members(what).await,
+            _ if what.contains("Request") => self.membership_requests(what).await,
             _ if what.contains("Recei") || what.contains("Deliveries") || what == "TickOff" => {
                 self.deliveries(what).await
             }
@@ -174,6 +177,49 @@ impl AuthorizationTestGrpcClient {
         };
         let mut client = GroupsClient::new(self.channel.clone());
         client.add_timed_members(self.by(request)).await.map(drop)
+    }
+
+    async fn membership_requests(&self, what: &str) -> Result<(), Status> {
+        let group = if what.ends_with("role") {
+            "readers"
+        } else {
+            "team"
+        };
+        let name = format!("groups/name:{group}");
+        let mut client = GroupsClient::new(self.channel.clone());
+        let result = match what {
+            "ListMembershipRequests" => client
+                .list_membership_requests(self.by(ListMembershipRequestsRequest::default()))
+                .await
+                .map(drop),
+            "RequestMembership" => {
+                let request = RequestMembershipRequest {
+                    name,
+                    ..Default::default()
+                };
+                client.request_membership(self.by(request)).await.map(drop)
+            }
+            "WithdrawRequest" => {
+                let request = WithdrawRequestRequest {
+                    name,
+                    ..Default::default()
+                };
+                client.withdraw_request(self.by(request)).await.map(drop)
+            }
+            _ => {
+                let request = AnswerRequestRequest {
+                    name,
+                    account: "accounts/login:otto".to_owned(),
+                    ..Default::default()
+                };
+                client.answer_request(self.by(request)).await.map(drop)
+            }
+        };
+        // No group takes requests here, which a caller learns only after the check of rights.
+        match result {
+            Err(status) if status.message().starts_with("there is no such") => Ok(()),
+            result => result,
+        }
     }
 
     async fn deliveries(&self, what: &str) -> Result<(), Status> {

@@ -1,0 +1,148 @@
+//! `quorid group request`, `withdraw`, `requests`, `approve` and `refuse`.
+
+use clap::Args;
+use quorid_api::{AccountName, GroupName};
+use quorid_lab::table::TextTable;
+use serde_json::json;
+
+use crate::shared::{
+    consistency::ConsistencyOptions, context::Context, errors::CommandResult, record::time,
+    terminal::escape,
+};
+
+pub(super) const EXAMPLES: &str = "\
+Examples:
+  quorid group modify payroll --set owned_by=olga --set takes_requests=true
+  quorid group request payroll --reason 'I close the quarter' --user ana
+  quorid group withdraw payroll --user ana
+  quorid group requests --user olga
+  quorid group approve payroll ana --user olga
+  quorid group refuse payroll ben --user olga";
+
+#[derive(Args, Debug)]
+pub(crate) struct RequestArgs {
+    /// The group's name or UUID
+    group_name: String,
+    /// One line for the group's owners
+    #[arg(long, value_name = "TEXT")]
+    reason: String,
+}
+
+#[derive(Args, Debug)]
+pub(crate) struct WithdrawArgs {
+    /// The group's name or UUID
+    group_name: String,
+}
+
+#[derive(Args, Debug)]
+pub(crate) struct AnswerArgs {
+    /// The group's name or UUID
+    group_name: String,
+    /// Login name or UUID of the person who has asked
+    login_name: String,
+}
+
+pub(super) async fn request(args: RequestArgs, context: &Context) -> CommandResult {
+    let name = &args.group_name;
+    context
+        .client
+        .request_membership(&GroupName::meant_by(name), &args.reason)
+        .await?;
+    context.report(
+        "requested",
+        name,
+        format!("asked for membership of {}", escape(name)),
+    )
+}
+
+pub(super) async fn withdraw(args: WithdrawArgs, context: &Context) -> CommandResult {
+    let name = &args.group_name;
+    context
+        .client
+        .withdraw_request(&GroupName::meant_by(name))
+        .await?;
+    context.report(
+        "withdrawn",
+        name,
+        format!("withdrew the request for {}", escape(name)),
+    )
+}
+
+pub(super) async fn approve(args: AnswerArgs, context: &Context) -> CommandResult {
+    let name = &args.login_name;
+    context
+        .client
+        .approve_request(
+            &GroupName::meant_by(&args.group_name),
+            &AccountName::meant_by(name),
+        )
+        .await?;
+    context.report(
+        "approved",
+        name,
+        format!(
+            "{} is a member of {}",
+            escape(name),
+            escape(&args.group_name)
+        ),
+    )
+}
+
+pub(super) async fn refuse(args: AnswerArgs, context: &Context) -> CommandResult {
+    let name = &args.login_name;
+    context
+        .client
+        .refuse_request(
+            &GroupName::meant_by(&args.group_name),
+            &AccountName::meant_by(name),
+        )
+        .await?;
+    context.report(
+        "refused",
+        name,
+        format!("refused the request of {}", escape(name)),
+    )
+}
+
+pub(super) async fn list(read: ConsistencyOptions, context: &Context) -> CommandResult {
+    let listed = context
+        .client
+        .membership_requests(read.read(context)?)
+        .await?;
+    if listed.has_more {
+        context
+            .out
+            .warn("only the oldest requests are shown; the others follow when these are answered");
+    }
+    let mut table = TextTable::new(&["group", "person", "state", "since", "reason"]);
+    let mut requests = Vec::new();
+    for request in &listed.requests {
+        let since = time(request.update_time);
+        table.row([
+            request.group_name.as_str(),
+            &request.login_name,
+            &request.state,
+            &since,
+            &request.reason,
+        ]);
+        requests.push(json!({
+            "group_id": request.group_id,
+            "group_name": request.group_name,
+            "account_id": request.account_id,
+            "login_name": request.login_name,
+            "reason": request.reason,
+            "state": request.state,
+            "update_time": since,
+            "expire_time": time(request.expire_time),
+        }));
+    }
+    let text = if requests.is_empty() {
+        "no requests".to_owned()
+    } else {
+        table.to_string()
+    };
+    context.show(
+        &json!({ "requests": requests, "has_more": listed.has_more }),
+        text,
+    )
+}

@@ -1,0 +1,216 @@
+//! Tests of a delegated group in the portal: a request, its answer, the review, and their mails.
+
+use std::time::Duration;
+
+use quorid_api::proto::{Attribute, groups_client::GroupsClient};
+use quorid_outbound::mail::MailTlsMode;
+use tokio::{sync::mpsc::UnboundedReceiver, time::timeout};
+
+use super::{
+    browser::{SsoTestBrowser, between},
+    testbed::{ISSUER, SsoTestbed, create},
+};
+use crate::{console::mail::with_mail, rights::group};
+
+const REQUESTS: &str = "/console/requests";
+const DAY_S: u64 = 24 * 60 * 60;
+
+/// Lets the group `writers`, which olga owns, open the app. Returns the path of its page.
+async fn delegate(testbed: &SsoTestbed) -> String {
+    // The mail server defers the first mail to this address.
+    create(
+        &testbed.operator,
+        "person",
+        "olga",
+        &[("mail", "busy@example.org")],
+    )
+    .await;
+    create(
+        &testbed.operator,
+        "person",
+        "ben",
+        &[("mail", "ben@example.org")],
+    )
+    .await;
+    let settings = [
+        ("owned_by", "olga"),
+        ("opens_app", "gitea"),
+        ("takes_requests", "true"),
+        ("review_period", "90d"),
+    ];
+    let mut writers = group("writers", None);
+    writers.group.as_mut().expect("a group").attributes = settings
+        .map(|(name, value)| Attribute {
+            name: name.to_owned(),
+            values: vec![value.to_owned()],
+        })
+        .to_vec();
+    let created = GroupsClient::new(testbed.operator.clone())
+        .create_group(writers)
+        .await;
+    format!("{REQUESTS}/{}", created.expect("created").into_inner().id)
+}
+
+async fn visit(testbed: &SsoTestbed, name: &str, path: &str) -> (SsoTestBrowser, String) {
+    let mut browser = testbed.browser();
+    let (_, page) = browser.log_in(path, name).await.page();
+    (browser, page)
+}
+
+async fn ask(browser: &mut SsoTestBrowser, form: &str, reason: &str) -> (u16, String) {
+    let group = between(form, "<option value=\"", "\"").expect("a group");
+    browser
+        .press(
+            form,
+            "Send the request",
+            &[("group", &group), ("reason", reason)],
+        )
+        .await
+        .page()
+}
+
+async fn expect_mail(mails: &mut UnboundedReceiver<String>, parts: &[&str]) {
+    let mail = timeout(Duration::from_secs(120), mails.recv())
+        .await
+        .expect("in time")
+        .expect("a mail");
+    let mail = mail.replace("=\r\n", "");
+    assert!(parts.iter().all(|part| mail.contains(part)), "{mail}");
+}
+
+/// The value of the first member's box.
+fn first_member(page: &str) -> String {
+    between(page, "name=\"id\" value=\"", "\"").expect("a member")
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_person_asks_the_owner_approves_and_the_review_renews_or_ends_it() {
+    let (server, mut mails) = with_mail(MailTlsMode::Implicit).await;
+    let testbed = SsoTestbed::with(vec![server]).await;
+    let review = delegate(&testbed).await;
+    let app = testbed.gitea.authorization(&[]);
+
+    let (mut ben, refusal) = visit(&testbed, "ben", &app).await;
+    let (_, form) = ben.click(&refusal, "Ask for access").await.page();
+    assert_eq!(ask(&mut ben, &form, "<b>docs").await.0, 200);
+    assert_eq!(ben.open(&app).await.page().0, 403);
+    expect_mail(
+        &mut mails,
+        &[
+            "To: busy@",
+            "ben asks to join writers",
+            &format!("{ISSUER}{REQUESTS}"),
+        ],
+    )
+    .await;
+
+    let (mut olga, page) = visit(&testbed, "olga", REQUESTS).await;
+    assert!(
+        page.contains("&#60;b&#62;docs") && !page.contains("<b>"),
+        "{page}"
+    );
+    let (_, page) = olga.press(&page, "Approve", &[]).await.page();
+    expect_mail(&mut mails, &["To: ben@", "was approved"]).await;
+    ben.open(&app).await.code();
+    let lines = testbed.servers[0]
+        .audit()
+        .until(|line| line["action"] == "approve_request")
+        .await;
+    assert!(
+        lines
+            .iter()
+            .any(|line| line["action"] == "request_membership" && line["reason"] == "<b>docs")
+    );
+    let (_, page) = olga
+        .click(&page.replace("<bdi>", ""), "writers")
+        .await
+        .page();
+    assert_eq!(
+        olga.press(&page, "Add", &[("member", "ana")])
+            .await
+            .page()
+            .0,
+        200
+    );
+
+    testbed.pass_s(80 * DAY_S);
+    expect_mail(&mut mails, &["To: busy@", "end soon: 2.", &review]).await;
+    let (mut olga, page) = visit(&testbed, "olga", &review).await;
+    let (_, page) = olga
+        .press(
+            &page,
+            "Apply",
+            &[("do", "renew"), ("id", &first_member(&page))],
+        )
+        .await
+        .page();
+    assert_eq!(page.matches("ends soon").count(), 1, "{page}");
+
+    testbed.pass_s(11 * DAY_S);
+    testbed.browser().log_in(&app, "ana").await.code();
+    assert_eq!(testbed.browser().log_in(&app, "ben").await.page().0, 403);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn others_see_no_request_and_a_refusal_lasts() {
+    let testbed = SsoTestbed::start().await;
+    let review = delegate(&testbed).await;
+    let (mut ben, form) = visit(&testbed, "ben", REQUESTS).await;
+    for reason in [" ", "two\nlines", &"x".repeat(257)] {
+        let (status, page) = ask(&mut ben, &form, reason).await;
+        assert!(
+            status >= 400 && page.contains("one line of up to 256"),
+            "{page}"
+        );
+    }
+    let (_, page) = ask(&mut ben, &form, "secret plans").await;
+    assert_eq!(
+        ben.press(&page, "Withdraw", &[("do", "approve")])
+            .await
+            .page()
+            .0,
+        403
+    );
+    let (mut ana, page) = visit(&testbed, "ana", REQUESTS).await;
+    assert!(!page.contains("secret plans"), "{page}");
+    assert_eq!(ana.open(&review).await.page().0, 404);
+
+    let (mut olga, page) = visit(&testbed, "olga", REQUESTS).await;
+    assert_eq!(olga.press(&page, "Refuse", &[]).await.page().0, 200);
+    assert_eq!(olga.press(&page, "Approve", &[]).await.page().0, 403);
+    ben.languages = "de";
+    let (_, page) = ask(&mut ben, &form, "please").await;
+    assert!(
+        page.contains("abgelehnt") && page.contains("schon beantragt"),
+        "{page}"
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_renewal_from_an_old_page_brings_nobody_back() {
+    let testbed = SsoTestbed::start().await;
+    let review = delegate(&testbed).await;
+    let (mut olga, page) = visit(&testbed, "olga", &review).await;
+    for (name, status) in [("nobody", 422), ("olga", 403), ("ben", 200)] {
+        assert_eq!(
+            olga.press(&page, "Add", &[("member", name)]).await.page().0,
+            status
+        );
+    }
+    assert_eq!(testbed.browser().log_in(&review, "ben").await.page().0, 403);
+    let (_, old) = olga.open(&review).await.page();
+    for (action, expected) in [("remove", 200), ("renew", 409)] {
+        let (status, page) = olga
+            .press(
+                &old,
+                "Apply",
+                &[("do", action), ("id", &first_member(&old))],
+            )
+            .await
+            .page();
+        assert!(
+            status == expected && page.contains("has no members"),
+            "{page}"
+        );
+    }
+}

@@ -1,0 +1,135 @@
+//! The leader's side of the queue of mails about delegated groups.
+
+use quorid_directory::{
+    DirectoryObject, LOCALE, MAIL, ObjectId, ObjectView as _, Operation, Time,
+    delegation::{Notice, RequestState, Step, owners},
+};
+use quorid_state::ReadView;
+use quorid_storage::Fault;
+
+use super::{ShownRequest, due_members, show};
+use crate::{DirectoryService, ServiceError};
+
+/// Maximum number of owners who get one mail. An owning group may have everybody in it.
+const OWNERS_MAX: usize = 50;
+
+/// The content and the recipients of a notice.
+#[derive(Debug)]
+pub struct GroupMail {
+    /// Id of the group.
+    pub group: ObjectId,
+    /// Name of the group.
+    pub group_name: String,
+    /// What has happened.
+    pub topic: Topic,
+    /// Each gets a mail of their own.
+    pub recipients: Vec<Recipient>,
+}
+
+/// The subject of a [`GroupMail`].
+#[derive(Debug)]
+pub enum Topic {
+    /// Somebody asks for membership.
+    Asked(ShownRequest),
+    /// The recipient's request was approved.
+    Approved,
+    /// The recipient's request was refused.
+    Refused,
+    /// Memberships end soon.
+    Review {
+        /// Their number.
+        count: usize,
+        /// The earliest end.
+        first_end: Time,
+    },
+}
+
+/// An account with a mail address.
+#[derive(Debug)]
+pub struct Recipient {
+    /// Login name of the account.
+    pub login_name: String,
+    /// Its first address.
+    pub address: String,
+    /// Its attribute `locale`; may be empty.
+    pub locale: String,
+}
+
+impl DirectoryService {
+    /// The queued notice that follows `after`, or the first. Followers get none.
+    pub fn next_group_notice(&self, after: Option<&Notice>) -> Result<Option<Notice>, Fault> {
+        if self.node.check_leader().is_err() {
+            return Ok(None);
+        }
+        self.node.read()?.next_group_notice(after)
+    }
+
+    /// The mail for a notice; `None` if there is nothing to tell.
+    pub fn group_mail(&self, notice: Notice) -> Result<Option<GroupMail>, Fault> {
+        let view = self.node.read()?;
+        let id = match notice {
+            Notice::Asked(key) | Notice::Answered(key) => key.group,
+            Notice::Review(group) => group,
+        };
+        let Some(group) = view.object(&id)? else {
+            return Ok(None);
+        };
+        let now = self.clock.now();
+        let Some(topic) = topic(&view, now, notice, &group)? else {
+            return Ok(None);
+        };
+        let mut accounts = match notice {
+            Notice::Answered(key) => Vec::from_iter(view.object(&key.account)?),
+            Notice::Asked(_) | Notice::Review(_) => owners(&view, now, &group, OWNERS_MAX)?,
+        };
+        if let Notice::Asked(key) = notice {
+            accounts.retain(|owner| owner.id != key.account);
+        }
+        Ok(Some(GroupMail {
+            group: id,
+            group_name: group.group_name().to_owned(),
+            topic,
+            recipients: accounts.iter().filter_map(recipient).collect(),
+        }))
+    }
+
+    /// Removes a notice from the queue. Fails unless this server is the leader.
+    pub async fn finish_group_notice(&self, notice: Notice) -> Result<(), ServiceError> {
+        self.propose_own(Operation::Delegation(Step::Mailed(notice)))
+            .await
+    }
+}
+
+fn topic(
+    view: &ReadView,
+    now: Time,
+    notice: Notice,
+    group: &DirectoryObject,
+) -> Result<Option<Topic>, Fault> {
+    Ok(match notice {
+        Notice::Asked(key) => match key.find(view)? {
+            Some(request) if request.is_open(now) => show(view, request, true)?.map(Topic::Asked),
+            Some(_) | None => None,
+        },
+        Notice::Answered(key) => key.find(view)?.and_then(|request| match request.state {
+            RequestState::Approved => Some(Topic::Approved),
+            RequestState::Refused => Some(Topic::Refused),
+            RequestState::Open | RequestState::Withdrawn => None,
+        }),
+        Notice::Review(_) => {
+            let due = due_members(view, now, group)?;
+            due.first().map(|&(first_end, _)| Topic::Review {
+                count: due.len(),
+                first_end,
+            })
+        }
+    })
+}
+
+fn recipient(account: &DirectoryObject) -> Option<Recipient> {
+    Some(Recipient {
+        login_name: account.login_name().to_owned(),
+        address: account.values(MAIL).first()?.to_string(),
+        locale: account.text(LOCALE).to_owned(),
+    })
+}
