@@ -21,6 +21,7 @@ mod levels;
 mod locks;
 mod numbers;
 mod password_links;
+mod promotion;
 mod providers;
 mod references;
 mod requests;
