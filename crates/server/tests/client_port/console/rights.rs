@@ -209,6 +209,9 @@ async fn known(operator: &Channel) -> BTreeMap<String, String> {
         .collect();
     objects.extend(apps);
     for (kind, name, id, version) in objects {
+        if kind == "groups" {
+            known.insert(format!("requests/{{{name}}}"), format!("requests/{id}"));
+        }
         let path = format!("{kind}/{id}");
         known.insert(path.clone(), version);
         known.insert(format!("{kind}/{{{name}}}"), path);

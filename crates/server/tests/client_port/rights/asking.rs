@@ -216,8 +216,11 @@ impl AuthorizationTestGrpcClient {
             }
         };
         // No group takes requests here, which a caller learns only after the check of rights.
+        // For the table, that is a missing object.
         match result {
-            Err(status) if status.message().starts_with("there is no such") => Ok(()),
+            Err(status) if status.message().starts_with("there is no such") => {
+                Err(Status::not_found(status.message()))
+            }
             result => result,
         }
     }
