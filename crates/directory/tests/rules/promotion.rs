@@ -42,7 +42,9 @@ fn no_sequence_of_actions_without_an_operator_gives_anybody_a_role() {
             let actor = pick(&mut random, &[1, 1, 1, 2, 3, 4, 4, 4, 4, 5, 6, 7, 8]);
             let kind = random.random_range(0..KINDS);
             for operation in operations(kind, &mut random, &site) {
-                let is_accepted = site.run(actor, operation.clone()).is_ok();
+                if site.run(actor, operation.clone()).is_err() {
+                    continue;
+                }
                 let after = holdings(&site);
                 for (key, holding) in &after {
                     let is_kept = before.get(key).is_some_and(|earlier| {
@@ -54,7 +56,7 @@ fn no_sequence_of_actions_without_an_operator_gives_anybody_a_role() {
                         "seed {seed}, step {step}: {actor} gives {key:?} by {operation:?}"
                     );
                 }
-                accepted.extend(is_accepted.then_some(kind));
+                accepted.insert(kind);
                 before = after;
             }
             if step % 100 == 99 {
