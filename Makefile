@@ -57,7 +57,7 @@ PAGES ?= $(filter-out $(DOCKER_PAGES),$(shell grep -l '^<!-- page: [^h]' docs/op
 
 .DEFAULT_GOAL := release
 .PHONY: release build demo cluster test hosts-demo hosts-test balancer-test docker-demo docker-test one-machine-test monitor-test ldap-test python-test \
-	scim-test sso-test api-test saml-test shibboleth-test providers-test deliveries-test outgoing-test bucket-test second-month-test console-test console-pages-test factors-test daily-work-test first-day-test languages-test golden-test upgrade-test surface sim-build sim sim-runs \
+	scim-test sso-test api-test saml-test shibboleth-test providers-test deliveries-test outgoing-test bucket-test second-month-test console-test console-pages-test factors-test daily-work-test first-day-test languages-test access-test golden-test upgrade-test surface sim-build sim sim-runs \
 	planted-bugs torture hosts-torture disk-test flips old-passwords invitations-test restored-test long-tests timing hosts-timing \
 	fuzz proof image check lint fix bench figures \
 	whitepaper video video-short video-check docs deb tarball packages package-test install-test reproducible kubernetes-test clean help
@@ -187,6 +187,9 @@ first-day-test: build ## Follow docs/operations/one-server.md to a login, and co
 
 second-month-test: build ## Lose the machine, a passkey and the name, and follow the manual (needs what first-day-test needs)
 	QUORID=$(TARGET_DIR)/debug/quorid python3 crates/web/tests/browser/second_month.py
+
+access-test: build
+	QUORID=$(TARGET_DIR)/debug/quorid python3 crates/web/tests/browser/access.py
 
 languages-test: build
 	QUORID=$(TARGET_DIR)/debug/quorid python3 crates/web/tests/browser/languages.py

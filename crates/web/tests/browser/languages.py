@@ -187,6 +187,8 @@ class Walk(console.Browser):
         self.check("my-account-edit", "main form")
         self.open("/access")
         self.check("access", "main section")
+        self.open("/requests")
+        self.check("requests", "main section")
         self.open("/links")
         self.check("links", "main section")
         self.open("/sessions")
