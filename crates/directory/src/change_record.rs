@@ -41,7 +41,7 @@ pub struct ChangeRecord {
     pub ends: Vec<EndChange>,
     /// The author's reason for a membership, or the deadline that caused the change. Usually it is empty.
     pub reason: String,
-    /// Groups that lost this object as a member because it was deleted, or regained it because it was restored.
+    /// Groups that this object left or joined: by its deletion, its restoration, or their rules.
     pub groups: Vec<GroupWithChangedMembers>,
     /// Services that got `open_to=groups`, because the changed group began or ceased to open them.
     pub closed_apps: Vec<ClosedApp>,
@@ -93,13 +93,15 @@ pub struct GroupMemberChange {
     pub added: bool,
 }
 
-/// A group whose members changed because one of them was deleted or restored.
+/// A group whose members changed because one of them was deleted or restored, or began or ceased to match its rule.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct GroupWithChangedMembers {
     /// Id of the group whose members changed.
     pub group: ObjectId,
     /// Version of the group before it lost or regained the member. Such a change gives the group a new version.
     pub previous: Revision,
+    /// Whether the group's rule has added the member.
+    pub joined_by_rule: bool,
 }
 
 /// A service that got `open_to=groups`, and a new version, by the change of a group.
@@ -209,6 +211,14 @@ impl ChangeRecord {
         let left = groups.find(|left| left.group == *id);
         left.map(|left| left.previous)
             .or_else(|| Some(self.closed_app(id)?.previous))
+    }
+
+    /// The groups that the changed object has joined (`true`) or left: by its deletion, its restoration, or their rules.
+    pub fn own_memberships(&self) -> impl Iterator<Item = (ObjectId, bool)> {
+        let is_restored = self.done == ObjectChangeKind::Restored;
+        self.groups
+            .iter()
+            .map(move |change| (change.group, is_restored || change.joined_by_rule))
     }
 
     pub(crate) fn closed_app(&self, id: &ObjectId) -> Option<&ClosedApp> {

@@ -12,6 +12,7 @@ use crate::id::ObjectId;
 use crate::members::{GroupMembership, set_version};
 use crate::model::{Revision, Time};
 use crate::object::{DirectoryObject, unix_ms};
+use crate::ruled_groups::RulePass;
 use crate::schema::{AttributeNumber, EXPIRES, VALID_FROM};
 use crate::token::{AccountToken, TokenId, TokenPurpose, end_sessions};
 use crate::value::AttributeValue;
@@ -49,6 +50,8 @@ pub enum DueTask {
     ExpireRequest(RequestKey),
     /// Reminds the owners of this group of its review.
     RemindOwners(ObjectId),
+    /// Compares the next persons with the rule of a group.
+    ApplyRule(RulePass),
 }
 
 impl DueTask {
@@ -65,6 +68,7 @@ impl DueTask {
             | Self::ForgetCopies(_)
             | Self::ExpireRequest(_)
             | Self::RemindOwners(_)
+            | Self::ApplyRule(_)
             | Self::EndSession(_)
             | Self::ScheduleSessions(_) => None,
         }
@@ -177,6 +181,7 @@ impl<V: StateView> OperationExecution<'_, V> {
             }
             DueTask::ExpireRequest(key) => events.extend(delegation::expire(view, key)?),
             DueTask::RemindOwners(group) => events.extend(delegation::remind(view, now, group)?),
+            DueTask::ApplyRule(pass) => return self.apply_rule(pass, events),
             DueTask::ForgetCopies(since) => {
                 let items = view.first_copies(since, STEP_ROWS)?;
                 events.extend((items.len() == STEP_ROWS).then(|| later(first.task)));

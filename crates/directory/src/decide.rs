@@ -21,6 +21,7 @@ use crate::{
     redaction::continue_redaction,
     rejection::Rejection,
     retention::{Retention, forget_changes, forget_outcomes, forget_timed_outcomes},
+    ruled_groups::follow_rules,
     suspended::remove_unrestorable,
     token::{NewTokenSpec, TokenId, continues_session},
     view::StateView,
@@ -134,7 +135,10 @@ pub fn decide_with<V: StateView>(
         retention,
     };
     let (mut object, mut recorded) = (None, None);
-    let result = match execution.execute(&command.operation) {
+    let executed = execution
+        .execute(&command.operation)
+        .and_then(|executed| follow_rules(view, &command.principal, &command.operation, executed));
+    let result = match executed {
         Ok(executed) => {
             events.extend(executed.events);
             recorded = executed.record;

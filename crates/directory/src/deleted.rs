@@ -25,7 +25,7 @@ use crate::{
     redaction::begin_redaction,
     rejection::Rejection,
     retention::Retention,
-    schema::{LOGIN_NAME, SECOND_FACTORS},
+    schema::{LOGIN_NAME, MEMBER_RULE, SECOND_FACTORS},
     settings::DirectorySetting,
     spelling::aliases,
     suspended::rejoin_large_group,
@@ -279,12 +279,21 @@ fn restore_memberships<V: StateView>(
             membership,
         });
         if let Some(mut other) = view.object(&other)? {
+            // The group's present rule decides whether a restored person joins.
+            if membership.kind == ObjectKind::Person && !other.values(MEMBER_RULE).is_empty() {
+                events.push(StateChangeEvent::MembershipEndSet {
+                    membership,
+                    end: None,
+                });
+                continue;
+            }
             joining.add(&membership);
             back.push(membership);
             if membership.member == *gone {
                 groups.push(GroupWithChangedMembers {
                     group: other.id,
                     previous: other.version,
+                    joined_by_rule: false,
                 });
                 set_version(&mut other, revision, stamp.clone());
                 events.push(StateChangeEvent::ObjectStored(other));

@@ -556,7 +556,7 @@ pub(crate) fn change<V: StateView>(
         after.attributes.remove(&LOCKED_UNTIL);
     }
     let members = match members {
-        Some(GroupMemberEdits { add, remove }) => change_members(view, &before, add, remove, ends)?,
+        Some(GroupMemberEdits { add, remove }) => change_members(view, &after, add, remove, ends)?,
         None => GroupMemberChanges::default(),
     };
     // A new hash of the same password changes nothing for the account: sessions that were opened with it stay valid, and

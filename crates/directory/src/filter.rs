@@ -1,9 +1,11 @@
 //! Search filters, and the evaluation of objects against them.
 
+mod rule;
 mod text;
 
 use std::{borrow::Cow, collections::BTreeSet, ops::RangeInclusive};
 
+pub use rule::{InvalidRule, MemberRule};
 pub use text::InvalidSearchFilter;
 use unicode_normalization::UnicodeNormalization as _;
 

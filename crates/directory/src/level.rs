@@ -171,6 +171,8 @@ impl FeatureLevel {
     pub const MIGRATIONS: Self = Self(14);
     /// Mail, backups and texts as settings of the site, a dark logo, and former hosts.
     pub const SITE: Self = Self(14);
+    /// Groups by rule, and dormant accounts.
+    pub const LIFECYCLE: Self = Self(14);
     /// The highest feature level that this program version supports.
     pub const SUPPORTED: Self = Self(14);
 

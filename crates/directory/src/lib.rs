@@ -55,6 +55,7 @@ mod retention;
 mod revert;
 mod revocation;
 mod rights;
+mod ruled_groups;
 mod schema;
 mod secret_path;
 mod settings;
@@ -100,7 +101,8 @@ pub use factor::{
     has_second_factor, is_newcomer,
 };
 pub use filter::{
-    DerivedAttributeTextRule, InvalidSearchFilter, SearchFilter, WildcardTextPattern,
+    DerivedAttributeTextRule, InvalidRule, InvalidSearchFilter, MemberRule, SearchFilter,
+    WildcardTextPattern,
 };
 pub use grant::{
     Concerned, GrantState, InvalidGrant, OauthAppGrant, SweepCursor, ValidGrant, check_grant,
@@ -143,6 +145,8 @@ pub use revocation::{HolderName, HolderRevocation};
 pub use rights::{
     Action, PasswordAction, Role, authorize, is_held_by_stranger, is_privileged, roles_of,
 };
+pub use ruled_groups::RulePass;
+pub use schema::MEMBER_RULE;
 pub use schema::{
     ACCESS_TOKEN_LIFETIME, ALLOWS_ENDPOINT_AUDIENCE, ALLOWS_REGISTRATION, API_ADDRESS, API_SCOPE,
     APP_ADDRESS, APP_NAME, ASKS_CONSENT, AttributeLabel, AttributeNumber, CALLS_API, CLAIM,

@@ -11,11 +11,13 @@ use crate::{
     command::ObjectSelector,
     event::StateChangeEvent,
     execute::{ExecutionError, find, reject},
+    filter::MemberRule,
     id::ObjectId,
     level::FeatureLevel,
     model::{ChangeMetadata, Revision, Time},
     object::{DirectoryObject, ObjectKind},
     rejection::Rejection,
+    ruled_groups::check_agrees,
     staged::CurrentGroupMembers,
     suspended::suspended_memberships,
     timed_members::EndChange,
@@ -60,6 +62,8 @@ pub enum DirectoryLimit {
     SubgroupsOfDeleted,
     /// Number of groups that one request adds to a group and removes from it.
     SubgroupsChangedAtOnce,
+    /// Number of groups with a rule.
+    Rules,
 }
 
 impl DirectoryLimit {
@@ -67,7 +71,7 @@ impl DirectoryLimit {
     pub const fn max(self) -> usize {
         match self {
             Self::GroupDepth => 8,
-            Self::GroupsOfOne => 1_000,
+            Self::GroupsOfOne | Self::Rules => 1_000,
             Self::MembershipsLookedAt => 100_000,
             Self::Numbers => 4_294_967_294,
             Self::SiteAttributes => 256,
@@ -123,6 +127,10 @@ impl fmt::Display for DirectoryLimit {
                 f,
                 "the request adds and removes more than {most} groups as members; change fewer of them at once"
             ),
+            Self::Rules => write!(
+                f,
+                "more than {most} groups would have a rule; remove some rules first"
+            ),
             Self::MailedLinks => write!(
                 f,
                 "the account got a link for a new password less than 15 minutes ago; use that one, or ask again later"
@@ -166,6 +174,7 @@ pub(crate) fn change_members<V: StateView>(
     check_is_group(group)?;
     let current = CurrentGroupMembers::of(view, &group.id)?;
     let mut check = NewGroupMemberValidator::of(view, group.id);
+    let rule = MemberRule::of_group(view.schema(), group);
     for (membership, added) in requested_memberships(view, group.id, add, remove)? {
         let (member, is_member) = (membership.member, current.contains(&membership)?);
         if is_member != added {
@@ -179,6 +188,9 @@ pub(crate) fn change_members<V: StateView>(
             .copied()
             .unwrap_or(before)
             .filter(|_| added);
+        if is_member != added || before != after {
+            check_agrees(view, rule.as_ref(), &membership, added, after.is_some())?;
+        }
         if before != after {
             changed.ends.push(EndChange {
                 member,
@@ -293,6 +305,7 @@ pub(crate) fn end_memberships<V: StateView>(
             groups.push(GroupWithChangedMembers {
                 group: group.id,
                 previous: group.version,
+                joined_by_rule: false,
             });
             set_version(&mut group, revision, stamp.clone());
             touched.push(StateChangeEvent::ObjectStored(group));

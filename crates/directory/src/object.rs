@@ -9,12 +9,13 @@ use crate::{
     claim::check_claims,
     client::check_removed_flows,
     edit::{AttributeEdit, EditAction},
+    filter::MemberRule,
     id::ObjectId,
     level::FeatureLevel,
     model::{ChangeMetadata, Revision, Time},
     schema::{
-        AttributeNumber, DEFAULT_HOME_PREFIX, DISABLED, EXPIRES, GROUP_NAME, HOME, LOCKED_UNTIL,
-        LOGIN_NAME, MAIL, POSIX_NUMBER, Schema, SchemaAttribute, VALID_FROM,
+        AttributeLabel, AttributeNumber, DEFAULT_HOME_PREFIX, DISABLED, EXPIRES, GROUP_NAME, HOME,
+        LOCKED_UNTIL, LOGIN_NAME, MAIL, POSIX_NUMBER, Schema, SchemaAttribute, VALID_FROM,
     },
     syntax::{AttributeSyntax, referenced},
     value::AttributeValue,
@@ -219,6 +220,40 @@ pub enum SchemaViolation {
         "the group would own itself, directly or through other groups, or more than 1,000 would own it; name other owners"
     )]
     OwnerCycle,
+    /// The text is no rule. The cause is not stored, because it depends on the attributes that a server's version knows.
+    #[error(
+        "a rule is a filter such as department=Sales, over attributes of persons that only managers set"
+    )]
+    InvalidRule,
+    /// A group would have a rule and another source of members.
+    #[error(
+        "a group with a rule cannot have follows_claim, may_join, takes_requests or review_period; make it a member of another group instead"
+    )]
+    RuleAndOtherSource,
+    /// A change of members contradicts the group's rule.
+    #[error(
+        "the group's rule decides which persons are in it, and for how long; change the person or the rule, or add a group of exceptions"
+    )]
+    AgainstRule,
+    /// Somebody other than an operator would make a person match the rule of a privileged group.
+    #[error(
+        "the person would match the rule of a group that has a role or leads to one; only an operator can make this change"
+    )]
+    RulePromotes,
+}
+
+impl SchemaViolation {
+    /// The message of a rejection. A rule also refuses changes that do not touch it.
+    pub(crate) fn describe(&self, attribute: &AttributeLabel) -> String {
+        if matches!(
+            self,
+            Self::AgainstRule | Self::RulePromotes | Self::RuleAndOtherSource
+        ) {
+            self.to_string()
+        } else {
+            format!("{attribute} cannot be changed like that: {self}")
+        }
+    }
 }
 
 /// State of an account that prevents all its logins.
@@ -351,7 +386,7 @@ impl DirectoryObject {
     }
 
     /// The object's values of indexed attributes. Unique attributes are not included, because they have their own
-    /// index.
+    /// index. A group also has the keys of its rule.
     pub fn index_keys(&self, schema: &Schema) -> BTreeSet<SearchKey> {
         let indexed = self.attributes.iter().filter(|(number, _)| {
             let row = schema.by_number(**number);
@@ -361,7 +396,9 @@ impl DirectoryObject {
             let key = |value| SearchKey::of(*number, value);
             values.iter().map(key)
         });
-        keys.collect()
+        let rule = MemberRule::of_group(schema, self);
+        keys.chain(rule.iter().flat_map(MemberRule::index_keys))
+            .collect()
     }
 
     /// The objects to which attributes of this one such as `manager` refer. They may have been deleted since.

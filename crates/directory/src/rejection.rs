@@ -48,7 +48,7 @@ pub enum Rejection {
         held: OwnershipReason,
     },
     /// The schema does not allow the requested change.
-    #[error("{attribute} cannot be changed like that: {violation}")]
+    #[error("{}", violation.describe(attribute))]
     SchemaViolation {
         /// The attribute that would violate the schema.
         attribute: AttributeLabel,

@@ -13,6 +13,7 @@ use crate::{
     edit::AttributeEdit,
     event::StateChangeEvent,
     execute::{Execution, ExecutionError, OperationExecution, RuleResult, find, reject},
+    filter::MemberRule,
     id::ObjectId,
     members::{
         GroupMemberChanges, GroupMembership, NewGroupMemberValidator, check_is_group,
@@ -23,6 +24,7 @@ use crate::{
     recorded::HistoryRecord,
     rejection::Rejection,
     rights::Action,
+    ruled_groups::check_agrees,
     timed_members::EndChange,
     view::StateView,
 };
@@ -150,6 +152,9 @@ impl<V: StateView> OperationExecution<'_, V> {
         })];
         let current = CurrentGroupMembers::of(view, &group)?;
         let mut check = NewGroupMemberValidator::of(view, group);
+        let rule = view
+            .object(&group)?
+            .and_then(|group| MemberRule::of_group(view.schema(), &group));
         for (membership, added) in
             requested_memberships(view, group, &members.add, &members.remove)?
         {
@@ -169,6 +174,7 @@ impl<V: StateView> OperationExecution<'_, V> {
                 );
                 continue;
             }
+            check_agrees(view, rule.as_ref(), &membership, added, false)?;
             if added {
                 check.check_member(&membership)?;
             }

@@ -24,6 +24,7 @@ pub mod public_name;
 pub mod receiver;
 pub mod requirement;
 pub mod reserved;
+pub mod rule;
 pub mod schema;
 pub mod settings;
 

@@ -53,7 +53,10 @@ impl DirectoryService {
 
     async fn pass_deadline(&self, task: DueTask) -> Result<(), ServiceError> {
         let command = self.own_command(Operation::PassDeadline);
-        let is_change = matches!(task, DueTask::EndMembership(_) | DueTask::PassValidity(_));
+        let is_change = matches!(
+            task,
+            DueTask::EndMembership(_) | DueTask::PassValidity(_) | DueTask::ApplyRule(_)
+        );
         let line = self.command_line(&command).filter(|_| is_change);
         let pass = self.propose_command(quorid_node::IfNotLeader::Refuse, command);
         self.execute_audited(line, pass, audit::tell_proposed)

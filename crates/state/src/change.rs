@@ -364,7 +364,7 @@ stored_struct! { SettingDiff as SettingRecord { setting, before, after } }
 
 stored_struct! { GroupMemberChange as MemberChange { kind, member, added } }
 
-stored_struct! { GroupWithChangedMembers as GroupLeft { group, previous } }
+stored_struct! { GroupWithChangedMembers as GroupLeft { group, previous, joined_by_rule } }
 
 stored_struct! { ClosedApp as ClosedApp { app, previous, before } }
 

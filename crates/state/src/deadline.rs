@@ -1,7 +1,8 @@
 //! Tables of the deadlines, and of the ends of memberships.
 
 use quorid_directory::{
-    Deadline, DueTask, EndChange, GroupMembership, Joining, ObjectId, Revision, Time, TimedMembers,
+    Deadline, DueTask, EndChange, GroupMembership, Joining, ObjectId, Revision, RulePass, Time,
+    TimedMembers,
 };
 use quorid_storage::{
     Fault, IntoStorageFault as _, StateReadView, StateTable, StateTableReader, TableWriteBatch,
@@ -86,6 +87,14 @@ pub(super) fn key(deadline: &Deadline) -> Vec<u8> {
         DueTask::ScheduleSessions(after) => (6, after.as_bytes().to_vec()),
         DueTask::ExpireRequest(request) => (7, delegation::by_account(request)),
         DueTask::RemindOwners(group) => (8, group.as_bytes().to_vec()),
+        DueTask::ApplyRule(pass) => (
+            9,
+            [
+                end_key(&pass.group, &pass.after),
+                vec![pass.may_promote.into()],
+            ]
+            .concat(),
+        ),
     };
     [&deadline.time.0.to_be_bytes()[..], &[kind], &subject].concat()
 }
@@ -101,6 +110,14 @@ fn decode(key: &[u8]) -> Result<Deadline, Fault> {
         [6, subject @ ..] => DueTask::ScheduleSessions(token_id(subject)?),
         [7, subject @ ..] => DueTask::ExpireRequest(delegation::decode_key(subject)?),
         [8, subject @ ..] => DueTask::RemindOwners(object_id(subject)?),
+        [9, ids @ .., may_promote @ (0 | 1)] => {
+            let (group, after) = ids.split_at(ids.len() / 2);
+            DueTask::ApplyRule(RulePass {
+                group: object_id(group)?,
+                after: object_id(after)?,
+                may_promote: *may_promote == 1,
+            })
+        }
         _ => return Err(missing("task of a deadline")),
     };
     Ok(Deadline {
@@ -125,6 +142,7 @@ fn check_row(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<()
         | DueTask::ForgetCopies(_)
         | DueTask::ExpireRequest(_)
         | DueTask::RemindOwners(_)
+        | DueTask::ApplyRule(_)
         | DueTask::EndSession(_)
         | DueTask::ScheduleSessions(_) => true,
     };

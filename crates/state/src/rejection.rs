@@ -73,6 +73,10 @@ stored_oneof! {
         ProviderAndClient => ProviderAndClient(proto::Nothing {}),
         NoFlowLeft => NoFlowLeft(proto::Nothing {}),
         OwnerCycle => OwnerCycle(proto::Nothing {}),
+        InvalidRule => InvalidRule(proto::Nothing {}),
+        RuleAndOtherSource => RuleAndOtherSource(proto::Nothing {}),
+        AgainstRule => AgainstRule(proto::Nothing {}),
+        RulePromotes => RulePromotes(proto::Nothing {}),
     }
 }
 

@@ -63,6 +63,13 @@ pub(super) fn as_of(rows: &impl StateTableReader, known: Schema) -> Result<Schem
 /// Reads the part of the schema that is needed to check this object: of the attributes that operators have added, only
 /// those that the object has.
 pub(super) fn of(rows: &impl StateTableReader, object: &DirectoryObject) -> Result<Schema, Fault> {
+    // A rule names attributes that its group does not have.
+    if object
+        .attributes
+        .contains_key(&quorid_directory::MEMBER_RULE)
+    {
+        return read(rows);
+    }
     let mut schema = Schema::default();
     for number in object.attributes.keys().filter(|it| it.is_site_attribute()) {
         let key = number.0.to_be_bytes();

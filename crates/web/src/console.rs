@@ -42,6 +42,7 @@ mod requirements;
 mod review;
 mod roles;
 mod routes;
+mod rule;
 mod site;
 mod subject;
 mod suggestions;

@@ -166,6 +166,7 @@ urls! {
         Group(id: ObjectId) = "groups/{id}",
         EditGroup(id: ObjectId) = "groups/{id}/edit",
         GroupHistory(id: ObjectId) = "groups/{id}/history",
+        GroupRule(id: ObjectId) = "groups/{id}/rule",
         DeleteGroup(id: ObjectId) = "groups/{id}/delete",
         /// An app also has the pages of its service account.
         App(id: ObjectId) = "apps/{id}",

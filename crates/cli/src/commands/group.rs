@@ -2,6 +2,7 @@
 
 mod files;
 mod requests;
+mod rule;
 
 use std::{collections::BTreeMap, convert::Infallible, process::ExitCode};
 
@@ -112,6 +113,9 @@ pub(crate) enum GroupCliCommand {
     /// Refuses a request for membership
     #[command(after_help = requests::EXAMPLES)]
     Refuse(ClientArgs<requests::AnswerArgs>),
+    /// Lets a rule such as department=Sales decide which persons are in a group
+    #[command(after_help = rule::EXAMPLES)]
+    Rule(ClientArgs<rule::RuleArgs>),
     /// Writes all groups and their members to a CSV or JSON lines file
     #[command(after_help = files::EXPORT_EXAMPLES)]
     Export(ClientArgs<ExportFileCliOptions>),
@@ -247,6 +251,7 @@ impl GroupCliCommand {
             Self::Requests(c) => client(outer, c, requests::list),
             Self::Approve(c) => client(outer, c, requests::approve),
             Self::Refuse(c) => client(outer, c, requests::refuse),
+            Self::Rule(c) => client(outer, c, rule::run),
             Self::Export(c) => client(outer, c, files::export),
             Self::Import(c) => client(outer, c, import_groups),
         }

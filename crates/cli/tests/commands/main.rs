@@ -33,6 +33,7 @@ mod keycloak;
 mod late_attributes;
 mod ldif;
 mod level;
+mod lifecycle;
 mod lost_servers;
 mod memory;
 mod migrate;

@@ -3,7 +3,7 @@
 //! The tests only drive the program, so `QUORID_TEST_PROGRAM` can name a released one.
 
 mod commands;
-mod outgoing;
+pub(crate) mod outgoing;
 mod sources;
 mod stored;
 

@@ -40,7 +40,8 @@ pub fn brakes(count: u64, accounts: u64) -> bool {
 pub fn is_urgent(record: &ChangeRecord) -> bool {
     let removed = record.members.iter().filter(|member| !member.added).count();
     record.kind.is_account() && may_bar(record)
-        || (1..=FEW).contains(&removed)
+        || record.kind == ObjectKind::Person && record.own_memberships().any(|(_, joined)| !joined)
+        || (1..=FEW).contains(&removed) && !record.is_rule_step()
         || ended_members(record).next().is_some()
 }
 
@@ -96,6 +97,10 @@ impl<V: StateView> Scope<'_, V> {
                 let mail = record.attributes.get(&MAIL);
                 let is_exempt = record.done != ObjectChangeKind::Changed
                     || may_bar(record)
+                    || record
+                        .groups
+                        .iter()
+                        .any(|change| groups.contains(&change.group))
                     || mail.is_some_and(|mail| mail.after.is_empty());
                 if is_exempt {
                     found.exempt.push(record.id);
@@ -148,12 +153,14 @@ impl Consequences {
             }
         }
         self.has_members = !record.members.is_empty();
-        if removed.len() > FEW {
+        // The steps of a rule may each have few members, and many together.
+        let exempt_max = if record.is_rule_step() { 0 } else { FEW };
+        if removed.len() > exempt_max {
             self.needs_comparison = true;
         } else {
             self.exempt.extend(removed);
         }
-        if added.len() > FEW {
+        if added.len() > exempt_max {
             self.changed.extend(added);
         } else {
             self.exempt.extend(added);

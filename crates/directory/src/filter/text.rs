@@ -22,6 +22,15 @@ impl SearchFilter {
     /// literal `*`. Inside quotes, `\"` stands for `"` and `\\` for `\`. `not` binds more tightly than `and`, and `and`
     /// more tightly than `or`. `last_login>=2026-10-01` matches accounts that have logged in since that day.
     pub fn parse(schema: &Schema, text: &str) -> Result<Self, InvalidSearchFilter> {
+        Self::read(schema, text, false)
+    }
+
+    /// Like [`parse`](Self::parse), with values and beginnings as they are written.
+    pub(super) fn parse_verbatim(schema: &Schema, text: &str) -> Result<Self, InvalidSearchFilter> {
+        Self::read(schema, text, true)
+    }
+
+    fn read(schema: &Schema, text: &str, is_verbatim: bool) -> Result<Self, InvalidSearchFilter> {
         if text.len() > Self::BYTES_MAX {
             return Err(InvalidSearchFilter::TooLong { bytes: text.len() });
         }
@@ -30,6 +39,7 @@ impl SearchFilter {
             text,
             at: 0,
             terms: 0,
+            is_verbatim,
         };
         let filter = reader.either(0)?;
         match reader.peek() {
@@ -96,6 +106,7 @@ struct SearchFilterParser<'t> {
     /// Byte offset of the parser in the filter text.
     at: usize,
     terms: usize,
+    is_verbatim: bool,
 }
 
 /// The right side of a filter condition `attribute=value`.
@@ -171,6 +182,16 @@ impl<'t> SearchFilterParser<'t> {
         let number = attribute.number;
         Ok(match pattern {
             SearchFilterOperand::Any => SearchFilter::Present { attribute: number },
+            SearchFilterOperand::Begins(begins) if self.is_verbatim => SearchFilter::Like {
+                attribute: number,
+                like: WildcardTextPattern {
+                    begins,
+                    ..WildcardTextPattern::new("", &[], "")
+                },
+            },
+            SearchFilterOperand::Equal(text) if self.is_verbatim => {
+                SearchFilter::equal(number, AttributeValue::Text(text))
+            }
             SearchFilterOperand::Begins(begin) => SearchFilter::Like {
                 attribute: number,
                 like: WildcardTextPattern::new(&begin, &[], ""),

@@ -429,6 +429,16 @@ pub(super) fn rows() -> Vec<SchemaAttribute> {
             ..of_delegated_groups(120, "takes_requests", AttributeSyntax::Flag)
         },
         of_delegated_groups(121, "review_period", Oauth(OauthSyntax::RefreshLifetime)),
+        SchemaAttribute {
+            kinds: ObjectKind::GROUPS,
+            level: FeatureLevel::LIFECYCLE,
+            read_by: ReadAccess::Staff,
+            ..managers(
+                122,
+                "member_rule",
+                AttributeSyntax::Line { bytes_max: 1024 },
+            )
+        },
     ]
 }
 

@@ -245,3 +245,5 @@ pub const OWNED_BY_GROUP: AttributeNumber = AttributeNumber(119);
 pub(crate) const TAKES_REQUESTS: AttributeNumber = AttributeNumber(120);
 /// Number of the group attribute for the length of the memberships that owners give.
 pub(crate) const REVIEW_PERIOD: AttributeNumber = AttributeNumber(121);
+/// Number of the attribute with the rule that decides which persons are in a group.
+pub const MEMBER_RULE: AttributeNumber = AttributeNumber(122);

@@ -159,6 +159,7 @@ fn a_deletion_records_all_attributes_and_the_changed_groups() {
     let before = from_to("login_name", &["ana"], &[]);
     assert_eq!(record.attributes[&number("login_name")], before);
     let left = GroupWithChangedMembers {
+        joined_by_rule: false,
         group: account_id(11),
         previous: Revision(4),
     };

@@ -28,6 +28,7 @@ mod requests;
 mod revert;
 mod revocation;
 mod rights;
+mod ruled_groups;
 mod samples;
 mod services;
 mod settings;

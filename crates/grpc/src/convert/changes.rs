@@ -126,16 +126,13 @@ fn of_object(whole: proto::Change, shown: &VisibleChange, record: &ChangeRecord)
             before: it.before.map(timestamp),
             after: it.after.map(timestamp),
         });
-    let groups = record.groups.iter();
-    let groups = groups
-        .map(|it| name(ObjectKind::Group, &it.group))
-        .collect();
-    let (groups_left, groups_joined) = match record.done {
-        ObjectChangeKind::Restored => (Vec::new(), groups),
-        ObjectChangeKind::Created
-        | ObjectChangeKind::Changed
-        | ObjectChangeKind::Deleted
-        | ObjectChangeKind::Purged => (groups, Vec::new()),
+    let groups = |wanted| {
+        let groups = record
+            .own_memberships()
+            .filter(|(_, joined)| *joined == wanted);
+        groups
+            .map(|(group, _)| name(ObjectKind::Group, &group))
+            .collect()
     };
     proto::Change {
         done: change_kind(record.done).into(),
@@ -154,8 +151,8 @@ fn of_object(whole: proto::Change, shown: &VisibleChange, record: &ChangeRecord)
                 added: change.added,
             })
             .collect(),
-        groups_left,
-        groups_joined,
+        groups_left: groups(false),
+        groups_joined: groups(true),
         tokens: tokens.collect(),
         ends: ends.collect(),
         reason: record.reason.clone(),

@@ -64,6 +64,7 @@ desk-id = ID
 desk-was-created = Creado.
 desk-was-restored = Restaurado.
 desk-was-undone = Se deshizo el cambio.
+desk-rule = Regla
 desk-sessions-ended = Se cerraron todas las sesiones. «Aplicaciones conectadas» indica las que pueden conservar la suya.
 desk-ways = Formas de acceso
 desk-password = Contraseña

@@ -4,6 +4,7 @@ mod apis;
 mod apps;
 mod browsers;
 mod large_directories;
+mod lifecycle;
 mod links;
 pub(crate) mod mail;
 mod passwords;

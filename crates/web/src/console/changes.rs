@@ -241,6 +241,16 @@ fn of_object(
             format!("Removed member: {name}")
         });
     }
+    for (group, joined) in record.own_memberships().filter(|_| shown) {
+        let name = reading
+            .object(&group)?
+            .map_or_else(|| group.to_string(), |group| group.name().to_owned());
+        lines.push(if joined {
+            format!("Joined: {name}")
+        } else {
+            format!("Left: {name}")
+        });
+    }
     for (end, name) in record.ends.iter().zip(&change.ends) {
         if let Some(after) = end.after {
             lines.push(format!("Member until {}: {name}", visit.time(after)));

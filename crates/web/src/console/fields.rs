@@ -62,6 +62,7 @@ const SECTIONS: [(&str, &[&str]); 11] = [
             "takes_requests",
             "review_period",
             "follows_claim",
+            "member_rule",
         ],
     ),
     (

@@ -1,7 +1,7 @@
 //! Web console page of a group, and the forms to create, change and delete accounts and groups.
 
 use http::StatusCode;
-use quorid_directory::{LOGIN_NAME, ObjectKind, ObjectSelector, Revision, Role};
+use quorid_directory::{LOGIN_NAME, MEMBER_RULE, ObjectKind, ObjectSelector, Revision, Role};
 use quorid_languages::Language;
 use quorid_service::{ChangeRequest, CreateRequest, DeleteRequest, PasswordChange, ServiceError};
 
@@ -90,6 +90,9 @@ async fn group_page(visit: &Visit, subject: &Subject) -> Result<Page, ServiceErr
             Url::EditGroup(group.id),
         );
     }
+    if allowed.attributes.contains(&MEMBER_RULE) {
+        page = page.link(visit.language.text("desk-rule"), Url::GroupRule(group.id));
+    }
     if allowed.history {
         page = page.link(
             visit.language.text("profile-history"),
@@ -111,8 +114,10 @@ pub(super) async fn form_page(
     let Subject {
         reading,
         object,
-        allowed,
+        mut allowed,
     } = Subject::read(visit, named).await?;
+    // A rule has its own page, with a preview.
+    allowed.attributes.remove(&MEMBER_RULE);
     let back = path(object.kind, object.id);
     let mut page = Page::new(
         visit

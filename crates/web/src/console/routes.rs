@@ -16,7 +16,7 @@ use super::{
     memberships,
     navigation::{self, Home},
     not_found_page, objects, overview, own, own_apps, own_links, profile, providers, public_name,
-    requests, requirements, review, roles, suggestions, tokens,
+    requests, requirements, review, roles, rule, suggestions, tokens,
     visit::Visit,
 };
 use crate::{
@@ -133,6 +133,7 @@ routes! {
     Group for Admitted { GET: objects::show(visit, named).await?, POST: objects::change(visit, named).await? }
     EditGroup for Admitted { GET: objects::form_page(visit, named, None).await? }
     GroupHistory for Admitted { GET: changes::history(visit, named).await? }
+    GroupRule for Admitted { GET | POST: rule::answer(visit, id).await? }
     DeleteGroup for Admitted { POST: objects::delete(visit, named).await? }
     Members for Admitted { POST: objects::after_form(visit, named, memberships::change_members(visit, named).await?).await? }
 

@@ -50,6 +50,7 @@ fn other_value(row: &SchemaAttribute) -> String {
         "opens_app" => "wiki",
         "calls_api" => "orders",
         "may_join" | "owned_by_group" => "staff",
+        "member_rule" => "department=Sales",
         "grants" => "orders:read",
         "open_to" => "everybody",
         "follows_claim" => "github:groups=acme",

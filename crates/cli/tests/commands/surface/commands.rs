@@ -126,6 +126,7 @@ impl Recorder {
             "group show staff",
             "group remove staff ben",
             "group create crew",
+            "group rule crew department=Crew",
             "group modify crew --set description=Few",
             "group rename crew team",
             "group delete team",

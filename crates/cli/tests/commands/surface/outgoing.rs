@@ -211,7 +211,7 @@ async fn requests_to_scim_receivers_stay() {
 
 /// A SCIM app that has a user `known` and a group `spare` of its own. It ignores a `PATCH` of a title, and lists all resources
 /// for any filter. The id of a new resource is its `externalId`.
-pub(super) fn scim_app() -> impl Fn(&Request) -> String + Clone + Send + Sync {
+pub(crate) fn scim_app() -> impl Fn(&Request) -> String + Clone + Send + Sync {
     let resources = Arc::new(Mutex::new(BTreeMap::from([
         (
             "/Groups/1".to_owned(),

@@ -12,7 +12,14 @@ use serde_json::{Map, Value, json};
 /// Maximum size of a body. Express takes 100 KiB by default, and a refused message blocks all later ones.
 const BODY_BYTES_MAX: usize = 96 * 1024;
 /// The fields of `data` that grow with a change.
-const LISTS: [&str; 5] = ["attributes", "members", "ends", "groups", "tokens"];
+const LISTS: [&str; 6] = [
+    "attributes",
+    "members",
+    "ends",
+    "groups",
+    "groups_joined",
+    "tokens",
+];
 
 /// A webhook before it is signed.
 pub(super) struct Message {
@@ -137,6 +144,7 @@ fn of_object(record: &ChangeRecord, change: &VisibleChange) -> (String, Value) {
     let tokens = record.tokens.iter().map(
         |it| json!({"id": it.id.to_string(), "label": it.label.as_str(), "purpose": it.purpose.as_str(), "created": it.created}),
     );
+    let joined = record.own_memberships().filter(|(_, joined)| *joined);
     let data = json!({
         "id": record.id.to_string(),
         "name": record.name,
@@ -149,6 +157,7 @@ fn of_object(record: &ChangeRecord, change: &VisibleChange) -> (String, Value) {
         "members": Vec::from_iter(members),
         "ends": Vec::from_iter(ends),
         "groups": Vec::from_iter(record.groups.iter().map(|it| it.group.to_string())),
+        "groups_joined": Vec::from_iter(joined.map(|(group, _)| group.to_string())),
         "tokens": Vec::from_iter(tokens),
         "reason": record.reason,
         "reverts": record.reverts.map(|it| it.0),

@@ -1,0 +1,69 @@
+//! `quorid group rule`: lets attributes decide which persons are in a group.
+
+use clap::Args;
+use quorid_api::GroupName;
+use quorid_plans::rule::Plan;
+use serde_json::json;
+
+use crate::shared::{context::Context, errors::CommandResult, terminal::escape};
+
+pub(super) const EXAMPLES: &str = "\
+Examples:
+  quorid group rule sales department=Sales --dry-run
+  quorid group rule sales 'department=Sales and not title=Intern*'
+  quorid group rule sales --clear            the members stay
+
+From then on, each change of a person also changes their groups. `quorid group show` shows the rule.";
+
+#[derive(Args, Debug)]
+pub(crate) struct RuleArgs {
+    /// The group's name or UUID
+    group_name: String,
+    /// Condition on attributes that only managers set
+    #[arg(required_unless_present = "clear")]
+    rule: Option<String>,
+    /// Remove the rule, and keep the members
+    #[arg(long, conflicts_with = "rule")]
+    clear: bool,
+    /// Let up to this many persons leave. Needed for more than ten and more than a fifth of the group
+    #[arg(long, value_name = "NUMBER")]
+    approve: Option<usize>,
+    /// Change nothing, and print who would join and leave
+    #[arg(long)]
+    dry_run: bool,
+}
+
+pub(super) async fn run(args: RuleArgs, context: &Context) -> CommandResult {
+    let group = GroupName::meant_by(&args.group_name);
+    let plan = Plan::new(&context.client, group, args.rule.as_deref()).await?;
+    let brake = plan.check_brake(args.approve.unwrap_or(0));
+    let mut summary = format!(
+        "{} join, {} leave, {} stay",
+        plan.joining.len(),
+        plan.leaving.len(),
+        plan.staying
+    );
+    if args.dry_run {
+        summary = format!("dry run: {summary}; nothing was changed");
+    } else {
+        brake.clone()?;
+        plan.run(&context.client).await?;
+    }
+    let joining = plan
+        .joining
+        .iter()
+        .map(|name| format!("+ {}", escape(name)));
+    let leaving = plan
+        .leaving
+        .iter()
+        .map(|name| format!("- {}", escape(name)));
+    let lines: Vec<_> = joining.chain(leaving).chain([summary]).collect();
+    let json = json!({
+        "joining": plan.joining,
+        "leaving": plan.leaving,
+        "staying": plan.staying,
+        "dry_run": args.dry_run,
+    });
+    context.show(&json, lines.join("\n"))?;
+    Ok(brake?)
+}

@@ -1,0 +1,99 @@
+//! Tests of joiners, movers and leavers on the command line.
+
+use std::time::Duration;
+
+use quorid_test_support::{app::CALLBACK, receiver::Receiver};
+use serde_json::{Value, json};
+use tokio::time::{Instant, sleep};
+
+use crate::{directory::CliTestCluster, surface::outgoing::scim_app};
+
+/// Runs a command, and returns the last line of its JSON.
+fn run(directory: &CliTestCluster, command: &str) -> Value {
+    let words = Vec::from_iter(command.split(' ').chain(["--output", "json"]));
+    let output = directory.succeed(&words);
+    serde_json::from_str(output.lines().last().expect("a line")).expect("JSON")
+}
+
+fn assert_refused(directory: &CliTestCluster, command: &str, expected: &str) {
+    let output = directory.run(&Vec::from_iter(command.split(' ')));
+    let errors = String::from_utf8_lossy(&output.stderr);
+    assert!(
+        !output.status.success() && errors.contains(expected),
+        "{command}: {errors}"
+    );
+}
+
+/// A file of the persons `p0`, `p1` and so on, who are all in Sales and in the group `lisbon`.
+fn staff(count: usize) -> String {
+    let lines =
+        Vec::from_iter((0..count).map(|number| format!("p{number},P,e{number},Sales,lisbon\n")));
+    format!(
+        "login_name,real_name,employee_number,department,groups\n{}",
+        lines.concat()
+    )
+}
+
+async fn wait_for_wiki(directory: &CliTestCluster, key: &str, count: u64) {
+    let deadline = Instant::now() + Duration::from_secs(120);
+    loop {
+        let shown = run(directory, "delivery show wiki");
+        if shown[key] == count {
+            return;
+        }
+        assert!(Instant::now() < deadline, "{key} is not {count}: {shown}");
+        sleep(Duration::from_millis(50)).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_rule_has_a_dry_run_and_a_brake_and_its_members_reach_an_app() {
+    let directory = CliTestCluster::start().await;
+    let run = |command: &str| run(&directory, command);
+    directory.set_up_sso();
+    run(&format!(
+        "import {}",
+        directory.write_file("staff.csv", &staff(13))
+    ));
+    run("schema add floor");
+    run("group create sales");
+    assert_eq!(
+        run("group rule sales department=Sales --dry-run")["joining"][0],
+        "p0"
+    );
+    assert_eq!(directory.groups_of("p0"), ["lisbon"]);
+    run("group rule sales department=Sales");
+    assert_eq!(directory.groups_of("p0"), ["lisbon", "sales"]);
+    assert_refused(
+        &directory,
+        "group rule sales phone=112",
+        "`phone` cannot be in a rule",
+    );
+    assert_refused(
+        &directory,
+        "group rule sales department=Slaes --approve 12",
+        "--approve 13",
+    );
+    assert_refused(&directory, "group remove sales p0", "rule decides");
+
+    let receiver = Receiver::listen(scim_app()).await;
+    let token = directory.write_file("token", "the-token-of-the-wiki");
+    run(&format!(
+        "app add wiki --redirect-uri {CALLBACK} --group sales"
+    ));
+    run(&format!(
+        "delivery add wiki --scim {} --secret-file {token}",
+        receiver.url
+    ));
+    wait_for_wiki(&directory, "accounts", 13).await;
+    run("modify p0 --set department=Support");
+    wait_for_wiki(&directory, "accounts", 12).await;
+    assert!(directory.succeed(&["history", "p0"]).contains("left group"));
+
+    run("group modify sales --set member_rule=floor=3");
+    wait_for_wiki(&directory, "held", 12).await;
+    run("modify p0 --set floor=3");
+    assert_eq!(run("group rule sales floor=3")["joining"], json!([]));
+    assert_eq!(run("group rule sales --clear")["staying"], 1);
+    run("group remove sales p0");
+}

@@ -1,0 +1,141 @@
+//! Gives a group a rule: says who joins and who leaves, and holds a change that removes many.
+
+use std::{
+    collections::{BTreeMap, HashSet},
+    pin::pin,
+};
+
+use futures_util::TryStreamExt as _;
+use quorid_api::{
+    AccountName, Attribute, AttributeEdit, Client, GroupName, MemberChanges, MemberName, Read,
+    UpdateGroup,
+};
+use quorid_directory::{
+    AttributeNumber, AttributeValue, MEMBER_RULE, MemberRule, Schema, delivery::brakes,
+};
+use quorid_formats::SERVICE;
+
+use crate::{Error, Result, members::change_members, names::values, schema};
+
+/// The effect of a rule on the present members of a group.
+#[derive(Debug)]
+pub struct Plan {
+    /// Login names of the persons who join, in ascending order.
+    pub joining: Vec<String>,
+    /// Login names of the persons who leave, in ascending order.
+    pub leaving: Vec<String>,
+    /// Number of persons who stay.
+    pub staying: usize,
+    group_id: String,
+    change: UpdateGroup,
+}
+
+impl Plan {
+    /// Compares all persons with a rule. `None` removes the group's rule, and keeps its members.
+    pub async fn new(client: &Client, group: GroupName, rule: Option<&str>) -> Result<Self> {
+        let schema = schema::read(client, Read::Linearizable).await?;
+        let attribute = schema.name(MEMBER_RULE).name;
+        let edit = match rule {
+            Some(text) => {
+                // A server's refusal does not name the place of the error.
+                parse(&schema, text)?;
+                AttributeEdit::replace(&attribute, [text.to_owned()])
+            }
+            None => AttributeEdit::clear(&attribute),
+        };
+        let mut change = UpdateGroup {
+            group,
+            etag: None,
+            edits: vec![edit],
+            request_id: None,
+        };
+        let changed = client.dry_run().update_group(change.clone()).await?;
+        change.group = GroupName::meant_by(&changed.id);
+        let rule = stored(&schema, &changed.attributes)?;
+        let members = client.members(change.group.clone(), Read::Linearizable);
+        let members: HashSet<_> = members.map_ok(|member| member.id).try_collect().await?;
+        let mut plan = Self {
+            joining: Vec::new(),
+            leaving: Vec::new(),
+            staying: 0,
+            group_id: changed.id,
+            change,
+        };
+        let mut accounts = pin!(client.accounts(Read::Linearizable));
+        while let Some(account) = accounts.try_next().await? {
+            if account.kind == SERVICE {
+                continue;
+            }
+            let is_member = members.contains(&account.id);
+            let matches = rule.as_ref().map_or(is_member, |rule| {
+                rule.matches(&numbered(&schema, &account.attributes))
+            });
+            match (is_member, matches) {
+                (true, true) => plan.staying += 1,
+                (true, false) => plan.leaving.push(account.login_name),
+                (false, true) => plan.joining.push(account.login_name),
+                (false, false) => {}
+            }
+        }
+        plan.joining.sort();
+        plan.leaving.sort();
+        Ok(plan)
+    }
+
+    /// Refuses a plan by which many persons leave, unless so many are approved.
+    pub fn check_brake(&self, approved: usize) -> Result {
+        let count = self.leaving.len();
+        let members = count + self.staying;
+        if count <= approved || !brakes(count as u64, members as u64) {
+            return Ok(());
+        }
+        Err(Error::input(format!(
+            "nothing was changed: {count} of {members} persons would leave the group"
+        ))
+        .hint(format!(
+            "read the list of --dry-run, then add --approve {count}"
+        )))
+    }
+
+    /// Stores the rule. The leader would apply it soon; the members are sent too, so that the group is complete on return.
+    pub async fn run(&self, client: &Client) -> Result {
+        client.update_group(self.change.clone()).await?;
+        let member = |name: &String| MemberName::Account(AccountName::Login(name.clone()));
+        let members = MemberChanges {
+            add: self.joining.iter().map(member).collect(),
+            remove: self.leaving.iter().map(member).collect(),
+        };
+        change_members(client, &self.group_id, members)
+            .await
+            .map_err(|error| {
+                Error::from(error).after(
+                    "the rule is stored, and the servers apply it; but a change of members failed",
+                )
+            })
+    }
+}
+
+/// The rule among the attributes of a group.
+pub(crate) fn stored(schema: &Schema, group: &[Attribute]) -> Result<Option<MemberRule>> {
+    let text = values(group, &schema.name(MEMBER_RULE).name).first();
+    text.map(|text| parse(schema, text)).transpose()
+}
+
+/// The attributes of a person, as a rule takes them.
+pub(crate) fn numbered(
+    schema: &Schema,
+    person: &[Attribute],
+) -> BTreeMap<AttributeNumber, Vec<AttributeValue>> {
+    let known = person.iter().filter_map(|attribute| {
+        let values = attribute.values.iter().cloned().map(AttributeValue::Text);
+        Some((
+            schema.by_name(&attribute.name).ok()?.number,
+            values.collect(),
+        ))
+    });
+    known.collect()
+}
+
+fn parse(schema: &Schema, text: &str) -> Result<MemberRule> {
+    MemberRule::parse(schema, text).map_err(|why| Error::invalid(why.to_string()))
+}
