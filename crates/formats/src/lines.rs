@@ -177,6 +177,8 @@ pub type AccountImportFileReader<'s, R> = ImportFileReader<R, ImportColumnRules<
 pub struct ImportFileReader<R, C: ImportLineParser> {
     format: FormatReader<R, C>,
     ended: bool,
+    /// Whether a CSV file without a final line break counts as cut off.
+    pub needs_line_break: bool,
     /// Groups and numbers of ignored entries in an LDIF file. `None` for other formats.
     pub others: Option<LdifRemainder>,
 }
@@ -210,6 +212,7 @@ impl<R> AccountImportFileReader<'_, R> {
         Self {
             format: FormatReader::Entries(Box::new(found.accounts.into_lines())),
             ended: false,
+            needs_line_break: false,
             others: Some(found.others),
         }
     }
@@ -296,6 +299,14 @@ impl<R: BufRead, C: ImportLineParser> ImportFileReader<R, C> {
         }))
     }
 
+    /// The fields that the header of a CSV file names. Other files have none.
+    pub fn header_fields(&self) -> Vec<C::Field> {
+        let FormatReader::Csv { header, .. } = &self.format else {
+            return Vec::new();
+        };
+        header.fields.iter().map(|(field, _)| *field).collect()
+    }
+
     /// Whether a line so far was read as Windows-1252, although nobody has named that encoding.
     pub fn has_guessed_encoding(&self) -> bool {
         matches!(&self.format, FormatReader::Csv { reader, .. } if reader.has_guessed_encoding())
@@ -305,6 +316,7 @@ impl<R: BufRead, C: ImportLineParser> ImportFileReader<R, C> {
         Self {
             format,
             ended: false,
+            needs_line_break: false,
             others: None,
         }
     }
@@ -322,7 +334,7 @@ impl<R: BufRead, C: ImportLineParser> Iterator for ImportFileReader<R, C> {
                 reader,
                 header,
                 names,
-            } => next_csv::<R, C>(reader, header, names),
+            } => next_csv::<R, C>(reader, header, names, self.needs_line_break),
             FormatReader::Jsonl {
                 input,
                 line,
@@ -446,6 +458,7 @@ fn next_csv<R: BufRead, C: ImportLineParser>(
     reader: &mut CsvReader<R>,
     header: &CsvHeader<C::Field>,
     names: &[Vec<u8>],
+    needs_line_break: bool,
 ) -> Result<Option<ParsedImportLine<C::Line>>, ImportReadError> {
     let record = loop {
         let next = reader.next_record();
@@ -468,6 +481,12 @@ fn next_csv<R: BufRead, C: ImportLineParser>(
                 fields.len(),
                 header.count
             ),
+        ));
+    }
+    if needs_line_break && record.at_end {
+        return Err(ImportReadError::truncated(
+            number,
+            "the file ends without a line break: is it cut off?",
         ));
     }
     Ok(Some(ParsedImportLine {

@@ -12,6 +12,7 @@ mod memberships;
 mod pace;
 mod references;
 pub mod report;
+pub mod sync;
 mod turns;
 
 use std::{collections::HashSet, pin::pin, sync::Arc};

@@ -127,11 +127,16 @@ pub(crate) fn numbered(
     person: &[Attribute],
 ) -> BTreeMap<AttributeNumber, Vec<AttributeValue>> {
     let known = person.iter().filter_map(|attribute| {
-        let values = attribute.values.iter().cloned().map(AttributeValue::Text);
-        Some((
-            schema.by_name(&attribute.name).ok()?.number,
-            values.collect(),
-        ))
+        let row = schema
+            .by_name(&attribute.name)
+            .ok()
+            .filter(|row| MemberRule::may_name(row))?;
+        let normal = |text: &String| {
+            row.syntax
+                .parse(text)
+                .unwrap_or_else(|_| AttributeValue::Text(text.clone()))
+        };
+        Some((row.number, attribute.values.iter().map(normal).collect()))
     });
     known.collect()
 }

@@ -7,6 +7,7 @@ pub(crate) mod keycloak;
 mod report;
 pub(crate) mod source;
 mod spool;
+mod sync;
 
 use std::{future::ready, io::BufRead, panic::resume_unwind, path::PathBuf};
 
@@ -24,6 +25,7 @@ use quorid_plans::import::{Import, report::Recorder};
 pub(crate) use report::ENTRIES;
 use report::{ImportProgressReporter, LINES, Noun};
 pub(crate) use spool::EncryptedSpool;
+pub(crate) use sync::SyncOptions;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 
@@ -50,6 +52,7 @@ Examples:
   quorid import people.csv --map 'Hash=password_hash'
   quorid import people.csv --update          also changes existing accounts
   quorid import people.csv --update --dry-run
+  quorid import people.csv --sync hr         also disables those who have left
   quorid import people.csv --invite          mails an invitation to each person
   quorid import slapcat.ldif --ignore jpegPhoto
   quorid import .htpasswd                    also Authelia's users, and JSON of Auth0 and Okta
@@ -83,6 +86,9 @@ members. Other entries are ignored. Attributes use their LDAP names.
 With --update, a line changes the account with its id, or else with its login name. Empty fields do not change the
 account, and a password is set only if the account has none.
 
+With --sync, the file owns its persons and the groups in its column groups. Who is missing in a later file is disabled,
+and a person leaves the groups that her line no longer names. An empty or cut-off file changes nothing.
+
 With --invite, the persons of the file are invited as by `quorid invitation send`, after their groups are set. A repeated
 import mails nobody twice. A dry run invites nobody.
 
@@ -101,6 +107,8 @@ pub(crate) struct ImportAccountsArgs {
     /// Change existing accounts to the values of the file
     #[arg(long)]
     update: bool,
+    #[command(flatten)]
+    sync: SyncOptions,
     /// Mail an invitation to each person of the file who cannot log in yet
     #[arg(long)]
     invite: bool,
@@ -168,7 +176,9 @@ pub(crate) async fn run(args: ImportAccountsArgs, context: &Context) -> Result<(
         invitation::check_possible(context).await?;
     }
     let schema = schema::load_schema(context).await?;
-    let columns = args.how.columns(schema, args.update)?;
+    let columns = args
+        .how
+        .columns(schema, args.update || args.sync.sync.is_some())?;
     let lines = AccountImportFileReader::open_with_storage(
         source.input,
         source.format,
@@ -185,7 +195,10 @@ pub(crate) async fn run(args: ImportAccountsArgs, context: &Context) -> Result<(
         waits: !args.no_wait,
         ..SendOptions::default()
     });
-    import_lines(lines, origin, args.how, &columns, invite, context).await
+    import_lines(
+        lines, origin, args.how, &columns, invite, args.sync, context,
+    )
+    .await
 }
 
 /// Imports all accounts of a source, then its groups, and prints the summary. With `invite`, it invites the accounts.
@@ -195,6 +208,7 @@ pub(crate) async fn import_lines(
     how: AccountImportOptions,
     columns: &ImportColumnRules<'static>,
     invite: Option<SendOptions>,
+    sync: SyncOptions,
     context: &Context,
 ) -> Result<(), CommandFailure> {
     let in_flight = usize::from(how.in_flight);
@@ -217,18 +231,31 @@ pub(crate) async fn import_lines(
     let report = ImportProgressReporter::new(context.out, &origin, rejected, how.dry_run)?;
     let mut report = Recorder::new(report, &import);
     report.imported = invite.map(|_| Vec::new());
-    let others = lines.others.take();
-
-    // A thread reads the import file. If the import stops early, the thread ends when it sends its
-    // next line, or when the process exits.
-    let (sender, receiver) = mpsc::channel(in_flight);
     let out = context.out;
-    let reader = std::thread::spawn(move || send_lines(lines, &sender, out));
-    // A panic of the reader must not look like the end of the file, or the import would delete the rest.
-    let end =
-        stream::once(async move { reader.join().unwrap_or_else(|panic| resume_unwind(panic)) });
-    let lines = ReceiverStream::new(receiver).chain(end.filter_map(|()| ready(None)));
-    let import = import.run(lines, others, &mut report);
+    let import = async {
+        if let Some(name) = sync.sync {
+            return sync::run(
+                name,
+                sync.approve.unwrap_or(0),
+                lines,
+                &import,
+                &mut report,
+                out,
+            )
+            .await;
+        }
+        let others = lines.others.take();
+
+        // A thread reads the import file. If the import stops early, the thread ends when it sends its
+        // next line, or when the process exits.
+        let (sender, receiver) = mpsc::channel(in_flight);
+        let reader = std::thread::spawn(move || send_lines(lines, &sender, out));
+        // A panic of the reader must not look like the end of the file, or the import would delete the rest.
+        let end =
+            stream::once(async move { reader.join().unwrap_or_else(|panic| resume_unwind(panic)) });
+        let lines = ReceiverStream::new(receiver).chain(end.filter_map(|()| ready(None)));
+        import.run(lines, others, &mut report).await
+    };
     let ended = tokio::select! {
         ended = import => ended,
         () = interrupted() => Err(CommandFailure::interrupted()),

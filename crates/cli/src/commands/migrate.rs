@@ -164,6 +164,7 @@ pub(crate) async fn ldap(args: LdapMigrationArgs, context: &Context) -> Result<(
         args.how,
         &columns,
         None,
+        import::SyncOptions::default(),
         context,
     )
     .await

@@ -97,3 +97,77 @@ async fn a_rule_has_a_dry_run_and_a_brake_and_its_members_reach_an_app() {
     assert_eq!(run("group rule sales --clear")["staying"], 1);
     run("group remove sales p0");
 }
+
+fn sync_command(directory: &CliTestCluster, content: &str) -> String {
+    format!(
+        "import {} --sync hr",
+        directory.write_file("staff.csv", content)
+    )
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_synchronised_file_moves_and_disables_only_its_own_persons() {
+    let directory = CliTestCluster::start().await;
+    let run = |command: &str| run(&directory, command);
+    let is_disabled = |name| directory.lookup(name)["attributes"]["disabled"] == json!(["true"]);
+    run("group create sales --set member_rule=department=Sales");
+    run(&sync_command(&directory, &staff(4)));
+    run("create guest Guest");
+    run("group add lisbon guest");
+    run("group create choir --member p0");
+    run("disable p2");
+
+    let later = sync_command(
+        &directory,
+        &staff(2).replace("p0,P,e0,Sales,lisbon", "ana,P,e0,,porto"),
+    );
+    let dry_run = format!("{later} --approve 3 --dry-run");
+    let listed = directory.succeed(&Vec::from_iter(dry_run.split(' ')));
+    assert!(
+        listed.contains("p0: remove from lisbon, remove from sales")
+            && listed.contains("p3: disable"),
+        "{listed}"
+    );
+    assert!(!is_disabled("p3"));
+    run(&format!("{later} --approve 3"));
+    assert_eq!(directory.groups_of("ana"), ["choir", "porto"]);
+    assert_eq!(directory.groups_of("guest"), ["lisbon"]);
+    assert_eq!(["p1", "p3", "guest"].map(is_disabled), [false, true, false]);
+    assert_eq!(run(&later)["unchanged"], 2);
+
+    run(&sync_command(&directory, &staff(4)));
+    assert_eq!(["p2", "p3"].map(is_disabled), [true, false]);
+    assert_eq!(directory.groups_of("p0"), ["choir", "lisbon", "sales"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_damaged_file_is_not_synchronised() {
+    let directory = CliTestCluster::start().await;
+    let whole = staff(5);
+    run(
+        &directory,
+        "group create sales --set member_rule=department=Sales",
+    );
+    run(
+        &directory,
+        "create kim Kim --set managed_by=keycloak:office",
+    );
+    run(&directory, &sync_command(&directory, &whole));
+    let before = directory.succeed(&["changes", "--since", "0"]);
+    for (content, expected) in [
+        (String::new(), "ends before"),
+        (staff(0), "lists nobody"),
+        (staff(2), "--approve 3"),
+        (whole[..whole.len() - 3].to_owned(), "cut off"),
+        (whole[..whole.len() - 10].to_owned(), "cut off"),
+        (whole.replace("Sales", ""), "--approve 5"),
+        (whole.replace("lisbon", ""), "--approve 5"),
+        (whole.replace("p4,P", "p4,P,Q"), "line 6"),
+        (whole.replace("e4", "e3"), "the same person"),
+        (whole.replace("e4", "e9"), "another employee number"),
+        (format!("{whole}kim,Kim,,,\n"), "managed by keycloak:office"),
+    ] {
+        assert_refused(&directory, &sync_command(&directory, &content), expected);
+    }
+    assert_eq!(directory.succeed(&["changes", "--since", "0"]), before);
+}

@@ -1,11 +1,12 @@
 //! Report of an import: progress bar, rejected lines and summary.
 
-use std::{fmt, io::Write as _, time::Instant};
+use std::{collections::BTreeMap, fmt, io::Write as _, time::Instant};
 
 use indicatif::{ProgressBar, ProgressStyle};
 use quorid_api::AccountName;
 use quorid_formats::{entries::IgnoredLdifItemCounts, without_hashes};
 use quorid_plans::import::report::{Effect, GROUP, Imported, Rejection, Report};
+use quorid_plans::import::sync::Loss;
 use serde::Serialize;
 use serde_json::{Value, json};
 
@@ -158,6 +159,28 @@ impl ImportProgressReporter {
         }
     }
 
+    /// Lists those whom a synchronisation disables or removes from groups.
+    pub(super) fn losses(&self, losses: &BTreeMap<String, Loss>) -> Result<(), CommandFailure> {
+        for (login_name, loss) in losses {
+            let text = if self.out.is_json() {
+                let action = if loss.is_disabled { "disable" } else { "leave" };
+                to_json(
+                    &json!({"login_name": login_name, "action": action, "groups": loss.groups}),
+                )?
+            } else {
+                let mut steps = Vec::from_iter(loss.is_disabled.then(|| "disable".to_owned()));
+                steps.extend(
+                    loss.groups
+                        .iter()
+                        .map(|group| format!("remove from {group}")),
+                );
+                escape(&format!("{login_name}: {}", steps.join(", "))).into_owned()
+            };
+            self.progress.suspend(|| self.show(&text))?;
+        }
+        Ok(())
+    }
+
     /// Writes a rejection to the file of `--rejected`, or to standard error.
     fn list(&mut self, position: FilePosition, line: &Listed) -> Result<(), CommandFailure> {
         // With shifted columns, any value may be a hash.
@@ -305,7 +328,8 @@ impl ImportProgressReporter {
                         self.unit.one, self.last_line
                     )
                 };
-                if dry_run {
+                // The same input would be refused again.
+                if dry_run || self.last_line == 0 && failure.cause == Cause::Input {
                     return Err(failure.after(&done));
                 }
                 let again = if failure.cause == Cause::TruncatedFile {
