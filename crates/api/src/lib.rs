@@ -51,6 +51,7 @@ mod connection;
 mod deleted;
 mod delivery;
 mod deprecated;
+mod dormancy;
 mod endpoint;
 mod error;
 mod error_details;

@@ -360,6 +360,7 @@ rpcs! {
     Deliveries.preview_deliveries(PreviewDeliveriesRequest) -> proto::PreviewDeliveriesResponse;
     Deliveries.get_receipt(GetReceiptRequest) -> proto::Receipt;
     Deliveries.tick_off(TickOffRequest) -> proto::Receipt;
+    Accounts.list_dormant_accounts(ListDormantAccountsRequest) -> proto::ListDormantAccountsResponse;
     Schema.list_attributes(ListAttributesRequest) -> proto::ListAttributesResponse;
     Schema.add_attribute(AddAttributeRequest) -> proto::AttributeDefinition;
     Imports.import_credentials(ImportCredentialsRequest) -> proto::Account;

@@ -185,6 +185,12 @@ pub enum Operation {
         /// Id of the account.
         account: ObjectId,
     },
+    /// Warns or disables a dormant account, or removes a warning that no longer applies. Only servers propose this operation;
+    /// clients cannot.
+    FollowDormancy {
+        /// Id of the account.
+        account: ObjectId,
+    },
     /// Rotates the OAuth refresh token of an app. Only servers propose this operation; clients
     /// cannot.
     ReplaceRefreshToken {

@@ -327,6 +327,7 @@ fn id_is_in_use<V: StateView>(view: &V, command: &Command) -> Result<bool, V::Er
         | Operation::NoteLogin { .. }
         | Operation::ListAddress(_)
         | Operation::DeleteUnusedInvitation { .. }
+        | Operation::FollowDormancy { .. }
         | Operation::ReplaceRefreshToken { .. }
         | Operation::RedeemGrant { .. }
         | Operation::ReleaseGrant { .. }

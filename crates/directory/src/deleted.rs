@@ -25,7 +25,7 @@ use crate::{
     redaction::begin_redaction,
     rejection::Rejection,
     retention::Retention,
-    schema::{LOGIN_NAME, MEMBER_RULE, SECOND_FACTORS},
+    schema::{DORMANCY_DEADLINE, LOGIN_NAME, MEMBER_RULE, SECOND_FACTORS},
     settings::DirectorySetting,
     spelling::aliases,
     suspended::rejoin_large_group,
@@ -182,6 +182,8 @@ impl<V: StateView> OperationExecution<'_, V> {
         object.changed = self.stamp.clone();
         // The deletion removed all tokens of the account, and with them its second factors.
         object.attributes.remove(&SECOND_FACTORS);
+        // Nobody could heed a warning meanwhile.
+        object.attributes.remove(&DORMANCY_DEADLINE);
         let mut events = vec![
             StateChangeEvent::ObjectStored(object.clone()),
             StateChangeEvent::TombstoneRemoved { id },

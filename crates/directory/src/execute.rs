@@ -264,6 +264,7 @@ impl<V: StateView> OperationExecution<'_, V> {
             Operation::NoteLogin { account } => self.store_login(*account),
             // Listing an address needs no rights: it opens nothing.
             Operation::ListAddress(tried) => self.list_address(tried),
+            Operation::FollowDormancy { account } => self.follow_dormancy(*account),
             Operation::DeleteUnusedInvitation { account } => {
                 self.delete_unused_invitation(*account)
             }

@@ -353,6 +353,7 @@ impl Operation {
                 levels.max().unwrap_or(FeatureLevel::SSO)
             }
             Operation::DeleteUnusedInvitation { account: _ } => FeatureLevel::UNUSED_INVITATIONS,
+            Operation::FollowDormancy { account: _ } => FeatureLevel::LIFECYCLE,
             Operation::ListAddress(_) => FeatureLevel::MIGRATIONS,
             Operation::NoteLogin { account: _ } => FeatureLevel::LAST_LOGINS,
             Operation::RevokeTokens { tokens: _ } | Operation::NoteTokenUse { token: _ } => {

@@ -21,6 +21,7 @@ mod definition;
 pub mod delegation;
 mod deleted;
 pub mod delivery;
+mod dormancy;
 mod edit;
 mod event;
 mod execute;
@@ -90,6 +91,7 @@ pub use deadline::{Deadline, DueTask};
 pub use decide::{Decision, decide, decide_with, reject_above_level};
 pub use definition::{AttributeProperties, Definition, InvalidAttributeDefinition};
 pub use deleted::{ExpiringItem, Expiry, LoginNameReservation, OwnershipReason, Tombstone};
+pub use dormancy::Dormancy;
 pub use edit::{AttributeEdit, EditAction};
 pub use event::{
     CommandOutcome, CommandReply, Effect, ObjectChangeKind, ObjectChangeSummary, StateChangeEvent,
@@ -146,7 +148,6 @@ pub use rights::{
     Action, PasswordAction, Role, authorize, is_held_by_stranger, is_privileged, roles_of,
 };
 pub use ruled_groups::RulePass;
-pub use schema::MEMBER_RULE;
 pub use schema::{
     ACCESS_TOKEN_LIFETIME, ALLOWS_ENDPOINT_AUDIENCE, ALLOWS_REGISTRATION, API_ADDRESS, API_SCOPE,
     APP_ADDRESS, APP_NAME, ASKS_CONSENT, AttributeLabel, AttributeNumber, CALLS_API, CLAIM,
@@ -168,6 +169,7 @@ pub use schema::{
     STAFF_CLAIM, SUBJECT, Schema, SchemaAttribute, TOKEN_AUDIENCE, TOKEN_FORMAT, TRIED_LOGOUT_URI,
     TRIED_REDIRECT_URI, UnknownAttributeError, WEBHOOK_ADDRESS, WORKLOAD, WriteAccess, ZONE,
 };
+pub use schema::{DORMANCY_DEADLINE, MEMBER_RULE, NEVER_DORMANT};
 pub use secret_path::secret_path;
 pub use settings::{DirectorySetting, InvalidSettingChangeReason, SettingChange, SettingValueUnit};
 pub use site::{BackupSchedule, Bucket, FormerHost, Site, SiteMail, SiteText};

@@ -20,7 +20,7 @@ use crate::object::{DirectoryObject, ObjectKind};
 use crate::recorded::HistoryRecord;
 use crate::rejection::Rejection;
 use crate::rights::{Action, PasswordAction};
-use crate::schema::{AttributeNumber, OPEN_TO, SECOND_FACTORS};
+use crate::schema::{AttributeNumber, DISABLED, DORMANCY_DEADLINE, OPEN_TO, SECOND_FACTORS};
 use crate::staged::{CurrentGroupMembers, is_unsettled_member};
 use crate::value::AttributeValue;
 use crate::view::StateView;
@@ -98,6 +98,10 @@ impl<V: StateView> OperationExecution<'_, V> {
                 let mut edits = edits_back(&record);
                 // A change of second factors is refused below, with a better reason than its read-only attribute.
                 edits.retain(|edit| edit.attribute != SECOND_FACTORS);
+                // A dormant account that is enabled again gets a new warning.
+                if record.attributes.contains_key(&DISABLED) {
+                    edits.retain(|edit| edit.attribute != DORMANCY_DEADLINE);
+                }
                 // A removed member returns with the end that it had, unless that has passed.
                 let ends = BTreeMap::from_iter(record.ends.iter().map(|it| (it.member, it.before)));
                 let is_over = |id| {
@@ -176,7 +180,10 @@ impl ChangeRecord {
         match self.password {
             _ if self.is_redacted() => Some(Irreversible::Erased),
             _ if !self.tokens.is_empty() => Some(Irreversible::Token),
-            _ if self.members.is_empty() && !(self.ends.is_empty() && self.reason.is_empty()) => {
+            _ if self.members.is_empty()
+                && !self.attributes.contains_key(&DISABLED)
+                && !(self.ends.is_empty() && self.reason.is_empty()) =>
+            {
                 Some(Irreversible::Timed)
             }
             PasswordEffect::Set { .. } | PasswordEffect::Removed { .. } => {

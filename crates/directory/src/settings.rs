@@ -89,6 +89,12 @@ settings! {
     /// Longest time after a login for which its tokens can be refreshed, in ms; 0 sets no limit.
     RefreshTokenLimit: "refresh_token_limit", "how long after a login an app can refresh its tokens at most",
         unit: Milliseconds, default: 0, range: 0..=3_650 * DAY_MS, level: APP_OPTIONS;
+    /// Time without a login after which a person is warned, in ms; 0 warns and disables nobody.
+    DormantAfter: "dormant_after", "how long without a login until a person is warned, and disabled 14 days later",
+        unit: Milliseconds, default: 0, range: 0..=3_650 * DAY_MS, level: LIFECYCLE;
+    /// Number of dormant accounts above which none is warned or disabled.
+    DormantLimit: "dormant_limit", "with more dormant accounts than this, none is warned or disabled",
+        unit: Count, default: 20, range: 0..=10_000_000, level: LIFECYCLE;
 }
 
 /// Properties of a setting. [`DEFINITIONS`] has them in the order of the variants of [`DirectorySetting`].

@@ -19,6 +19,7 @@ grpc_service!(Accounts {
     update_account(UpdateAccountRequest) -> proto::Account;
     delete_account(DeleteAccountRequest) -> ();
     check_password(CheckPasswordRequest) -> proto::Account;
+    list_dormant_accounts(proto::ListDormantAccountsRequest) -> proto::ListDormantAccountsResponse;
 });
 
 impl GrpcCall<'_> {
@@ -36,6 +37,33 @@ impl GrpcCall<'_> {
             groups: found.groups,
             last_login_day: found.last_login.map(convert::timestamp),
             ..convert::account(&found.shown)
+        }))
+    }
+
+    async fn list_dormant_accounts(
+        self,
+        request: proto::ListDormantAccountsRequest,
+    ) -> GrpcResult<proto::ListDormantAccountsResponse> {
+        let after_ms = Some(request.after_ms).filter(|ms| *ms > 0);
+        let report = self.service.dormant_accounts(self.caller, after_ms).await?;
+        Ok(report.map(|report| {
+            let held = report.is_held();
+            let accounts = report
+                .accounts
+                .into_iter()
+                .map(|account| proto::DormantAccount {
+                    id: account.id.to_string(),
+                    login_name: account.login_name,
+                    last_login_day: account.last_login.map(convert::timestamp),
+                    disable_time: account.deadline.map(convert::timestamp),
+                    has_mail: account.has_mail,
+                });
+            proto::ListDormantAccountsResponse {
+                accounts: accounts.collect(),
+                total: report.total,
+                after_ms: report.after_ms,
+                held,
+            }
         }))
     }
 

@@ -441,6 +441,10 @@ fn operation_line(operation: &Operation, schema: &Schema, by: AuditLine) -> Audi
             "note_login",
             selector_line(&ObjectSelector::AccountId(*account)),
         ),
+        Operation::FollowDormancy { account } => (
+            "follow_dormancy",
+            selector_line(&ObjectSelector::AccountId(*account)),
+        ),
         Operation::DeleteUnusedInvitation { account } => (
             "delete",
             selector_line(&ObjectSelector::AccountId(*account)),

@@ -20,6 +20,7 @@ pub mod delegation;
 mod deleted;
 pub mod deliveries;
 mod disk_limits;
+mod dormancy;
 mod error;
 mod factors;
 mod failure_counters;
@@ -56,10 +57,11 @@ mod write_path;
 
 use std::sync::{Arc, atomic::AtomicUsize};
 
+/// Parameters and results of operations on the Raft cluster.
+pub use dormancy::{DormancyReport, DormantAccount};
 use parking_lot::Mutex;
 use quorid_directory::Time;
 use quorid_node::RaftNode;
-/// Parameters and results of operations on the Raft cluster.
 pub use quorid_node::{
     ClusterMember, IfNotLeader, MembershipError, ObservedCluster, RaftRole, ServerStatus,
     ServerStatusForPeers, ServerUnavailable, StateBackupReader, Timing, VotersShortOfDiskSpace,

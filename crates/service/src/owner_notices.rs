@@ -1,9 +1,9 @@
 //! Finds the changes in the history about which the owner of an account is told.
 
 use quorid_directory::{
-    ChangeAuthor, ChangeRecord, InvitationState, LOCALE, MAIL, ObjectChangeKind, ObjectKind,
-    ObjectView as _, PROVIDER_LINK, PasswordEffect, Revision, SecondFactorKind, StateView as _,
-    Time, TokenPurpose, object_at_version,
+    ChangeAuthor, ChangeRecord, DORMANCY_DEADLINE, InvitationState, LOCALE, MAIL, ObjectChangeKind,
+    ObjectKind, ObjectView as _, PROVIDER_LINK, PasswordEffect, Revision, SecondFactorKind,
+    StateView as _, Time, TokenPurpose, object_at_version,
 };
 use quorid_state::ReadView;
 use quorid_storage::Fault;
@@ -29,6 +29,8 @@ pub enum CredentialChange {
     Unlinked,
     /// The mail address has changed.
     Address,
+    /// The account is disabled at this time, unless its owner logs in.
+    Dormant(Time),
 }
 
 /// Notice of one change, for one mail address.
@@ -89,8 +91,12 @@ fn notices_of(
         .attributes
         .get(&MAIL)
         .filter(|it| !it.before.is_empty());
+    let is_warning = record
+        .attributes
+        .get(&DORMANCY_DEADLINE)
+        .is_some_and(|deadline| !deadline.after.is_empty());
     let is_told = (record.kind, record.done) == (ObjectKind::Person, ObjectChangeKind::Changed)
-        && (change.is_some() || mail.is_some());
+        && (change.is_some() || mail.is_some() || is_warning);
     if !is_told {
         return Ok(Vec::new());
     }
@@ -107,8 +113,10 @@ fn notices_of(
         .collect();
     addresses.sort_by_key(|it| it.to_ascii_lowercase());
     addresses.dedup_by(|a, b| a.eq_ignore_ascii_case(b));
+    let deadline = account.dormancy_deadline().filter(|_| is_warning);
     let changes = change
         .into_iter()
+        .chain(deadline.map(CredentialChange::Dormant))
         .chain(mail.map(|_| CredentialChange::Address));
     let locale = account.text(LOCALE);
     let notices = changes.flat_map(|change| {

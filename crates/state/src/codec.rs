@@ -207,7 +207,8 @@ stored_enum! {
     DirectorySetting as proto::Setting, "setting":
         History HistoryBytes Tombstones ReservedNames Lockout LockoutFailures SessionIdle
         SessionLifetime RememberedDevices FreshLogin RolesNeedSecondFactor RolesNeedFreshLogin
-        VisibleAttributes Confirmations EverybodyNeedsSecondFactor AccessTokenLimit RefreshTokenLimit;
+        VisibleAttributes Confirmations EverybodyNeedsSecondFactor AccessTokenLimit RefreshTokenLimit
+        DormantAfter DormantLimit;
     Irreversible as proto::not_reversible::Why, "reason why a change stays":
         Password Deletion Erased Directory Token Timed;
 }

@@ -122,6 +122,7 @@ stored_oneof! {
         NoteTokenUse { token } => NoteTokenUse(token),
         NoteLogin { account } => NoteLogin(account),
         DeleteUnusedInvitation { account } => DeleteUnusedInvitation(account),
+        FollowDormancy { account } => FollowDormancy(account),
         ReplaceRefreshToken { grant, presented, next } =>
             ReplaceRefreshToken(proto::ReplaceRefreshToken { grant, presented, next }),
         RedeemGrant { grant } => RedeemGrant(grant),

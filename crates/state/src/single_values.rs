@@ -76,6 +76,8 @@ pub(super) const TABLE: StateTable = StateTable {
             DirectorySetting::EverybodyNeedsSecondFactor.stored_name(),
             DirectorySetting::AccessTokenLimit.stored_name(),
             DirectorySetting::RefreshTokenLimit.stored_name(),
+            DirectorySetting::DormantAfter.stored_name(),
+            DirectorySetting::DormantLimit.stored_name(),
             TIMED_REQUESTS_FLOOR,
             LOGIN_EPOCH,
         ],

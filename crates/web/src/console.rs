@@ -12,6 +12,7 @@ mod cluster;
 mod confirmation;
 mod deleted;
 mod deliveries;
+mod dormant;
 mod factor_reset;
 mod factors;
 mod fields;

@@ -115,6 +115,7 @@ urls! {
         Import = "import",
         Appearance = "appearance",
         PublicName = "public-name",
+        Dormant = "dormant",
         Mail = "mail",
         /// Form for the site's mail server.
         MailServer = "mail/server",

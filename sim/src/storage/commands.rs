@@ -294,6 +294,8 @@ impl RandomRaftLogEntryGenerator {
             | DirectorySetting::EverybodyNeedsSecondFactor
             | DirectorySetting::AccessTokenLimit
             | DirectorySetting::RefreshTokenLimit
+            | DirectorySetting::DormantAfter
+            | DirectorySetting::DormantLimit
             | DirectorySetting::RolesNeedSecondFactor
             | DirectorySetting::RolesNeedFreshLogin => {
                 let value = self

@@ -317,6 +317,13 @@ type FakeServerRpcResult<T> = Result<Response<T>, Status>;
 
 #[tonic::async_trait]
 impl proto::accounts_server::Accounts for FakeServer {
+    async fn list_dormant_accounts(
+        &self,
+        _: Request<quorid_api::proto::ListDormantAccountsRequest>,
+    ) -> Result<Response<quorid_api::proto::ListDormantAccountsResponse>, Status> {
+        Err(Status::unimplemented("no test asks for it"))
+    }
+
     async fn get_account(
         &self,
         request: Request<proto::GetAccountRequest>,

@@ -4,6 +4,7 @@ pub(crate) mod check_password;
 pub(crate) mod create;
 pub(crate) mod delete;
 pub(crate) mod disable;
+mod dormant;
 pub(crate) mod lookup;
 pub(crate) mod modify;
 pub(crate) mod operating_user;
@@ -57,6 +58,9 @@ pub(crate) enum AccountCommand {
     /// Shows the account with a login name, a mail address or a UUID
     #[command(after_help = lookup::EXAMPLES)]
     Show(ClientArgs<lookup::LookupAccountArgs>),
+    /// Lists the persons who have not logged in for long
+    #[command(after_help = dormant::EXAMPLES)]
+    Dormant(ClientArgs<dormant::DormantArgs>),
     #[command(flatten)]
     Verb(Verb),
 }
@@ -77,6 +81,7 @@ impl AccountCommand {
                 get::run(ListObjectsArgs::persons(args.filter, args.read), context).await
             }),
             Self::Show(c) => client(outer, c, lookup::run),
+            Self::Dormant(c) => client(outer, c, dormant::run),
             Self::Verb(verb) => verb.run(outer),
         }
     }

@@ -132,6 +132,7 @@ impl Command {
                 .bytes(tried.address.as_bytes()),
             Operation::NoteLogin { account } => hash.tag(25).bytes(account.as_bytes()),
             Operation::DeleteUnusedInvitation { account } => hash.tag(26).bytes(account.as_bytes()),
+            Operation::FollowDormancy { account } => hash.tag(54).bytes(account.as_bytes()),
             Operation::ReplaceRefreshToken {
                 grant,
                 presented,

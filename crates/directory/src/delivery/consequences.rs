@@ -49,7 +49,7 @@ pub fn is_urgent(record: &ChangeRecord) -> bool {
 pub(super) fn may_bar(record: &ChangeRecord) -> bool {
     match record.done {
         ObjectChangeKind::Deleted => true,
-        // Only the passing of time, or the refusal of a provider, gives the change of an account a reason.
+        // Only the passing of time, dormancy, or the refusal of a provider, gives the change of an account a reason.
         ObjectChangeKind::Changed => {
             let bars = [DISABLED, EXPIRES, VALID_FROM];
             !record.reason.is_empty() || bars.iter().any(|bar| record.attributes.contains_key(bar))

@@ -439,6 +439,18 @@ pub(super) fn rows() -> Vec<SchemaAttribute> {
                 AttributeSyntax::Line { bytes_max: 1024 },
             )
         },
+        SchemaAttribute {
+            indexed: true,
+            level: FeatureLevel::LIFECYCLE,
+            changed_by: WriteAccess::Server,
+            read_by: ReadAccess::Staff,
+            ..owners(123, "dormancy_deadline", AttributeSyntax::Time)
+        },
+        SchemaAttribute {
+            level: FeatureLevel::LIFECYCLE,
+            read_by: ReadAccess::Staff,
+            ..managers(124, "never_dormant", AttributeSyntax::Flag)
+        },
     ]
 }
 

@@ -247,3 +247,7 @@ pub(crate) const TAKES_REQUESTS: AttributeNumber = AttributeNumber(120);
 pub(crate) const REVIEW_PERIOD: AttributeNumber = AttributeNumber(121);
 /// Number of the attribute with the rule that decides which persons are in a group.
 pub const MEMBER_RULE: AttributeNumber = AttributeNumber(122);
+/// Number of the attribute with the time at which a dormant account is disabled.
+pub const DORMANCY_DEADLINE: AttributeNumber = AttributeNumber(123);
+/// Number of the attribute that exempts a person from being disabled as dormant.
+pub const NEVER_DORMANT: AttributeNumber = AttributeNumber(124);

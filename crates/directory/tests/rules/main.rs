@@ -8,6 +8,7 @@ mod attributes;
 mod checklists;
 mod delegation;
 mod deleted;
+mod dormancy;
 mod factors;
 mod filters;
 mod first_passkeys;

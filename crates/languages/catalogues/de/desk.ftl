@@ -65,6 +65,7 @@ desk-was-created = Erstellt.
 desk-was-restored = Wiederhergestellt.
 desk-was-undone = Die Änderung wurde rückgängig gemacht.
 desk-rule = Regel
+desk-dormant = Ungenutzte Konten
 desk-sessions-ended = Alle Sitzungen sind beendet. Unter „Verbundene Apps“ stehen die, die ihre eigene behalten könnten.
 desk-ways = Anmeldewege
 desk-password = Passwort

@@ -14,6 +14,15 @@ notice-mail =
     { $change } ({ $time }).
 
     Wenn Sie das nicht erwartet haben, wenden Sie sich sofort an Ihre Administration.
+notice-dormant = Ihr Konto wird deaktiviert
+notice-dormant-mail =
+    Guten Tag { $name },
+
+    Sie haben Ihr Konto bei { $site } lange nicht benutzt.
+
+    Wenn Sie es behalten möchten, melden Sie sich vor diesem Zeitpunkt an: { $time }.
+
+    Danach wird es deaktiviert, und nur Ihre Administration kann es wieder aktivieren.
 notice-factors-reset = Ihre zweiten Faktoren wurden zurückgesetzt
 notice-factors-reset-mail =
     Guten Tag { $name },

@@ -63,6 +63,7 @@ desk-was-created = Created.
 desk-was-restored = Restored.
 desk-was-undone = The change was undone.
 desk-rule = Rule
+desk-dormant = Dormant accounts
 desk-sessions-ended = All sessions have ended. Connected apps names those that may keep their own.
 desk-ways = Ways to log in
 desk-password = Password

@@ -13,6 +13,15 @@ notice-mail =
     { $change } at { $time }.
 
     If you did not expect this, tell your administrator at once.
+notice-dormant = Your account will be disabled
+notice-dormant-mail =
+    Hello { $name },
+
+    you have not used your account at { $site } for a long time.
+
+    To keep it, log in before { $time }.
+
+    After that it is disabled, and only your administrator can enable it again.
 notice-factors-reset = Your second factors were reset
 notice-factors-reset-mail =
     Hello { $name },

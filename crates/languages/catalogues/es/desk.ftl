@@ -65,6 +65,7 @@ desk-was-created = Creado.
 desk-was-restored = Restaurado.
 desk-was-undone = Se deshizo el cambio.
 desk-rule = Regla
+desk-dormant = Cuentas sin uso
 desk-sessions-ended = Se cerraron todas las sesiones. «Aplicaciones conectadas» indica las que pueden conservar la suya.
 desk-ways = Formas de acceso
 desk-password = Contraseña

@@ -14,6 +14,15 @@ notice-mail =
     { $change } el { $time }.
 
     Si no lo esperabas, avisa de inmediato a tu administrador.
+notice-dormant = Tu cuenta se desactivará
+notice-dormant-mail =
+    Hola, { $name }:
+
+    Hace mucho que no usas tu cuenta de { $site }.
+
+    Para conservarla, inicia sesión antes del { $time }.
+
+    Después se desactivará, y solo tu administrador podrá volver a activarla.
 notice-factors-reset = Se han restablecido tus segundos factores
 notice-factors-reset-mail =
     Hola, { $name }:

@@ -65,6 +65,7 @@ desk-was-created = Créé.
 desk-was-restored = Restauré.
 desk-was-undone = La modification a été annulée.
 desk-rule = Règle
+desk-dormant = Comptes inutilisés
 desk-sessions-ended = Toutes les sessions sont fermées. « Applications connectées » indique celles qui peuvent garder la leur.
 desk-ways = Moyens de connexion
 desk-password = Mot de passe

@@ -14,6 +14,15 @@ notice-mail =
     { $change } le { $time }.
 
     Si vous ne vous y attendiez pas, prévenez immédiatement votre administrateur.
+notice-dormant = Votre compte sera désactivé
+notice-dormant-mail =
+    Bonjour { $name },
+
+    Vous n’avez pas utilisé votre compte { $site } depuis longtemps.
+
+    Pour le conserver, connectez-vous avant le { $time }.
+
+    Il sera ensuite désactivé, et seul votre administrateur pourra le réactiver.
 notice-factors-reset = Vos seconds facteurs ont été réinitialisés
 notice-factors-reset-mail =
     Bonjour { $name },

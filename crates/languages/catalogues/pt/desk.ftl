@@ -65,6 +65,7 @@ desk-was-created = Criado.
 desk-was-restored = Restaurado.
 desk-was-undone = A alteração foi desfeita.
 desk-rule = Regra
+desk-dormant = Contas sem uso
 desk-sessions-ended = Todas as sessões foram encerradas. “Aplicativos conectados” mostra os que podem manter a sua.
 desk-ways = Formas de acesso
 desk-password = Senha

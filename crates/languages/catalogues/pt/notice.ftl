@@ -14,6 +14,15 @@ notice-mail =
     { $change } em { $time }.
 
     Se você não esperava por isso, avise seu administrador imediatamente.
+notice-dormant = Sua conta será desativada
+notice-dormant-mail =
+    Olá, { $name },
+
+    Você não usa sua conta em { $site } há muito tempo.
+
+    Para mantê-la, entre antes de { $time }.
+
+    Depois disso, ela será desativada, e só seu administrador poderá reativá-la.
 notice-factors-reset = Seus segundos fatores foram redefinidos
 notice-factors-reset-mail =
     Olá, { $name },

@@ -1,4 +1,4 @@
-//! Mails that tell people that their password, a second factor or a mail address has changed.
+//! Mails that tell people that their password, a second factor or a mail address has changed, or that their account is dormant.
 //!
 //! The leader finds these changes in the history. So no interface can forget one, a client cannot prevent a mail by
 //! closing its connection, and the changes of a large import wait on disk.
@@ -104,11 +104,20 @@ fn subject_id(change: CredentialChange) -> &'static str {
         CredentialChange::Linked => "providers-notice-linked",
         CredentialChange::Unlinked => "providers-notice-unlinked",
         CredentialChange::Address => "notice-address",
+        CredentialChange::Dormant(_) => "notice-dormant",
     }
 }
 
 /// Returns the text of a notice. It names no new address, because the former mailbox may be somebody else's.
 fn text(notice: &OwnerNotice, language: Language, site: &str) -> String {
+    if let CredentialChange::Dormant(deadline) = notice.change {
+        let values = [
+            ("name", notice.login_name.as_str()),
+            ("site", site),
+            ("time", &time(language, deadline)),
+        ];
+        return language.format("notice-dormant-mail", &values) + "\n";
+    }
     let values = [
         ("name", notice.login_name.as_str()),
         ("site", site),

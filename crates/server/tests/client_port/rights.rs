@@ -114,6 +114,7 @@ const TABLE: &[(&str, &str)] = &[
     ("PreviewDeliveries", "oO"),
     ("GetReceipt", "oOm"),
     ("TickOff", "oOm"),
+    ("ListDormantAccounts", "oOm"),
     ("GetSso", "oO"),
     ("ChangeSso", "oO"),
     ("PreviewClaims", "oO"),

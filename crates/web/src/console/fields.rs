@@ -48,6 +48,7 @@ const SECTIONS: [(&str, &[&str]); 11] = [
             "locked_until",
             "valid_from",
             "expires",
+            "never_dormant",
             "role",
             "open_to",
             "opens_app",

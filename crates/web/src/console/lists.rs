@@ -83,6 +83,7 @@ pub(super) async fn search(visit: &Visit, is_group: bool) -> Result<Reply, Servi
         );
         if !is_group {
             page = page.link(language.text("desk-import"), Url::Import);
+            page = page.link(language.text("desk-dormant"), Url::Dormant);
         }
     }
     if is_group && !reading.shows_all_groups() {

@@ -149,7 +149,7 @@ fn entry(visit: &Visit) -> String {
         "" | "password" | "factors" | "sessions" | "access" | "links" | "requests" => Url::Profile,
         "new-provider" => Url::Providers,
         "apps" if !rest.is_empty() => Url::AllApps,
-        "import" => Url::Accounts,
+        "import" | "dormant" => Url::Accounts,
         "public-name" => Url::Appearance,
         "elections" | "invite" | "servers" => Url::Cluster,
         first => return format!("{CONSOLE}/{first}"),

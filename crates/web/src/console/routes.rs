@@ -9,7 +9,7 @@ use quorid_service::ServiceError;
 use super::{
     Reply, account, appearance,
     apps::{self, Kind},
-    backups, changes, cluster, confirmation, deleted, deliveries, factor_reset,
+    backups, changes, cluster, confirmation, deleted, deliveries, dormant, factor_reset,
     factors::{self, FactorPage},
     for_operators_only, importing, invitations, joining, links, lists, mail,
     members::{self, WebConsoleClusterAction},
@@ -139,6 +139,7 @@ routes! {
 
     Suggestions for Admitted { GET: suggestions::list(visit).await? }
     Import for Admitted { GET | POST: importing::route(visit).await? }
+    Dormant for Admitted { GET | POST: dormant::answer(visit).await? }
     Invitations for Admitted { GET | POST: invitations::route(visit).await? }
     Deleted for Admitted { GET: deleted::list(visit).await? }
     Restore for Admitted { POST: deleted::restore(visit).await? }

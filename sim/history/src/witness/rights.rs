@@ -102,6 +102,7 @@ impl DirectoryModelFromCommittedLog {
             | Asks::NoteLogin { .. }
             | Asks::ListAddress { .. }
             | Asks::DeleteUnusedInvitation { .. }
+            | Asks::FollowDormancy { .. }
             | Asks::ReplaceRefreshToken { .. }
             | Asks::RedeemGrant { .. }
             | Asks::ReleaseGrant { .. }

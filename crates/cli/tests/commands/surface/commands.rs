@@ -170,6 +170,7 @@ impl Recorder {
             "account enable cleo",
             "account delete cleo",
             "group list",
+            "account dormant --after 90d",
             "service modify ci --set description=Builds",
             "schema create floor_number",
             "sso modify --name Example",

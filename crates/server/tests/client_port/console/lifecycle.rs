@@ -1,12 +1,15 @@
 //! Tests of the pages for joiners, movers and leavers.
 
-use quorid_api::proto::groups_client::GroupsClient;
-use quorid_runtime::access::AccessMode;
+use std::time::Duration;
 
-use super::{OWN, create_ana, hidden, log_in, set, status};
+use quorid_api::proto::{Account, CreateAccountRequest, groups_client::GroupsClient};
+use quorid_runtime::access::AccessMode;
+use tokio::time::timeout;
+
+use super::{OWN, create_ana, hidden, log_in, mail, set, status};
 use crate::{
     rights::{group, join},
-    support::TestServer,
+    support::{TestServer, accounts},
 };
 
 async fn give_ana(server: &TestServer, role: &str) {
@@ -55,4 +58,64 @@ async fn a_user_manager_saves_a_rule_after_its_preview() {
     assert!(!page().await.contains("department=Sales"));
     assert_eq!(status(&post(confirmed).await), "303");
     assert!(page().await.contains("department=Sales"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_dormant_person_gets_a_mail_once_an_operator_has_approved_the_list() {
+    let (server, mut mails) = mail::with_notices().await;
+    create_ana(&server).await;
+    give_ana(&server, "user_manager").await;
+    let operator = server.connect_as_operator().await;
+    let ben = CreateAccountRequest {
+        account: Some(Account {
+            login_name: "ben".to_owned(),
+            real_name: "Ben".to_owned(),
+            ..Account::default()
+        }),
+        ..CreateAccountRequest::default()
+    };
+    accounts(&operator)
+        .create_account(ben)
+        .await
+        .expect("created");
+    crate::changes::set(&operator, "ben", "mail", "ben@example.org").await;
+    server.clock.advance(Duration::from_hours(49));
+    let cookie = log_in(&server, "sesame").await.expect("logged in");
+    let page = async |query: &str| {
+        server
+            .get_with(&format!("/console/dormant{query}"), &[&cookie])
+            .await
+    };
+    let trial = page("?days=1").await;
+    assert!(
+        trial.contains("Accounts: 1") && trial.contains("not warned"),
+        "{trial}"
+    );
+    let save = async |limit: u8| {
+        let form = format!(
+            "seal={}&dormant_after=86400000&dormant_limit={limit}",
+            hidden(&trial, "seal")
+        );
+        status(
+            &server
+                .post("/console/dormant", &[&cookie, OWN], &form)
+                .await,
+        )
+        .to_owned()
+    };
+    assert_eq!(save(1).await, "403");
+
+    give_ana(&server, "operator").await;
+    assert_eq!(save(0).await, "303");
+    assert!(page("").await.contains("nobody is warned or disabled"));
+    assert_eq!(save(1).await, "303");
+    let warning = timeout(Duration::from_secs(120), mails.recv())
+        .await
+        .expect("in time")
+        .expect("a mail");
+    assert!(
+        warning.contains("Hello ben") && warning.contains("log in before"),
+        "{warning}"
+    );
+    assert!(!page("").await.contains("not warned"));
 }

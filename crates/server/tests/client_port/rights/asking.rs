@@ -149,6 +149,13 @@ impl AuthorizationTestGrpcClient {
                 self.deliveries(what).await
             }
             _ if what.contains("Factors") => self.factors(what).await,
+            "ListDormantAccounts" => {
+                let request = self.by(quorid_api::proto::ListDormantAccountsRequest::default());
+                accounts(&self.channel)
+                    .list_dormant_accounts(request)
+                    .await
+                    .map(drop)
+            }
             _ if what.contains("Logins") => self.logins(what).await,
             _ if what.ends_with("Invitations") => self.account_invitations(what).await,
             _ if what.contains("Token") || what.contains("PasswordLink") => self.tokens(what).await,

@@ -1,0 +1,20 @@
+//! Dormant accounts.
+
+use std::time::Duration;
+
+use crate::{
+    Client, Error, Read,
+    proto::{ListDormantAccountsRequest, ListDormantAccountsResponse},
+};
+
+impl Client {
+    /// Lists the persons who have not logged in for the time `after`, or else for that in the setting `dormant_after`.
+    pub async fn list_dormant_accounts(
+        &self,
+        after: Option<Duration>,
+    ) -> Result<ListDormantAccountsResponse, Error> {
+        let after_ms = u64::try_from(after.unwrap_or_default().as_millis()).unwrap_or(u64::MAX);
+        self.read(Read::Linearizable, ListDormantAccountsRequest { after_ms })
+            .await
+    }
+}

@@ -1,0 +1,73 @@
+//! `quorid account dormant`: lists the persons who have not logged in for long.
+
+use std::time::Duration;
+
+use clap::Args;
+use quorid_lab::table::TextTable;
+use serde_json::json;
+
+use crate::shared::{
+    context::Context,
+    errors::{CommandFailure, CommandResult},
+    record::{if_empty, time},
+};
+
+pub(super) const EXAMPLES: &str = "\
+Examples:
+  quorid account dormant --after 90d                a dry run
+  quorid cluster settings --set dormant_after=90d   warns them, and disables them 14 days later
+  quorid account dormant                            who is warned, and until when
+  quorid modify ana --set never_dormant=true        an exception";
+
+#[derive(Args, Debug)]
+pub(crate) struct DormantArgs {
+    /// Time without a login, such as 90d [default: the setting dormant_after]
+    #[arg(long, value_name = "DURATION", value_parser = humantime::parse_duration)]
+    after: Option<Duration>,
+}
+
+pub(super) async fn run(args: DormantArgs, context: &Context) -> CommandResult {
+    let report = context.client.list_dormant_accounts(args.after).await?;
+    if report.after_ms == 0 {
+        return Err(CommandFailure::usage(
+            "the setting dormant_after is 0, so no account counts as dormant",
+        )
+        .hint("--after 90d, for a dry run"));
+    }
+    let total = report.total;
+    if report.held {
+        context.out.warn(&format!(
+            "with so many, nobody is warned or disabled; to approve them: quorid cluster settings --set dormant_limit={total}"
+        ));
+    }
+    let mut table = TextTable::new(&["login name", "last login", "disabled at", "mail"]);
+    let mut accounts = Vec::new();
+    for account in &report.accounts {
+        let last_login = time(account.last_login_day);
+        let deadline = time(account.disable_time);
+        table.row([
+            account.login_name.as_str(),
+            last_login.split_once('T').map_or("none", |(day, _)| day),
+            if_empty(&deadline, "not warned"),
+            if account.has_mail {
+                "yes"
+            } else {
+                "no address"
+            },
+        ]);
+        accounts.push(json!({
+            "id": account.id,
+            "login_name": account.login_name,
+            "last_login_day": last_login,
+            "disable_time": deadline,
+            "has_mail": account.has_mail,
+        }));
+    }
+    let text = if total == 0 {
+        "no account is dormant".to_owned()
+    } else {
+        format!("{table}\n{total} in all")
+    };
+    let json = json!({"accounts": accounts, "total": total, "after_ms": report.after_ms, "held": report.held});
+    context.out.result(&json, text)
+}
