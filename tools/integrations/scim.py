@@ -35,6 +35,8 @@ EXPLAINED = {
         "a value that is added to a list leaves the others there (RFC 7644, 3.5.2.1)",
     **{f"scim2-tester: check_{verb}_attribute[Group][urn:ietf:params:scim:schemas:extension:quorid:2.0:Group:follows_claim]":
         "its group has a role, and so must not follow a claim" for verb in ("add", "replace")},
+    **{f"scim2-tester: check_{verb}_attribute[Group][urn:ietf:params:scim:schemas:extension:quorid:2.0:Group:member_rule]":
+        "a random text is no rule" for verb in ("add", "replace")},
     "scim-sanity: PATCH /Groups/{id} add member": "it adds somebody who does not exist",
 }
 
@@ -106,8 +108,8 @@ def tester(url, ca, _work):
     generate = filling.generate_random_value
 
     def fill(context, path, **limits):
-        """Groups with all attributes have a role, and such a group must not follow a claim."""
-        return None if str(path).endswith(":follows_claim") else generate(context, path, **limits)
+        """Groups with all attributes have a role, and such a group must not follow a claim. Their members exclude a rule."""
+        return None if str(path).endswith((":follows_claim", ":member_rule")) else generate(context, path, **limits)
 
     filling.get_random_example_value = example
     filling.generate_random_value = fill
