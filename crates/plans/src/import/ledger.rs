@@ -2,7 +2,7 @@
 //! existed. This module records what each line would create, to find conflicts between lines too.
 
 use std::{
-    collections::HashMap,
+    collections::{HashMap, HashSet},
     hash::{DefaultHasher, Hash, Hasher as _},
 };
 
@@ -23,6 +23,8 @@ pub(super) struct Ledger {
     /// Accounts and groups that the import would create, by name, each with its line number and a
     /// hash of the line.
     created: HashMap<String, (u64, u64)>,
+    /// New login names of existing accounts.
+    renamed: HashSet<String>,
     /// For each unique attribute value in the import file, the name of the account or group that
     /// would get it, and the line number.
     values: HashMap<UniqueValueKey, (String, u64)>,
@@ -34,13 +36,15 @@ impl Ledger {
             schema,
             update,
             created: HashMap::new(),
+            renamed: HashSet::new(),
             values: HashMap::new(),
         }
     }
 
-    /// Whether a line of the import file would create the account with this login name.
+    /// Whether a line of the import file would create the account with this login name, or rename one to it.
     pub(super) fn creates(&self, login_name: &str) -> bool {
-        self.created.contains_key(&normal_name(login_name))
+        let name = normal_name(login_name);
+        self.created.contains_key(&name) || self.renamed.contains(&name)
     }
 
     /// Records the dry-run result of an import line, and corrects the result if an earlier line
@@ -114,6 +118,8 @@ impl Ledger {
         if effect == Effect::Created {
             let content = (line, object.content);
             self.created.insert(key_name, content);
+        } else if object.fields.iter().any(|field| field == "login_name") {
+            self.renamed.insert(key_name);
         }
         object.effect = effect;
         if effect == Effect::Unchanged {
