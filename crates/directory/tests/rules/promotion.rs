@@ -20,22 +20,23 @@ use crate::{
     },
 };
 
-const SEEDS: u8 = 24;
+const SEEDS: u8 = 12;
 const STEPS: usize = 400;
 /// Their ids count from 1.
 const PERSONS: [&str; 8] = ["olga", "ana", "ben", "mona", "hedy", "rita", "carl", "dora"];
 /// Their ids count from 20.
 const GROUPS: [&str; 9] = [
-    "team", "leads", "managers", "desk", "readers", "admins", "oncall", "inner", "spare",
+    "team", "leads", "managers", "desk", "staff", "admins", "oncall", "inner", "spare",
 ];
 const KINDS: usize = 18;
 
 #[test]
 fn no_sequence_of_actions_without_an_operator_gives_anybody_a_role() {
     let mut accepted = BTreeSet::new();
-    for seed in 0..SEEDS {
+    let roles = Role::ALL.into_iter().filter(|role| *role != Role::Operator);
+    for (seed, role) in (0..SEEDS).zip(roles.cycle()) {
         let mut random = TestRng::from_seed(RngAlgorithm::ChaCha, &[seed; 32]);
-        let mut site = arranged(&mut random);
+        let mut site = arranged(&mut random, role);
         let mut before = holdings(&site);
         for step in 0..STEPS {
             // The user manager and the first owner can do most, so they act most often.
@@ -68,7 +69,8 @@ fn no_sequence_of_actions_without_an_operator_gives_anybody_a_role() {
 }
 
 /// A site in which an operator has given every group an owner, and has made mistakes that others could revert.
-fn arranged(random: &mut TestRng) -> Site {
+/// Rita has `role`.
+fn arranged(random: &mut TestRng, role: Role) -> Site {
     let mut site = Site::new();
     for (id, name) in (5..).zip(&PERSONS[4..]) {
         site.operate(create_with_password(id, name, "x"));
@@ -78,13 +80,13 @@ fn arranged(random: &mut TestRng) -> Site {
     }
     for operation in [
         configure("desk", "role", "help_desk"),
-        configure("readers", "role", "reader"),
+        configure("staff", "role", role.as_str()),
         configure("admins", "role", "operator"),
         configure("admins", "may_join", "oncall"),
         configure("inner", "owned_by_group", "leads"),
         nest("desk", "inner"),
         add("desk", "hedy"),
-        add("readers", "rita"),
+        add("staff", "rita"),
         renew("inner", by_login("ben"), Some(2)),
         add("admins", "dora"),
         remove("admins", "dora"),
