@@ -25,10 +25,10 @@ const STEPS: usize = 400;
 /// Their ids count from 1.
 const PERSONS: [&str; 8] = ["olga", "ana", "ben", "mona", "hedy", "rita", "carl", "dora"];
 /// Their ids count from 20.
-const GROUPS: [&str; 9] = [
-    "team", "leads", "managers", "desk", "staff", "admins", "oncall", "inner", "spare",
+const GROUPS: [&str; 10] = [
+    "team", "leads", "managers", "desk", "staff", "admins", "oncall", "inner", "spare", "ruled",
 ];
-const KINDS: usize = 18;
+const KINDS: usize = 19;
 
 #[test]
 fn no_sequence_of_actions_without_an_operator_gives_anybody_a_role() {
@@ -85,6 +85,7 @@ fn arranged(random: &mut TestRng, role: Role) -> Site {
         configure("admins", "may_join", "oncall"),
         configure("inner", "owned_by_group", "leads"),
         nest("desk", "inner"),
+        nest("desk", "ruled"),
         add("desk", "hedy"),
         add("staff", "rita"),
         renew("inner", by_login("ben"), Some(2)),
@@ -99,8 +100,12 @@ fn arranged(random: &mut TestRng, role: Role) -> Site {
             "owned_by",
             pick(random, &["olga", "olga", "ben", "mona", "hedy"]),
         ));
-        site.operate(configure(group, "takes_requests", "true"));
+        if !["spare", "ruled"].contains(&group) {
+            site.operate(configure(group, "takes_requests", "true"));
+        }
     }
+    // Its pass is still due when the others begin.
+    site.operate(configure("ruled", "member_rule", "department=it"));
     site
 }
 
@@ -108,6 +113,7 @@ fn operations(kind: usize, random: &mut TestRng, site: &Site) -> Vec<Operation> 
     let person = pick(random, &PERSONS);
     let group = pick(random, &GROUPS);
     let other = pick(random, &GROUPS);
+    let department = pick(random, &["it", "sales"]);
     let object = pick(
         random,
         &[by_login("carl"), by_login("dora"), by_group_name(group)],
@@ -141,11 +147,11 @@ fn operations(kind: usize, random: &mut TestRng, site: &Site) -> Vec<Operation> 
             by_login(person),
             HashChange::Set(verifier(&site.log.revision.to_string())),
         ),
-        11 => change(by_login(person), vec![set("department", other)]),
+        11 => change(by_login(person), vec![set("department", department)]),
         12 => delete(object),
         13 | 14 => restore(object),
         15 => {
-            let id = random.random_range(20..29);
+            let id = random.random_range(20..30);
             let edits = GroupMemberEdits {
                 add: vec![by_login(person)],
                 remove: Vec::new(),
@@ -156,6 +162,7 @@ fn operations(kind: usize, random: &mut TestRng, site: &Site) -> Vec<Operation> 
                 Operation::CommitStaged(commit(change, id, 1)),
             ];
         }
+        16 => configure(group, "member_rule", &format!("department={department}")),
         _ => {
             let revisions = Vec::from_iter(site.log.directory.changes().keys().copied());
             Operation::Revert {
