@@ -5,7 +5,12 @@ use std::{env, error::Error, fs, path::PathBuf};
 use prost::Message as _;
 
 /// Messages that the command line prints as they are, with the feature `json`.
-const PRINTED: [&str; 16] = [
+const PRINTED: &[&str] = &[
+    "AccessChange",
+    "AccessEntry",
+    "AccessHolder",
+    "AccessPath",
+    "AccessResource",
     "AccountInvitation",
     "AttributeChange",
     "AttributeDefinition",
@@ -60,6 +65,7 @@ fn main() -> Result<(), Box<dyn Error>> {
             "quorid/v1/site.proto",
             "quorid/v1/sso.proto",
             "quorid/v1/tokens.proto",
+            "quorid/v1/reports.proto",
         ],
         ["proto"],
     )?;
@@ -84,6 +90,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     }
     builder
         .message_attribute(".quorid.v1.LackingFeature", json("serde(transparent)"))
+.message_attribute(".quorid.v1.AccessPath", json("serde(transparent)"))
         .bytes(".quorid.v1.BackupRows")
         // The protobuf messages in this list contain secrets, so they get no `Debug`
         // implementation, which would print them.

@@ -26,6 +26,7 @@ use crate::{
         UpdateAccountRequest, ValidateRequest, ValidateResponse,
         validate_request::Request as Change,
     },
+    report::Draft,
     request_id::{WithLateId, new_request_id, new_timed_request_id},
     retries::{CallRoutingAndRetryPolicy, CallTargetServers, FailedCallTries, RetryingRpcSender},
     rpc::{AnyRequest, SHORT_PAGE, UnaryRpcRequest, WriteRpcRequest},
@@ -42,6 +43,8 @@ pub struct Client {
     session: Arc<RevisionsSeenByClient>,
     /// Whether the client only validates changes.
     dry_run: bool,
+    /// Collects the changes in place of making them.
+    draft: Option<Draft>,
 }
 
 pub(crate) struct ApiClientInner {
@@ -87,6 +90,7 @@ impl Client {
             deadline: config.deadline,
             session: Arc::default(),
             dry_run: false,
+            draft: None,
         })
     }
 
@@ -120,9 +124,22 @@ impl Client {
         }
     }
 
-    /// Whether this client only validates changes, because [`dry_run`](Self::dry_run) returned it.
+    /// Returns a client that changes nothing, and adds its changes to a draft for
+    /// [`preview_access`](Self::preview_access). It takes the same changes as a [dry run](Self::dry_run).
+    ///
+    /// A client that makes dry runs still has each change validated alone. Any other sends nothing and
+    /// returns empty objects, so a change may name what an earlier one creates.
+    pub fn drafting(&self, draft: &Draft) -> Self {
+        Self {
+            draft: Some(draft.clone()),
+            ..self.clone()
+        }
+    }
+
+    /// Whether this client changes nothing, because [`dry_run`](Self::dry_run) or
+    /// [`drafting`](Self::drafting) returned it.
     pub fn is_dry_run(&self) -> bool {
-        self.dry_run
+        self.dry_run || self.draft.is_some()
     }
 
     /// Returns an account without its groups and its last login. Attributes that the client may not
@@ -367,10 +384,18 @@ impl Client {
         mut plan: CallRoutingAndRetryPolicy,
         mut request: R,
     ) -> Result<R::Answer, Error> {
-        if self.dry_run
+        if self.is_dry_run()
             && let Some(change) = request.validation()
         {
-            return self.validate::<R>(change).await;
+            let answer = if self.dry_run {
+                self.validate::<R>(change.clone()).await?
+            } else {
+                R::Answer::default()
+            };
+            if let Some(draft) = &self.draft {
+                draft.add(change);
+            }
+            return Ok(answer);
         }
         let mut trail = FailedCallTries::default();
         if !request.request_id().is_empty() {
@@ -449,7 +474,7 @@ impl Client {
         request: &dyn AnyRequest,
         trail: &mut FailedCallTries,
     ) -> Result<A, Error> {
-        if self.dry_run && plan.write {
+        if self.is_dry_run() && plan.write {
             return Err(unimplemented(
                 "this change cannot be validated without making it",
             ));

@@ -300,7 +300,7 @@ impl Client {
         members: MemberChanges,
     ) -> Result<Group, Error> {
         let MemberChanges { add, remove } = members;
-        if answer.members_changed || (add.is_empty() && remove.is_empty()) {
+        if answer.members_changed || self.is_dry_run() || (add.is_empty() && remove.is_empty()) {
             return Ok(answer);
         }
         self.change_members(ChangeMembers {

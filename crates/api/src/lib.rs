@@ -73,6 +73,7 @@ pub mod pem;
 mod ping_timer;
 mod provider;
 mod reason;
+mod report;
 mod request_id;
 mod request_stream;
 mod retries;
@@ -117,6 +118,7 @@ pub use proto::{
     SettingChange, SsoConfiguration, Token,
 };
 pub use reason::Reason;
+pub use report::Draft;
 pub use rpc::SHORT_PAGE;
 pub use schema::NewAttribute;
 pub use tls::{ClientTls, ClientTlsFiles, TlsError};

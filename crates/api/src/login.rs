@@ -1,8 +1,14 @@
 //! Calls about recent logins.
 
+use futures_util::Stream;
+
 use crate::{
     AccountName, Client, Error, Read,
-    proto::{CountLoginsRequest, CountLoginsResponse, ListLoginsRequest, ListLoginsResponse},
+    client::pages,
+    proto::{
+        CountLoginsRequest, CountLoginsResponse, ListAllLoginsRequest, ListAllLoginsResponse,
+        ListLoginsRequest, ListLoginsResponse,
+    },
 };
 
 impl Client {
@@ -18,6 +24,23 @@ impl Client {
             read: Some(read.options(self.session_revision())),
         };
         self.read(read, request).await
+    }
+
+    /// Streams the pages of the recent logins of all accounts. For auditors, user managers and operators.
+    pub fn all_logins(
+        &self,
+        only_failed: bool,
+    ) -> impl Stream<Item = Result<ListAllLoginsResponse, Error>> + Send + use<> {
+        pages(self.clone(), move |client, page_token| async move {
+            let request = ListAllLoginsRequest {
+                only_failed,
+                page_size: 0,
+                page_token,
+            };
+            let page = client.read(Read::Stale, request).await?;
+            let next = page.next_page_token.clone();
+            Ok((vec![page], next))
+        })
     }
 
     /// Returns the numbers of logins in each of the last 24 hours. For user managers and operators.

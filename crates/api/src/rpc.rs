@@ -19,7 +19,7 @@ use crate::{
         groups_client::GroupsClient as Groups, imports_client::ImportsClient as Imports,
         invitations_client::InvitationsClient as Invitations,
         logins_client::LoginsClient as Logins, mail_client::MailClient as Mail,
-        providers_client::ProvidersClient as Providers,
+        providers_client::ProvidersClient as Providers, reports_client::ReportsClient as Reports,
         requests_client::RequestsClient as Requests, schema_client::SchemaClient as Schema,
         site_client::SiteClient as Site, sso_client::SsoClient as Sso,
         tokens_client::TokensClient as Tokens, validate_request::Request as Change,
@@ -209,7 +209,7 @@ async fn call_first_version<R: MultiplexableRpcRequest>(
 }
 
 /// Request type of a call that changes data and has a request id.
-pub(crate) trait WriteRpcRequest: UnaryRpcRequest {
+pub(crate) trait WriteRpcRequest: UnaryRpcRequest<Answer: Default> {
     /// The field of the request that contains its request id.
     fn request_id(&mut self) -> &mut String;
 
@@ -381,7 +381,11 @@ rpcs! {
     Tokens.revoke_tokens(RevokeTokensRequest) -> ();
     Factors.list_factors(ListFactorsRequest) -> proto::ListFactorsResponse;
     Factors.reset_factors(ResetFactorsRequest) -> proto::ResetFactorsResponse;
+    Reports.list_access(ListAccessRequest) -> proto::ListAccessResponse;
+    Reports.list_access_changes(ListAccessChangesRequest) -> proto::ListAccessChangesResponse;
+    Reports.preview_access(PreviewAccessRequest) -> proto::AccessEffects;
     Logins.list_logins(ListLoginsRequest) -> proto::ListLoginsResponse;
+    Logins.list_all_logins(ListAllLoginsRequest) -> proto::ListAllLoginsResponse;
     Logins.count_logins(CountLoginsRequest) -> proto::CountLoginsResponse;
     AccountInvitations.send_invitations(SendInvitationsRequest) -> proto::InvitationResults;
     AccountInvitations.cancel_invitations(CancelInvitationsRequest) -> proto::InvitationResults;

@@ -1,5 +1,6 @@
 //! The commands, with a file or a folder for each.
 
+pub(crate) mod access;
 pub(crate) mod account;
 pub(crate) mod app;
 pub(crate) mod apply;
@@ -88,6 +89,9 @@ pub(crate) enum CliCommand {
     /// Shows the changes of one account or group
     #[command(after_help = changes::HISTORY_EXAMPLES)]
     History(ClientArgs<changes::ShowObjectHistoryArgs>),
+    /// Shows who can open what, why, and since when
+    #[command(after_help = access::EXAMPLES)]
+    Access(ClientArgs<access::AccessArgs>),
     /// Shows recent and failed logins, with their reasons
     #[command(after_help = logins::EXAMPLES)]
     Logins(ClientArgs<logins::LoginsArgs>),
@@ -208,6 +212,7 @@ impl CliCommand {
             Self::Changes(c) => client(outer, c, changes::changes),
             Self::Revert(c) => client(outer, c, changes::revert),
             Self::History(c) => client(outer, c, changes::history),
+            Self::Access(c) => client(outer, c, access::run),
             Self::Logins(c) => client(outer, c, logins::run),
             Self::Restore(c) if c.args.server.are_given() => {
                 let options = c.options.over(outer);

@@ -15,7 +15,7 @@ const PARTS: &[(&str, &str)] = &[
         "Groups, programs and attributes",
         "group service token schema",
     ),
-    ("Single sign-on", "sso app factor provider delivery"),
+    ("Single sign-on", "sso app access factor provider delivery"),
     (
         "History and deleted objects",
         "changes history logins revert restore purge free-name",

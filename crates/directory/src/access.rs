@@ -1,12 +1,14 @@
 //! The decision whether an account gets into an app or an API.
 //!
-//! **Invariant:** logins, tokens, introspection, deliveries and previews all ask [`decide`], and have no rule of their own.
+//! **Invariant:** logins, tokens, introspection, deliveries, previews and reports all ask [`decide`], and have no rule of their own.
 //!
 //! **Invariant:** a stored or signed list of scopes is only an upper bound. [`decide`] reduces it at each use.
 
 mod applicant;
 pub mod entitlements;
 mod opening;
+pub mod report;
+pub mod timeline;
 
 use std::collections::BTreeMap;
 
@@ -21,9 +23,12 @@ use crate::object::{AccountBar, DirectoryObject, ObjectKind};
 use crate::schema::{API_SCOPE, NEEDS_CONFIRMED_NAME};
 use crate::view::ObjectView;
 
-pub use applicant::Applicant;
+pub use applicant::{Applicant, Memberships};
 pub use opening::{EVERYBODY, GROUPS, OpenTo, open_to};
 pub(crate) use opening::{check_apps_of_deleted, keep_apps_closed, opening_groups};
+
+/// Stands for a login whose strength is checked later.
+pub const STRONGEST_LOGIN: LoginMethod = LoginMethod::Passkey;
 
 /// The service that an account wants to use, and the way in which it comes.
 #[derive(Debug, Clone, Copy)]
@@ -233,10 +238,7 @@ impl Case<'_> {
             ..Admission::UNLIMITED
         };
         if let OpenTo::Groups(groups) = &self.open_to {
-            let own = self.applicant.among(groups);
-            let last_end = own.clone().map(|reach| reach.until).max();
-            admission.end_by(last_end.ok_or(Refusal::NotInGroup)?);
-            admission.paths = own.map(|reach| self.applicant.path(reach)).collect();
+            admission.rely_on(self.applicant, groups)?;
         }
         let lacks_mail = Subject::chosen_by(self.service) == Subject::Mail
             && Subject::Mail.of(account).is_none();
@@ -293,6 +295,15 @@ impl Admission {
         needs_factor: false,
         until: Time::NEVER,
     };
+
+    /// Needs a membership in one of these groups, which are in ascending order.
+    fn rely_on(&mut self, applicant: &Applicant, groups: &[ObjectId]) -> Result<(), Refusal> {
+        let own = applicant.among(groups);
+        let last_end = own.clone().map(|reach| reach.until).max();
+        self.end_by(last_end.ok_or(Refusal::NotInGroup)?);
+        self.paths = own.map(|reach| applicant.path(reach)).collect();
+        Ok(())
+    }
 
     fn end_by(&mut self, end: Time) {
         self.until = self.until.min(end);

@@ -71,6 +71,14 @@ impl Flow {
         self.into()
     }
 
+    /// The flow by which people log in to an app: that of a browser, unless it has only that of devices.
+    pub fn for_login(app: &DirectoryObject) -> Self {
+        [Self::AuthorizationCode, Self::DeviceCode]
+            .into_iter()
+            .find(|flow| flow.check(app).is_ok())
+            .unwrap_or(Self::AuthorizationCode)
+    }
+
     /// Checks that a client may use this flow. One without `client_flow` has all for which it is equipped, but an agent
     /// does not act in its own name. The attribute means nothing for SAML.
     pub fn check(self, client: &DirectoryObject) -> Result<(), FlowRefusal> {

@@ -101,6 +101,29 @@ pub fn last_record_of_deleted<H: DirectoryHistoryReader>(
     Ok(its_own.map(|record| (revision, record)))
 }
 
+/// The attributes and the password version that the object with this id had before a change; `None` if it did not exist.
+/// An object that was purged has no attributes.
+pub(crate) fn object_before(
+    id: &ObjectId,
+    after: Option<DirectoryObject>,
+    record: &ChangeRecord,
+) -> Option<DirectoryObject> {
+    if record.id != *id || record.done == ObjectChangeKind::Changed {
+        let mut object = after?;
+        undo(&mut object, record);
+        return Some(object);
+    }
+    let purged = || {
+        placeholder_object(&ObjectChangeSummary {
+            change_kind: record.done,
+            kind: record.kind,
+            id: record.id,
+            version: Revision(0),
+        })
+    };
+    (record.done == ObjectChangeKind::Deleted).then(|| record.last_state().unwrap_or_else(purged))
+}
+
 /// Resets the attributes and the password version of an object to those before the recorded change.
 fn undo(object: &mut DirectoryObject, record: &ChangeRecord) {
     let mut reset = |number, before: &[AttributeValue]| {

@@ -20,7 +20,7 @@
 //! | 11 | a long history is redacted in steps; a group with very many groups as members is not deleted |
 //! | 12 | settings for privacy and confirmations; the day of the last login; unused invitations are deleted |
 //! | 13 | staged changes of members; states of grants; unconfirmed second factors; marks of strangers; links end with an address; APIs and claims; passkeys instead of passwords; deadlines; deliveries; providers; imported credentials |
-//! | 14 | an app stays closed without groups; flows and PKCE of clients; unique client ids; every loss of access ends a grant; accounts are bound to their provider; confirmed login names; evidence and checklists for receipts, options of SCIM receivers, headers of webhooks; options of tokens, of SAML apps and of providers; several APIs in a login; tokens in Keycloak's format, tried addresses, further hashes; mail, backups and texts of the site; owners of groups, requests and reviews |
+//! | 14 | an app stays closed without groups; flows and PKCE of clients; unique client ids; every loss of access ends a grant; accounts are bound to their provider; confirmed login names; evidence and checklists for receipts, options of SCIM receivers, headers of webhooks; options of tokens, of SAML apps and of providers; several APIs in a login; tokens in Keycloak's format, tried addresses, further hashes; mail, backups and texts of the site; auditors; owners of groups, requests and reviews |
 //!
 //! Every new field or operation of commands needs the next level. So does every change in the effect of an existing
 //! command.
@@ -34,7 +34,8 @@ use crate::{
     id::{RequestEpoch, RequestId},
     model::StoredHash,
     object::ObjectKind,
-    schema::{AttributeNumber, GROUP_NAME, LOGIN_NAME, Schema},
+    rights::Role,
+    schema::{AttributeNumber, GROUP_NAME, LOGIN_NAME, ROLE, Schema},
     site::Site,
     syntax::DEFAULT_SIGNING_ALGORITHM,
     token::TokenPurpose,
@@ -169,6 +170,8 @@ impl FeatureLevel {
     pub const APP_OPTIONS: Self = Self(14);
     /// Tokens in Keycloak's format, tried addresses, the state of migrated groups and clients, and further hashes.
     pub const MIGRATIONS: Self = Self(14);
+    /// The role `auditor`.
+    pub const AUDITORS: Self = Self(14);
     /// Mail, backups and texts as settings of the site, a dark logo, and former hosts.
     pub const SITE: Self = Self(14);
     /// Groups by rule, and dormant accounts.
@@ -426,10 +429,23 @@ fn of_kind(kind: ObjectKind) -> FeatureLevel {
 }
 
 fn of_edits(edits: &[AttributeEdit]) -> FeatureLevel {
-    let levels = edits
-        .iter()
-        .map(|edit| of_attribute(edit.attribute).max(of_name(edit)));
+    let levels = edits.iter().map(|edit| {
+        of_attribute(edit.attribute)
+            .max(of_name(edit))
+            .max(of_role(edit))
+    });
     levels.max().unwrap_or(FeatureLevel::BASE)
+}
+
+/// The feature level that a role needs. Older servers would not protect the members of a role that they do not know.
+fn of_role(edit: &AttributeEdit) -> FeatureLevel {
+    let mut values = edit.action.values().iter();
+    if edit.attribute == ROLE && values.any(|value| value.as_text() == Some(Role::Auditor.as_str()))
+    {
+        FeatureLevel::AUDITORS
+    } else {
+        FeatureLevel::BASE
+    }
 }
 
 /// The feature level that a new name needs. Older servers could not look up a name with one of these characters.

@@ -22,6 +22,7 @@ pub mod delegation;
 mod deleted;
 pub mod delivery;
 mod dormancy;
+mod draft;
 mod edit;
 mod event;
 mod execute;
@@ -92,6 +93,7 @@ pub use decide::{Decision, decide, decide_with, reject_above_level};
 pub use definition::{AttributeProperties, Definition, InvalidAttributeDefinition};
 pub use deleted::{ExpiringItem, Expiry, LoginNameReservation, OwnershipReason, Tombstone};
 pub use dormancy::Dormancy;
+pub use draft::Draft;
 pub use edit::{AttributeEdit, EditAction};
 pub use event::{
     CommandOutcome, CommandReply, Effect, ObjectChangeKind, ObjectChangeSummary, StateChangeEvent,

@@ -26,6 +26,8 @@
 //! | read changes | yes | yes | | of itself | |
 //! | change the cluster | yes | | | | |
 //!
+//! An auditor reads changes as a user manager does, and has no other right in this table.
+//!
 //! An account with a second factor or a link to a provider counts as having a password. One with a second factor cannot
 //! delete itself. Links are removed like second factors.
 //!
@@ -81,6 +83,8 @@ use crate::{
 pub enum Role {
     /// The role whose members can read attributes with the `read_by` value `staff`.
     Reader,
+    /// The role whose members can also read the history, logins and reports about access. It changes nothing.
+    Auditor,
     /// The role whose members can set the passwords of accounts that have no role.
     HelpDesk,
     /// The role whose members can create, change and delete accounts and groups that have no role.
@@ -91,12 +95,18 @@ pub enum Role {
 
 impl Role {
     /// All roles that a group can grant.
-    pub const ALL: [Self; 4] = [
+    pub const ALL: [Self; 5] = [
         Self::Reader,
+        Self::Auditor,
         Self::HelpDesk,
         Self::UserManager,
         Self::Operator,
     ];
+
+    /// Whether this role has all rights of another.
+    pub fn includes(self, other: Self) -> bool {
+        self >= other && (self, other) != (Self::HelpDesk, Self::Auditor)
+    }
 
     /// Name of the role, as the attribute `role` contains it.
     pub fn as_str(self) -> &'static str {
@@ -114,6 +124,7 @@ impl fmt::Display for Role {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::Reader => "those who have a role",
+            Self::Auditor => "auditors, user managers and operators",
             Self::HelpDesk => "the help desk, user managers and operators",
             Self::UserManager => "user managers and operators",
             Self::Operator => "operators",
@@ -142,6 +153,8 @@ pub enum Action<'a> {
     ChangeFactors(&'a DirectoryObject),
     /// Reading the history of the object with this id, or of all objects if it is `None`.
     ReadHistory(Option<ObjectId>),
+    /// Reading the present access of one account, and the reasons for its refusals.
+    ExplainAccess,
     /// Requesting or cancelling invitations. Each account also needs the right to create a password link for it.
     Invite,
     /// Reading the invitations of all accounts.
@@ -272,7 +285,7 @@ fn contain_any_of<O: ObjectView>(
     Ok(false)
 }
 
-fn own_roles(group: &DirectoryObject) -> impl Iterator<Item = Role> {
+pub(crate) fn own_roles(group: &DirectoryObject) -> impl Iterator<Item = Role> {
     let values = group.values(ROLE).iter();
     values.filter_map(|value| Role::parse(value.as_text()?))
 }
@@ -422,7 +435,13 @@ fn check_roles<O: ObjectView>(
                 | ObjectAccessLevel::Operator => Ok(()),
             }
         }
-        Action::ReadHistory(_) if asking.has(Role::UserManager) => Ok(()),
+        Action::ReadHistory(_) | Action::ExplainAccess
+            if asking.has(Role::UserManager) || asking.has(Role::Auditor) =>
+        {
+            Ok(())
+        }
+        Action::ExplainAccess if asking.has(Role::HelpDesk) => Ok(()),
+        Action::ExplainAccess => Err(role_needed(Role::HelpDesk)),
         Action::ReadHistory(Some(of)) if asking.is(&of) => Ok(()),
         Action::ReadHistory(_) => Err(role_needed(Role::UserManager)),
         Action::Invite | Action::ReadInvitations

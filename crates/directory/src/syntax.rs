@@ -143,7 +143,7 @@ pub enum ValueError {
 const POSIX_NUMBERS: RangeInclusive<u64> = 1..=4_294_967_294;
 
 const POSIX_NUMBER: &str = "a number from 1 to 4294967294";
-const ROLE: &str = "one of reader, help_desk, user_manager, operator";
+const ROLE: &str = "one of reader, auditor, help_desk, user_manager, operator";
 const LINE: &str = "text of one line";
 const TEXT: &str = "text without control characters";
 const GROUP_NAME: &str = "a name such as `Head office` that is not a UUID";

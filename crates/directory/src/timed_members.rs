@@ -5,6 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use crate::access::Memberships;
 use crate::command::{GroupMemberEdits, ObjectSelector, Principal};
 use crate::delegation::Term;
 use crate::event::StateChangeEvent;
@@ -91,18 +92,18 @@ pub(crate) struct Reach {
 
 /// All groups that contain an object at this time, the nearest first. Below feature level 14, a membership counts until the
 /// leader has removed it.
-pub(crate) fn reached_groups<V: StateView>(
+pub(crate) fn reached_groups<V: Memberships>(
     view: &V,
     object: &ObjectId,
     now: Time,
 ) -> Result<Vec<Reach>, V::Error> {
-    let has_ends = view.has_membership_ends()?;
+    let has_ends = view.has_ends()?;
     let mut memberships = Vec::new();
     let order = all_groups_of(object, |&member| {
         let mut groups = Vec::new();
         for group in view.groups_of(&member)? {
             let end = if has_ends {
-                view.membership_end(&group, &member)?
+                view.end(&group, &member)?
             } else {
                 None
             };

@@ -141,9 +141,7 @@ pub trait StateView: DirectoryHistoryReader {
 
     /// The values of a group that tokens may have: those of [`CLAIMED_ATTRIBUTES`], in this order.
     fn claimed_texts(&self, group: &ObjectId) -> Result<[Vec<String>; 4], Self::Error> {
-        let group = self.object(group)?;
-        let texts = |attribute| group.iter().flat_map(move |group| group.texts(attribute));
-        Ok(CLAIMED_ATTRIBUTES.map(|attribute| texts(attribute).map(str::to_owned).collect()))
+        Ok(claimed_texts(self.object(group)?.as_ref()))
     }
 
     /// The first deadlines, in ascending order, at most `limit`.
@@ -267,3 +265,20 @@ pub struct HistoryRecordSummary {
     /// Size of the history record in bytes.
     pub bytes: u64,
 }
+
+/// The values of [`CLAIMED_ATTRIBUTES`] of a group.
+pub(crate) fn claimed_texts(group: Option<&DirectoryObject>) -> [Vec<String>; 4] {
+    let texts = |attribute| group.iter().flat_map(move |group| group.texts(attribute));
+    CLAIMED_ATTRIBUTES.map(|attribute| texts(attribute).map(str::to_owned).collect())
+}
+
+/// Implements methods of a view by those of a view inside it.
+macro_rules! forward {
+    (|$outer:ident| $inner:expr; $($method:ident($($name:ident: $type:ty),*) -> $result:ty;)*) => {$(
+        fn $method(&self, $($name: $type),*) -> Result<$result, Self::Error> {
+            let $outer = self;
+            $inner.$method($($name),*)
+        }
+    )*};
+}
+pub(crate) use forward;

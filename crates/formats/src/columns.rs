@@ -6,7 +6,7 @@ use parking_lot::Mutex;
 use quorid_directory::{ObjectKind, Schema, SchemaAttribute};
 
 use super::{
-    COMPUTED_COLUMNS, KIND,
+    COMPUTED_COLUMNS, KIND, LAST_LOGIN_DAY,
     account::ParsedAccount,
     attributes,
     column_names::{GOOGLE_LOGIN, loosely, may_limit_logins, usual_field},
@@ -350,6 +350,7 @@ impl<'s> ImportColumnRules<'s> {
             same(field.name(), column) && self.may_provide_field(column, *field, origin)
         });
         let servers = COMPUTED_COLUMNS.iter().any(|it| same(it, column))
+            || same(LAST_LOGIN_DAY, column)
             || is_read_only_attribute(self.schema, column);
         match named {
             Some(field) => Some(vec![field]),

@@ -52,6 +52,9 @@ pub const COMPUTED_COLUMNS: [&str; 9] = [
     "etag",
 ];
 
+/// Column that an export has on request. An import ignores it.
+pub const LAST_LOGIN_DAY: &str = "last_login_day";
+
 /// Name of the column with the kind of the account in import files. An empty value means a person.
 pub const KIND: &str = "kind";
 /// Value for people in the column `kind` of import files.

@@ -82,7 +82,8 @@ mod tests {
                 "quorid.v1.Schema",
                 "quorid.v1.Site",
                 "quorid.v1.Sso",
-                "quorid.v1.Tokens"
+                "quorid.v1.Tokens",
+                "quorid.v1.Reports"
             ]
         );
         for name in [

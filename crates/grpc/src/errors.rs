@@ -248,6 +248,17 @@ impl From<quorid_service::providers::Error> for CallError {
     }
 }
 
+impl From<quorid_service::reports::Error> for CallError {
+    fn from(error: quorid_service::reports::Error) -> Self {
+        use quorid_service::reports::Error;
+        match error {
+            Error::Invalid(why) => RequestError::Message(why).into(),
+            Error::Unknown(why) => Self(info(Code::OutOfRange, Reason::ChangesGone).status(why)),
+            Error::Failed(error) => error.into(),
+        }
+    }
+}
+
 impl From<quorid_service::ImportError> for CallError {
     fn from(error: quorid_service::ImportError) -> Self {
         match error {

@@ -25,6 +25,7 @@ mod logins;
 mod mail;
 mod membership_requests;
 mod providers;
+mod reports;
 mod requests;
 mod schema;
 mod site;
@@ -41,9 +42,9 @@ use quorid_api::proto::{
     deliveries_server::DeliveriesServer, factors_server::FactorsServer,
     groups_server::GroupsServer, imports_server::ImportsServer,
     invitations_server::InvitationsServer, logins_server::LoginsServer, mail_server::MailServer,
-    providers_server::ProvidersServer, requests_server::RequestsServer,
-    schema_server::SchemaServer, site_server::SiteServer, sso_server::SsoServer,
-    tokens_server::TokensServer,
+    providers_server::ProvidersServer, reports_server::ReportsServer,
+    requests_server::RequestsServer, schema_server::SchemaServer, site_server::SiteServer,
+    sso_server::SsoServer, tokens_server::TokensServer,
 };
 use quorid_directory::{Revision, SsoConfiguration};
 use quorid_frontend::{Frontend, caller_of, methods::DESCRIPTORS};
@@ -103,6 +104,10 @@ pub fn router(frontend: &Arc<Frontend>) -> axum::Router {
     // logos.
     let sso_bytes_max = MESSAGE_BYTES_MAX + 2 * SsoConfiguration::LOGO_BYTES_MAX;
     routes = routes
+        .add_service(
+            ReportsServer::from_arc(Arc::clone(&api))
+                .max_decoding_message_size(reports::MESSAGE_BYTES_MAX),
+        )
         .add_service(SsoServer::from_arc(api).max_decoding_message_size(sso_bytes_max))
         .add_service(health::service(frontend));
     let described = || {

@@ -1,18 +1,19 @@
 //! gRPC service `quorid.v1.Logins`: lists and counts recent logins.
 
 use quorid_api::proto::{
-    self, CountLoginsRequest, CountLoginsResponse, ListLoginsRequest, ListLoginsResponse,
-    LoginHour, logins_server::Logins,
+    self, CountLoginsRequest, CountLoginsResponse, ListAllLoginsRequest, ListAllLoginsResponse,
+    ListLoginsRequest, ListLoginsResponse, LoginHour, logins_server::Logins,
 };
 use quorid_service::{LoginCounts, LoginEntry, LoginFailure};
 
 use super::{
     call::{GrpcCall, GrpcResult, grpc_service},
-    convert::{self, timestamp},
+    convert::{self, pages, timestamp},
 };
 
 grpc_service!(Logins {
     list_logins(ListLoginsRequest) -> ListLoginsResponse;
+    list_all_logins(ListAllLoginsRequest) -> ListAllLoginsResponse;
     count_logins(CountLoginsRequest) -> CountLoginsResponse;
 });
 
@@ -26,6 +27,34 @@ impl GrpcCall<'_> {
             login_name: it.login_name,
             logins: it.entries.into_iter().map(entry).collect(),
             missing_servers: it.missing_servers,
+        }))
+    }
+
+    async fn list_all_logins(
+        self,
+        request: ListAllLoginsRequest,
+    ) -> GrpcResult<ListAllLoginsResponse> {
+        let size = convert::page_size(request.page_size)?;
+        let before = pages::LOGINS.start(&request.page_token)?;
+        let page = self
+            .service
+            .logins()
+            .all(self.caller, before, request.only_failed, size)
+            .await?;
+        Ok(page.map(|page| {
+            let logins =
+                page.entries
+                    .into_iter()
+                    .map(|(id, login_name, logins)| proto::AccountLogins {
+                        account_id: id.to_string(),
+                        login_name,
+                        entry: Some(entry(logins)),
+                    });
+            ListAllLoginsResponse {
+                logins: logins.collect(),
+                missing_servers: page.missing_servers,
+                next_page_token: pages::LOGINS.token(page.next),
+            }
         }))
     }
 

@@ -148,7 +148,9 @@ pub use self::{
     start_refusal::StartRefusal,
     tasks::is_panic,
     unavailable::ServerUnavailable,
-    wire::proto::{PeerLogin, PeerLoginHour, RecentLoginsResponse},
+    wire::proto::{
+        PeerLogin, PeerLoginHour, PeerLoginRange, RecentLoginsRequest, RecentLoginsResponse,
+    },
 };
 
 /// The compiled protobuf descriptors of messages between servers and of stored data.

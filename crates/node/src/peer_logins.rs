@@ -1,7 +1,6 @@
 //! Transport of recent logins between servers. The service keeps them and gives them their meaning.
 
 use futures_util::future::join_all;
-use quorid_directory::ObjectId;
 use tokio::time::timeout;
 use tonic::Status;
 
@@ -11,9 +10,9 @@ use super::{
     wire::proto::{RecentLoginsRequest, RecentLoginsResponse},
 };
 
-/// Function that returns this server's hourly counts of logins, and its logins of an account if one is named.
+/// Function that returns this server's hourly counts of logins, and the logins that are asked for.
 pub(super) type LoginsCallback =
-    Box<dyn Fn(Option<ObjectId>) -> RecentLoginsResponse + Send + Sync>;
+    Box<dyn Fn(&RecentLoginsRequest) -> RecentLoginsResponse + Send + Sync>;
 
 impl RaftNode {
     /// Sets the function that returns this server's logins for other servers. Call it once.
@@ -26,15 +25,14 @@ impl RaftNode {
     /// is silent or too old.
     pub async fn logins_of_others(
         &self,
-        account: Option<ObjectId>,
+        request: &RecentLoginsRequest,
     ) -> Vec<(String, Option<RecentLoginsResponse>)> {
         let state = self.state();
         let others = state.servers.iter().filter(|it| it.id != state.this);
         let asked = others.map(|other| async {
             let peers = &self.inner.peers;
             let mut client = peers.vote_connection_client(other.id, &other.server);
-            let account = account.map_or_else(Vec::new, |id| id.as_bytes().to_vec());
-            let answer = client.recent_logins(RecentLoginsRequest { account });
+            let answer = client.recent_logins(request.clone());
             let answer = timeout(ANSWER_TIMEOUT, answer)
                 .await
                 .ok()
@@ -52,6 +50,5 @@ pub(super) fn answer(
 ) -> Result<RecentLoginsResponse, Status> {
     let report = node.inner.logins.get();
     let report = report.ok_or_else(|| Status::unavailable("this server is starting"))?;
-    let account = request.account.as_slice().try_into().ok();
-    Ok(report(account.map(ObjectId::from_bytes)))
+    Ok(report(request))
 }

@@ -8,6 +8,7 @@
 //!
 //! This crate is internal: its public items may change in any version.
 
+pub mod access;
 pub mod app;
 pub mod backups;
 mod change;

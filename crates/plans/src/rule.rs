@@ -7,8 +7,8 @@ use std::{
 
 use futures_util::TryStreamExt as _;
 use quorid_api::{
-    AccountName, Attribute, AttributeEdit, Client, GroupName, MemberChanges, MemberName, Read,
-    UpdateGroup,
+    AccountName, Attribute, AttributeEdit, Client, Draft, GroupName, MemberChanges, MemberName,
+    Read, UpdateGroup,
 };
 use quorid_directory::{
     AttributeNumber, AttributeValue, MEMBER_RULE, MemberRule, Schema, delivery::brakes,
@@ -95,6 +95,15 @@ impl Plan {
         .hint(format!(
             "read the list of --dry-run, then add --approve {count}"
         )))
+    }
+
+    /// Adds the rule to a draft. Sends nothing.
+    pub async fn draft(&self, client: &Client, draft: &Draft) -> Result {
+        client
+            .drafting(draft)
+            .update_group(self.change.clone())
+            .await?;
+        Ok(())
     }
 
     /// Stores the rule. The leader would apply it soon; the members are sent too, so that the group is complete on return.

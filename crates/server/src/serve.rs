@@ -3,6 +3,7 @@
 mod backups;
 mod certificates;
 mod client_ports;
+mod logins;
 mod server;
 mod service_manager;
 mod signals;
@@ -227,6 +228,8 @@ async fn serve(
     let own_revoked = || RevokedError {
         remedy: tls.remedy(&certificates.own),
     };
+    let threads = Arc::clone(&outside.threads);
+    let saved = logins::LoginFile::read(&data_dir);
     let mut server = tokio::select! {
         () = certificates.until_revoked() => return Err(own_revoked().into()),
         started = RunningServer::start(config, &tls, outside, service_manager::listening) => {
@@ -240,6 +243,8 @@ async fn serve(
     quorid_storage::forbid_blocking();
     starting.abort();
     let service = Arc::clone(server.service());
+    let logins = logins::LoginFile::new(&data_dir, saved, Arc::clone(&service), threads);
+    let saving = tokio::spawn(Arc::clone(&logins).save_regularly());
     tokio::spawn(service_manager::keep_alive(move || {
         service.cluster().is_stalled()
     }));
@@ -262,8 +267,12 @@ async fn serve(
         }
     };
     service_manager::stopping();
+    saving.abort();
+    // The leader hands over meanwhile, also if the disk is slow.
+    let save = async move { logins.save().await };
+    let stop = async { tokio::join!(biased; save, server.stop()).1 };
     tokio::select! {
-        done = timeout(SHUTDOWN_TIMEOUT, server.stop()) => {
+        done = timeout(SHUTDOWN_TIMEOUT, stop) => {
             done.context("the shutdown took too long; acknowledged changes are safe in the log")?
                 .map_err(|error| DiskFullError::explained(error, &*disk, &data_dir))?;
             ended

@@ -272,6 +272,7 @@ pub(super) fn refused(action: Action<'_>, what: &str) -> AuditLine {
             };
             ("read_changes", line)
         }
+        Action::ExplainAccess => ("read_access", AuditLine::default()),
         Action::Invite => ("invite_accounts", AuditLine::default()),
         Action::ReadInvitations => ("read_invitations", AuditLine::default()),
         Action::Operate => ("operate", AuditLine::default()),

@@ -120,6 +120,7 @@ fn allows(schema: &Schema, own: ObjectId, action: Action<'_>) -> bool {
         | Action::ChangeMembers(_)
         | Action::CreateToken(..)
         | Action::ChangeFactors(_)
+        | Action::ExplainAccess
         | Action::Invite
         | Action::ReadInvitations
         | Action::Operate => false,

@@ -28,6 +28,7 @@ use quorid_runtime::{
 use quorid_state::ReadView;
 use quorid_storage::Fault;
 
+pub(crate) use self::search::last_before;
 pub use self::search::{ChangeSearch, FoundChanges};
 use super::{
     AtRevision, Caller, DirectoryService, ReadConsistency, ServiceError,
@@ -527,7 +528,7 @@ impl DirectoryService {
             });
         }
         let roles = usable_roles(caller, view, principal)?;
-        let reads_all = roles.contains(&Role::Operator) || roles.contains(&Role::UserManager);
+        let reads_all = roles.iter().any(|role| role.includes(Role::Auditor));
         let own = principal.account().filter(|_| !reads_all);
         Ok(ChangeHistoryVisibility {
             addresses: roles.contains(&Role::Operator) || own.is_some(),
@@ -541,7 +542,11 @@ impl DirectoryService {
 /// Returns an error if changes after the revision `since` are missing. This happens if they were
 /// deleted from the history, or if `since` is a revision of another directory, from whose backup
 /// this directory was restored.
-fn check_since(view: &ReadView, since: Revision, floor: Revision) -> Result<(), ServiceError> {
+pub(crate) fn check_since(
+    view: &ReadView,
+    since: Revision,
+    floor: Revision,
+) -> Result<(), ServiceError> {
     let gone = match view.first_after_skipped(since)? {
         Some(before) => Some(before),
         None => (since < floor).then_some(floor),

@@ -43,6 +43,7 @@ mod read_path;
 mod reading;
 mod recent_logins;
 mod rehash;
+pub mod reports;
 mod requests;
 mod schema;
 mod secret_fingerprint;
@@ -73,6 +74,7 @@ use quorid_runtime::{
     audit::AuditLineQueue,
     http_client,
     seams::{Clock, RandomByteSource},
+    turns::FairSemaphore,
 };
 /// Error after a disk failure or a bug of the server.
 pub use quorid_storage::Fault;
@@ -111,8 +113,8 @@ pub use self::{
     password_links::PasswordResetLinkAccount,
     reading::{AccountCursor, GroupMemberCursor, ParentGroup, Reader, RunningDirectorySearch},
     recent_logins::{
-        HourlyLogins, Interface, LoginCounts, LoginEntry, LoginFailure, LoginWay, Logins,
-        RecentLogins,
+        AllLogins, HourlyLogins, Interface, LoginCounts, LoginEntry, LoginFailure, LoginWay,
+        Logins, RecentLogins,
     },
     requests::{
         AtRevision, Caller, ChangeRequest, CreateRequest, DeleteRequest, ListPage,
@@ -166,6 +168,10 @@ pub struct DirectoryService {
     /// Number of clients that subscribe to changes of the directory at this server.
     watchers: Arc<AtomicUsize>,
     list_positions: Arc<RecentListPositions>,
+    /// Queue for reports about the present access of one account.
+    short_reports: FairSemaphore,
+    /// Queue for all other reports.
+    long_reports: FairSemaphore,
     /// Audit log. None if the audit log is disabled.
     audit: Option<Arc<AuditLineQueue>>,
     refusals: Mutex<RefusalAuditRateLimiter>,
@@ -206,6 +212,8 @@ impl DirectoryService {
             invitations: OpenClusterInvitations::default(),
             watchers: Arc::default(),
             list_positions: Arc::default(),
+            short_reports: FairSemaphore::of(1),
+            long_reports: FairSemaphore::of(1),
             audit: None,
             refusals: Mutex::default(),
             sso: sso::State::default(),

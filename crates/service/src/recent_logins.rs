@@ -1,8 +1,9 @@
 //! Recent logins of each account, and the numbers of logins in each hour.
 //!
-//! Each server keeps the logins that it has answered in memory. In the replicated state, each wrong password would be a
+//! Each server keeps the logins that it has answered, in memory and in a file. In the replicated state, each wrong password would be a
 //! write that any stranger can cause. A reader gets the logins of all servers that answer.
 
+mod everybody;
 mod kinds;
 mod peers;
 mod recording;
@@ -11,7 +12,9 @@ mod table;
 use std::{cmp::Reverse, net::IpAddr};
 
 use quorid_directory::{Action, ObjectId, ObjectSelector, ObjectView as _, Principal, Role, Time};
+use quorid_state::ReadView;
 
+pub use self::everybody::AllLogins;
 pub use self::kinds::{Interface, LoginFailure, LoginWay};
 pub(crate) use self::table::LoginTable;
 use self::table::{Attempt, HOUR_MS, HOURS, Repeats};
@@ -127,27 +130,7 @@ impl Logins<'_> {
             if *count > RecentLogins::OF_ACCOUNT_MAX {
                 continue;
             }
-            let app = attempt.app.map(|id| {
-                let name = view.object(&id)?.map(|it| to_sso_app(it).registration.name);
-                Ok::<_, ServiceError>(name.unwrap_or_else(|| id.to_string()))
-            });
-            let Attempt {
-                address,
-                way,
-                interface,
-                failure,
-                ..
-            } = attempt;
-            entries.push(LoginEntry {
-                time: repeats.last,
-                first_time: repeats.first,
-                count: repeats.count,
-                address,
-                way,
-                interface,
-                app: app.transpose()?,
-                failure,
-            });
+            entries.push(entry(&view, repeats)?);
         }
         let recent = RecentLogins {
             login_name: reader.login_name,
@@ -213,13 +196,48 @@ impl Logins<'_> {
         let (view, revision) = (service.node.read()?, service.node.applied());
         let account = found.map_err(|missing| ServiceError::rejected(missing, revision))?;
         Ok(LoginReader {
-            sees_addresses: matches!(principal, Principal::Operator(_))
-                || principal.account() == Some(account.id)
-                || usable_roles(caller, &view, &principal)?.contains(&Role::Operator),
+            sees_addresses: principal.account() == Some(account.id)
+                || is_operator(caller, &view, &principal)?,
             account: account.id,
             login_name: account.login_name().to_owned(),
         })
     }
+}
+
+fn entry(view: &ReadView, repeats: Repeats) -> Result<LoginEntry, ServiceError> {
+    let attempt = repeats.attempt;
+    let app = attempt.app.map(|id| {
+        let name = view
+            .object(&id)?
+            .map(|app| to_sso_app(app).registration.name);
+        Ok::<_, ServiceError>(name.unwrap_or_else(|| id.to_string()))
+    });
+    let Attempt {
+        address,
+        way,
+        interface,
+        failure,
+        ..
+    } = attempt;
+    Ok(LoginEntry {
+        time: repeats.last,
+        first_time: repeats.first,
+        count: repeats.count,
+        address,
+        way,
+        interface,
+        app: app.transpose()?,
+        failure,
+    })
+}
+
+fn is_operator(
+    caller: &Caller,
+    view: &ReadView,
+    principal: &Principal,
+) -> Result<bool, ServiceError> {
+    Ok(matches!(principal, Principal::Operator(_))
+        || usable_roles(caller, view, principal)?.contains(&Role::Operator))
 }
 
 /// Permission to read the logins of one account.

@@ -200,7 +200,7 @@ pub(super) use stored_enum;
 stored_enum! {
     ObjectKind as proto::Kind, "kind of object": Person Group Service;
     ObjectChangeKind as proto::Done, "kind of change": Created Changed Deleted Restored Purged;
-    Role as proto::Role, "role": Reader HelpDesk UserManager Operator;
+    Role as proto::Role, "role": Reader Auditor HelpDesk UserManager Operator;
     DirectoryLimit as proto::Limit, "limit":
         GroupDepth GroupsOfOne MembershipsLookedAt Numbers SiteAttributes ObjectBytes ReservedNames
         Tokens MailedLinks Passkeys SubgroupsOfDeleted SubgroupsChangedAtOnce Rules;

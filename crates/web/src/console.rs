@@ -24,6 +24,7 @@ mod labels;
 mod links;
 mod lists;
 mod live;
+mod logins;
 mod mail;
 mod members;
 mod memberships;
@@ -38,6 +39,7 @@ mod password_reset;
 mod profile;
 mod providers;
 mod public_name;
+mod reports;
 mod requests;
 mod requirements;
 mod review;
@@ -142,6 +144,20 @@ impl From<Page> for Reply {
 }
 
 impl Reply {
+    /// A CSV file for spreadsheets. All records must have the same length.
+    fn csv(name: &'static str, records: impl IntoIterator<Item = Vec<String>>) -> Self {
+        const MEMORY: &str = "a vector accepts records of equal length";
+        // Without a byte order mark, Excel does not read the file as UTF-8.
+        let mut writer = csv::Writer::from_writer(Vec::from("\u{feff}"));
+        for record in records {
+            writer.write_record(record).expect(MEMORY);
+        }
+        Self::Csv {
+            name,
+            content: writer.into_inner().expect(MEMORY),
+        }
+    }
+
     fn with_cookies(self, cookies: impl IntoIterator<Item = String>) -> Self {
         Self::WithCookies(Box::new(self), cookies.into_iter().collect())
     }

@@ -123,6 +123,9 @@ urls! {
         BackupSettings = "backups/settings",
         Deleted = "deleted",
         Restore = "restore",
+        /// The page *Access report*.
+        Report = "report",
+        Logins = "logins",
         Changes = "changes",
         Revert = "revert",
         Cluster = "cluster",

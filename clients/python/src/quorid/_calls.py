@@ -5,7 +5,7 @@ from __future__ import annotations
 import enum
 import math
 from collections.abc import AsyncGenerator, AsyncIterator, Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import TypeVar
 
 import grpc
@@ -51,6 +51,12 @@ from quorid.v1.groups_pb2 import (
     ListMembersResponse,
     UpdateGroupRequest,
 )
+from quorid.v1.reports_pb2 import (
+    ListAccessChangesRequest,
+    ListAccessChangesResponse,
+    ListAccessRequest,
+    ListAccessResponse,
+)
 from quorid.v1.requests_pb2 import ValidateRequest, ValidateResponse
 
 PagedRequest = ListAccountsRequest | ListGroupsRequest | ListMembersRequest | ListHistoryRequest | ListDeletedRequest
@@ -89,6 +95,7 @@ Page = TypeVar(
     ListHistoryResponse,
     ListDeletedResponse,
 )
+ReportPage = TypeVar("ReportPage", ListAccessResponse, ListAccessChangesResponse)
 
 
 class Read(enum.Enum):
@@ -124,6 +131,21 @@ class Calls:
         request.read.CopyFrom(options)
         tries = Tries(self.cluster, self.deadline, to_leader=read is Read.LINEARIZABLE)
         return await self._call(tries, method, request, answer)
+
+    async def report(self, method: str, request: Message, answer: type[Answer]) -> Answer:
+        """Asks for a report. It may take seconds, so one try gets all the time."""
+        return await replace(self, attempt_timeout=self.deadline).ask_leader(method, request, answer)
+
+    async def report_pages(
+        self, method: str, request: ListAccessRequest | ListAccessChangesRequest, answer: type[ReportPage]
+    ) -> AsyncGenerator[ReportPage, None]:
+        """Yields all pages of a report."""
+        while True:
+            response = await self.report(method, request, answer)
+            yield response
+            request.query.page_token = response.page.next_page_token
+            if not request.query.page_token:
+                return
 
     async def ask_leader(self, method: str, request: Message, answer: type[Answer]) -> Answer:
         """Sends a request that changes nothing, and has no choice of consistency, to the leader."""

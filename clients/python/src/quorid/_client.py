@@ -6,6 +6,7 @@ import copy
 import dataclasses
 import os
 from collections.abc import AsyncGenerator, Iterable
+from datetime import datetime
 from typing import Literal, Self
 
 from google.protobuf.empty_pb2 import Empty
@@ -66,6 +67,16 @@ from quorid.v1.groups_pb2 import (
     Member,
     UpdateGroupRequest,
 )
+from quorid.v1.reports_pb2 import (
+    AccessEffects,
+    AccessQuery,
+    ListAccessChangesRequest,
+    ListAccessChangesResponse,
+    ListAccessRequest,
+    ListAccessResponse,
+    PreviewAccessRequest,
+)
+from quorid.v1.requests_pb2 import ValidateRequest
 from quorid.v1.sso_pb2 import ClaimsPreview, PreviewClaimsRequest
 
 KINDS = {None: ACCOUNT_KINDS_UNSPECIFIED, "person": ACCOUNT_KINDS_PERSONS, "service": ACCOUNT_KINDS_SERVICES}
@@ -452,6 +463,45 @@ class Client:
         )
         return await self._calls.ask_leader("Sso/PreviewClaims", request, ClaimsPreview)
 
+    # Methods for reports about access
+
+    async def access(
+        self,
+        account: str = "",
+        *,
+        resource: str = "",
+        at: datetime | None = None,
+        with_refused: bool = False,
+        only_privileged: bool = False,
+        unused_since: datetime | None = None,
+    ) -> AsyncGenerator[ListAccessResponse, None]:
+        """Yields the pages of a report about who has access to what. The rows are their `entries`.
+
+        account: the only account; all by default.
+        resource: the only app or API, or a group as `groups/name:staff`; all apps, APIs and roles by default.
+        at: an earlier time. Then `page.purged` of the first page has the accounts that the report lacks.
+        """
+        request = ListAccessRequest(
+            query=_access_query(account, resource, at),
+            with_refused=with_refused,
+            only_privileged=only_privileged,
+            unused_since=unused_since,
+        )
+        async for page in self._calls.report_pages("Reports/ListAccess", request, ListAccessResponse):
+            yield page
+
+    async def access_changes(
+        self, since: datetime, account: str = "", *, resource: str = "", until: datetime | None = None
+    ) -> AsyncGenerator[ListAccessChangesResponse, None]:
+        """Yields the pages of a report about who has gained and lost access. The rows are their `changes`."""
+        request = ListAccessChangesRequest(query=_access_query(account, resource, until), since=since)
+        async for page in self._calls.report_pages("Reports/ListAccessChanges", request, ListAccessChangesResponse):
+            yield page
+
+    async def preview_access(self, changes: Iterable[ValidateRequest]) -> AccessEffects:
+        """Returns who would gain and lose access by these changes, in their order. Changes nothing."""
+        return await self._calls.report("Reports/PreviewAccess", PreviewAccessRequest(changes=changes), AccessEffects)
+
     # Methods for deleted accounts and groups
 
     async def deleted(self, *, read: Read = Read.LINEARIZABLE) -> AsyncGenerator[DeletedObject, None]:
@@ -512,3 +562,9 @@ class Client:
         can be reached.
         """
         return self._calls.changes(since)
+
+
+def _access_query(account: str, resource: str, time: datetime | None) -> AccessQuery:
+    return AccessQuery(
+        account=account and account_name(account), resource=resource and account_name(resource), time=time
+    )

@@ -113,6 +113,9 @@ pub(crate) async fn run(args: ApplyArgs, context: &Context) -> CommandResult {
         plan.differences()
             .try_for_each(|difference| document::show_planned(difference, context))?;
         context.out.flush()?;
+        if let Err(error) = plan.draft(&context.client, &context.draft).await {
+            context.note_unknown_effects(&error);
+        }
     }
     let dangers = plan
         .dangers(context.login_name().await?.as_deref(), &context.client)

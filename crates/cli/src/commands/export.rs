@@ -1,21 +1,25 @@
 //! `quorid export`: writes all accounts to a file that can be imported again.
 
 mod entries;
+mod extras;
 mod groups;
 
 use std::{
+    collections::BTreeMap,
     path::{Path, PathBuf},
     pin::pin,
 };
 
 use clap::{Args, ValueEnum};
 use entries::LdifExporter;
-use futures_util::StreamExt as _;
+use extras::{Cell, Extra, Extras};
+use futures_util::TryStreamExt as _;
 pub(crate) use groups::with_members;
 use indicatif::ProgressBar;
 use quorid_api::Attribute;
 use quorid_formats::{AccountFileFormat, is_read_only_attribute, with_text_mark};
 use quorid_plans::document::export;
+use serde::Serialize;
 
 use crate::{
     commands::schema,
@@ -33,12 +37,25 @@ Examples:
   quorid export > accounts.csv
   quorid export --out accounts.jsonl         the file appears when it is complete
   quorid export --for-spreadsheet            no value is run as a formula
+  quorid export --with groups,factors,last-login
   quorid export --consistency stale          any server answers, not only the leader
   quorid export --out all.ldif --base dc=example,dc=org
   quorid export --format toml > quorid.toml  the configuration, for `quorid apply`
 
-An LDIF export also contains the groups, and other LDAP servers can load it. Password hashes and second factors are not
-exported: only `quorid backup` saves them.";
+An LDIF export also contains the groups, and other LDAP servers can load it. Password hashes and the secrets of second factors
+are not exported: only `quorid backup` saves them.";
+
+/// Number of accounts whose last logins are requested at once.
+const IN_FLIGHT: usize = 64;
+
+/// An account as a line of JSON.
+#[derive(Serialize)]
+struct Line<'a> {
+    #[serde(flatten)]
+    record: AccountCliOutput,
+    #[serde(flatten)]
+    extras: BTreeMap<&'a str, Cell>,
+}
 
 /// Format of an exported file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -75,6 +92,9 @@ pub(crate) struct ExportAccountsArgs {
     /// Base DN of an LDIF export: all entries are below this name
     #[arg(long, value_name = "DN", default_value = "dc=example,dc=org")]
     base: String,
+    /// Further columns of CSV, or fields of JSON, separated by commas
+    #[arg(long, value_enum, value_delimiter = ',', value_name = "EXTRA")]
+    with: Vec<Extra>,
     #[command(flatten)]
     file: ExportFileCliOptions,
 }
@@ -138,7 +158,16 @@ fn is_spreadsheet(file: &Path) -> bool {
 }
 
 pub(crate) async fn run(args: ExportAccountsArgs, context: &Context) -> Result<(), CommandFailure> {
-    let ExportAccountsArgs { file: args, base } = args;
+    let ExportAccountsArgs {
+        file: args,
+        base,
+        with,
+    } = args;
+    if !with.is_empty()
+        && (args.is_toml() || args.format(AccountFileFormat::Csv)? == AccountFileFormat::Ldif)
+    {
+        return Err(CommandFailure::usage("--with is only for CSV and JSON"));
+    }
     if args.is_toml() {
         let text = export::export(&context.client).await?;
         let mut to = CliOutputDestination::open(args.out.as_deref(), true).await?;
@@ -168,20 +197,33 @@ pub(crate) async fn run(args: ExportAccountsArgs, context: &Context) -> Result<(
         return Ok(());
     }
     let mut to = CliOutputDestination::open(args.out.as_deref(), true).await?;
-    let mut accounts = pin!(context.client.accounts(read));
+    let extras = &Extras::read(with, schema, read, context).await?;
+    let accounts = context
+        .client
+        .accounts(read)
+        .map_ok(|account| async move { Ok((extras.cells(&account).await?, account)) });
+    let mut accounts = pin!(accounts.try_buffered(IN_FLIGHT));
     let progress = ProgressBar::new_spinner();
     let mut count = 0;
     if format == AccountFileFormat::Csv {
-        to.add(&csv_line(&AccountCliOutput::columns(schema)))?;
+        let mut columns = AccountCliOutput::columns(schema);
+        columns.extend(extras.columns());
+        to.add(&csv_line(&columns))?;
     }
-    while let Some(account) = accounts.next().await {
-        let mut account = account?;
+    while let Some((cells, mut account)) = accounts.try_next().await? {
         let is_exported = |it: &Attribute| !is_read_only_attribute(schema, &it.name);
         account.attributes.retain(is_exported);
         let record = AccountCliOutput::from(account);
         to.add(&match format {
-            AccountFileFormat::Csv => args.csv_record(&record.values(schema)),
-            AccountFileFormat::Jsonl | AccountFileFormat::Ldif => json_line(&record)?,
+            AccountFileFormat::Csv => {
+                let mut values = record.values(schema);
+                values.extend(cells.into_iter().map(Cell::into_text));
+                args.csv_record(&values)
+            }
+            AccountFileFormat::Jsonl | AccountFileFormat::Ldif => json_line(&Line {
+                record,
+                extras: extras.columns().zip(cells).collect(),
+            })?,
         })?;
         count += 1;
         if count % 1_000 == 0 {

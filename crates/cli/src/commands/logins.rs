@@ -1,9 +1,12 @@
-//! `quorid logins`: shows the recent logins of an account, or counts those of all.
+//! `quorid logins`: shows the recent logins of an account or of all, or counts them.
+
+use std::collections::BTreeSet;
 
 use clap::Args;
-use quorid_api::{AccountName, CountLoginsResponse, ListLoginsResponse};
+use futures_util::TryStreamExt as _;
+use quorid_api::{AccountName, CountLoginsResponse, ListLoginsResponse, LoginEntry};
 use quorid_lab::table::TextTable;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::shared::{
     consistency::ConsistencyOptions,
@@ -17,19 +20,31 @@ pub(crate) const EXAMPLES: &str = "\
 Examples:
   quorid logins ana                  why can ana not log in?
   quorid logins                      logins and failures in each of the last 24 hours
+  quorid logins --all --failed       everybody's failed logins
   quorid logins ana --output json | jq '.logins[] | select(.failure != \"\")'
 
-Servers keep logins in memory for 7 days, and lose theirs at a restart. The audit log is the durable record.";
+Servers keep logins for 7 days. The audit log is the complete record.";
+
+const COLUMNS: [&str; 6] = ["last time", "count", "result", "way", "at", "address"];
 
 #[derive(Args, Debug)]
 pub(crate) struct LoginsArgs {
     /// Login name or UUID of the account; without it, the logins of all accounts are counted
     account: Option<String>,
+    /// List the logins of all accounts
+    #[arg(long, conflicts_with = "account")]
+    all: bool,
+    /// With --all: list only failures
+    #[arg(long, requires = "all")]
+    failed: bool,
     #[command(flatten)]
     read: ConsistencyOptions,
 }
 
 pub(crate) async fn run(args: LoginsArgs, context: &Context) -> CommandResult {
+    if args.all {
+        return show_all(args.failed, context).await;
+    }
     let Some(account) = &args.account else {
         return show_hours(&context.client.count_logins().await?, context);
     };
@@ -39,28 +54,12 @@ pub(crate) async fn run(args: LoginsArgs, context: &Context) -> CommandResult {
 
 fn show_logins(listed: &ListLoginsResponse, context: &Context) -> CommandResult {
     warn_of_missing(&listed.missing_servers, context);
-    let mut table = TextTable::new(&["last time", "count", "result", "way", "at", "address"]);
-    let mut logins = Vec::new();
-    for it in &listed.logins {
-        table.row([
-            time(it.last_time).as_str(),
-            &it.count.to_string(),
-            if_empty(&it.failure_text, "ok"),
-            &it.way.replace('_', " "),
-            if_empty(&it.app, &it.interface),
-            &it.address,
-        ]);
-        logins.push(json!({
-            "first_time": time(it.first_time),
-            "last_time": time(it.last_time),
-            "count": it.count,
-            "address": it.address,
-            "way": it.way,
-            "interface": it.interface,
-            "app": it.app,
-            "failure": it.failure,
-        }));
-    }
+    let mut table = TextTable::new(&COLUMNS);
+    listed
+        .logins
+        .iter()
+        .for_each(|entry| table.row(cells(entry)));
+    let logins = Vec::from_iter(listed.logins.iter().map(to_json));
     let text = if logins.is_empty() {
         format!("{} has no recent logins", escape(&listed.login_name))
     } else {
@@ -72,6 +71,51 @@ fn show_logins(listed: &ListLoginsResponse, context: &Context) -> CommandResult 
         "missing_servers": listed.missing_servers,
     });
     context.out.result(&json, text)
+}
+
+async fn show_all(only_failed: bool, context: &Context) -> CommandResult {
+    let pages: Vec<_> = context.client.all_logins(only_failed).try_collect().await?;
+    let missing = BTreeSet::from_iter(pages.iter().flat_map(|page| page.missing_servers.clone()));
+    let missing = Vec::from_iter(missing);
+    warn_of_missing(&missing, context);
+    let mut table = TextTable::new(&[&["account"][..], &COLUMNS].concat());
+    let mut logins = Vec::new();
+    for listed in pages.into_iter().flat_map(|page| page.logins) {
+        let entry = listed.entry.unwrap_or_default();
+        let mut json = to_json(&entry);
+        json["account_id"] = json!(listed.account_id);
+        json["login_name"] = json!(listed.login_name);
+        logins.push(json);
+        table.row([listed.login_name].into_iter().chain(cells(&entry)));
+    }
+    context.out.result(
+        &json!({"logins": logins, "missing_servers": missing}),
+        table.to_string(),
+    )
+}
+
+fn cells(entry: &LoginEntry) -> [String; COLUMNS.len()] {
+    [
+        time(entry.last_time),
+        entry.count.to_string(),
+        if_empty(&entry.failure_text, "ok").to_owned(),
+        entry.way.replace('_', " "),
+        if_empty(&entry.app, &entry.interface).to_owned(),
+        entry.address.clone(),
+    ]
+}
+
+fn to_json(entry: &LoginEntry) -> Value {
+    json!({
+        "first_time": time(entry.first_time),
+        "last_time": time(entry.last_time),
+        "count": entry.count,
+        "address": entry.address,
+        "way": entry.way,
+        "interface": entry.interface,
+        "app": entry.app,
+        "failure": entry.failure,
+    })
 }
 
 fn show_hours(counted: &CountLoginsResponse, context: &Context) -> CommandResult {

@@ -158,7 +158,7 @@ async fn set_disabled(
     context: &Context,
 ) -> CommandResult {
     check_kind(&args, Read::Linearizable, context).await?;
-    let account = disable::set_disabled(args.named(), value, context).await?;
+    let account = disable::set_disabled(args.named(), value, &context.client).await?;
     AccountCliOutput::from(account).show(context)
 }
 

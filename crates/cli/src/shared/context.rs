@@ -12,7 +12,7 @@ use std::{
 
 use futures_util::TryStreamExt as _;
 use quorid_api::{
-    Client, ClientConfig, Credentials, Obstacle, OnDelay, Read,
+    Client, ClientConfig, Credentials, Draft, Obstacle, OnDelay, Read,
     tls::{self, ClientTls, ClientTlsFiles},
 };
 use quorid_directory::PresentedToken;
@@ -31,6 +31,8 @@ use crate::shared::{
 /// Client of the cluster, settings and output of a client command.
 pub(crate) struct Context {
     pub(crate) client: Client,
+    /// The changes of a dry run, whose effects on access are printed after it.
+    pub(crate) draft: Draft,
     pub(crate) out: CliOutputWriter,
     /// File with the certificates of the cluster's authorities.
     pub(crate) ca: PathBuf,
@@ -113,6 +115,7 @@ impl Context {
             kept,
             known: settings.cert.is_some() || settings.user.is_some(),
             timeout: settings.timeout,
+            draft: Draft::default(),
         })
     }
 
@@ -120,10 +123,31 @@ impl Context {
     /// only validates them.
     pub(crate) fn client(&self, dry_run: bool) -> Client {
         if dry_run {
-            self.client.dry_run()
+            self.client.dry_run().drafting(&self.draft)
         } else {
             self.client.clone()
         }
+    }
+
+    /// Says who would gain and lose access by the draft. Standard output stays as scripts expect it.
+    pub(crate) async fn show_effects(&self) {
+        if self.out.is_json() {
+            return;
+        }
+        match quorid_plans::access::effects(&self.client, &self.draft).await {
+            Ok(sentences) => sentences
+                .iter()
+                .for_each(|sentence| self.out.note(sentence)),
+            Err(error) if error.is_denied() => {}
+            Err(error) => self.note_unknown_effects(&error),
+        }
+    }
+
+    pub(crate) fn note_unknown_effects(&self, error: &quorid_plans::Error) {
+        self.out.note(&format!(
+            "the effects on access are not known: {}",
+            error.message
+        ));
     }
 
     /// Prints the result of a change: `text`, or as JSON the name under the key `action`, and the revision.

@@ -4,9 +4,10 @@ use std::collections::BTreeMap;
 
 use prost_types::Timestamp;
 use quorid_api::{Account, Attribute, proto::ReferencedAccount};
-use quorid_directory::{ChangeMetadata, LOGIN_NAME, REAL_NAME, Schema, SchemaAttribute};
+use quorid_directory::{LOGIN_NAME, REAL_NAME, Schema, SchemaAttribute};
 use quorid_formats::is_appended;
 pub(crate) use quorid_formats::{COMPUTED_COLUMNS, KIND, PERSON, SERVICE, attributes};
+pub(crate) use quorid_plans::document::authors::author;
 use quorid_runtime::seams::{Clock as _, SystemClock};
 use serde::Serialize;
 
@@ -172,17 +173,6 @@ impl AccountCliOutput {
 pub(crate) fn by_name(attributes: Vec<Attribute>) -> BTreeMap<String, Vec<String>> {
     let attributes = attributes.into_iter();
     attributes.map(|it| (it.name, it.values)).collect()
-}
-
-/// Describes the author of a change for people. `actor` is its form in the API, and `login_name` is empty unless it is an
-/// account that still exists.
-pub(crate) fn author(actor: &str, login_name: &str) -> String {
-    match (actor.strip_prefix("operator "), login_name) {
-        (Some(name), _) => format!("operator certificate \"{name}\""),
-        (None, "") if actor == ChangeMetadata::SERVER => ChangeMetadata::SERVER_LABEL.to_owned(),
-        (None, "") => actor.to_owned(),
-        (None, name) => name.to_owned(),
-    }
 }
 
 /// Formats a timestamp of the API. Empty if there is no timestamp.

@@ -81,10 +81,15 @@ fn run_client(options: ConnectionOptions, command: BoxedCommand) -> ExitCode {
     };
     let result = runtime.block_on(async {
         let context = Context::open(&settings)?;
+        let work = async {
+            let result = command(&context).await;
+            context.show_effects().await;
+            result
+        };
         let result = tokio::select! {
             // The command is polled before the Ctrl-C handler, because it may handle an interruption itself.
             biased;
-            result = command(&context) => result,
+            result = work => result,
             () = interrupted() => Err(CommandFailure::interrupted()),
         };
         context.close();

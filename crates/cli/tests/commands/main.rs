@@ -1,5 +1,6 @@
 //! Tests of the command line with clusters of real servers.
 
+mod access;
 mod account_invitations;
 mod any_server;
 mod apis;

@@ -6,7 +6,33 @@ use crate::id::ObjectId;
 use crate::model::Time;
 use crate::object::DirectoryObject;
 use crate::timed_members::{Reach, reached_groups};
-use crate::view::StateView;
+use crate::view::{ObjectView, StateView};
+
+/// The part of a [`StateView`] that an [`Applicant`] needs, and that is known for the past too.
+pub trait Memberships: ObjectView {
+    /// See [`StateView::has_membership_ends`].
+    fn has_ends(&self) -> Result<bool, Self::Error>;
+
+    /// See [`StateView::membership_end`].
+    fn end(&self, group: &ObjectId, member: &ObjectId) -> Result<Option<Time>, Self::Error>;
+
+    /// See [`StateView::claimed_texts`].
+    fn claims(&self, group: &ObjectId) -> Result<[Vec<String>; 4], Self::Error>;
+}
+
+impl<V: StateView> Memberships for V {
+    fn has_ends(&self) -> Result<bool, V::Error> {
+        self.has_membership_ends()
+    }
+
+    fn end(&self, group: &ObjectId, member: &ObjectId) -> Result<Option<Time>, V::Error> {
+        self.membership_end(group, member)
+    }
+
+    fn claims(&self, group: &ObjectId) -> Result<[Vec<String>; 4], V::Error> {
+        self.claimed_texts(group)
+    }
+}
 
 /// A person or a machine that wants access.
 #[derive(Debug, Clone)]
@@ -28,14 +54,14 @@ pub struct Applicant {
 
 impl Applicant {
     /// Reads the groups that the account has at this time, also the indirect ones.
-    pub fn read<V: StateView>(
+    pub fn read<V: Memberships>(
         view: &V,
         account: DirectoryObject,
         now: Time,
     ) -> Result<Self, V::Error> {
         let mut applicant = Self::without_grants(view, account, now)?;
         for reach in &applicant.groups {
-            let [name, grants, shared_role, path] = view.claimed_texts(&reach.group)?;
+            let [name, grants, shared_role, path] = view.claims(&reach.group)?;
             let with_end = |text| (text, reach.until);
             applicant.names.extend(name.into_iter().map(with_end));
             applicant.grants.extend(grants.into_iter().map(with_end));
@@ -48,7 +74,7 @@ impl Applicant {
     }
 
     /// Reads the memberships alone, for a decision that needs no roles or scopes.
-    pub(crate) fn without_grants<V: StateView>(
+    pub(crate) fn without_grants<V: Memberships>(
         view: &V,
         account: DirectoryObject,
         now: Time,
@@ -67,6 +93,10 @@ impl Applicant {
     /// The names of the groups, the nearest first, each with the end of the membership.
     pub fn group_names(&self) -> &[(String, Time)] {
         &self.names
+    }
+
+    pub(super) fn group_ids(&self) -> impl Iterator<Item = ObjectId> {
+        self.groups.iter().map(|reach| reach.group)
     }
 
     pub(super) fn shared_roles(&self) -> &[String] {

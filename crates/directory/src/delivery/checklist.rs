@@ -46,6 +46,8 @@ pub struct Line {
     pub app: ObjectId,
     /// Whether a login of the person to the app is known.
     pub has_login: bool,
+    /// Beginning of the last day (UTC) on which she logged in to the app, or the app refreshed her tokens.
+    pub last_opened: Option<Time>,
     /// Author and time of the statement that she is out there.
     pub tick: Option<ChangeMetadata>,
 }
@@ -78,6 +80,7 @@ impl Checklist {
         self.lines.push_mut(Line {
             app,
             has_login: false,
+            last_opened: None,
             tick: None,
         })
     }
@@ -121,17 +124,20 @@ pub fn has_left(account: &DirectoryObject, now: Time) -> bool {
         )
 }
 
-/// The event that adds an app to a person's list, at her first login there.
+/// The event that notes an app in a person's list, at her first use of it on a day.
 pub(crate) fn note_login<V: StateView>(
     view: &V,
     account: &DirectoryObject,
     app: ObjectId,
+    now: Time,
 ) -> Result<Option<StateChangeEvent>, V::Error> {
     if account.kind != ObjectKind::Person || view.level()? < FeatureLevel::EVIDENCE {
         return Ok(None);
     }
     let mut checklist = view.checklist(&account.id)?.unwrap_or_default();
-    let is_known = std::mem::replace(&mut checklist.add(app).has_login, true);
+    let line = checklist.add(app);
+    line.has_login = true;
+    let is_known = line.last_opened.replace(now.day()) == Some(now.day());
     Ok((!is_known).then(|| checklist.stored_for(account.id)))
 }
 

@@ -5,6 +5,7 @@ use super::{GrantState, Logins, OauthAppGrant};
 use crate::access::{Applicant, Refusal};
 use crate::api::ApiAccess;
 use crate::command::{ObjectSelector, Principal};
+use crate::delivery::note_login;
 use crate::event::StateChangeEvent;
 use crate::execute::{ExecutionError, OperationExecution, RuleResult, find, reject};
 use crate::level::FeatureLevel;
@@ -45,13 +46,20 @@ impl<V: StateView> OperationExecution<'_, V> {
         }
         let is_repeated = grant.previous == Some(*presented) && token.digest == *next;
         let events = if token.digest == *presented {
+            let mut events = Vec::new();
+            if token.last_use().day() != now.day()
+                && let Some(account) = self.view.object(&token.account)?
+            {
+                events.extend(note_login(self.view, &account, grant.app, now)?);
+            }
             token.digest = *next;
             token.used = Some(token.rounded_use_time(now));
             grant.previous = Some(*presented);
             if has_states {
                 grant.enter(GrantState::Rotated, now);
             }
-            vec![stored(token, grant)]
+            events.push(stored(token, grant));
+            events
         } else if is_repeated && (!has_states || token.allows_retry(GrantState::Rotated, now)) {
             Vec::new()
         } else if has_states {

@@ -103,7 +103,9 @@ fn has_entitled_maker<O: ObjectView>(objects: &O, link: &AccountToken) -> Result
 /// Whether the scope of a token allows this operation. The rights of the token's account are checked separately.
 fn check_scope<E>(token: &AccountToken, action: Action<'_>) -> Result<(), ExecutionError<E>> {
     let needed = match action {
-        Action::ReadHistory(_) | Action::ReadInvitations => Some(TokenScope::Read),
+        Action::ReadHistory(_) | Action::ExplainAccess | Action::ReadInvitations => {
+            Some(TokenScope::Read)
+        }
         // Creating a password reset link also needs the right to set the password, which is checked separately.
         Action::CreateToken(_, TokenPurpose::PasswordLink) => Some(TokenScope::Write),
         // Only a browser session can authorize a login to an app; a program's access token cannot.

@@ -198,7 +198,7 @@ pub(crate) fn new_token_events<V: StateView>(
         events.extend(login_event(view, account.id, now)?);
     }
     if let Some(grant) = &new.grant {
-        events.extend(note_login(view, account, grant.app)?);
+        events.extend(note_login(view, account, grant.app, now)?);
     }
     Ok(events)
 }

@@ -26,7 +26,7 @@ const HOUR_MS: u64 = 3_600_000;
 const APP: (&str, &str) = ("redirect_uri", "https://app.example.org/");
 const PROVIDER: (&str, &str) = ("provider_issuer", "https://id.example.com");
 
-fn service(id: u8, name: &str, attributes: &[(&str, &str)]) -> Operation {
+pub(crate) fn service(id: u8, name: &str, attributes: &[(&str, &str)]) -> Operation {
     let edits = attributes.iter().map(|(name, value)| set(name, value));
     Operation::Create {
         id: account_id(id),

@@ -25,6 +25,7 @@ mod password_links;
 mod promotion;
 mod providers;
 mod references;
+mod reports;
 mod requests;
 mod revert;
 mod revocation;

@@ -3,9 +3,9 @@
 use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
 use quorid_directory::{
     AttributeNumber, GROUP_NAME, LOGIN_NAME, LoginNameReservation, ObjectId, ObjectKind, Revision,
-    TokenId, UniqueValueKey,
+    Time, TokenId, UniqueValueKey,
 };
-use quorid_service::{AccountCursor, ObjectHistoryCursor};
+use quorid_service::{AccountCursor, ObjectHistoryCursor, reports};
 
 use super::RequestError;
 
@@ -102,6 +102,36 @@ pub(crate) const TOKENS: PageTokenFormat<(ObjectId, TokenId)> = PageTokenFormat 
 };
 
 pub(crate) const INVITATIONS: PageTokenFormat<ObjectId> = PageTokenFormat { list: 8, ..DELETED };
+
+pub(crate) const ACCESS: PageTokenFormat<reports::Cursor> = PageTokenFormat {
+    list: 9,
+    encode: |reports::Cursor { point, after }| {
+        [
+            &point.revision.0.to_be_bytes()[..],
+            &point.time.0.to_be_bytes(),
+            after.as_bytes(),
+        ]
+        .concat()
+    },
+    decode: |cursor| {
+        let (revision, rest) = cursor.split_first_chunk()?;
+        let (time, after) = rest.split_first_chunk()?;
+        let point = reports::Point {
+            revision: Revision(u64::from_be_bytes(*revision)),
+            time: Time(u64::from_be_bytes(*time)),
+        };
+        Some(reports::Cursor {
+            point,
+            after: object_id(after)?,
+        })
+    },
+};
+
+pub(crate) const LOGINS: PageTokenFormat<Time> = PageTokenFormat {
+    list: 10,
+    encode: |before| before.0.to_be_bytes().to_vec(),
+    decode: |before| Some(Time(u64::from_be_bytes(before.try_into().ok()?))),
+};
 
 impl<Cursor> PageTokenFormat<Cursor> {
     /// Creates the token for the page after the position `next`; an empty text if there is no such page.

@@ -53,6 +53,7 @@ desk-export = Als CSV exportieren
 desk-send-invitation = Einladung senden
 desk-new-password = Neues Passwort
 desk-reset-factors = Zweite Faktoren zurücksetzen
+desk-access-report = Zugriffsbericht
 desk-provider = Anbieter
 desk-unlock = Entsperren
 desk-enable = Aktivieren
@@ -101,7 +102,7 @@ desk-not-usable = nicht nutzbar
 ## Recent logins
 
 desk-logins = Letzte Anmeldungen
-desk-logins-lead = Jeder Server behält die letzten { $count } erfolgreichen und ebenso viele gescheiterte für { $duration }, oder bis zu seinem Neustart.
+desk-logins-lead = Jeder Server behält die letzten { $count } erfolgreichen und ebenso viele gescheiterte für { $duration }.
 desk-logins-missing = Die von { $servers } fehlen.
 desk-time = Zeit
 desk-result = Ergebnis
@@ -187,6 +188,7 @@ desk-locked-until = Gesperrt bis
 desk-group-name = Gruppenname
 desk-zone = Zeitzone: { $zone }
 desk-delete = Löschen
+desk-delete-effects = Wer würde Zugriff verlieren?
 desk-delete-lead = Auf der Seite „Deleted“ können Sie das eine Zeit lang rückgängig machen.
 
 ## Groups and members

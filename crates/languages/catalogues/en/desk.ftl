@@ -51,6 +51,7 @@ desk-export = Export as CSV
 desk-send-invitation = Send invitation
 desk-new-password = New password
 desk-reset-factors = Reset second factors
+desk-access-report = Access report
 desk-provider = Provider
 desk-unlock = Unlock
 desk-enable = Enable
@@ -99,7 +100,7 @@ desk-not-usable = not usable
 ## Recent logins
 
 desk-logins = Recent logins
-desk-logins-lead = Each server keeps the last { $count } successful and as many failed ones for { $duration }, or until it restarts.
+desk-logins-lead = Each server keeps the last { $count } successful and as many failed ones for { $duration }.
 desk-logins-missing = Those of { $servers } are missing.
 desk-time = Time
 desk-result = Result
@@ -185,6 +186,7 @@ desk-locked-until = Locked until
 desk-group-name = Group name
 desk-zone = Time zone: { $zone }
 desk-delete = Delete
+desk-delete-effects = Who would lose access?
 desk-delete-lead = For a while, you can restore it on the page Deleted.
 
 ## Groups and members

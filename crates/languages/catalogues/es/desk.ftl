@@ -53,6 +53,7 @@ desk-export = Exportar como CSV
 desk-send-invitation = Enviar invitación
 desk-new-password = Nueva contraseña
 desk-reset-factors = Restablecer los segundos factores
+desk-access-report = Informe de accesos
 desk-provider = Proveedor
 desk-unlock = Desbloquear
 desk-enable = Activar
@@ -101,7 +102,7 @@ desk-not-usable = no utilizable
 ## Recent logins
 
 desk-logins = Accesos recientes
-desk-logins-lead = Cada servidor guarda los últimos { $count } correctos y otros tantos fallidos durante { $duration }, o hasta que se reinicia.
+desk-logins-lead = Cada servidor guarda los últimos { $count } correctos y otros tantos fallidos durante { $duration }.
 desk-logins-missing = Faltan los de { $servers }.
 desk-time = Hora
 desk-result = Resultado
@@ -187,6 +188,7 @@ desk-locked-until = Bloqueada hasta
 desk-group-name = Nombre del grupo
 desk-zone = Zona horaria: { $zone }
 desk-delete = Eliminar
+desk-delete-effects = ¿Quién perdería el acceso?
 desk-delete-lead = Durante un tiempo puedes restaurarlo en la página «Deleted».
 
 ## Groups and members

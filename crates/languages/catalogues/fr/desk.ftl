@@ -53,6 +53,7 @@ desk-export = Exporter en CSV
 desk-send-invitation = Envoyer une invitation
 desk-new-password = Nouveau mot de passe
 desk-reset-factors = Réinitialiser les seconds facteurs
+desk-access-report = Rapport d’accès
 desk-provider = Fournisseur
 desk-unlock = Déverrouiller
 desk-enable = Activer
@@ -101,7 +102,7 @@ desk-not-usable = inutilisable
 ## Recent logins
 
 desk-logins = Connexions récentes
-desk-logins-lead = Chaque serveur garde les { $count } dernières réussies et autant d’échouées pendant { $duration }, ou jusqu’à son redémarrage.
+desk-logins-lead = Chaque serveur garde les { $count } dernières réussies et autant d’échouées pendant { $duration }.
 desk-logins-missing = Celles de { $servers } manquent.
 desk-time = Heure
 desk-result = Résultat
@@ -187,6 +188,7 @@ desk-locked-until = Verrouillé jusqu’au
 desk-group-name = Nom du groupe
 desk-zone = Fuseau horaire : { $zone }
 desk-delete = Supprimer
+desk-delete-effects = Qui perdrait un accès ?
 desk-delete-lead = Pendant un certain temps, vous pouvez le restaurer sur la page « Deleted ».
 
 ## Groups and members

@@ -53,6 +53,7 @@ desk-export = Exportar como CSV
 desk-send-invitation = Enviar convite
 desk-new-password = Nova senha
 desk-reset-factors = Redefinir os segundos fatores
+desk-access-report = Relatório de acessos
 desk-provider = Provedor
 desk-unlock = Desbloquear
 desk-enable = Ativar
@@ -101,7 +102,7 @@ desk-not-usable = não utilizável
 ## Recent logins
 
 desk-logins = Acessos recentes
-desk-logins-lead = Cada servidor guarda os últimos { $count } bem-sucedidos e o mesmo número de falhas por { $duration }, ou até reiniciar.
+desk-logins-lead = Cada servidor guarda os últimos { $count } bem-sucedidos e o mesmo número de falhas por { $duration }.
 desk-logins-missing = Faltam os de { $servers }.
 desk-time = Hora
 desk-result = Resultado
@@ -187,6 +188,7 @@ desk-locked-until = Bloqueada até
 desk-group-name = Nome do grupo
 desk-zone = Fuso horário: { $zone }
 desk-delete = Excluir
+desk-delete-effects = Quem perderia o acesso?
 desk-delete-lead = Por algum tempo, você pode restaurá-lo na página “Deleted”.
 
 ## Groups and members

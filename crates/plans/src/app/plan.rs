@@ -5,6 +5,7 @@
 
 mod attributes;
 mod client_ids;
+mod draft;
 mod groups;
 mod omitted;
 mod saml;

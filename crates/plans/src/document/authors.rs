@@ -1,6 +1,7 @@
 //! Finds the change in the history that has made a difference.
 
 use quorid_api::{Change, Client, Code, Error as ApiError, Read};
+use quorid_directory::ChangeMetadata;
 
 use super::difference::{Action, Difference};
 use crate::Result;
@@ -61,4 +62,15 @@ fn touches(change: &Change, field: &str) -> bool {
         .attributes
         .iter()
         .any(|edit| edit.attribute == attribute)
+}
+
+/// Describes the author of a change for people. `actor` is its form in the API, and `login_name` is empty unless it is an
+/// account that still exists.
+pub fn author(actor: &str, login_name: &str) -> String {
+    match (actor.strip_prefix("operator "), login_name) {
+        (Some(name), _) => format!("operator certificate \"{name}\""),
+        (None, "") if actor == ChangeMetadata::SERVER => ChangeMetadata::SERVER_LABEL.to_owned(),
+        (None, "") => actor.to_owned(),
+        (None, name) => name.to_owned(),
+    }
 }

@@ -2,6 +2,7 @@
 
 mod checks;
 mod dangers;
+mod draft;
 mod entries;
 mod identities;
 mod leftovers;

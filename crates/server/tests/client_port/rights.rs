@@ -2,6 +2,7 @@
 //! anonymous access.
 
 mod asking;
+mod auditors;
 pub(crate) mod privacy;
 
 use std::collections::BTreeSet;
@@ -80,6 +81,12 @@ const TABLE: &[(&str, &str)] = &[
     ("ListLogins of oneself", READERS),
     ("ListLogins of somebody with a role", "oOmr"),
     ("CountLogins", "oOm"),
+    ("ListAllLogins", "oOm"),
+    ("ListAccess", "oOm"),
+    ("ListAccess of one account", "oOmh"),
+    ("ListAccess of one account in the past", "oOm"),
+    ("ListAccessChanges", "oOm"),
+    ("PreviewAccess", "oOm"),
     ("ListChanges", "oOm"),
     ("GetChange", "oOm"),
     ("ListHistory", "oOm"),
@@ -431,6 +438,7 @@ fn the_table_has_every_call_of_the_api() {
         include_str!("../../../api/proto/quorid/v1/mail.proto"),
         include_str!("../../../api/proto/quorid/v1/invitations.proto"),
         include_str!("../../../api/proto/quorid/v1/logins.proto"),
+        include_str!("../../../api/proto/quorid/v1/reports.proto"),
         include_str!("../../../api/proto/quorid/v1/requests.proto"),
         include_str!("../../../api/proto/quorid/v1/sso.proto"),
         include_str!("../../../api/proto/quorid/v1/tokens.proto"),

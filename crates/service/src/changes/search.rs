@@ -102,7 +102,7 @@ impl DirectoryService {
 
 /// Finds by bisection the last revision up to `until` whose changes were made before a time. The times come from the
 /// clocks of several servers, so the border is as exact as those.
-fn last_before(view: &ReadView, time: Time, until: Revision) -> Result<Revision, Fault> {
+pub(crate) fn last_before(view: &ReadView, time: Time, until: Revision) -> Result<Revision, Fault> {
     let (mut low, mut high) = (0, until.0);
     while low < high {
         let middle = low + (high - low).div_ceil(2);

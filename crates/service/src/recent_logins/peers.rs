@@ -3,10 +3,11 @@
 use std::sync::Arc;
 
 use quorid_directory::{ObjectId, Time};
-use quorid_node::{PeerLogin, PeerLoginHour, RecentLoginsResponse};
+use quorid_node::{PeerLogin, PeerLoginHour, RecentLoginsRequest, RecentLoginsResponse};
 
 use super::{
     Interface, LoginCounts, LoginFailure, LoginWay, Logins,
+    everybody::newest,
     table::{Attempt, Repeats},
 };
 
@@ -15,17 +16,20 @@ impl Logins<'_> {
     pub fn answer_peers(self) {
         let table = Arc::clone(&self.service.login_table);
         let clock = Arc::clone(&self.service.clock);
-        self.service.node.report_logins_by(Box::new(move |account| {
-            let table = table.lock();
-            let logins = account.map(|id| table.of_account(&id, clock.now()));
-            let hours = table.hours().into_iter().map(|it| PeerLoginHour {
-                start_ms: it.start.0,
-                succeeded: it.succeeded,
-                failed: it.failed,
-            });
+        self.service.node.report_logins_by(Box::new(move |request| {
+            let hours = table.lock().hours();
+            let logins = if let Some(range) = request.range {
+                let all = table.lock().all(clock.now());
+                newest(all, range)
+            } else if let Some(account) = object_id(&request.account) {
+                let own = table.lock().of_account(&account, clock.now());
+                own.into_iter().map(|repeats| (account, repeats)).collect()
+            } else {
+                Vec::new()
+            };
             RecentLoginsResponse {
-                logins: logins.iter().flatten().map(message).collect(),
-                hours: hours.collect(),
+                knows_ranges: true,
+                ..response(&logins, &hours)
             }
         }));
     }
@@ -35,9 +39,21 @@ impl Logins<'_> {
         self,
         account: Option<ObjectId>,
     ) -> (Vec<RecentLoginsResponse>, Vec<String>) {
+        let account = account.map_or_else(Vec::new, |id| id.as_bytes().to_vec());
+        self.ask(RecentLoginsRequest {
+            account,
+            range: None,
+        })
+        .await
+    }
+
+    pub(super) async fn ask(
+        self,
+        request: RecentLoginsRequest,
+    ) -> (Vec<RecentLoginsResponse>, Vec<String>) {
         let (mut answers, mut missing) = (Vec::new(), Vec::new());
-        for (name, answer) in self.service.node.logins_of_others(account).await {
-            match answer {
+        for (name, answer) in self.service.node.logins_of_others(&request).await {
+            match answer.filter(|answer| answer.knows_ranges || request.range.is_none()) {
                 Some(answer) => answers.push(answer),
                 None => missing.push(name),
             }
@@ -46,9 +62,29 @@ impl Logins<'_> {
     }
 }
 
-fn message(repeats: &Repeats) -> PeerLogin {
+pub(super) fn response(
+    logins: &[(ObjectId, Repeats)],
+    hours: &[LoginCounts],
+) -> RecentLoginsResponse {
+    let hours = hours
+        .iter()
+        .filter(|hour| hour.succeeded > 0 || hour.failed > 0);
+    let hours = hours.map(|hour| PeerLoginHour {
+        start_ms: hour.start.0,
+        succeeded: hour.succeeded,
+        failed: hour.failed,
+    });
+    RecentLoginsResponse {
+        logins: logins.iter().map(message).collect(),
+        hours: hours.collect(),
+        knows_ranges: false,
+    }
+}
+
+fn message((account, repeats): &(ObjectId, Repeats)) -> PeerLogin {
     let attempt = repeats.attempt;
     PeerLogin {
+        account: account.as_bytes().to_vec(),
         first_ms: repeats.first.0,
         last_ms: repeats.last.0,
         count: repeats.count,
@@ -66,23 +102,39 @@ fn message(repeats: &Repeats) -> PeerLogin {
 
 /// The logins in another server's answer, without those of a kind that only a newer version knows.
 pub(super) fn repeats(answer: &RecentLoginsResponse) -> impl Iterator<Item = Repeats> {
-    answer.logins.iter().filter_map(|it| {
-        let attempt = Attempt {
-            address: it.address.parse().ok(),
-            way: LoginWay::parse(&it.way)?,
-            interface: Interface::parse(&it.interface)?,
-            app: it.app.as_slice().try_into().ok().map(ObjectId::from_bytes),
-            failure: match it.failure.as_str() {
-                "" => None,
-                name => Some(LoginFailure::parse(name)?),
-            },
-        };
-        Some(Repeats {
-            attempt,
-            first: Time(it.first_ms),
-            last: Time(it.last_ms),
-            count: it.count,
-        })
+    answer.logins.iter().filter_map(parse)
+}
+
+/// Like [`repeats`], each with its account.
+pub(super) fn of_accounts(
+    answer: &RecentLoginsResponse,
+) -> impl Iterator<Item = (ObjectId, Repeats)> {
+    answer
+        .logins
+        .iter()
+        .filter_map(|login| object_id(&login.account).zip(parse(login)))
+}
+
+fn object_id(bytes: &[u8]) -> Option<ObjectId> {
+    bytes.try_into().ok().map(ObjectId::from_bytes)
+}
+
+fn parse(login: &PeerLogin) -> Option<Repeats> {
+    let attempt = Attempt {
+        address: login.address.parse().ok(),
+        way: LoginWay::parse(&login.way)?,
+        interface: Interface::parse(&login.interface)?,
+        app: object_id(&login.app),
+        failure: match login.failure.as_str() {
+            "" => None,
+            name => Some(LoginFailure::parse(name)?),
+        },
+    };
+    Some(Repeats {
+        attempt,
+        first: Time(login.first_ms),
+        last: Time(login.last_ms),
+        count: login.count,
     })
 }
 

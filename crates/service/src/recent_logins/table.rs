@@ -75,7 +75,15 @@ impl LoginTable {
             &mut self.successes
         };
         if let Some(account) = account {
-            entries.add(account, attempt, now);
+            entries.add(
+                account,
+                Repeats {
+                    attempt,
+                    first: now,
+                    last: now,
+                    count: 1,
+                },
+            );
         }
     }
 
@@ -104,6 +112,46 @@ impl LoginTable {
         all.filter(|it| it.is_kept(now)).copied().collect()
     }
 
+    /// All entries. The successes of an account are together, and so are its failures.
+    pub(super) fn all(&self, now: Time) -> Vec<(ObjectId, Repeats)> {
+        let lists = self
+            .successes
+            .by_account
+            .iter()
+            .chain(&self.failures.by_account);
+        let all =
+            lists.flat_map(|(account, entries)| entries.iter().map(|entry| (*account, *entry)));
+        all.filter(|(_, entry)| entry.is_kept(now)).collect()
+    }
+
+    /// Adds the entries and hours from before a restart.
+    pub(super) fn load(
+        &mut self,
+        logins: impl Iterator<Item = (ObjectId, Repeats)>,
+        hours: impl Iterator<Item = LoginCounts>,
+    ) {
+        for (account, repeats) in logins {
+            match repeats.attempt.failure {
+                Some(_) => self.failures.add(account, repeats),
+                None => self.successes.add(account, repeats),
+            }
+        }
+        for saved in hours {
+            match self
+                .hours
+                .binary_search_by_key(&saved.start, |hour| hour.start)
+            {
+                Ok(at) => {
+                    self.hours[at].succeeded += saved.succeeded;
+                    self.hours[at].failed += saved.failed;
+                }
+                Err(at) => self.hours.insert(at, saved),
+            }
+        }
+        self.hours
+            .drain(..self.hours.len().saturating_sub(HOURS as usize));
+    }
+
     pub(super) fn hours(&self) -> Vec<LoginCounts> {
         self.hours.iter().copied().collect()
     }
@@ -117,13 +165,7 @@ struct Entries {
 }
 
 impl Entries {
-    fn add(&mut self, account: ObjectId, attempt: Attempt, now: Time) {
-        let new = Repeats {
-            attempt,
-            first: now,
-            last: now,
-            count: 1,
-        };
+    fn add(&mut self, account: ObjectId, new: Repeats) {
         let entries = self.by_account.entry(account).or_default();
         if new.merge_into(entries) {
             entries.sort_by_key(|it| Reverse(it.last));
@@ -135,7 +177,7 @@ impl Entries {
             entries.reserve_exact(1);
             self.len += 1;
         }
-        entries.insert(0, new);
+        entries.insert(entries.partition_point(|entry| entry.last > new.last), new);
         if self.len > RecentLogins::OF_SERVER_MAX {
             self.evict();
         }

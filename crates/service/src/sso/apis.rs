@@ -18,9 +18,6 @@ use quorid_storage::Fault;
 use super::{GrantError, Sso, SsoApp, apps::to_sso_app, keycloak::Requested, profile::Profile};
 use crate::ServiceError;
 
-/// Stands for a login whose strength is checked later.
-pub(super) const STRONGEST_LOGIN: LoginMethod = LoginMethod::Passkey;
-
 /// An API with some of its scopes.
 #[derive(Debug)]
 pub(super) struct ScopedApi {

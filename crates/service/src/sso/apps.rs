@@ -8,7 +8,7 @@ use quorid_directory::{
     LoginRequirement, OPEN_TO, OPENS_APP, ObjectId, ObjectKind, ObjectView as _, PUBLIC_CLIENT,
     REDIRECT_URI, SAML_ENTITY, SIGNING_ALGORITHM, SearchFilter, Subject, TOKEN_FORMAT,
     WildcardTextPattern,
-    access::{self, Admission, OpenTo, Refusal, Target},
+    access::{self, Admission, OpenTo, Refusal, STRONGEST_LOGIN, Target},
     client::{Flow, is_agent, needs_pkce, usual_id},
     is_api, token_lifetime_ms,
 };
@@ -18,7 +18,7 @@ use quorid_storage::Fault;
 
 use super::{
     LoginApi, Sso,
-    apis::{ApiCall, STRONGEST_LOGIN, ScopedApi},
+    apis::{ApiCall, ScopedApi},
     profile::Profile,
 };
 use crate::{Caller, ReadConsistency, Reader, ServiceError};

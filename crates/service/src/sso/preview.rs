@@ -108,10 +108,7 @@ impl Sso<'_> {
                 access => claims(view, issuer, &client, &access?),
             };
         }
-        let flow = [Flow::AuthorizationCode, Flow::DeviceCode]
-            .into_iter()
-            .find(|flow| flow.check(&app.account).is_ok())
-            .unwrap_or(Flow::AuthorizationCode);
+        let flow = Flow::for_login(&app.account);
         let scope = Some(request.scope.as_str()).filter(|it| !it.is_empty());
         let asked = ApiRequest::new(scope.unwrap_or(USUAL_SCOPES), &request.resource);
         let requested = Requested::new(app, &asked);

@@ -12,10 +12,11 @@ use quorid_languages::Language;
 use quorid_service::{AllowedObjectActions, Reader, ServiceError};
 
 pub(super) use self::activity::end_sessions;
+pub(super) use self::logins::login_row;
 use super::{
     apps, deliveries, factor_reset, invitations, links,
     lists::columns::AccountState,
-    memberships, new_password,
+    memberships, new_password, reports,
     subject::{self, Subject},
     visit::Visit,
 };
@@ -92,6 +93,7 @@ fn with_links(
                 Url::Tokens(account.id),
             );
     }
+    page.links.extend(reports::link(visit, &page, account));
     if is_provider(account) && visit.has(Role::Operator) {
         page = page.link(
             visit.language.text("desk-provider"),

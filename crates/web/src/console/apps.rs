@@ -18,7 +18,7 @@ pub(super) mod tried;
 use quorid_directory::{
     API_ADDRESS, API_SCOPE, APP_ADDRESS, APP_NAME, AttributeEdit, AttributeNumber, AttributeValue,
     CLIENT_KEY, CLIENT_KEYS_ADDRESS, DirectoryObject, EditAction, ObjectId, ObjectKind,
-    ObjectSelector, PUBLIC_CLIENT, TokenPurpose,
+    ObjectSelector, PUBLIC_CLIENT, Role, TokenPurpose,
     access::OpenTo,
     client::{awaits_address, usual_id},
     is_api, is_app, is_oauth_client,
@@ -32,7 +32,7 @@ use quorid_service::{ChangeRequest, Reader, ServiceError, SsoAppListItem, SsoAva
 
 use self::group_picker::GroupPicker;
 use super::{
-    Reply, confirmation, fields::WebFormWithErrors, own_apps::APPS_MAX, subject, tokens,
+    Reply, confirmation, fields::WebFormWithErrors, own_apps::APPS_MAX, reports, subject, tokens,
     visit::Visit,
 };
 use crate::{
@@ -92,7 +92,8 @@ pub(super) fn path(app: &ObjectId) -> Url<'static> {
 /// Lists all apps, APIs and machines.
 pub(super) async fn list(visit: &Visit) -> Result<Reply, ServiceError> {
     let mut page = Page::new("All apps");
-    if matches!(visit.service().sso().availability()?, SsoAvailability::Off) {
+    let operates = visit.has(Role::Operator);
+    if operates && matches!(visit.service().sso().availability()?, SsoAvailability::Off) {
         return Ok(Reply::Page(page.section(how_to_set_up())));
     }
     if visit.query.get("done") == "deleted" {
@@ -118,8 +119,14 @@ pub(super) async fn list(visit: &Visit) -> Result<Reply, ServiceError> {
             };
             groups.push(open.to_owned());
         }
+        // The page of the service account has the attributes without forms.
+        let to = if operates {
+            path(&app.id)
+        } else {
+            Url::Account(app.id)
+        };
         rows.push(vec![
-            HtmlTableCell::link(&app.registration.name, path(&app.id).into()),
+            HtmlTableCell::link(&app.registration.name, to.into()),
             HtmlTableCell::lines(kinds.iter().map(|it| it.title().to_owned()).collect()),
             HtmlTableCell::text(&app.registration.client_id),
             HtmlTableCell::lines(groups),
@@ -140,13 +147,16 @@ pub(super) async fn list(visit: &Visit) -> Result<Reply, ServiceError> {
         "There are no apps yet. New app has the settings for many known programs.",
         rows.into_iter(),
     );
-    let page = page
-        .button("New app", Url::NewApp)
-        .link("New SAML app", Url::NewApp.with_query("protocol=saml"))
-        .link("New API", Url::NewApi)
-        .link("New machine", Url::NewMachine)
-        .section(PageSection::default().lead(lead).table(table));
-    Ok(Reply::Page(page))
+    if operates {
+        page = page
+            .button("New app", Url::NewApp)
+            .link("New SAML app", Url::NewApp.with_query("protocol=saml"))
+            .link("New API", Url::NewApi)
+            .link("New machine", Url::NewMachine);
+    }
+    Ok(Reply::Page(
+        page.section(PageSection::default().lead(lead).table(table)),
+    ))
 }
 
 fn how_to_set_up() -> PageSection {
@@ -309,6 +319,7 @@ pub(super) async fn page(
         .link("Deliveries", Url::Receivers(app.id))
         .link("Service account", account)
         .link("History", Url::AccountHistory(app.id));
+    page.links.extend(reports::link(visit, &page, &app));
 
     let picker = GroupPicker::read(visit, &reading).await?;
     let kinds = Kind::all_of(&app);
@@ -345,7 +356,10 @@ pub(super) async fn page(
     Ok(page
         .section(preview::section(visit, &reading, &app).await?.folded())
         .section(details.folded_unless(given.is_some()))
-        .section(subject::delete_section(Language::ENGLISH, Url::DeleteApp(app.id), &app).folded()))
+        .section(
+            subject::delete_section(visit, Language::ENGLISH, Url::DeleteApp(app.id), &app)
+                .folded(),
+        ))
 }
 
 /// Whether the visitor comes from the form at `path`: with its refusal, or with `done` after its success.

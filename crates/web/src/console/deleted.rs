@@ -1,6 +1,6 @@
 //! Web console list of the deleted accounts and groups that can be restored.
 
-use quorid_directory::ObjectKind;
+use quorid_directory::{ObjectKind, Role};
 use quorid_service::{ReadConsistency, ServiceError};
 
 use super::{
@@ -37,7 +37,7 @@ pub(super) async fn list(visit: &Visit) -> Result<Reply, ServiceError> {
             HtmlTableCell::text(object.kind.to_string()),
             HtmlTableCell::text(visit.time(gone.deleted.time)),
             HtmlTableCell::text(visit.time(gone.until)),
-            HtmlTableCell::button(Some(restore)),
+            HtmlTableCell::button(visit.has(Role::UserManager).then_some(restore)),
         ]
     });
     let head = &["Name", "Kind", "Deleted", "Restorable until", "Action"];

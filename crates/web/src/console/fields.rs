@@ -628,6 +628,7 @@ pub(super) fn consequence(requirement: LoginRequirement, is_of_app: bool) -> &'s
 pub(super) fn role_label(role: Role) -> &'static str {
     match role {
         Role::Reader => "Reader",
+        Role::Auditor => "Auditor",
         Role::HelpDesk => "Help desk",
         Role::UserManager => "User manager",
         Role::Operator => "Operator",

@@ -25,7 +25,8 @@ fn groups(visit: &Visit) -> Vec<NavigationGroup> {
     if visit.visitor.must_add_factor {
         return Vec::new();
     }
-    let (helps, manages) = (visit.has(Role::HelpDesk), visit.has(Role::UserManager));
+    let helps = visit.has(Role::HelpDesk);
+    let audits = visit.has(Role::Auditor);
     let (operates, language) = (visit.has(Role::Operator), visit.language);
     let own = [
         (
@@ -80,10 +81,12 @@ fn groups(visit: &Visit) -> Vec<NavigationGroup> {
         ),
     ];
     let directory = [
-        ("Apps and APIs", Icon::Plug, Url::AllApps, operates),
+        ("Apps and APIs", Icon::Plug, Url::AllApps, audits),
         ("Deliveries", Icon::Arrows, Url::Deliveries, operates),
-        ("Changes", Icon::Clock, Url::Changes, manages),
-        ("Deleted", Icon::Bin, Url::Deleted, manages),
+        ("Access report", Icon::Key, Url::Report, audits),
+        ("Logins", Icon::Door, Url::Logins, audits),
+        ("Changes", Icon::Clock, Url::Changes, audits),
+        ("Deleted", Icon::Bin, Url::Deleted, audits),
     ];
     let site = [
         ("Roles", Icon::Star, Url::Roles, operates),

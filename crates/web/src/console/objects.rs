@@ -1,6 +1,7 @@
 //! Web console page of a group, and the forms to create, change and delete accounts and groups.
 
 use http::StatusCode;
+use quorid_api::Draft;
 use quorid_directory::{LOGIN_NAME, MEMBER_RULE, ObjectKind, ObjectSelector, Revision, Role};
 use quorid_languages::Language;
 use quorid_service::{ChangeRequest, CreateRequest, DeleteRequest, PasswordChange, ServiceError};
@@ -8,7 +9,7 @@ use quorid_service::{ChangeRequest, CreateRequest, DeleteRequest, PasswordChange
 use super::{
     Reply, account, apps,
     fields::{self, FormFieldErrors, WebFormWithErrors},
-    invitations, labels, memberships, new_password, profile,
+    invitations, labels, memberships, new_password, profile, reports,
     subject::{
         FormOutcome, Subject, delete_section, facts, is_app_page, is_profile, missing, path,
         path_here, path_of,
@@ -99,6 +100,7 @@ async fn group_page(visit: &Visit, subject: &Subject) -> Result<Page, ServiceErr
             Url::GroupHistory(group.id),
         );
     }
+    page.links.extend(reports::link(visit, &page, group));
     page.sections = memberships::members(visit, reading, group, allowed).await?;
     Ok(page
         .section(facts(visit, reading, group)?)
@@ -160,7 +162,7 @@ pub(super) async fn form_page(
         } else {
             Url::DeleteAccount(object.id)
         };
-        page = page.section(delete_section(visit.language, to, &object));
+        page = page.section(delete_section(visit, visit.language, to, &object));
     }
     Ok(page)
 }
@@ -207,7 +209,7 @@ pub(super) async fn change(visit: &Visit, named: &ObjectSelector) -> Result<Repl
                 match apps::plan::of_edits(visit, &object, &edits).await {
                     Ok(Some(plan)) if apps::plan::is_dry_run(visit) => {
                         let mut page = entered().await?;
-                        page.sections.insert(0, apps::plan::section(&plan));
+                        apps::plan::show(visit, &plan, &mut page).await;
                         return Ok(Reply::Page(page));
                     }
                     Ok(plan) => warnings.extend(plan.into_iter().flat_map(|plan| plan.warnings)),
@@ -287,6 +289,32 @@ pub(super) async fn set_password(
     };
     let page = account::password_page(visit, named).await?;
     Ok(Reply::Page(page.error(refused.0, refused.1)))
+}
+
+/// Says who would lose what by a deletion, above its button.
+pub(super) async fn deletion_page(
+    visit: &Visit,
+    named: &ObjectSelector,
+    to: Url<'_>,
+) -> Result<Page, ServiceError> {
+    let Subject {
+        object, allowed, ..
+    } = Subject::read(visit, named).await?;
+    let page =
+        Page::new(format!("Delete {}", object.name())).link("Cancel", path_here(visit, named));
+    if !allowed.delete {
+        return Ok(page.error(StatusCode::FORBIDDEN, "You may not delete this."));
+    }
+    let client = visit.client(visit.caller.clone());
+    let draft = Draft::default();
+    let drafted = reports::draft_deletion(&client.drafting(&draft), &object).await;
+    let button = PageSection {
+        action: None,
+        ..delete_section(visit, Language::ENGLISH, to, &object)
+    };
+    Ok(page
+        .section(reports::effects(&client, &draft, drafted).await)
+        .section(button))
 }
 
 pub(super) async fn delete(visit: &Visit, named: &ObjectSelector) -> Result<Reply, ServiceError> {

@@ -30,6 +30,9 @@ const GROUPS_MAX: usize = 25;
 fn description(role: Role) -> &'static str {
     match role {
         Role::Reader => "Sees all accounts and groups, with all their details.",
+        Role::Auditor => {
+            "Sees what a reader sees, and access reports, logins and all changes. Changes nothing."
+        }
         Role::HelpDesk => {
             "Also sets passwords, resets second factors and ends sessions of people without a role."
         }

@@ -1,6 +1,6 @@
 //! The routes of the web console: who may use each path, and the page or form that answers it.
 
-use http::HeaderMap;
+use http::{HeaderMap, StatusCode};
 use quorid_directory::{ObjectId, ObjectSelector, Role};
 use quorid_frontend::route_table::HttpRouteTable;
 use quorid_runtime::seams::BoxFuture;
@@ -11,18 +11,18 @@ use super::{
     apps::{self, Kind},
     backups, changes, cluster, confirmation, deleted, deliveries, dormant, factor_reset,
     factors::{self, FactorPage},
-    for_operators_only, importing, invitations, joining, links, lists, mail,
+    for_operators_only, importing, invitations, joining, links, lists, logins, mail,
     members::{self, WebConsoleClusterAction},
     memberships,
     navigation::{self, Home},
     not_found_page, objects, overview, own, own_apps, own_links, profile, providers, public_name,
-    requests, requirements, review, roles, rule, suggestions, tokens,
+    reports, requests, requirements, review, roles, rule, suggestions, tokens,
     visit::Visit,
 };
 use crate::{
     html::page::Page,
     login::{self, enrolment},
-    url::{CONSOLE, Path},
+    url::{CONSOLE, Path, Url},
 };
 
 /// One method of one path.
@@ -39,6 +39,8 @@ enum Visitors {
     /// Also those who must first add a second factor.
     All,
     Admitted,
+    /// Also user managers and operators.
+    Auditors,
     Operators,
 }
 
@@ -111,7 +113,10 @@ routes! {
     Account for Admitted { GET: objects::show(visit, named).await?, POST: objects::change(visit, named).await? }
     EditAccount for Admitted { GET: objects::form_page(visit, named, None).await? }
     AccountHistory for Admitted { GET: changes::history(visit, named).await? }
-    DeleteAccount for Admitted { POST: objects::delete(visit, named).await? }
+    DeleteAccount for Admitted {
+        GET: objects::deletion_page(visit, named, Url::DeleteAccount(id)).await?,
+        POST: objects::delete(visit, named).await?,
+    }
     GroupsOf for Admitted { POST: objects::after_form(visit, named, memberships::change_groups(visit, named).await?).await? }
     SetPassword for Admitted {
         GET: account::password_page(visit, named).await?,
@@ -134,7 +139,10 @@ routes! {
     EditGroup for Admitted { GET: objects::form_page(visit, named, None).await? }
     GroupHistory for Admitted { GET: changes::history(visit, named).await? }
     GroupRule for Admitted { GET | POST: rule::answer(visit, id).await? }
-    DeleteGroup for Admitted { POST: objects::delete(visit, named).await? }
+    DeleteGroup for Admitted {
+        GET: objects::deletion_page(visit, named, Url::DeleteGroup(id)).await?,
+        POST: objects::delete(visit, named).await?,
+    }
     Members for Admitted { POST: objects::after_form(visit, named, memberships::change_members(visit, named).await?).await? }
 
     Suggestions for Admitted { GET: suggestions::list(visit).await? }
@@ -143,10 +151,12 @@ routes! {
     Invitations for Admitted { GET | POST: invitations::route(visit).await? }
     Deleted for Admitted { GET: deleted::list(visit).await? }
     Restore for Admitted { POST: deleted::restore(visit).await? }
+    Report for Auditors { GET: reports::page(visit).await? }
+    Logins for Auditors { GET: logins::page(visit).await? }
     Changes for Admitted { GET: changes::latest(visit).await? }
     Revert for Admitted { POST: changes::revert(visit).await? }
 
-    AllApps for Operators { GET: apps::list(visit).await? }
+    AllApps for Auditors { GET: apps::list(visit).await? }
     NewApp for Operators { GET: apps::new::show(visit, Kind::App).await?, POST: apps::new::create(visit, Kind::App).await? }
     NewApi for Operators { GET: apps::new::show(visit, Kind::Api).await?, POST: apps::new::create(visit, Kind::Api).await? }
     NewMachine for Operators {
@@ -160,7 +170,10 @@ routes! {
     Grants for Operators { POST: apps::grants::change(visit, named).await? }
     Preview for Operators { POST: apps::preview::show(visit, named).await? }
     SetIcon for Operators { GET | POST: apps::icon::show(visit)? }
-    DeleteApp for Operators { POST: objects::delete(visit, named).await? }
+    DeleteApp for Operators {
+        GET: objects::deletion_page(visit, named, Url::DeleteApp(id)).await?,
+        POST: objects::delete(visit, named).await?,
+    }
 
     Deliveries for Operators { GET: deliveries::list(visit).await? }
     NewReceiver for Operators { GET | POST: deliveries::actions::add(visit).await? }
@@ -230,6 +243,12 @@ pub(super) async fn answer(visit: &Visit, headers: &HeaderMap) -> Result<Reply, 
     }
     if route.visitors == Visitors::Operators && !visit.has(Role::Operator) {
         return Ok(for_operators_only(Page::new("Not allowed")).into());
+    }
+    if route.visitors == Visitors::Auditors && !visit.has(Role::Auditor) {
+        let why = format!("This page is for {}.", Role::Auditor);
+        return Ok(Page::new("Not allowed")
+            .error(StatusCode::FORBIDDEN, why)
+            .into());
     }
     let pattern = route.path.pattern();
     let id = match name.parse() {

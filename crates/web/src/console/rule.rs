@@ -1,11 +1,11 @@
 //! Web console page that gives a group a rule, after it has shown who joins and who leaves.
 
-use quorid_api::GroupName;
+use quorid_api::{Draft, GroupName};
 use quorid_directory::{MEMBER_RULE, ObjectId, ObjectSelector};
 use quorid_plans::rule::Plan;
 use quorid_service::ServiceError;
 
-use super::{Reply, subject::Subject, visit::Visit};
+use super::{Reply, reports, subject::Subject, visit::Visit};
 use crate::{
     html::{
         page::{HtmlFormField, Page, PageForm, PageSection},
@@ -41,7 +41,15 @@ pub(super) async fn answer(visit: &Visit, id: ObjectId) -> Result<Reply, Service
         return Ok(page.into());
     };
     Ok(match act(visit, id, rule).await {
-        Ok(Some(plan)) => page.section(preview(&plan, id, rule)).into(),
+        Ok(Some(plan)) => {
+            let client = visit.client(visit.caller.clone());
+            let draft = Draft::default();
+            let effects =
+                reports::effects(&client, &draft, plan.draft(&client, &draft).await).await;
+            page.section(effects)
+                .section(preview(&plan, id, rule))
+                .into()
+        }
         Ok(None) => Reply::To(Url::Group(id).done("saved")),
         Err(error) => {
             let (status, text) = problem::of_plan(&error)?;

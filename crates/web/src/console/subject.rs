@@ -3,14 +3,14 @@
 use http::StatusCode;
 use quorid_directory::{
     DISABLED, DirectoryObject, GROUP_NAME, GroupName, LOGIN_NAME, ObjectId, ObjectKind,
-    ObjectSelector, PROVIDER_LINK, Rejection, SECOND_FACTORS,
+    ObjectSelector, PROVIDER_LINK, Rejection, Role, SECOND_FACTORS,
 };
 use quorid_languages::Language;
 use quorid_service::{AllowedObjectActions, Reader, ServiceError};
 
 use super::{Reply, fields, labels, visit::Visit};
 use crate::{
-    html::page::{PageForm, PageSection, day},
+    html::page::{PageAction, PageForm, PageSection, day},
     url::Url,
 };
 
@@ -87,20 +87,29 @@ pub(super) fn missing(reading: &Reader, named: &ObjectSelector) -> ServiceError 
 
 /// Creates the section *Delete* for the page of an account or group.
 pub(super) fn delete_section(
+    visit: &Visit,
     language: Language,
     to: Url<'_>,
     object: &DirectoryObject,
 ) -> PageSection {
     let lead = language.text("desk-delete-lead");
-    PageSection::new(language.text("desk-delete"))
-        .lead(lead)
-        .form(PageForm {
-            to: to.into(),
-            hidden: vec![("version", object.version.etag())],
-            submit: language.text("desk-delete"),
-            is_danger: true,
-            ..PageForm::default()
-        })
+    let effects = visit.has(Role::UserManager).then(|| PageAction {
+        name: language.text("desk-delete-effects"),
+        to: to.into(),
+        is_quiet: true,
+    });
+    PageSection {
+        action: effects,
+        ..PageSection::new(language.text("desk-delete"))
+    }
+    .lead(lead)
+    .form(PageForm {
+        to: to.into(),
+        hidden: vec![("version", object.version.etag())],
+        submit: language.text("desk-delete"),
+        is_danger: true,
+        ..PageForm::default()
+    })
 }
 
 /// Creates the page section with the attributes that the visitor can read.

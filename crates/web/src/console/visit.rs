@@ -121,7 +121,7 @@ impl Visit {
 
     /// Whether the visitor has this role, or one that includes it.
     pub(super) fn has(&self, role: Role) -> bool {
-        self.visitor.roles.iter().any(|it| *it >= role)
+        self.visitor.roles.iter().any(|own| own.includes(role))
     }
 
     /// Returns the client of this web console request with another login of the same visitor, such as a password that

@@ -1,7 +1,7 @@
 //! `quorid disable` and `quorid enable`: end the access of an account, and give it back.
 
 use clap::Args;
-use quorid_api::{Account, AccountName, AttributeEdit, UpdateAccount};
+use quorid_api::{Account, AccountName, AttributeEdit, Client, UpdateAccount};
 use quorid_directory::Revision;
 use quorid_plans::logout::{connected_apps, longest_token_lifetime_ms};
 use serde_json::json;
@@ -42,14 +42,22 @@ pub(crate) struct DisableArgs {
     /// Wait until every app that gets deliveries has confirmed, for 30 s or --timeout
     #[arg(long)]
     wait: bool,
+    /// Change nothing, and print what the account would lose
+    #[arg(long, conflicts_with = "wait")]
+    dry_run: bool,
 }
 
 /// Disables an account. Prints from when its logins are refused, and which apps may still treat it
 /// as logged in.
 pub(crate) async fn disable(args: DisableArgs, context: &Context) -> CommandResult {
     let name = AccountName::meant_by(&args.account.login_name);
+    if args.dry_run {
+        let account = set_disabled(name, "true", &context.client(true)).await?;
+        let text = format!("would disable {}", escape(&account.login_name));
+        return context.report("would_disable", &account.login_name, text);
+    }
     let apps = connected_apps(&name, &context.client).await?;
-    let account = set_disabled(name, "true", context).await?;
+    let account = set_disabled(name, "true", &context.client).await?;
     let revision = context.client.session_revision();
     let until = time_of_ms(now_ms().saturating_add(longest_token_lifetime_ms(&apps)));
     let login_name = escape(&account.login_name);
@@ -100,7 +108,12 @@ pub(crate) async fn disable(args: DisableArgs, context: &Context) -> CommandResu
 
 /// Lets an account log in again.
 pub(crate) async fn enable(args: ActivationArgs, context: &Context) -> CommandResult {
-    let account = set_disabled(AccountName::meant_by(&args.login_name), "false", context).await?;
+    let account = set_disabled(
+        AccountName::meant_by(&args.login_name),
+        "false",
+        &context.client,
+    )
+    .await?;
     let text = format!("{} can log in again", escape(&account.login_name));
     context.report("enabled", &account.login_name, text)
 }
@@ -108,9 +121,9 @@ pub(crate) async fn enable(args: ActivationArgs, context: &Context) -> CommandRe
 pub(crate) async fn set_disabled(
     name: AccountName,
     value: &str,
-    context: &Context,
+    client: &Client,
 ) -> CommandResult<Account> {
     let mut change = UpdateAccount::of(name);
     change.edits = vec![AttributeEdit::replace("disabled", [value.to_owned()])];
-    Ok(context.client.update_account(change).await?)
+    Ok(client.update_account(change).await?)
 }

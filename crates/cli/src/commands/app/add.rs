@@ -60,6 +60,7 @@ pub(super) async fn run(
     }
     if dry_run {
         plan.validate(client).await?;
+        Plan::draft(&[&plan], client, &context.draft).await?;
         return show_preview(&plan, context);
     }
     let prepared = plan.prepare(client).await?;

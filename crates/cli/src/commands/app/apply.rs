@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use clap::Args;
 use quorid_plans::app::{
     batch::Batch,
-    plan::{Mode, Planned},
+    plan::{Mode, Plan, Planned},
 };
 
 use crate::shared::{
@@ -70,6 +70,12 @@ async fn preview(batch: &Batch, context: &Context) -> CommandResult {
         }
     }
     batch.conclude(failed)?;
+    Plan::draft(
+        &Vec::from_iter(batch.iter()),
+        &context.client,
+        &context.draft,
+    )
+    .await?;
     context.out.flush()
 }
 

@@ -44,6 +44,7 @@ pub(super) async fn run(args: RuleArgs, context: &Context) -> CommandResult {
         plan.staying
     );
     if args.dry_run {
+        plan.draft(&context.client, &context.draft).await?;
         summary = format!("dry run: {summary}; nothing was changed");
     } else {
         brake.clone()?;

@@ -85,7 +85,7 @@ pub(crate) fn of_refusal(rejected: &Rejected) -> Option<String> {
             (None, None) => "quorid get groups --output json",
         },
         Reason::ChangesGone => {
-            let floor = detail("floor_revision").unwrap_or_default();
+            let floor = detail("floor_revision")?;
             &format!("quorid changes --since {floor}")
         }
         Reason::ChangedSince => {

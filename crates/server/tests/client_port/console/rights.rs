@@ -99,7 +99,12 @@ const TABLE: &[(&str, &str, &str, &str)] = &[
         "oOr",
     ),
     ("GET", "apps", "", READERS),
-    ("GET", "apps/all", "", "oO"),
+    ("GET", "apps/all", "", "oOm"),
+    ("GET", "report", "", "oOm"),
+    ("GET", "report?account=otto&csv=yes", "", "oOm"),
+    ("GET", "logins", "", "oOm"),
+    ("GET", "accounts/{otto}/delete", "", "oOm"),
+    ("GET", "accounts/{rita}/delete", "", "oO"),
     ("GET", "apps/new", "", "oO"),
     (
         "POST",

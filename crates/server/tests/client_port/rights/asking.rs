@@ -1,6 +1,9 @@
 //! Makes each call of the gRPC API as a given caller, for the tests of authorization.
 
 use quorid_api::proto::{
+    AccessQuery, ListAccessChangesRequest, ListAccessRequest, reports_client::ReportsClient,
+};
+use quorid_api::proto::{
     Account, AddAttributeRequest, AddServerRequest, AttributeDefinition, BackupRequest,
     ChangeSettingsRequest, ChangeSsoRequest, CheckPasswordRequest, CountLoginsRequest,
     CreatePasswordLinkRequest, CreateTokenRequest, DeleteAccountRequest, DeleteGroupRequest,
@@ -29,6 +32,7 @@ use quorid_api::proto::{
     account_invitations_client::AccountInvitationsClient, control_receiver_request,
     deliveries_client::DeliveriesClient,
 };
+use quorid_runtime::seams::{Clock as _, SystemClock};
 use tonic::{Request, Status, transport::Channel};
 
 use super::{edit, group, join, person};
@@ -133,6 +137,13 @@ impl AuthorizationTestGrpcClient {
             | "Purge"
             | "ListReservedNames"
             | "FreeName" => self.deleted(what).await,
+            _ if what.starts_with("ListAccess") || what == "PreviewAccess" => {
+                self.reports(what).await
+            }
+            "ListAllLogins" => LoginsClient::new(self.channel.clone())
+                .list_all_logins(self.by(Default::default()))
+                .await
+                .map(drop),
             "GetSso" | "ChangeSso" | "PreviewClaims" => self.sso(what).await,
             "SendTestMail" => {
                 let to = "ana@example.org".to_owned();
@@ -304,6 +315,43 @@ impl AuthorizationTestGrpcClient {
             ..ResetFactorsRequest::default()
         };
         client.reset_factors(self.by(request)).await.map(drop)
+    }
+
+    async fn reports(&self, what: &str) -> Result<(), Status> {
+        let mut client = ReportsClient::new(self.channel.clone());
+        let query = Some(AccessQuery {
+            account: if what == "ListAccess" {
+                ""
+            } else {
+                "accounts/login:otto"
+            }
+            .to_owned(),
+            time: what.ends_with("past").then(|| prost_types::Timestamp {
+                seconds: (SystemClock.now().0 / 1_000).cast_signed(),
+                nanos: 999_000_000,
+            }),
+            ..AccessQuery::default()
+        });
+        match what {
+            "PreviewAccess" => client
+                .preview_access(self.by(Default::default()))
+                .await
+                .map(drop),
+            "ListAccessChanges" => client
+                .list_access_changes(self.by(ListAccessChangesRequest {
+                    query,
+                    since: Some(Default::default()),
+                }))
+                .await
+                .map(drop),
+            _ => client
+                .list_access(self.by(ListAccessRequest {
+                    query,
+                    ..ListAccessRequest::default()
+                }))
+                .await
+                .map(drop),
+        }
     }
 
     async fn logins(&self, what: &str) -> Result<(), Status> {

@@ -1,14 +1,15 @@
-//! Property test across the features: after each random step, every door of a real server agrees with a model.
+//! Property test across the features: after each random step, every door and report of a real server agrees with a model.
 //!
 //! `QUORID_TEST_SEED` chooses the steps. The server's clock moves only by steps, so expiries are compared exactly.
 
 mod doors;
 mod model;
 mod notices;
+mod reports;
 mod steps;
 mod world;
 
-use self::{doors::Doors, world::World};
+use self::{doors::Doors, reports::Reports, world::World};
 
 #[tokio::test(flavor = "multi_thread")]
 #[allow(
@@ -26,12 +27,15 @@ async fn every_door_agrees_with_the_model_after_each_random_step() {
     }
     let mut doors = Doors::new(&world).await;
     let mut admitted = doors.check(&world).await;
+    let mut reports = Reports::default();
+    reports.check(&world, &admitted).await;
 
     for (number, step) in steps::plan(seed, &world.model).iter().enumerate() {
         println!("{number}, at {} s: {step:?}", world.model.now_s);
         let earlier = admitted;
         world.take(step).await;
         admitted = doors.check(&world).await;
+        reports.check(&world, &admitted).await;
         for (account, service) in admitted.difference(&earlier) {
             assert!(
                 world.model.concerns(step, account),
@@ -40,4 +44,5 @@ async fn every_door_agrees_with_the_model_after_each_random_step() {
         }
         world.wait_for_ended_memberships().await;
     }
+    reports.check_all_earlier(&world).await;
 }

@@ -1,6 +1,7 @@
 //! The section of an account's page with its recent logins.
 
 use quorid_directory::{DirectoryObject, ObjectSelector};
+use quorid_languages::Language;
 use quorid_service::{
     Interface, LoginEntry, LoginFailure, LoginWay, ReadConsistency, RecentLogins, ServiceError,
 };
@@ -52,15 +53,18 @@ pub(super) async fn section(
     let table = HtmlTable::new(
         head,
         language.text("desk-there-are-none"),
-        shown.map(|it| login_row(visit, it)),
+        shown.map(|entry| login_row(visit, language, entry)),
     );
     Ok(PageSection::new(language.text("desk-logins"))
         .lead(lead)
         .table(table))
 }
 
-fn login_row(visit: &Visit, entry: &LoginEntry) -> Vec<HtmlTableCell> {
-    let language = visit.language;
+pub(in crate::console) fn login_row(
+    visit: &Visit,
+    language: Language,
+    entry: &LoginEntry,
+) -> Vec<HtmlTableCell> {
     let badge = match entry.failure {
         Some(failure) => Tone::Bad.badge(language.text(failure_message(failure))),
         None => Tone::Good.badge(language.text("desk-logged-in")),
@@ -69,7 +73,7 @@ fn login_row(visit: &Visit, entry: &LoginEntry) -> Vec<HtmlTableCell> {
         language.plural(
             "desk-repeats",
             entry.count,
-            &[("time", &visit.translated_time(entry.first_time))],
+            &[("time", &visit.zone.format_in(language, entry.first_time))],
         )
     });
     let interface = if entry.interface == Interface::Web {
@@ -78,7 +82,7 @@ fn login_row(visit: &Visit, entry: &LoginEntry) -> Vec<HtmlTableCell> {
         entry.interface.label()
     };
     vec![
-        HtmlTableCell::text(visit.translated_time(entry.time)),
+        HtmlTableCell::text(visit.zone.format_in(language, entry.time)),
         HtmlTableCell {
             badge: Some(badge),
             ..HtmlTableCell::lines(Vec::from_iter(repeats))

@@ -312,7 +312,7 @@ async fn write(visit: &Visit, kind: Kind) -> Result<Reply, Refusal> {
     if plan::is_dry_run(visit) {
         plan.validate(&client).await?;
         let mut page = form_page(visit, kind, &FormFieldErrors::new()).await?;
-        page.sections.insert(0, plan::section(&plan));
+        plan::show(visit, &plan, &mut page).await;
         return Ok(Reply::Page(page));
     }
     let prepared = plan.prepare(&client).await?;

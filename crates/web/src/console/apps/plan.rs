@@ -5,6 +5,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use quorid_api::{AccountName, Draft, UpdateAccount};
 use quorid_directory::{
     AttributeEdit, DirectoryObject, EditAction, LOGIN_NAME, Schema, is_oauth_client,
 };
@@ -18,9 +19,9 @@ use quorid_plans::{
 };
 
 use crate::{
-    console::visit::Visit,
+    console::{reports, visit::Visit},
     html::{
-        page::{HtmlTable, HtmlTableCell, PageForm, PageSection},
+        page::{HtmlTable, HtmlTableCell, Page, PageForm, PageSection},
         problem,
     },
 };
@@ -104,8 +105,35 @@ pub(in crate::console) async fn of_edits(
     Ok(Some(plan))
 }
 
-/// Creates the section with the changes that a form would make.
-pub(in crate::console) fn section(plan: &Plan) -> PageSection {
+/// Puts the changes that a form would make, and their effects, at the top of its page.
+pub(in crate::console) async fn show(visit: &Visit, plan: &Plan, page: &mut Page) {
+    let client = visit.client(visit.caller.clone());
+    let draft = Draft::default();
+    let mut drafted = Plan::draft(&[plan], &client, &draft).await;
+    // Groups grant roles by the name of the app.
+    if let Some(renamed) = plan
+        .changes
+        .iter()
+        .find(|change| change.name == "login_name")
+    {
+        let change = UpdateAccount {
+            login_name: renamed.new.first().cloned(),
+            ..UpdateAccount::of(AccountName::meant_by(&plan.spec.name))
+        };
+        drafted = drafted.and(
+            client
+                .drafting(&draft)
+                .update_account(change)
+                .await
+                .map(drop)
+                .map_err(Into::into),
+        );
+    }
+    let effects = reports::effects(&client, &draft, drafted).await;
+    page.sections.splice(..0, [section(plan), effects]);
+}
+
+fn section(plan: &Plan) -> PageSection {
     let rows = plan.changes.iter().map(|change| {
         vec![
             HtmlTableCell::text(&change.name),

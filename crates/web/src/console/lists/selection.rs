@@ -2,19 +2,21 @@
 
 use futures_util::{StreamExt as _, stream};
 use http::StatusCode;
+use quorid_api::{AccountName, Client, Draft, MemberChanges, MemberName, UpdateAccount};
 use quorid_directory::{
     AttributeEdit, AttributeValue, DISABLED, DirectoryObject, EditAction, GroupMemberEdits,
     ObjectKind, ObjectSelector, Role,
 };
 use quorid_formats::{KIND, SERVICE, attributes, with_text_mark};
 use quorid_languages::Language;
+use quorid_plans::members::change_members;
 use quorid_service::{ChangeRequest, DeleteRequest, Reader, ServiceError};
 use strum::{EnumIter, EnumString, IntoEnumIterator as _, IntoStaticStr};
 use tokio::time::Instant;
 
 use super::{PAGE, query::ListQuery, scan};
 use crate::{
-    console::{Reply, fields, invitations, subject::find_group, visit::Visit},
+    console::{Reply, fields, invitations, reports, subject::find_group, visit::Visit},
     html::{
         forms::{ACTION, FormValues},
         page::{
@@ -134,15 +136,21 @@ pub(in crate::console) async fn act(visit: &Visit) -> Result<Reply, ServiceError
         return refuse(page, StatusCode::UNPROCESSABLE_ENTITY, why);
     }
     if action == SelectionAction::Export {
-        return Ok(Reply::Csv {
-            name: "accounts.csv",
-            content: export(&reading, &accounts).await?,
-        });
+        return Ok(Reply::csv(
+            "accounts.csv",
+            export(&reading, &accounts).await?,
+        ));
     }
     drop(reading);
     if (is_all || action == SelectionAction::Delete) && form.find("confirmed").is_none() {
+        let client = visit.client(visit.caller.clone());
+        let draft = Draft::default();
+        let drafted =
+            draft_action(&client.drafting(&draft), action, group.as_ref(), &accounts).await;
+        let effects = reports::effects(&client, &draft, drafted).await;
         return Ok(Reply::Page(
-            page.section(confirmation(form, action, &accounts)),
+            page.section(effects)
+                .section(confirmation(form, action, &accounts)),
         ));
     }
     let failures = match group {
@@ -258,6 +266,45 @@ fn confirmation(
     })
 }
 
+/// Adds the changes of an action to the draft of a client.
+async fn draft_action(
+    drafting: &Client,
+    action: SelectionAction,
+    group: Option<&DirectoryObject>,
+    accounts: &[DirectoryObject],
+) -> quorid_plans::Result {
+    let name = |account: &DirectoryObject| AccountName::Id(account.id.uuid());
+    if let Some(group) = group {
+        let add = accounts.iter().map(name).map(MemberName::Account).collect();
+        return Ok(change_members(
+            drafting,
+            &group.id.to_string(),
+            MemberChanges {
+                add,
+                remove: Vec::new(),
+            },
+        )
+        .await?);
+    }
+    for account in accounts {
+        if action == SelectionAction::Delete {
+            reports::draft_deletion(drafting, account).await?;
+        } else {
+            let edit = quorid_api::AttributeEdit::replace(
+                "disabled",
+                [(action == SelectionAction::Disable).to_string()],
+            );
+            drafting
+                .update_account(UpdateAccount {
+                    edits: vec![edit],
+                    ..UpdateAccount::of(name(account))
+                })
+                .await?;
+        }
+    }
+    Ok(())
+}
+
 async fn add_to_group(
     visit: &Visit,
     group: &DirectoryObject,
@@ -357,15 +404,13 @@ fn count(accounts: usize) -> String {
     format!("{accounts} account{}", if accounts == 1 { "" } else { "s" })
 }
 
-/// Writes accounts as CSV that spreadsheets open without running a value as a formula, and that an import reads.
-async fn export(reading: &Reader, accounts: &[DirectoryObject]) -> Result<Vec<u8>, ServiceError> {
-    const MEMORY: &str = "a vector accepts records of equal length";
-    // Without a byte order mark, Excel does not read the file as UTF-8.
-    let mut writer = csv::Writer::from_writer(Vec::from("\u{feff}"));
+/// Turns accounts into records of CSV that spreadsheets open without running a value as a formula, and that an import reads.
+async fn export(
+    reading: &Reader,
+    accounts: &[DirectoryObject],
+) -> Result<Vec<Vec<String>>, ServiceError> {
     let names = attributes(reading.schema()).map(|row| &*row.name);
-    writer
-        .write_record(names.chain([KIND, "id"]))
-        .expect(MEMORY);
+    let mut records = vec![names.chain([KIND, "id"]).map(str::to_owned).collect()];
     let mut since = Instant::now();
     for account in accounts {
         let cells = attributes(reading.schema()).map(|row| {
@@ -380,8 +425,8 @@ async fn export(reading: &Reader, accounts: &[DirectoryObject]) -> Result<Vec<u8
             ""
         };
         cells.extend([kind.to_owned(), account.id.to_string()]);
-        writer.write_record(cells).expect(MEMORY);
+        records.push(cells);
         reading.yield_after_long_work(&mut since).await;
     }
-    Ok(writer.into_inner().expect(MEMORY))
+    Ok(records)
 }

@@ -1,14 +1,15 @@
 //! A real server and the model, which take each step together.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{cell::Cell, collections::BTreeMap, time::Duration};
 
 use prost_types::Timestamp;
 use quorid_api::proto::{
-    Account, AddTimedMembersRequest, ChangeMembersRequest, ChangeSettingsRequest, ChangeSsoRequest,
-    DeleteAccountRequest, DeleteGroupRequest, ListMembersRequest, RestoreRequest,
-    RevertChangeRequest, SettingChange, UpdateAccountRequest, UpdateGroupRequest,
-    changes_client::ChangesClient, cluster_client::ClusterClient, deleted_client::DeletedClient,
-    groups_client::GroupsClient, sso_client::SsoClient,
+    AccessEffects, Account, AddTimedMembersRequest, ChangeMembersRequest, ChangeSettingsRequest,
+    ChangeSsoRequest, DeleteAccountRequest, DeleteGroupRequest, ListMembersRequest,
+    PreviewAccessRequest, RestoreRequest, RevertChangeRequest, SettingChange, UpdateAccountRequest,
+    UpdateGroupRequest, ValidateRequest, changes_client::ChangesClient,
+    cluster_client::ClusterClient, deleted_client::DeletedClient, groups_client::GroupsClient,
+    reports_client::ReportsClient, sso_client::SsoClient, validate_request::Request as Change,
 };
 use serde_json::{Value, json};
 use tokio::time::{Instant, interval};
@@ -49,6 +50,8 @@ pub(super) struct World {
     start_s: u64,
     /// Revision of the last step.
     revision: u64,
+    /// The preview of the last step, if it has one.
+    effects: Cell<Option<AccessEffects>>,
 }
 
 impl World {
@@ -83,6 +86,7 @@ impl World {
             keys: document(&site.http().get("/oauth2/jwks").await).1,
             start_s: site.now_s(),
             revision: 0,
+            effects: Cell::default(),
             site,
         };
         for person in PERSONS {
@@ -197,6 +201,7 @@ impl World {
                     permanent: end_s.is_none(),
                     ..AddTimedMembersRequest::default()
                 };
+                self.preview(Change::AddTimedMembers(request.clone())).await;
                 groups.add_timed_members(request).await.map(to_revision)
             }
             Step::Leave { group, member } => {
@@ -205,6 +210,7 @@ impl World {
                     remove: vec![self.resource(member)],
                     ..ChangeMembersRequest::default()
                 };
+                self.preview(Change::ChangeMembers(request.clone())).await;
                 groups.change_members(request).await.map(to_revision)
             }
             Step::Delete(key) if GROUPS.contains(&key) => {
@@ -212,6 +218,7 @@ impl World {
                     name: self.resource(key),
                     ..DeleteGroupRequest::default()
                 };
+                self.preview(Change::DeleteGroup(request.clone())).await;
                 groups.delete_group(request).await.map(to_revision)
             }
             Step::Delete(key) => {
@@ -219,6 +226,7 @@ impl World {
                     name: self.resource(key),
                     ..DeleteAccountRequest::default()
                 };
+                self.preview(Change::DeleteAccount(request.clone())).await;
                 accounts(&operator)
                     .delete_account(request)
                     .await
@@ -268,6 +276,22 @@ impl World {
         }
     }
 
+    /// A change that is refused has no effects.
+    async fn preview(&self, change: Change) {
+        let changes = vec![ValidateRequest {
+            request: Some(change),
+        }];
+        let effects = ReportsClient::new(self.site.operator.clone())
+            .preview_access(PreviewAccessRequest { changes })
+            .await;
+        self.effects
+            .set(Some(effects.map(Response::into_inner).unwrap_or_default()));
+    }
+
+    pub(super) fn take_effects(&self) -> Option<AccessEffects> {
+        self.effects.take()
+    }
+
     async fn set(&self, key: Key, attribute: &str, values: &[&str]) -> Result<u64, Status> {
         let name = self.resource(key);
         let edits = replacement(attribute, values);
@@ -277,6 +301,7 @@ impl World {
                 edits,
                 ..UpdateGroupRequest::default()
             };
+            self.preview(Change::UpdateGroup(request.clone())).await;
             return GroupsClient::new(self.site.operator.clone())
                 .update_group(request)
                 .await
@@ -291,6 +316,7 @@ impl World {
             edits,
             ..UpdateAccountRequest::default()
         };
+        self.preview(Change::UpdateAccount(request.clone())).await;
         accounts(&self.site.operator)
             .update_account(request)
             .await

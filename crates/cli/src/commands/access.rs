@@ -1,0 +1,168 @@
+//! `quorid access`: shows who can open what, why, and since when.
+
+use std::{path::PathBuf, pin::pin, time::SystemTime};
+
+use clap::Args;
+use futures_util::TryStreamExt as _;
+use prost_types::Timestamp;
+use quorid_api::{
+    AccountName, GroupName,
+    proto::{AccessPage, AccessQuery, ListAccessChangesRequest, ListAccessRequest},
+};
+use quorid_lab::table::TextTable;
+use quorid_plans::access::{Question, Table, gaps};
+use serde::Serialize;
+
+use crate::shared::{
+    context::Context,
+    destination::{CliOutputDestination, csv_line},
+    errors::CommandResult,
+    record::time,
+};
+
+pub(crate) const EXAMPLES: &str = "\
+Examples:
+  quorid access ana                          her apps, APIs and roles
+  quorid access ana --app payroll            why she gets in, or why not
+  quorid access --app payroll --at 2026-03-03
+  quorid access --app payroll --since 2026-01-01
+  quorid access --group staff                its people, also those of nested groups
+  quorid access --unused 90d
+  quorid access --privileged --csv privileged.csv
+
+For auditors, user managers and operators. The help desk may ask about the present access of one account.";
+
+const TIME: &str =
+    "it is not a date such as 2026-03-31, or a time such as 2026-03-31T14:30:00+01:00";
+
+#[derive(Args, Debug)]
+pub(crate) struct AccessArgs {
+    /// Login name or UUID of a person or a machine; without it, all accounts
+    account: Option<String>,
+    /// Only this app or API
+    #[arg(long, value_name = "NAME")]
+    app: Option<String>,
+    /// List the members of this group, at any depth
+    #[arg(long, value_name = "NAME", conflicts_with = "app")]
+    group: Option<String>,
+    /// Show the access at this time, or at the end of this day (UTC); with --since, the end of the period
+    #[arg(long, value_name = "DATE", value_parser = end)]
+    at: Option<Timestamp>,
+    /// List who gained and lost access since this time or day (UTC), and who made each change
+    #[arg(long, value_name = "DATE", value_parser = beginning, conflicts_with_all = ["refused", "privileged"])]
+    since: Option<Timestamp>,
+    /// Also list refusals, with their reasons
+    #[arg(long)]
+    refused: bool,
+    /// Only accounts that have a role, or can give themselves one
+    #[arg(long)]
+    privileged: bool,
+    /// Only apps that their person has not opened for this long, such as 90d
+    #[arg(long, value_name = "DURATION", value_parser = ago, conflicts_with_all = ["at", "since", "group"])]
+    unused: Option<Timestamp>,
+    /// Write the report to this file as CSV; `-` for standard output
+    #[arg(long, value_name = "FILE")]
+    csv: Option<PathBuf>,
+}
+
+pub(crate) async fn run(args: AccessArgs, context: &Context) -> CommandResult {
+    let question = args.question();
+    if context.out.is_json() && args.csv.is_none() {
+        return stream(question, context).await;
+    }
+    let table = Table::read(&context.client, question, usize::MAX).await?;
+    context.out.warn_all(gaps(&table.state));
+    if let Some(path) = &args.csv {
+        let mut to = CliOutputDestination::open(Some(path), true).await?;
+        table
+            .records()
+            .try_for_each(|record| to.add(&csv_line(&record)))?;
+        return to.finish().map(drop);
+    }
+    let (headings, rows) = table.shown();
+    if !rows.is_empty() {
+        let headings = Vec::from_iter(headings.iter().map(|heading| heading.to_lowercase()));
+        let mut text = TextTable::new(&Vec::from_iter(headings.iter().map(String::as_str)));
+        rows.iter().for_each(|row| text.row(row));
+        context.out.line(text.to_string())?;
+    }
+    let noun = if rows.len() == 1 { "line" } else { "lines" };
+    context.out.note(&format!(
+        "{} {noun}, as of {}",
+        rows.len(),
+        time(table.state.time)
+    ));
+    Ok(())
+}
+
+impl AccessArgs {
+    fn question(&self) -> Question {
+        let account = |name: &String| AccountName::meant_by(name).to_string();
+        let group = self
+            .group
+            .as_ref()
+            .map(|name| GroupName::meant_by(name).to_string());
+        let query = Some(AccessQuery {
+            account: self.account.as_ref().map(account).unwrap_or_default(),
+            resource: self.app.as_ref().map(account).or(group).unwrap_or_default(),
+            time: self.at,
+            ..AccessQuery::default()
+        });
+        if self.since.is_some() {
+            return Question::Changes(ListAccessChangesRequest {
+                query,
+                since: self.since,
+            });
+        }
+        Question::Entries(ListAccessRequest {
+            query,
+            with_refused: self.refused,
+            only_privileged: self.privileged,
+            unused_since: self.unused,
+        })
+    }
+}
+
+/// Prints each row as a line of JSON, when its page arrives.
+async fn stream(question: Question, context: &Context) -> CommandResult {
+    match question {
+        Question::Entries(request) => {
+            let mut responses = pin!(context.client.access(request));
+            while let Some(response) = responses.try_next().await? {
+                print_page(&response.entries, response.page.as_ref(), context)?;
+            }
+        }
+        Question::Changes(request) => {
+            let mut responses = pin!(context.client.access_changes(request));
+            while let Some(response) = responses.try_next().await? {
+                print_page(&response.changes, response.page.as_ref(), context)?;
+            }
+        }
+    }
+    context.out.flush()
+}
+
+fn print_page(
+    rows: &[impl Serialize],
+    page: Option<&AccessPage>,
+    context: &Context,
+) -> CommandResult {
+    context.out.warn_all(page.and_then(gaps));
+    rows.iter().try_for_each(|row| context.out.json(row))
+}
+
+fn beginning(text: &str) -> Result<Timestamp, &'static str> {
+    text.parse().map_err(|_| TIME)
+}
+
+fn end(text: &str) -> Result<Timestamp, &'static str> {
+    beginning(&format!("{text}T23:59:59.999Z")).or_else(|_| beginning(text))
+}
+
+fn ago(text: &str) -> Result<Timestamp, &'static str> {
+    let then = humantime::parse_duration(text)
+        .ok()
+        .and_then(|duration| SystemTime::now().checked_sub(duration));
+    then.map(Timestamp::from)
+        .ok_or("it is not a duration such as 90d")
+}

@@ -1,0 +1,137 @@
+//! The option `--with` of `quorid export`: groups, second factors and last logins.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    pin::pin,
+};
+
+use clap::ValueEnum;
+use futures_util::TryStreamExt as _;
+use quorid_api::{Account, AccountName, Error, Read, Reason};
+use quorid_directory::{SECOND_FACTORS, Schema};
+use quorid_formats::LAST_LOGIN_DAY;
+use serde::Serialize;
+
+use super::with_members;
+use crate::shared::{context::Context, errors::CommandResult, record::time};
+
+/// Data that an export has only on request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, ValueEnum)]
+pub(super) enum Extra {
+    /// The groups that have the account as a direct and permanent member; an import adds it to them
+    Groups,
+    /// The kinds of its second factors
+    Factors,
+    /// The day of its last login
+    LastLogin,
+}
+
+/// The value of an extra column.
+#[derive(Serialize)]
+#[serde(untagged)]
+pub(super) enum Cell {
+    One(String),
+    Many(Vec<String>),
+}
+
+impl Cell {
+    pub(super) fn into_text(self) -> String {
+        match self {
+            Self::One(text) => text,
+            Self::Many(texts) => texts.join("\n"),
+        }
+    }
+}
+
+/// The source of the extra columns.
+pub(super) struct Extras<'a> {
+    wanted: BTreeSet<Extra>,
+    /// Names of groups, by login name.
+    groups: BTreeMap<String, Vec<String>>,
+    /// Name of the attribute with the second factors.
+    factors: &'a str,
+    read: Read,
+    context: &'a Context,
+}
+
+impl<'a> Extras<'a> {
+    pub(super) async fn read(
+        wanted: Vec<Extra>,
+        schema: &'a Schema,
+        read: Read,
+        context: &'a Context,
+    ) -> CommandResult<Self> {
+        let mut groups = BTreeMap::<_, Vec<_>>::new();
+        if wanted.contains(&Extra::Groups) {
+            let mut all = pin!(context.client.groups(read));
+            while let Some(group) = all.try_next().await? {
+                let group = with_members(group, read, context)
+                    .await?
+                    .unwrap_or_default();
+                for member in group.members {
+                    groups
+                        .entry(member)
+                        .or_default()
+                        .push(group.group_name.clone());
+                }
+            }
+        }
+        let factors = schema
+            .by_number(SECOND_FACTORS)
+            .map_or("second_factors", |row| &row.name);
+        Ok(Self {
+            wanted: wanted.into_iter().collect(),
+            groups,
+            factors,
+            read,
+            context,
+        })
+    }
+
+    pub(super) fn columns(&self) -> impl Iterator<Item = &str> {
+        self.wanted.iter().map(|extra| match extra {
+            Extra::Groups => "groups",
+            Extra::Factors => self.factors,
+            Extra::LastLogin => LAST_LOGIN_DAY,
+        })
+    }
+
+    pub(super) async fn cells(&self, account: &Account) -> Result<Vec<Cell>, Error> {
+        let mut cells = Vec::new();
+        for extra in &self.wanted {
+            cells.push(match extra {
+                Extra::Groups => Cell::Many(
+                    self.groups
+                        .get(&account.login_name)
+                        .cloned()
+                        .unwrap_or_default(),
+                ),
+                Extra::Factors => {
+                    let found = account
+                        .attributes
+                        .iter()
+                        .find(|attribute| attribute.name == self.factors);
+                    Cell::Many(
+                        found
+                            .map(|attribute| attribute.values.clone())
+                            .unwrap_or_default(),
+                    )
+                }
+                Extra::LastLogin => Cell::One(self.last_login(account).await?),
+            });
+        }
+        Ok(cells)
+    }
+
+    async fn last_login(&self, account: &Account) -> Result<String, Error> {
+        match self
+            .context
+            .client
+            .get_account_with_groups(&AccountName::meant_by(&account.id), self.read)
+            .await
+        {
+            Err(Error::Rejected(why)) if why.reason == Reason::AccountNotFound => Ok(String::new()),
+            found => Ok(time(found?.last_login_day)),
+        }
+    }
+}

@@ -1,0 +1,344 @@
+//! Tests of `quorid access`, of the effects in dry runs, and of what else an auditor reads.
+
+use std::process::Output;
+
+use quorid_test_support::{
+    app::{App, CALLBACK},
+    browser::{Browser, PASSWORD},
+    http::Server,
+};
+use serde_json::Value;
+
+use crate::directory::CliTestCluster;
+
+/// Ana is in `team`, which is in `staff`, which opens `payroll`. Ben is in no group, and Audrey is an auditor.
+struct Site {
+    directory: CliTestCluster,
+    payroll: App,
+}
+
+impl Site {
+    async fn start() -> Self {
+        let directory = CliTestCluster::start().await;
+        directory.set_up_sso();
+        let password = directory.write_file("password", PASSWORD);
+        for (name, real_name) in [("ana", "=1+<b>Ana"), ("ben", "Ben"), ("audrey", "Audrey")] {
+            directory.succeed(&["create", name, real_name, "--password-file", &password]);
+        }
+        let mut site = Self {
+            directory,
+            payroll: App(Value::Null),
+        };
+        site.run("group create team --member ana");
+        site.run("group create staff");
+        site.run("group add staff --group team");
+        site.run("group create auditors --set role=auditor --member audrey");
+        site.payroll = App(site
+            .json(&format!(
+                "app add payroll --redirect-uri {CALLBACK} --group staff --role clerk=team"
+            ))
+            .remove(0));
+        site
+    }
+
+    fn run(&self, command: &str) -> String {
+        self.directory.succeed(&words(command))
+    }
+
+    fn json(&self, command: &str) -> Vec<Value> {
+        let printed = self.run(&format!("{command} --output json"));
+        printed
+            .lines()
+            .map(|line| serde_json::from_str(line).expect("JSON"))
+            .collect()
+    }
+
+    /// The values at these JSON pointers, for each line.
+    fn fields(&self, command: &str, pointers: &str) -> Vec<String> {
+        let line = |row: Value| {
+            let values = pointers.split(' ').map(|pointer| {
+                row.pointer(pointer)
+                    .expect("a field")
+                    .to_string()
+                    .replace('"', "")
+            });
+            Vec::from_iter(values).join(" ")
+        };
+        self.json(command).into_iter().map(line).collect()
+    }
+
+    fn effects(&self, command: &str) -> Vec<String> {
+        let output = self.directory.run(&words(&format!("{command} --dry-run")));
+        assert!(output.status.success(), "{output:?}");
+        errors(&output)
+            .lines()
+            .filter(|line| !line.starts_with("warning"))
+            .map(str::to_owned)
+            .collect()
+    }
+
+    fn at(&self) -> Server<'_> {
+        Server(&self.directory.cluster, 0)
+    }
+}
+
+fn words(command: &str) -> Vec<&str> {
+    command.split(' ').collect()
+}
+
+fn errors(output: &Output) -> String {
+    String::from_utf8_lossy(&output.stderr).into_owned()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_report_says_who_gets_in_why_and_since_when() {
+    let site = Site::start().await;
+    let who = |options: &str| site.fields(&format!("access {options}"), "/account/login_name");
+    assert_eq!(
+        site.fields("access ana", "/resource/name /paths /roles"),
+        ["payroll [[team,staff]] [clerk]"]
+    );
+    assert_eq!(
+        site.fields("access ben --app payroll", "/refusal"),
+        ["not_in_group"]
+    );
+    assert_eq!(
+        site.fields("access --privileged", "/account/login_name /resource/name"),
+        ["audrey auditor"]
+    );
+    assert_eq!(who("--group staff"), ["ana"]);
+    assert_eq!(who("--unused 30d"), ["ana"]);
+
+    let mut browser = Browser::default();
+    browser.log_in(site.at(), "ana").await;
+    site.payroll
+        .redeem(
+            site.at(),
+            &browser.open(site.at(), &site.payroll.authorization()).await,
+        )
+        .await;
+    assert!(who("--unused 30d").is_empty());
+
+    let then = site
+        .fields("modify ana --set title=Cook", "/update_time")
+        .remove(0);
+    site.run("modify ana lima");
+    site.run("group add staff ben --for 1d --reason ticket");
+    site.run("delete lima");
+    assert_eq!(who("--app payroll"), ["ben"]);
+    assert_eq!(who(&format!("--app payroll --at {then}")), ["ana"]);
+    assert_eq!(who(&format!("lima --at {then}")), ["ana"]);
+    let period = format!("access --app payroll --since {then}");
+    assert_eq!(
+        site.fields(&period, "/account/login_name /change /reason"),
+        ["lima lost ", "ben gained ticket"]
+    );
+    let csv = site.run(&format!("{period} --csv -"));
+    assert!(
+        csv.contains(",lima,'=1+<b>Ana,lost,app,payroll,team > staff,,clerk,\"operator"),
+        "{csv}"
+    );
+
+    site.run("purge lima --yes");
+    let output = site
+        .directory
+        .run(&words(&format!("access --app payroll --at {then}")));
+    assert!(
+        errors(&output).contains("the report lacks 1 account"),
+        "{output:?}"
+    );
+    for (options, why) in [
+        ("--at 2001-01-01", "before the history"),
+        ("--at 2999-01-01", "in the future"),
+        ("--since 2999-01-01", "after its end"),
+        ("--at March", "not a date"),
+        ("--app ben", "neither an app nor an API"),
+        (&format!("lima --at {then}"), "lima"),
+    ] {
+        let output = site.directory.run(&words(&format!("access {options}")));
+        assert!(
+            !output.status.success() && errors(&output).contains(why),
+            "{output:?}"
+        );
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn dry_runs_say_who_would_gain_and_lose_what() {
+    let site = Site::start().await;
+    let file = format!(
+        "[[group]]\nname = \"team\"\nmembers = []\n[[group]]\nname = \"sales\"\nmembers = [\"ana\", \"ben\"]\n\
+         [[app]]\nname = \"payroll\"\ngroups = [\"sales\"]\n\
+         [[app]]\nname = \"crm\"\nredirect_uris = [\"{CALLBACK}\"]\ngroups = [\"sales\"]\n"
+    );
+    let apply = format!("apply {}", site.directory.write_file("site.toml", &file));
+    let before = site.run("changes");
+    let loses = ["ana would lose payroll (clerk)"];
+    for (command, expected) in [
+        ("group remove team ana", &loses[..]),
+        ("group delete team", &loses),
+        ("group rule team department=Sales", &loses),
+        ("disable ana", &loses),
+        ("app remove payroll", &loses),
+        ("group add staff ana", &[]),
+        (
+            "group add auditors ben --for 1d",
+            &["ben would gain the role auditor"],
+        ),
+        (
+            "app add payroll --everybody",
+            &["audrey would gain payroll", "ben would gain payroll"],
+        ),
+        (
+            &format!("app add wiki --redirect-uri {CALLBACK} --group team"),
+            &["ana would gain wiki"],
+        ),
+        (
+            &apply,
+            &[
+                "ana would lose clerk at payroll",
+                "ana would gain crm",
+                "ben would gain payroll, crm",
+            ],
+        ),
+    ] {
+        assert_eq!(site.effects(command), expected, "{command}");
+    }
+    assert_eq!(site.run("changes"), before);
+
+    site.run("group create managers --set role=user_manager --member ben");
+    let mut browser = Browser::default();
+    browser.log_in(site.at(), "ben").await;
+    let team = site.fields("group show team", "/id").remove(0);
+    let page = browser
+        .open(site.at(), &format!("/console/groups/{team}/delete"))
+        .await;
+    assert!(page.body().contains(loses[0]), "{page:?}");
+
+    site.run(&apply);
+    let after = site.fields("access ana", "/resource/name /roles");
+    assert_eq!(after, ["payroll []", "crm []"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_auditor_reads_reports_apps_and_exports_without_a_secret() {
+    let site = Site::start().await;
+    site.run("modify payroll --set webhook_address=https://hooks.example.org/hidden-path");
+    let mut browser = Browser::default();
+    browser.log_in(site.at(), "audrey").await;
+    let payroll = site.fields("lookup payroll", "/id").remove(0);
+    let mut seen = String::new();
+    for (path, expected) in [
+        ("report?app=payroll", "clerk"),
+        ("report?app=payroll&since=2001-01-01T00:00", "gained"),
+        ("logins", "Logged in"),
+        ("apps/all", "staff"),
+        (&format!("accounts/{payroll}"), "hooks.example.org"),
+        ("changes", "hooks.example.org"),
+    ] {
+        let page = browser.open(site.at(), &format!("/console/{path}")).await;
+        assert!(
+            page.status() == 200
+                && page
+                    .body()
+                    .to_lowercase()
+                    .contains(&expected.to_lowercase()),
+            "{page:?}"
+        );
+        assert!(
+            !page.body().contains("<b>") && !page.body().contains(">Undo"),
+            "{page:?}"
+        );
+        seen += page.body();
+    }
+    let file = browser
+        .open(site.at(), "/console/report?app=payroll&csv=yes")
+        .await;
+    assert!(
+        file.body().contains("\nana,'=1+<b>Ana,app,payroll,"),
+        "{file:?}"
+    );
+
+    for command in [
+        "access",
+        "app list",
+        "app show payroll",
+        "changes",
+        "logins --all",
+        "export --with groups",
+    ] {
+        let output = site.directory.run_as("audrey", PASSWORD, &words(command));
+        assert!(output.status.success(), "{command}: {output:?}");
+        seen += &String::from_utf8_lossy(&output.stdout);
+    }
+    let change = site
+        .fields("modify ben --set title=Cook", "/revision")
+        .remove(0);
+    let reverted = site
+        .directory
+        .run_as("audrey", PASSWORD, &["revert", &change]);
+    assert!(errors(&reverted).contains("user managers"), "{reverted:?}");
+    let secret = site.payroll.0["client_secret"].as_str().expect("a secret");
+    assert!(
+        !seen.contains("hidden-path") && !seen.contains(secret),
+        "{seen}"
+    );
+
+    let export = "export --with groups,factors,last-login";
+    let exported = site.fields(
+        export,
+        "/login_name /groups /second_factors /last_login_day",
+    );
+    assert!(
+        exported.contains(&"ana [team] [] ".to_owned()),
+        "{exported:?}"
+    );
+    assert!(
+        exported
+            .iter()
+            .any(|line| line.starts_with("audrey [auditors] [] 2")),
+        "{exported:?}"
+    );
+    let file = site.directory.write_file("people.csv", &site.run(export));
+    site.run("group remove team ana");
+    site.run(&format!("import {file} --update"));
+    assert_eq!(site.directory.groups_of("ana"), ["staff", "team"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_logins_of_all_servers_are_one_list_that_outlives_their_restart() {
+    let mut directory = CliTestCluster::on_three().await;
+    let password = directory.write_file("password", PASSWORD);
+    for (server, name) in ["ana", "ben", "cleo"].into_iter().enumerate() {
+        directory.succeed(&["create", name, name, "--password-file", &password]);
+        Browser::default()
+            .log_in(Server(&directory.cluster, server), name)
+            .await;
+    }
+    assert!(
+        !directory
+            .run_as("ana", "wrong", &["lookup", "ana"])
+            .status
+            .success()
+    );
+    directory.erase("cleo");
+
+    directory.cluster.stop_all().await.expect("stopped");
+    directory.cluster.start_all().await.expect("started");
+
+    let deadline = std::time::Instant::now() + std::time::Duration::from_secs(120);
+    let all = loop {
+        let listed: Value =
+            serde_json::from_str(&directory.succeed(&words("logins --all --output json")))
+                .expect("JSON");
+        if listed["missing_servers"][0].is_null() {
+            break listed["logins"].as_array().cloned().expect("a list");
+        }
+        assert!(std::time::Instant::now() < deadline, "{listed}");
+    };
+    let all = Vec::from_iter(
+        all.iter()
+            .map(|login| ["login_name", "failure"].map(|key| login[key].as_str().expect("text"))),
+    );
+    assert_eq!(all, [["ana", "wrong_password"], ["ben", ""], ["ana", ""]]);
+}

@@ -1,0 +1,509 @@
+//! Tests of the reports about access: the past, periods and drafts against what was recorded at each step.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    ops::ControlFlow,
+};
+
+use proptest::prelude::*;
+use quorid_directory::{
+    AttributeEdit, DirectorySetting, Draft, DueTask, EditAction, FeatureLevel, MemoryState,
+    ObjectId, ObjectKind, ObjectSelector, Operation, Retention, Revision, SettingChange,
+    StateChangeEvent, StateView as _, Time, TimedMembers,
+    access::{
+        report::{Cause, Change, Direction, Entry, Obstacle, Query, Report, ResourceKind, effects},
+        timeline::{Index, Setup, Timeline},
+    },
+};
+
+use crate::{
+    access::service,
+    support::{
+        CommandExecutingTestDirectory as Log, START, account_id, by_group_name, by_login, change,
+        command, create, create_group, delete, keep, members, number, purge, request_at, restore,
+        set,
+    },
+};
+
+const PERSONS: [&str; 3] = ["ana", "ben", "cleo"];
+const GROUPS: [&str; 3] = ["team", "staff", "all"];
+const SERVICES: [&str; 3] = ["wiki", "crm", "billing"];
+const STEP_MS: u64 = 1_000;
+
+type Point = (Revision, Time);
+/// Roles and scopes, by account and resource.
+type Rights = BTreeMap<(ObjectId, ResourceKind, String), BTreeSet<String>>;
+
+struct Site {
+    log: Log,
+    ms: u64,
+}
+
+impl Site {
+    /// Ana is in `team`, which is in `staff`, which opens `wiki`. Ben is in `staff`. `crm` is open to everybody.
+    fn new(log: Log) -> Self {
+        let mut site = Self { log, ms: 0 };
+        let app = ("redirect_uri", "https://app.example.org/");
+        site.run((1..).zip(PERSONS).map(|(id, name)| create(id, name)));
+        site.run((11..).zip(GROUPS).map(|(id, name)| create_group(id, name)));
+        site.run([
+            service(
+                21,
+                "billing",
+                &[("api_address", "urn:billing"), ("api_scope", "read")],
+            ),
+            service(22, "wiki", &[app, ("calls_api", "billing")]),
+            service(23, "crm", &[app]),
+            change(
+                by_group_name("staff"),
+                vec![set("opens_app", "wiki"), set("grants", "billing:read")],
+            ),
+            members("team", vec![by_login("ana")], vec![]),
+            members(
+                "staff",
+                vec![by_group_name("team"), by_login("ben")],
+                vec![],
+            ),
+        ]);
+        site
+    }
+
+    fn run(&mut self, operations: impl IntoIterator<Item = Operation>) {
+        for operation in operations {
+            self.ms += STEP_MS;
+            let outcome = self
+                .log
+                .execute(&command(request_at(self.ms, 0), self.ms, operation));
+            outcome.result.expect("accepted");
+        }
+    }
+
+    fn finish_rules(&mut self) {
+        for salt in 1..u8::MAX {
+            let Ok(deadlines) = self.log.directory.deadlines(usize::MAX);
+            if !deadlines
+                .iter()
+                .any(|deadline| matches!(deadline.task, DueTask::ApplyRule(_)))
+            {
+                return;
+            }
+            self.log.execute(&command(
+                request_at(self.ms, salt),
+                self.ms,
+                Operation::PassDeadline,
+            ));
+        }
+    }
+
+    fn now(&self) -> Point {
+        (Revision(self.log.revision), Time(START + self.ms))
+    }
+
+    fn setup(&self) -> Setup {
+        let services = self
+            .log
+            .directory
+            .objects()
+            .values()
+            .filter(|object| object.kind == ObjectKind::Service);
+        Setup {
+            services: services.map(|service| service.id).collect(),
+            is_open: false,
+        }
+    }
+
+    fn forget_history(&mut self) {
+        for revision in Vec::from_iter(self.log.directory.changes().keys().copied()) {
+            self.log
+                .directory
+                .apply(&StateChangeEvent::ChangeForgotten { revision });
+        }
+    }
+
+    /// The rows of a report, and its purged accounts.
+    fn report<T>(
+        &self,
+        query: &Query,
+        [first, last]: [Point; 2],
+        rows: fn(&Report<'_, MemoryState>, &ObjectId) -> Vec<T>,
+    ) -> Result<(Vec<T>, Vec<ObjectId>), Obstacle> {
+        let mut index = Index::default();
+        for (revision, record) in self
+            .log
+            .directory
+            .changes()
+            .range(Revision(first.0.0 + 1)..)
+        {
+            index.add(*revision, record);
+        }
+        let Ok(timeline) = Timeline::new(&self.log.directory, self.setup(), first.0, index);
+        let Ok(report) = Report::new(
+            query.clone(),
+            timeline.at(first.0, first.1),
+            timeline.at(last.0, last.1),
+        );
+        let report = report?;
+        let Ok(candidates) = report.candidates();
+        Ok((
+            candidates
+                .accounts
+                .iter()
+                .flat_map(|account| rows(&report, account))
+                .collect(),
+            candidates.purged,
+        ))
+    }
+
+    fn entries(&self, query: &Query, at: Point) -> Result<(Vec<Entry>, Vec<ObjectId>), Obstacle> {
+        self.report(query, [at, at], |report, account| {
+            report.entries(account).expect("infallible")
+        })
+    }
+
+    fn changes(&self, query: &Query, period: [Point; 2]) -> Vec<Change> {
+        let report = self.report(query, period, |report, account| {
+            report.changes(account).expect("infallible")
+        });
+        report.map_or_else(|_| Vec::new(), |(changes, _)| changes)
+    }
+
+    /// No entries for a resource that does not exist.
+    fn listed(&self, query: &Query, at: Point) -> Vec<Entry> {
+        match self.entries(query, at) {
+            Err(Obstacle::Missing(_) | Obstacle::Absent(_)) => Vec::new(),
+            found => found.expect("a report").0,
+        }
+    }
+}
+
+fn about(resource: ObjectSelector) -> Query {
+    Query {
+        resource: Some(resource),
+        ..Query::default()
+    }
+}
+
+fn holders(entries: &[Entry]) -> Vec<&str> {
+    entries
+        .iter()
+        .map(|entry| entry.holder.login_name.as_str())
+        .collect()
+}
+
+fn rights(entries: &[Entry]) -> Rights {
+    let rights = |entry: &Entry| {
+        let admission = entry.decision.clone().ok()?;
+        let key = (
+            entry.holder.id,
+            entry.resource.kind,
+            entry.resource.name.clone(),
+        );
+        Some((
+            key,
+            admission
+                .roles
+                .into_iter()
+                .chain(admission.scopes)
+                .collect(),
+        ))
+    };
+    entries.iter().filter_map(rights).collect()
+}
+
+fn replay(mut rights: Rights, changes: &[Change]) -> Rights {
+    for change in changes {
+        let key = (
+            change.holder.id,
+            change.resource.kind,
+            change.resource.name.clone(),
+        );
+        let before = rights.remove(&key);
+        assert_eq!(
+            before.is_none(),
+            change.direction == Direction::Gained,
+            "{change:?}"
+        );
+        let mut after = before.unwrap_or_default();
+        assert!(
+            change.lost.iter().all(|right| after.remove(right)),
+            "{change:?}"
+        );
+        assert!(
+            change
+                .gained
+                .iter()
+                .all(|right| after.insert(right.clone())),
+            "{change:?}"
+        );
+        rights.extend((change.direction != Direction::Lost).then_some((key, after)));
+    }
+    rights
+}
+
+fn timed(group: &str, member: ObjectSelector, steps: Option<u64>) -> Operation {
+    Operation::AddTimedMembers(TimedMembers {
+        group: by_group_name(group),
+        expected_version: None,
+        members: vec![member],
+        duration_ms: steps.map(|steps| steps * STEP_MS),
+        reason: String::new(),
+    })
+}
+
+fn operation() -> impl Strategy<Value = Operation> {
+    use proptest::sample::select;
+    let group = || select(&GROUPS[..]);
+    let person = || select(&PERSONS[..]).prop_map(by_login);
+    let account = move || prop_oneof![3 => person(), 1 => select(&SERVICES[..]).prop_map(by_login)];
+    let member = move || prop_oneof![2 => person(), 1 => group().prop_map(by_group_name)];
+    let object = move || prop_oneof![account(), group().prop_map(by_group_name)];
+    let edit = |choices: &'static [(&str, &str)]| {
+        (select(choices), any::<bool>()).prop_map(|((name, value), clears)| {
+            vec![if clears {
+                AttributeEdit {
+                    attribute: number(name),
+                    action: EditAction::Clear,
+                }
+            } else {
+                set(name, value)
+            }]
+        })
+    };
+    let of_group = edit(&[
+        ("opens_app", "wiki"),
+        ("opens_app", "crm"),
+        ("grants", "wiki:admin"),
+        ("grants", "billing:read"),
+        ("role", "reader"),
+        ("member_rule", "department=Sales"),
+        ("needs_second_factor", "true"),
+    ]);
+    let of_account = edit(&[
+        ("disabled", "true"),
+        ("department", "Sales"),
+        ("expires", "2023-11-14T22:14:00Z"),
+        ("open_to", "everybody"),
+    ]);
+    let factor = |value| {
+        SettingChange::new(DirectorySetting::RolesNeedSecondFactor, Some(value)).expect("valid")
+    };
+    prop_oneof![
+        5 => (group(), member(), prop::option::of(1..15_u64)).prop_map(|(group, member, steps)| timed(group, member, steps)),
+        3 => (group(), member()).prop_map(|(group, member)| members(group, vec![], vec![member])),
+        5 => (group(), of_group).prop_map(|(group, edits)| change(by_group_name(group), edits)),
+        3 => (account(), of_account).prop_map(|(account, edits)| change(account, edits)),
+        3 => object().prop_map(delete),
+        7 => object().prop_map(restore),
+        3 => Just(Operation::PassDeadline),
+        1 => (0..2_u64).prop_map(move |value| Operation::Configure(vec![factor(value)])),
+    ]
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(40))]
+
+    #[test]
+    fn the_past_periods_and_drafts_agree_with_what_was_reported_at_each_step(
+        operations in prop::collection::vec(operation(), 1..70),
+        suspends: bool,
+        restorable_steps in 0..60_u64,
+    ) {
+        check_steps(operations, suspends, restorable_steps);
+    }
+}
+
+fn check_steps(operations: Vec<Operation>, suspends: bool, restorable_steps: u64) {
+    let ended_memberships_max = if suspends { 0 } else { 100 };
+    let mut site = Site::new(Log::with(Retention {
+        ended_memberships_max,
+        ..Retention::STANDARD
+    }));
+    site.run([Operation::Configure(keep(restorable_steps * STEP_MS, 0))]);
+    let queries = [
+        Query::default(),
+        about(by_login("wiki")),
+        about(by_login("billing")),
+        about(by_group_name("staff")),
+    ];
+    let all = |site: &Site| rights(&site.listed(&queries[0], site.now()));
+    let mut recorded = Vec::new();
+    for operation in operations {
+        recorded.push((
+            site.now(),
+            queries
+                .each_ref()
+                .map(|query| site.listed(query, site.now())),
+        ));
+        site.ms += STEP_MS;
+        let before = all(&site);
+        let is_restore = matches!(operation, Operation::Restore { .. });
+        let command = command(request_at(site.ms, 0), site.ms, operation);
+        let mut draft = Draft::new(&site.log.directory);
+        let Ok(drafted) = draft.execute(Revision(site.log.revision + 1), &command);
+        let mut predicted = Vec::new();
+        let Ok(()) = effects(&draft, site.setup(), command.time, |changes| {
+            predicted.extend(changes);
+            ControlFlow::Continue(())
+        });
+        assert_eq!(site.log.execute(&command).result.map(drop), drafted);
+        site.finish_rules();
+        if !is_restore {
+            assert_eq!(replay(before, &predicted), all(&site), "{command:?}");
+        }
+    }
+    for (number, (point, reports)) in recorded.iter().enumerate() {
+        let (end, later) = &recorded[(number + 9).min(recorded.len() - 1)];
+        let mut of_wiki = reports[0].clone();
+        of_wiki.retain(|entry| entry.resource.name == "wiki");
+        assert_eq!(of_wiki, reports[1]);
+        for ((query, entries), later) in queries.iter().zip(reports).zip(later) {
+            assert_eq!(
+                &site.listed(query, *point),
+                entries,
+                "{query:?} at {point:?}"
+            );
+            if number % 6 == 0 {
+                let changes = site.changes(query, [*point, *end]);
+                assert_eq!(
+                    replay(rights(entries), &changes),
+                    rights(later),
+                    "{query:?} since {point:?}"
+                );
+            }
+        }
+    }
+}
+
+#[test]
+fn a_person_whom_a_rule_has_left_out_at_her_restoration_is_no_former_member() {
+    let rule = change(
+        by_group_name("team"),
+        vec![set("member_rule", "department=Sales")],
+    );
+    check_steps(
+        vec![
+            delete(by_login("ana")),
+            rule,
+            restore(by_login("ana")),
+            delete(by_group_name("team")),
+        ],
+        false,
+        60,
+    );
+}
+
+#[test]
+fn an_end_is_not_laid_at_the_author_of_the_next_change() {
+    let mut site = Site::new(Log::new());
+    let start = site.now();
+    site.run([timed("staff", by_login("cleo"), Some(1))]);
+    let added = site.now().0;
+    site.run([
+        change(by_login("cleo"), vec![set("title", "Cook")]),
+        Operation::PassDeadline,
+    ]);
+
+    let changes = site.changes(&about(by_login("wiki")), [start, site.now()]);
+
+    let [gain, loss] = &changes[..] else {
+        panic!("{changes:?}")
+    };
+    assert!(matches!(gain.cause, Some(Cause::Record { revision, .. }) if revision == added));
+    assert!(matches!(loss.cause, Some(Cause::Time(_))) && loss.is_loss());
+}
+
+#[test]
+fn what_was_purged_is_named_as_missing_and_never_guessed() {
+    let mut site = Site::new(Log::new());
+    let then = site.now();
+    let wiki = about(by_login("wiki"));
+    site.run(
+        ["ben", "cleo"]
+            .into_iter()
+            .flat_map(|name| [delete(by_login(name)), purge(by_login(name))]),
+    );
+
+    let (entries, purged) = site.entries(&wiki, then).expect("a report");
+    assert_eq!(
+        (holders(&entries), purged),
+        (vec!["ana"], vec![account_id(2)])
+    );
+    let ben = Query {
+        account: Some(ObjectSelector::AccountId(account_id(2))),
+        ..Query::default()
+    };
+    assert!(matches!(
+        site.entries(&ben, then),
+        Err(Obstacle::Purged { .. })
+    ));
+
+    site.run([delete(by_group_name("team"))]);
+    let deleted = site.now();
+    site.run([purge(by_group_name("team"))]);
+    assert!(matches!(
+        site.entries(&wiki, then),
+        Err(Obstacle::Purged {
+            kind: ObjectKind::Group,
+            ..
+        })
+    ));
+    assert_eq!(site.entries(&wiki, deleted), Ok((vec![], vec![])));
+}
+
+#[test]
+fn the_members_of_a_deleted_group_that_is_older_than_the_history_are_known_while_it_can_be_restored()
+ {
+    let mut site = Site::new(Log::new());
+    site.run([Operation::Configure(keep(STEP_MS, 0))]);
+    site.forget_history();
+    let then = site.now();
+    let wiki = about(by_login("wiki"));
+
+    site.run([delete(by_group_name("team"))]);
+    assert_eq!(holders(&site.listed(&wiki, then)), ["ana", "ben"]);
+
+    site.run([create(4, "dora")]);
+    assert!(
+        matches!(site.entries(&wiki, then), Err(Obstacle::MembersUnknown { group, .. }) if group == "team")
+    );
+    assert_eq!(
+        holders(&site.listed(&about(by_login("crm")), then)),
+        PERSONS
+    );
+}
+
+#[test]
+fn an_app_counts_as_opened_on_the_day_of_its_last_login() {
+    use crate::sso::{ANA, GITEA, in_session, log, open_app};
+    const HOURS_MS: u64 = 2 * 3_600_000;
+    let mut log = log();
+    // The tests begin less than two hours before midnight.
+    for (token, ms) in [(20, HOURS_MS / 3), (21, HOURS_MS * 2 / 3), (22, HOURS_MS)] {
+        let used = Operation::NoteTokenUse {
+            token: log
+                .directory
+                .tokens()
+                .values()
+                .find(|token| token.grant.is_none() && token.account == account_id(ANA))
+                .expect("a session")
+                .id,
+        };
+        for operation in [used, open_app(token, "openid")] {
+            crate::tokens::ask_at(&mut log, ms, in_session(), operation)
+                .result
+                .expect("accepted");
+        }
+        let Ok(checklist) = log.directory.checklist(&account_id(ANA));
+        let opened = checklist.and_then(|list| list.line(&account_id(GITEA))?.last_opened);
+        assert_eq!(opened, Some(Time(START + ms).day()));
+    }
+}
+
+#[test]
+fn the_role_auditor_needs_the_level_at_which_all_servers_protect_its_members() {
+    let level = |role| change(by_group_name("staff"), vec![set("role", role)]).level();
+    assert_eq!(
+        [level("reader"), level("auditor")],
+        [FeatureLevel::BASE, FeatureLevel::AUDITORS]
+    );
+}

@@ -1,0 +1,260 @@
+//! gRPC service `quorid.v1.Reports`: who has access, had it, or would get it.
+
+use prost_types::Timestamp;
+use quorid_api::proto::{
+    self, AccessEffects, ListAccessChangesRequest, ListAccessChangesResponse, ListAccessRequest,
+    ListAccessResponse, PreviewAccessRequest, reports_server::Reports,
+    validate_request::Request as Planned,
+};
+use quorid_directory::{
+    ChangeMetadata, ObjectKind, ObjectSelector, Revision, Schema, Time,
+    access::{
+        Refusal,
+        report::{Cause, Change, Entry, Holder, Query, Resource},
+    },
+};
+use quorid_service::{
+    ChangeRequest, LoginFailure, ReadConsistency,
+    reports::{Page, Request, Step},
+};
+
+use super::{
+    RequestError,
+    call::{GrpcCall, GrpcResult, grpc_service},
+    convert::{self, pages, timestamp},
+};
+
+/// Maximum size of a request, in bytes. That for a preview has all changes of a plan.
+pub(super) const MESSAGE_BYTES_MAX: usize = 192 * 1024;
+
+grpc_service!(Reports {
+    list_access(ListAccessRequest) -> ListAccessResponse;
+    list_access_changes(ListAccessChangesRequest) -> ListAccessChangesResponse;
+    preview_access(PreviewAccessRequest) -> AccessEffects;
+});
+
+impl GrpcCall<'_> {
+    async fn list_access(self, message: ListAccessRequest) -> GrpcResult<ListAccessResponse> {
+        let mut request = request(message.query.unwrap_or_default())?;
+        request.query.with_refused = message.with_refused;
+        request.query.only_privileged = message.only_privileged;
+        request.query.unused_since = message.unused_since.map(time);
+        let listed = self
+            .service
+            .reports(&*self.frontend.threads)
+            .entries(self.caller, request)
+            .await?;
+        Ok(listed.map(|listed| ListAccessResponse {
+            page: Some(page(&listed)),
+            entries: listed.rows.into_iter().map(entry).collect(),
+        }))
+    }
+
+    async fn list_access_changes(
+        self,
+        message: ListAccessChangesRequest,
+    ) -> GrpcResult<ListAccessChangesResponse> {
+        let request = request(message.query.unwrap_or_default())?;
+        let since = message
+            .since
+            .map(time)
+            .ok_or_else(|| RequestError::Message("`since` is required".to_owned()))?;
+        let listed = self
+            .service
+            .reports(&*self.frontend.threads)
+            .changes(self.caller, request, since)
+            .await?;
+        Ok(listed.map(|listed| ListAccessChangesResponse {
+            page: Some(page(&listed)),
+            changes: listed.rows.into_iter().map(change).collect(),
+        }))
+    }
+
+    async fn preview_access(self, message: PreviewAccessRequest) -> GrpcResult<AccessEffects> {
+        let schema = self
+            .service
+            .fresh_schema(self.caller, ReadConsistency::Linearizable)
+            .await?;
+        let mut steps = Vec::new();
+        for planned in message.changes {
+            steps.extend(step(&schema, planned.request)?);
+        }
+        let effects = self
+            .service
+            .reports(&*self.frontend.threads)
+            .effects(self.caller, steps)
+            .await?;
+        Ok(effects.map(|effects| AccessEffects {
+            changes: effects.changes.into_iter().map(change).collect(),
+            gaining: effects.gaining,
+            losing: effects.losing,
+            partial: effects.is_partial,
+        }))
+    }
+}
+
+fn request(query: proto::AccessQuery) -> Result<Request, RequestError> {
+    let account = (!query.account.is_empty()).then(|| convert::account_name(&query.account));
+    Ok(Request {
+        query: Query {
+            account: account.transpose()?,
+            resource: resource_name(&query.resource)?,
+            ..Query::default()
+        },
+        time: query.time.map(time),
+        revision: (query.revision > 0).then_some(Revision(query.revision)),
+        cursor: pages::ACCESS.start(&query.page_token)?,
+        rows: if query.page_size == 0 {
+            usize::MAX
+        } else {
+            query.page_size as usize
+        },
+        consistency: convert::consistency(query.read)?,
+    })
+}
+
+fn resource_name(name: &str) -> Result<Option<ObjectSelector>, RequestError> {
+    (!name.is_empty())
+        .then(|| convert::object_name(name))
+        .transpose()
+}
+
+/// A time before 1970 becomes its beginning.
+fn time(timestamp: Timestamp) -> Time {
+    let ms = timestamp
+        .seconds
+        .saturating_mul(1_000)
+        .saturating_add(i64::from(timestamp.nanos) / 1_000_000);
+    Time(ms.try_into().unwrap_or(0))
+}
+
+/// `None` for a change without an effect on access.
+fn step(schema: &Schema, planned: Option<Planned>) -> Result<Option<Step>, RequestError> {
+    let planned = planned.ok_or_else(|| {
+        RequestError::Message("this server does not know one of the changes".to_owned())
+    })?;
+    Ok(Some(match planned {
+        Planned::CreateAccount(request) => Step::Create(convert::new_account(schema, request)?),
+        Planned::CreateGroup(request) => Step::Create(convert::new_group(schema, request)?),
+        Planned::UpdateAccount(request) => Step::Change(convert::account_change(schema, request)?),
+        Planned::UpdateGroup(request) => Step::Change(convert::group_change(schema, &request)?),
+        Planned::DeleteAccount(request) => Step::Delete(convert::account_name(&request.name)?),
+        Planned::DeleteGroup(request) => Step::Delete(convert::group_name(&request.name)?),
+        Planned::ChangeMembers(request) => Step::Change(ChangeRequest {
+            members: Some(convert::members(&request.add, &request.remove)?),
+            ..ChangeRequest::new(convert::group_name(&request.name)?, Vec::new())
+        }),
+        Planned::AddTimedMembers(request) => Step::AddTimed(convert::timed_members(&request)?),
+        Planned::ResetFactors(_) | Planned::SendInvitations(_) | Planned::CancelInvitations(_) => {
+            return Ok(None);
+        }
+    }))
+}
+
+fn page<T>(page: &Page<T>) -> proto::AccessPage {
+    proto::AccessPage {
+        time: Some(timestamp(page.point.time)),
+        revision: page.point.revision.0,
+        purged: page.purged.iter().map(ToString::to_string).collect(),
+        next_page_token: pages::ACCESS.token(page.next),
+    }
+}
+
+fn entry(entry: Entry) -> proto::AccessEntry {
+    let message = proto::AccessEntry {
+        account: Some(holder(entry.holder)),
+        resource: Some(resource(entry.resource)),
+        paths: paths(entry.paths),
+        clients: entry.clients.into_iter().collect(),
+        last_opened_day: entry.last_opened.map(timestamp),
+        ..proto::AccessEntry::default()
+    };
+    match entry.decision {
+        Ok(admission) => proto::AccessEntry {
+            roles: admission.roles,
+            scopes: admission.scopes,
+            end_time: (admission.until != Time::NEVER).then(|| timestamp(admission.until)),
+            needs_second_factor: admission.needs_factor,
+            ..message
+        },
+        Err(refusal) => proto::AccessEntry {
+            refusal: LoginFailure::from(refusal).as_str().to_owned(),
+            refusal_text: refusal_text(refusal),
+            ..message
+        },
+    }
+}
+
+fn refusal_text(refusal: Refusal) -> String {
+    if let Refusal::Barred(bar) = refusal {
+        LoginFailure::from(bar).label().to_owned()
+    } else if refusal == Refusal::NotCalled {
+        "no client that the account may use calls the API".to_owned()
+    } else {
+        refusal.to_string()
+    }
+}
+
+fn change(change: Change) -> proto::AccessChange {
+    let message = proto::AccessChange {
+        account: Some(holder(change.holder)),
+        resource: Some(resource(change.resource)),
+        change: <&str>::from(change.direction).to_owned(),
+        gained: change.gained,
+        lost: change.lost,
+        paths: paths(change.paths),
+        ..proto::AccessChange::default()
+    };
+    match change.cause {
+        None => message,
+        Some(Cause::Time(time)) => proto::AccessChange {
+            time: Some(timestamp(time)),
+            actor: ChangeMetadata::SERVER.to_owned(),
+            reason: "a set time has passed".to_owned(),
+            ..message
+        },
+        Some(Cause::Record {
+            revision,
+            stamp,
+            author_name,
+            reason,
+        }) => proto::AccessChange {
+            time: Some(timestamp(stamp.time)),
+            revision: revision.0,
+            actor: stamp.author(),
+            actor_login_name: author_name,
+            reason,
+            ..message
+        },
+    }
+}
+
+fn holder(holder: Holder) -> proto::AccessHolder {
+    proto::AccessHolder {
+        id: holder.id.to_string(),
+        kind: if holder.kind == ObjectKind::Service {
+            "service"
+        } else {
+            "person"
+        }
+        .to_owned(),
+        login_name: holder.login_name,
+        real_name: holder.real_name,
+        has_second_factor: holder.has_factor,
+    }
+}
+
+fn resource(resource: Resource) -> proto::AccessResource {
+    proto::AccessResource {
+        id: resource.id.map(|id| id.to_string()).unwrap_or_default(),
+        kind: <&str>::from(resource.kind).to_owned(),
+        name: resource.name,
+    }
+}
+
+fn paths(paths: Vec<Vec<String>>) -> Vec<proto::AccessPath> {
+    paths
+        .into_iter()
+        .map(|groups| proto::AccessPath { groups })
+        .collect()
+}

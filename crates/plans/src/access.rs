@@ -1,0 +1,307 @@
+//! Reports about access as tables, and the effects of a plan as sentences.
+
+use std::{collections::BTreeMap, pin::pin};
+
+use futures_util::TryStreamExt as _;
+use quorid_api::{
+    Client, Draft,
+    proto::{
+        AccessChange, AccessEffects, AccessEntry, AccessPage, AccessPath, ListAccessChangesRequest,
+        ListAccessRequest,
+    },
+};
+use quorid_formats::with_text_mark;
+
+use crate::{Result, document::authors::author};
+
+/// Number of accounts whose effects are spelled out.
+const ACCOUNTS_MAX: usize = 20;
+
+/// Columns, each with its name in CSV and its heading. One without a heading is in CSV only.
+type Columns = [(&'static str, Option<&'static str>)];
+
+const ENTRY_COLUMNS: &Columns = &[
+    ("login_name", Some("Account")),
+    ("real_name", Some("Name")),
+    ("kind", Some("Kind")),
+    ("resource", Some("Access to")),
+    ("refusal", Some("Refused")),
+    ("groups", Some("Through")),
+    ("roles", Some("Roles")),
+    ("scopes", Some("Scopes")),
+    ("clients", Some("Clients")),
+    ("end_time", Some("Until")),
+    ("second_factor", Some("Second factor")),
+    ("last_opened_day", Some("Last opened")),
+    ("account_kind", None),
+    ("account_id", None),
+    ("resource_id", None),
+    ("report_time", None),
+];
+
+const CHANGE_COLUMNS: &Columns = &[
+    ("time", Some("Time")),
+    ("login_name", Some("Account")),
+    ("real_name", None),
+    ("change", Some("Change")),
+    ("kind", Some("Kind")),
+    ("resource", Some("Access to")),
+    ("groups", Some("Through")),
+    ("gained", Some("New rights")),
+    ("lost", Some("Former rights")),
+    ("author", Some("By")),
+    ("reason", Some("Reason")),
+    ("revision", Some("Revision")),
+    ("account_id", None),
+    ("resource_id", None),
+];
+
+/// The request for a report.
+#[derive(Debug, Clone)]
+pub enum Question {
+    /// The access at one time.
+    Entries(ListAccessRequest),
+    /// The gains and losses in a period.
+    Changes(ListAccessChangesRequest),
+}
+
+/// A report, sorted by account or by time.
+#[derive(Debug)]
+pub struct Table {
+    columns: &'static Columns,
+    rows: Vec<Vec<String>>,
+    /// Time and revision of the report, and its purged accounts.
+    pub state: AccessPage,
+    /// Whether the table has the rows of all accounts.
+    pub is_complete: bool,
+}
+
+impl Table {
+    /// Reads pages until there are no more, or the table has `rows_max` rows.
+    pub async fn read(client: &Client, question: Question, rows_max: usize) -> Result<Self> {
+        let mut pages = Vec::new();
+        let (columns, rows) = match question {
+            Question::Entries(request) => {
+                let mut rows = Vec::new();
+                let mut responses = pin!(client.access(request));
+                while rows.len() < rows_max
+                    && let Some(response) = responses.try_next().await?
+                {
+                    let page = response.page.unwrap_or_default();
+                    rows.extend(
+                        response
+                            .entries
+                            .into_iter()
+                            .map(|entry| entry_cells(entry, &page)),
+                    );
+                    pages.push(page);
+                }
+                rows.sort();
+                (ENTRY_COLUMNS, rows)
+            }
+            Question::Changes(request) => {
+                let mut changes = Vec::new();
+                let mut responses = pin!(client.access_changes(request));
+                while changes.len() < rows_max
+                    && let Some(response) = responses.try_next().await?
+                {
+                    changes.extend(response.changes);
+                    pages.extend(response.page);
+                }
+                changes.sort_by_key(|change| change.time.map(|time| (time.seconds, time.nanos)));
+                (
+                    CHANGE_COLUMNS,
+                    changes.into_iter().map(change_cells).collect(),
+                )
+            }
+        };
+        let is_complete = pages
+            .last()
+            .is_some_and(|page| page.next_page_token.is_empty());
+        Ok(Self {
+            columns,
+            rows,
+            state: pages.into_iter().next().unwrap_or_default(),
+            is_complete,
+        })
+    }
+
+    /// Headings and rows for people, without the columns that are empty.
+    pub fn shown(&self) -> (Vec<&'static str>, Vec<Vec<&str>>) {
+        let headed = self
+            .columns
+            .iter()
+            .enumerate()
+            .filter_map(|(at, (_, heading))| Some((at, (*heading)?)));
+        let (positions, headings): (Vec<_>, _) = headed
+            .filter(|(at, _)| self.rows.iter().any(|row| !row[*at].is_empty()))
+            .unzip();
+        (
+            headings,
+            self.rows
+                .iter()
+                .map(|row| positions.iter().map(|at| row[*at].as_str()).collect())
+                .collect(),
+        )
+    }
+
+    /// The header and the records of a CSV file. A spreadsheet runs no cell as a formula. A purged account has a record
+    /// of its own, so that the file shows what it lacks.
+    pub fn records(&self) -> impl Iterator<Item = Vec<String>> {
+        let names = || self.columns.iter().map(|(name, _)| *name);
+        let rows = self
+            .rows
+            .iter()
+            .map(|row| row.iter().map(|cell| with_text_mark(cell)).collect());
+        let purged = self.state.purged.iter().map(move |id| {
+            let cell = |name| match name {
+                "account_id" => id.clone(),
+                "kind" => "purged".to_owned(),
+                _ => String::new(),
+            };
+            names().map(cell).collect()
+        });
+        [names().map(str::to_owned).collect()]
+            .into_iter()
+            .chain(rows)
+            .chain(purged)
+    }
+}
+
+/// The warning for a report that may lack rows.
+pub fn gaps(page: &AccessPage) -> Option<String> {
+    let count = page.purged.len();
+    (count > 0).then(|| {
+        format!(
+            "the report lacks {} of that time, because of a later purge",
+            accounts(count as u64)
+        )
+    })
+}
+
+fn entry_cells(entry: AccessEntry, page: &AccessPage) -> Vec<String> {
+    let account = entry.account.unwrap_or_default();
+    let resource = entry.resource.unwrap_or_default();
+    let through = if entry.paths.is_empty() && !entry.refusal.is_empty() {
+        String::new()
+    } else {
+        paths(&entry.paths)
+    };
+    let factor = match (entry.needs_second_factor, account.has_second_factor) {
+        _ if account.kind != quorid_formats::PERSON => "",
+        (true, true) => "required",
+        (true, false) => "required, none yet",
+        (false, true) => "yes",
+        (false, false) => "no",
+    };
+    let mut last_opened = text(entry.last_opened_day);
+    last_opened.truncate("2026-01-01".len());
+    vec![
+        account.login_name,
+        account.real_name,
+        resource.kind,
+        resource.name,
+        entry.refusal_text,
+        through,
+        entry.roles.join(", "),
+        entry.scopes.join(", "),
+        entry.clients.join(", "),
+        text(entry.end_time),
+        factor.to_owned(),
+        last_opened,
+        account.kind,
+        account.id,
+        resource.id,
+        text(page.time),
+    ]
+}
+
+fn change_cells(change: AccessChange) -> Vec<String> {
+    let account = change.account.unwrap_or_default();
+    let resource = change.resource.unwrap_or_default();
+    vec![
+        text(change.time),
+        account.login_name,
+        account.real_name,
+        change.change,
+        resource.kind,
+        resource.name,
+        paths(&change.paths),
+        change.gained.join(", "),
+        change.lost.join(", "),
+        author(&change.actor, &change.actor_login_name),
+        change.reason,
+        text((change.revision > 0).then_some(change.revision)),
+        account.id,
+        resource.id,
+    ]
+}
+
+fn paths(paths: &[AccessPath]) -> String {
+    if paths.is_empty() {
+        return "(open to everybody)".to_owned();
+    }
+    Vec::from_iter(paths.iter().map(|path| path.groups.join(" > "))).join("; ")
+}
+
+fn text(value: Option<impl ToString>) -> String {
+    value.map(|value| value.to_string()).unwrap_or_default()
+}
+
+/// Says who would gain and lose what by a draft. There is no sentence if nobody would.
+pub async fn effects(client: &Client, draft: &Draft) -> Result<Vec<String>> {
+    if draft.is_empty() {
+        return Ok(Vec::new());
+    }
+    Ok(sentences(client.preview_access(draft).await?))
+}
+
+fn sentences(effects: AccessEffects) -> Vec<String> {
+    // Losses come first.
+    let mut losses = BTreeMap::<String, Vec<String>>::new();
+    let mut gains = losses.clone();
+    for change in effects.changes {
+        let account = change.account.unwrap_or_default().login_name;
+        let resource = change.resource.unwrap_or_default();
+        let name = match resource.kind.as_str() {
+            "role" => format!("the role {}", resource.name),
+            "api" => format!("the API {}", resource.name),
+            _ => resource.name,
+        };
+        for (list, direction, rights) in [
+            (&mut losses, "lost", change.lost),
+            (&mut gains, "gained", change.gained),
+        ] {
+            let thing = match (change.change == direction, rights.join(" and ").as_str()) {
+                (false, "") => continue,
+                (false, rights) => format!("{rights} at {name}"),
+                (true, "") => name.clone(),
+                (true, rights) => format!("{name} ({rights})"),
+            };
+            list.entry(account.clone()).or_default().push(thing);
+        }
+    }
+    let mut sentences = Vec::new();
+    for (verb, list, count) in [
+        ("lose", losses, effects.losing),
+        ("gain", gains, effects.gaining),
+    ] {
+        let shown = list.iter().take(ACCOUNTS_MAX);
+        let has_more = (shown.len() as u64) < count;
+        sentences.extend(
+            shown.map(|(account, things)| format!("{account} would {verb} {}", things.join(", "))),
+        );
+        sentences
+            .extend(has_more.then(|| format!("{} in all would {verb} access", accounts(count))));
+    }
+    sentences.extend(
+        effects
+            .partial
+            .then(|| "there may be more: the server has not examined all accounts".to_owned()),
+    );
+    sentences
+}
+
+fn accounts(count: u64) -> String {
+    format!("{count} account{}", if count == 1 { "" } else { "s" })
+}

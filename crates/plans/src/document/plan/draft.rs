@@ -1,0 +1,69 @@
+//! The requests of a plan that bear on access, collected in a draft.
+
+use quorid_api::{Client, Draft, MemberChanges};
+
+use super::Plan;
+use crate::{
+    Error, Result,
+    document::{difference::Action, directory::Stored, object::Object, site},
+    members::change_members,
+};
+
+impl Plan<'_> {
+    /// Adds the changes of groups, services and apps to a draft. Sends nothing.
+    pub async fn draft(&self, client: &Client, draft: &Draft) -> Result {
+        if self
+            .identities
+            .iter()
+            .any(|identity| identity.difference.action == Action::Restore)
+        {
+            return Err(Error::invalid(
+                "the file restores something that was deleted",
+            ));
+        }
+        let drafting = &client.drafting(draft);
+        for identity in &self.identities {
+            identity.execute(drafting).await?;
+        }
+        let added = site::added_attributes(&self.first);
+        let changes = |object: &Object| {
+            let mut changes = object.changes(&self.schema, object.stored(&self.directory));
+            changes.retain(|change| !added.contains(&change.name));
+            changes
+        };
+        let objects = self
+            .objects
+            .iter()
+            .filter(|step| step.wanted.label != "provider")
+            .map(|step| &step.wanted.object);
+        for object in objects
+            .clone()
+            .filter(|object| object.stored(&self.directory).is_none())
+        {
+            object.send(drafting, None, Vec::new()).await?;
+        }
+        for object in objects {
+            // Requests take a name wherever they take an id.
+            let named = Stored {
+                id: object.name.clone(),
+                ..Stored::default()
+            };
+            object.send(drafting, Some(&named), changes(object)).await?;
+        }
+        self.remove_members(drafting, |_| true).await?;
+        for step in &self.objects {
+            let joining = MemberChanges {
+                add: step.members.add.clone(),
+                ..MemberChanges::default()
+            };
+            change_members(drafting, &step.wanted.object.name, joining).await?;
+        }
+        for app in self.apps.iter() {
+            app.draft_changes(drafting).await?;
+        }
+        for (kind, difference) in &self.pruned {
+            self.prune(*kind, &difference.name, drafting).await?;
+        }
+        Ok(())
+    }
+}

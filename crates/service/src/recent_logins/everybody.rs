@@ -1,0 +1,129 @@
+//! The logins of all accounts: as one list, and as the copy that outlives a restart.
+
+use std::cmp::Reverse;
+
+use quorid_directory::{Action, ObjectId, ObjectView as _, Time};
+use quorid_node::{PeerLoginRange, RecentLoginsRequest, RecentLoginsResponse};
+use quorid_state::ReadView;
+use quorid_storage::Fault;
+
+use super::{LoginEntry, Logins, entry, is_operator, peers, table::Repeats};
+use crate::{AtRevision, Caller, ServiceError};
+
+/// A page of the logins of all accounts, at all servers.
+#[derive(Debug)]
+pub struct AllLogins {
+    /// Id and login name of an account, with equal logins at one server. The newest are first.
+    pub entries: Vec<(ObjectId, String, LoginEntry)>,
+    /// The time before which the next page begins; `None` on the last one.
+    pub next: Option<Time>,
+    /// Names of the servers whose logins are missing.
+    pub missing_servers: Vec<String>,
+}
+
+impl Logins<'_> {
+    /// Returns about `limit` entries whose last login was before a time, for those who may read the history.
+    pub async fn all(
+        self,
+        caller: &Caller,
+        before: Option<Time>,
+        only_failed: bool,
+        limit: usize,
+    ) -> Result<AtRevision<AllLogins>, ServiceError> {
+        let service = self.service;
+        service.update_rights(caller).await?;
+        let principal = service
+            .authorize(caller, Action::ReadHistory(None), "reading logins")
+            .await?;
+        let range = PeerLoginRange {
+            before_ms: before.unwrap_or(Time::NEVER).0,
+            only_failed,
+            limit: limit as u64,
+        };
+        let (others, missing_servers) = self
+            .ask(RecentLoginsRequest {
+                account: Vec::new(),
+                range: Some(range),
+            })
+            .await;
+        let own = service.login_table.lock().all(service.clock.now());
+        let found = newest(
+            own.into_iter()
+                .chain(others.iter().flat_map(peers::of_accounts))
+                .collect(),
+            range,
+        );
+        let next = found
+            .last()
+            .filter(|_| found.len() >= limit)
+            .map(|(_, oldest)| oldest.last);
+        let view = service.node.read()?;
+        let sees_addresses = is_operator(caller, &view, &principal)?;
+        let mut entries = Vec::new();
+        for (account, mut repeats) in found {
+            repeats.attempt.address.take_if(|_| !sees_addresses);
+            if let Some(name) = login_name(&view, &account)? {
+                entries.push((account, name, entry(&view, repeats)?));
+            }
+        }
+        AtRevision::read_from(
+            &view,
+            AllLogins {
+                entries,
+                next,
+                missing_servers,
+            },
+        )
+    }
+
+    /// Returns this server's logins, without those of purged accounts. It reads each account, so it belongs in the pool.
+    pub fn save(self) -> Result<RecentLoginsResponse, ServiceError> {
+        let table = self.service.login_table.lock();
+        let all = table.all(self.service.clock.now());
+        let hours = table.hours();
+        drop(table);
+        let view = self.service.node.read()?;
+        let mut kept = Vec::new();
+        for logins in all.chunk_by(|one, other| one.0 == other.0) {
+            if login_name(&view, &logins[0].0)?.is_some() {
+                kept.extend(logins);
+            }
+        }
+        Ok(peers::response(&kept, &hours))
+    }
+
+    /// Adds the logins that this server has saved before its restart.
+    pub fn load(self, saved: &RecentLoginsResponse) {
+        self.service
+            .login_table
+            .lock()
+            .load(peers::of_accounts(saved), peers::hours(saved));
+    }
+}
+
+/// The newest logins in a range. Those of one millisecond stay together, so that a time is enough to continue.
+pub(super) fn newest(
+    mut logins: Vec<(ObjectId, Repeats)>,
+    range: PeerLoginRange,
+) -> Vec<(ObjectId, Repeats)> {
+    logins.retain(|(_, login)| {
+        login.last.0 < range.before_ms && (!range.only_failed || login.attempt.failure.is_some())
+    });
+    let order = |(account, login): &(ObjectId, Repeats)| (Reverse(login.last), *account);
+    let last = range.limit.saturating_sub(1) as usize;
+    if last < logins.len() {
+        let (_, &mut (_, oldest), _) = logins.select_nth_unstable_by_key(last, order);
+        logins.retain(|(_, login)| login.last >= oldest.last);
+    }
+    logins.sort_by_key(order);
+    logins
+}
+
+/// The name of an account that exists or can be restored.
+fn login_name(view: &ReadView, id: &ObjectId) -> Result<Option<String>, Fault> {
+    let account = match view.object(id)? {
+        None => view.tombstone(id)?.map(|tombstone| tombstone.object),
+        found => found,
+    };
+    Ok(account.map(|account| account.login_name().to_owned()))
+}

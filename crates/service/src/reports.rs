@@ -1,0 +1,324 @@
+//! Reports about access. `directory` computes them; this module authorizes the reader, and cuts them into pages.
+//!
+//! **Invariant:** reports run in the pool, and long ones one at a time, so they hold up no login.
+
+mod pages;
+
+use std::{collections::BTreeSet, ops::ControlFlow, time::Duration};
+
+use quorid_directory::{
+    API_ADDRESS, Action, Draft, HashChange, ObjectId, ObjectSelector, Operation, REDIRECT_URI,
+    RequestId, Revision, Time, TimedMembers,
+    access::{
+        report::{self, Change, Entry, Query, Report},
+        timeline::Setup,
+    },
+};
+use quorid_runtime::seams::Executor;
+use quorid_state::ReadView;
+use quorid_storage::Fault;
+use tokio::time::Instant;
+
+use crate::{
+    AtRevision, Caller, ChangeRequest, CreateRequest, DirectoryService, ReadConsistency,
+    ServiceError,
+};
+
+/// Time after which a page or a preview examines no further account.
+const WORK_TIME: Duration = Duration::from_secs(8);
+/// Maximum number of changes that a preview lists.
+const EFFECTS_MAX: usize = 1_000;
+const WHAT: &str = "reading access";
+
+/// Reason why there is no report.
+#[derive(Debug, thiserror::Error)]
+pub enum Error {
+    /// The request makes no sense.
+    #[error("{0}")]
+    Invalid(String),
+    /// The history does not have the answer.
+    #[error("{0}")]
+    Unknown(String),
+    /// Any other reason.
+    #[error(transparent)]
+    Failed(#[from] ServiceError),
+}
+
+impl From<Fault> for Error {
+    fn from(fault: Fault) -> Self {
+        Self::Failed(fault.into())
+    }
+}
+
+/// A request for one page of a report.
+#[derive(Debug)]
+pub struct Request {
+    /// The subject.
+    pub query: Query,
+    /// The time of the report, or the end of its period; `None` for the present.
+    pub time: Option<Time>,
+    /// The revision that belongs to `time`, if the client knows it.
+    pub revision: Option<Revision>,
+    /// The end of the previous page.
+    pub cursor: Option<Cursor>,
+    /// Number of rows from which the page takes no further account.
+    pub rows: usize,
+    /// Freshness of the first page.
+    pub consistency: ReadConsistency,
+}
+
+/// A state of the directory, and the time at which it is judged.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Point {
+    /// The last revision that counts.
+    pub revision: Revision,
+    /// The time for the ends of memberships and accounts.
+    pub time: Time,
+}
+
+/// The position after a page. Any server can continue there, with the same state.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Cursor {
+    /// The state of the report.
+    pub point: Point,
+    /// The last account of the page.
+    pub after: ObjectId,
+}
+
+/// The rows of some accounts, in the order of their ids.
+#[derive(Debug)]
+pub struct Page<T> {
+    /// There may be none although more follow.
+    pub rows: Vec<T>,
+    /// Purged accounts and services whose rows may be missing. Only the first page has them.
+    pub purged: Vec<ObjectId>,
+    /// The state of the report.
+    pub point: Point,
+    /// `None` on the last page.
+    pub next: Option<Cursor>,
+}
+
+/// A planned change. Its passwords and its expected version are ignored.
+pub enum Step {
+    /// Creates an account or a group.
+    Create(CreateRequest),
+    /// Changes attributes or members.
+    Change(ChangeRequest),
+    /// Adds members for a time.
+    AddTimed(TimedMembers),
+    /// Deletes an account or a group.
+    Delete(ObjectSelector),
+}
+
+/// The gains and losses of access that planned changes would cause.
+#[derive(Debug, Default)]
+pub struct Effects {
+    /// The first of them.
+    pub changes: Vec<Change>,
+    /// Number of accounts that would gain anything.
+    pub gaining: u64,
+    /// Number of accounts that would lose anything.
+    pub losing: u64,
+    /// Whether the time has run out before all accounts were counted.
+    pub is_partial: bool,
+}
+
+/// The service's operations for reports about access.
+#[derive(Clone, Copy)]
+pub struct Reports<'a> {
+    service: &'a DirectoryService,
+    threads: &'a dyn Executor,
+}
+
+impl DirectoryService {
+    /// Returns the operations for reports, which run in the pool of `threads`.
+    #[must_use]
+    pub fn reports<'a>(&'a self, threads: &'a dyn Executor) -> Reports<'a> {
+        Reports {
+            service: self,
+            threads,
+        }
+    }
+}
+
+impl Reports<'_> {
+    /// Lists who has access to what.
+    pub async fn entries(
+        self,
+        caller: &Caller,
+        request: Request,
+    ) -> Result<AtRevision<Page<Entry>>, Error> {
+        if request.query.unused_since.is_some() && request.time.is_some() {
+            let why = "only the last day on which an app was opened is kept, so unused access is known only for the present";
+            return Err(Error::Invalid(why.to_owned()));
+        }
+        self.page(caller, request, None, |report, account| {
+            report.entries(account)
+        })
+        .await
+    }
+
+    /// Lists who has gained and lost access since a time.
+    pub async fn changes(
+        self,
+        caller: &Caller,
+        request: Request,
+        since: Time,
+    ) -> Result<AtRevision<Page<Change>>, Error> {
+        self.page(caller, request, Some(since), |report, account| {
+            report.changes(account)
+        })
+        .await
+    }
+
+    async fn page<T: pages::Row>(
+        self,
+        caller: &Caller,
+        request: Request,
+        since: Option<Time>,
+        rows: fn(&Report<'_, ReadView>, &ObjectId) -> Result<Vec<T>, Fault>,
+    ) -> Result<AtRevision<Page<T>>, Error> {
+        let service = self.service;
+        service
+            .wait_until_fresh(caller, request.consistency)
+            .await?;
+        // A cursor can name any revision.
+        let is_short = request.query.account.is_some()
+            && request.time.or(since).is_none()
+            && request.cursor.is_none();
+        let action = if is_short {
+            Action::ExplainAccess
+        } else {
+            Action::ReadHistory(None)
+        };
+        service.authorize(caller, action, WHAT).await?;
+        if let Some(revision) = request
+            .cursor
+            .map(|cursor| cursor.point.revision)
+            .or(request.revision)
+        {
+            service
+                .wait_until_fresh(caller, ReadConsistency::AtLeast(revision))
+                .await?;
+        }
+        self.run(caller, is_short, move |view, setup, now| {
+            pages::read(view, setup, now, request, since, rows)
+        })
+        .await
+    }
+
+    /// Computes who would gain and lose access if the client made these changes now, in their order.
+    pub async fn effects(
+        self,
+        caller: &Caller,
+        steps: Vec<Step>,
+    ) -> Result<AtRevision<Effects>, Error> {
+        let service = self.service;
+        service.read_barrier(caller).await?;
+        let principal = service
+            .authorize(caller, Action::ReadHistory(None), WHAT)
+            .await?;
+        let seen = service.node.read()?.revision()?;
+        let commands = Vec::from_iter(steps.into_iter().map(|step| {
+            let request = RequestId::new(seen, u64::from_be_bytes(service.random_bytes()));
+            service.command(
+                &caller.address,
+                principal.clone(),
+                Some(request),
+                self.operation(step),
+            )
+        }));
+        self.run(caller, false, move |view, setup, now| {
+            let began = Instant::now();
+            let revision = view.revision()?;
+            let mut draft = Draft::new(view);
+            for command in &commands {
+                if began.elapsed() > WORK_TIME {
+                    return Err(Error::Invalid(
+                        "there are too many changes for one preview".to_owned(),
+                    ));
+                }
+                draft
+                    .execute(Revision(revision.0 + 1), command)?
+                    .map_err(|why| ServiceError::rejected(why, revision))?;
+            }
+            let mut effects = Effects::default();
+            report::effects(&draft, setup, now, |changes| {
+                effects.is_partial = began.elapsed() > WORK_TIME;
+                effects.add(changes);
+                if effects.is_partial {
+                    ControlFlow::Break(())
+                } else {
+                    ControlFlow::Continue(())
+                }
+            })?;
+            Ok(effects)
+        })
+        .await
+    }
+
+    fn operation(self, step: Step) -> Operation {
+        match step {
+            Step::Create(new) => Operation::Create {
+                id: self.service.new_object_id(),
+                kind: new.kind,
+                edits: new.edits,
+                verifier: None,
+                members: new.members,
+            },
+            Step::Change(change) => Operation::Change {
+                target: change.target,
+                expected_version: None,
+                edits: change.edits,
+                verifier: HashChange::Keep,
+                members: change.members,
+            },
+            Step::AddTimed(timed) => Operation::AddTimedMembers(TimedMembers {
+                expected_version: None,
+                ..timed
+            }),
+            Step::Delete(target) => Operation::Delete {
+                target,
+                expected_version: None,
+            },
+        }
+    }
+
+    async fn run<T: Send + 'static>(
+        self,
+        caller: &Caller,
+        is_short: bool,
+        work: impl FnOnce(&ReadView, Setup, Time) -> Result<T, Error> + Send + 'static,
+    ) -> Result<AtRevision<T>, Error> {
+        let service = self.service;
+        let queue = if is_short {
+            &service.short_reports
+        } else {
+            &service.long_reports
+        };
+        let turn = queue.turn(caller.source()).await;
+        let view = service.node.read()?;
+        let now = service.clock.now();
+        let is_open = service.access.anonymous_can_write();
+        let work = move || {
+            // The work goes on if the client gives up.
+            let _turn = turn;
+            let mut services =
+                BTreeSet::from_iter(view.holders_with_prefix(REDIRECT_URI, "", usize::MAX)?);
+            services.extend(view.holders_with_prefix(API_ADDRESS, "", usize::MAX)?);
+            let value = work(&view, Setup { services, is_open }, now)?;
+            Ok(AtRevision::read_from(&view, value)?)
+        };
+        self.threads.run_in_pool(work).await?
+    }
+}
+
+impl Effects {
+    /// Adds the changes of one account.
+    fn add(&mut self, changes: Vec<Change>) {
+        self.gaining += u64::from(changes.iter().any(Change::is_gain));
+        self.losing += u64::from(changes.iter().any(Change::is_loss));
+        let room = EFFECTS_MAX - self.changes.len();
+        self.changes.extend(changes.into_iter().take(room));
+    }
+}
