@@ -71,8 +71,8 @@ pub enum Refusal {
         "you cannot approve, add or renew your own membership; ask another owner or a user manager"
     )]
     OwnMembership,
-    /// An owner would add to a privileged group.
-    #[error("this group is privileged, so only operators add or renew its members")]
+    /// An owner would change a privileged group.
+    #[error("this group is privileged, so only operators change its members")]
     Privileged,
     /// An owner names a group that is no member.
     #[error("owners add accounts, but no other groups; ask a user manager")]

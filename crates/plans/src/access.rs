@@ -182,11 +182,12 @@ pub fn gaps(page: &AccessPage) -> Option<String> {
 fn entry_cells(entry: AccessEntry, page: &AccessPage) -> Vec<String> {
     let account = entry.account.unwrap_or_default();
     let resource = entry.resource.unwrap_or_default();
-    let through = if entry.paths.is_empty() && !entry.refusal.is_empty() {
-        String::new()
-    } else {
-        paths(&entry.paths)
-    };
+    let through =
+        if entry.paths.is_empty() && (!entry.refusal.is_empty() || resource.kind == "role") {
+            String::new()
+        } else {
+            paths(&entry.paths)
+        };
     let factor = match (entry.needs_second_factor, account.has_second_factor) {
         _ if account.kind != quorid_formats::PERSON => "",
         (true, true) => "required",

@@ -58,8 +58,8 @@ pub struct Roster {
     pub version: Revision,
     /// `None` if the group has no reviews.
     pub review: Option<Review>,
-    /// Whether the client may add and renew members, and not only remove them.
-    pub may_add: bool,
+    /// Whether the client may change the members. The owners of a privileged group may not.
+    pub may_change: bool,
     /// Members that are up for review, then the others, each by name.
     pub members: Vec<RosterEntry>,
     /// The member after which the next page begins.
@@ -288,7 +288,7 @@ impl DirectoryService {
             group: summary(&group),
             version: group.version,
             review,
-            may_add: authority == Authority::Role || !is_privileged(&view, &group.id)?,
+            may_change: authority == Authority::Role || !is_privileged(&view, &group.id)?,
             members,
             next: step.next.map(|last| (last.kind, last.member)),
         })

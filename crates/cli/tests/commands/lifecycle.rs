@@ -171,3 +171,44 @@ async fn a_damaged_file_is_not_synchronised() {
     }
     assert_eq!(directory.succeed(&["changes", "--since", "0"]), before);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_synchronised_file_gives_no_existing_account_a_role_and_takes_none_unasked() {
+    let directory = CliTestCluster::start().await;
+    let run = |command: &str| run(&directory, command);
+    run("group create it --set role=operator --set member_rule=department=IT");
+    run("group create desk --set role=help_desk");
+    let prepared = run("create prepared P --set employee_number=e9");
+    run(&format!(
+        "group create reports --set member_rule=manager={}",
+        prepared["id"].as_str().expect("an id")
+    ));
+    let document = directory.write_file(
+        "site.toml",
+        &directory.succeed(&["export", "--format", "toml"]),
+    );
+    let whole = format!("{}boss,B,e8,IT,\n", staff(3));
+    let with_manager = |name: &str| {
+        whole
+            .replace('\n', &format!(",{name}\n"))
+            .replacen(name, "manager", 1)
+    };
+    run(&sync_command(&directory, &with_manager("prepared")));
+    assert_eq!(directory.groups_of("boss"), ["it", "reports"]);
+    for (content, expected) in [
+        (
+            format!("{whole}otto,O,e9,IT,\n"),
+            "`prepared` would join the privileged group `it`",
+        ),
+        (
+            format!("{whole}prepared,P,,,Desk\n"),
+            "`prepared` would join",
+        ),
+        (staff(3), "`boss` would lose a role"),
+        (whole.replace("IT", "Sales"), "`boss` would lose a role"),
+        (with_manager("p0"), "--approve 4"),
+    ] {
+        assert_refused(&directory, &sync_command(&directory, &content), expected);
+    }
+    directory.succeed(&["apply", &document]);
+}

@@ -188,6 +188,14 @@ impl<'a, V: StateView> Report<'a, V> {
         let mut entries = self
             .catalog
             .entries(account, with_refused && self.account.is_some())?;
+        if self.query.only_privileged
+            && self.scope == Scope::All
+            && entries
+                .iter()
+                .all(|entry| entry.resource.kind != ResourceKind::Role)
+        {
+            entries.extend(self.catalog.reachable_role(account)?);
+        }
         entries.retain(|entry| with_refused || entry.decision.is_ok());
         let is_opened = |entry: &Entry| {
             entry.resource.kind == ResourceKind::App && entry.holder.kind == ObjectKind::Person

@@ -180,6 +180,9 @@ impl<V: StateView> OperationExecution<'_, V> {
         term: Term,
         reason: &str,
     ) -> RuleResult<V> {
+        if is_privileged(self.view, &group.id)? {
+            return refuse(Refusal::Privileged);
+        }
         let now = self.stamp.time;
         let latest = Review::of(&group).map(|review| now.after(review.period_ms));
         let end = match term {
@@ -199,9 +202,6 @@ impl<V: StateView> OperationExecution<'_, V> {
             if !is_present || !matches!(term, Term::Usual) {
                 ends.insert(member, end);
             }
-        }
-        if !ends.is_empty() && is_privileged(self.view, &group.id)? {
-            return refuse(Refusal::Privileged);
         }
         if let Some(owner) = self.principal.account() {
             let own_groups = all_groups_of(&owner, |member| self.view.groups_of(member))?;

@@ -5,14 +5,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::{InvalidSearchFilter, SearchFilter};
 use crate::object::{DirectoryObject, ObjectKind, SearchKey};
 use crate::schema::{
-    AttributeLabel, AttributeNumber, FAMILY_NAME, GIVEN_NAME, HOME, LOCKED_UNTIL, MAIL,
+    AttributeLabel, AttributeNumber, DISABLED, FAMILY_NAME, GIVEN_NAME, HOME, LOCKED_UNTIL, MAIL,
     MEMBER_RULE, POSIX_NUMBER, Schema, SchemaAttribute, WriteAccess,
 };
 use crate::syntax::{AttributeSyntax, referenced};
 use crate::value::AttributeValue;
 
-/// Attributes of managers that others influence: a provider, a renaming, wrong passwords, or a counter.
-const INFLUENCED: [AttributeNumber; 6] = [
+/// Attributes of managers that others influence: a provider, a renaming, wrong passwords, a counter, or dormancy.
+const INFLUENCED: [AttributeNumber; 7] = [
+    DISABLED,
     GIVEN_NAME,
     FAMILY_NAME,
     MAIL,

@@ -8,6 +8,7 @@ use crate::command::{ObjectSelector, Principal};
 use crate::delivery::note_login;
 use crate::event::StateChangeEvent;
 use crate::execute::{ExecutionError, OperationExecution, RuleResult, find, reject};
+use crate::last_login::login_event;
 use crate::level::FeatureLevel;
 use crate::model::Time;
 use crate::planted::{PlantedBug, is_planted};
@@ -48,9 +49,11 @@ impl<V: StateView> OperationExecution<'_, V> {
         let events = if token.digest == *presented {
             let mut events = Vec::new();
             if token.last_use().day() != now.day()
+                && self.view.level()? >= FeatureLevel::LIFECYCLE
                 && let Some(account) = self.view.object(&token.account)?
             {
                 events.extend(note_login(self.view, &account, grant.app, now)?);
+                events.extend(login_event(self.view, account.id, now)?);
             }
             token.digest = *next;
             token.used = Some(token.rounded_use_time(now));

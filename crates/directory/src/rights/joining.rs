@@ -1,5 +1,5 @@
 //! Privileges that come from `may_join`: whoever can add themselves to a group with a role is protected like its members.
-//! So are the owners of such a group, who can remove its members.
+//! So are the owners of such a group, who see and refuse its requests.
 
 use std::collections::BTreeSet;
 

@@ -81,6 +81,7 @@ impl<V: StateView> OperationExecution<'_, V> {
             return Ok(self.directory_result(None, Vec::new()));
         };
         let (account, purpose) = (token.account, token.purpose);
+        let app = token.app().copied();
         let mut events = vec![StateChangeEvent::TokenStored(Box::new(AccountToken {
             used: Some(token.rounded_use_time(now)),
             ..token
@@ -94,6 +95,11 @@ impl<V: StateView> OperationExecution<'_, V> {
         .contains(&purpose)
         {
             events.extend(login_event(self.view, account, now)?);
+        }
+        if let Some(app) = app
+            && let Some(account) = self.view.object(&account)?
+        {
+            events.extend(note_login(self.view, &account, app, now)?);
         }
         Ok(self.directory_result(None, events))
     }

@@ -264,7 +264,7 @@ fn a_cycle_of_owners_is_refused_even_through_a_deleted_group() {
 }
 
 #[test]
-fn the_owners_of_a_privileged_group_are_protected_and_only_remove_members() {
+fn the_owners_of_a_privileged_group_are_protected_and_change_no_members() {
     for promotion in [
         configure("team", "role", "reader"),
         nest("managers", "team"),
@@ -276,6 +276,7 @@ fn the_owners_of_a_privileged_group_are_protected_and_only_remove_members() {
         assert_eq!(site.run(ANA, ask("team")), Ok(()));
         site.operate(promotion);
         for operation in [
+            remove("team", "ben"),
             add("team", "ana"),
             answer("team", "ana", true),
             renew("team", by_login("ben"), None),
@@ -291,9 +292,8 @@ fn the_owners_of_a_privileged_group_are_protected_and_only_remove_members() {
             change_verifier(by_login("olga"), HashChange::Set(verifier("y"))),
         ));
         assert_not_permitted(site.run(MONA, add("leads", "ana")));
-        assert_eq!(site.run(OLGA, remove("team", "ben")), Ok(()));
         site.operate(answer("team", "ana", true));
-        assert!(site.is_in_team(ANA) && !site.is_in_team(BEN));
+        assert!(site.is_in_team(ANA) && site.is_in_team(BEN));
     }
 }
 

@@ -9,7 +9,7 @@ use proptest::prelude::*;
 use quorid_directory::{
     AttributeEdit, DirectorySetting, Draft, DueTask, EditAction, FeatureLevel, MemoryState,
     ObjectId, ObjectKind, ObjectSelector, Operation, Retention, Revision, SettingChange,
-    StateChangeEvent, StateView as _, Time, TimedMembers,
+    StateChangeEvent, StateView as _, Time, TimedMembers, TokenSecretDigest,
     access::{
         report::{Cause, Change, Direction, Entry, Obstacle, Query, Report, ResourceKind, effects},
         timeline::{Index, Setup, Timeline},
@@ -18,11 +18,13 @@ use quorid_directory::{
 
 use crate::{
     access::service,
+    sso,
     support::{
         CommandExecutingTestDirectory as Log, START, account_id, by_group_name, by_login, change,
         command, create, create_group, delete, keep, members, number, purge, request_at, restore,
-        set,
+        set, token_id,
     },
+    tokens::ask_at,
 };
 
 const PERSONS: [&str; 3] = ["ana", "ben", "cleo"];
@@ -473,30 +475,58 @@ fn the_members_of_a_deleted_group_that_is_older_than_the_history_are_known_while
 }
 
 #[test]
-fn an_app_counts_as_opened_on_the_day_of_its_last_login() {
-    use crate::sso::{ANA, GITEA, in_session, log, open_app};
-    const HOURS_MS: u64 = 2 * 3_600_000;
-    let mut log = log();
-    // The tests begin less than two hours before midnight.
-    for (token, ms) in [(20, HOURS_MS / 3), (21, HOURS_MS * 2 / 3), (22, HOURS_MS)] {
-        let used = Operation::NoteTokenUse {
-            token: log
-                .directory
-                .tokens()
-                .values()
-                .find(|token| token.grant.is_none() && token.account == account_id(ANA))
-                .expect("a session")
-                .id,
-        };
-        for operation in [used, open_app(token, "openid")] {
-            crate::tokens::ask_at(&mut log, ms, in_session(), operation)
-                .result
-                .expect("accepted");
+fn a_login_to_an_app_and_each_kind_of_refresh_count_as_its_use() {
+    const DAY_MS: u64 = 24 * 3_600_000;
+    let mut log = sso::log();
+    let digest = |byte| TokenSecretDigest::from_bytes([byte; 32]);
+    let uses = [
+        sso::open_app(20, "openid offline_access"),
+        Operation::NoteTokenUse {
+            token: token_id(20),
+        },
+        Operation::ReplaceRefreshToken {
+            grant: token_id(20),
+            presented: digest(20),
+            next: digest(21),
+        },
+    ];
+    for (day, mut operation) in (0..).zip(uses) {
+        if let Operation::CreateToken { token, .. } = &mut operation {
+            token.lifetime_ms = Some(9 * DAY_MS);
         }
-        let Ok(checklist) = log.directory.checklist(&account_id(ANA));
-        let opened = checklist.and_then(|list| list.line(&account_id(GITEA))?.last_opened);
-        assert_eq!(opened, Some(Time(START + ms).day()));
+        ask_at(&mut log, day * DAY_MS, sso::in_session(), operation)
+            .result
+            .expect("accepted");
+        let Ok(checklist) = log.directory.checklist(&account_id(sso::ANA));
+        let opened = checklist.and_then(|list| list.line(&account_id(sso::GITEA))?.last_opened);
+        let logged_in = log
+            .directory
+            .last_logins()
+            .get(&account_id(sso::ANA))
+            .copied();
+        assert_eq!(
+            [opened, logged_in],
+            [Some(Time(START + day * DAY_MS).day()); 2]
+        );
     }
+}
+
+#[test]
+fn a_privileged_account_is_listed_although_it_has_no_role_yet() {
+    let mut site = Site::new(Log::new());
+    site.run([change(
+        by_group_name("all"),
+        vec![set("role", "operator"), set("may_join", "team")],
+    )]);
+    let mut entries = site.listed(
+        &Query {
+            only_privileged: true,
+            ..Query::default()
+        },
+        site.now(),
+    );
+    entries.retain(|entry| entry.resource.kind == ResourceKind::Role);
+    assert_eq!(holders(&entries), ["ana"]);
 }
 
 #[test]

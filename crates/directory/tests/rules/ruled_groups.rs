@@ -153,7 +153,7 @@ fn bad_rules_and_changes_against_a_rule_are_refused() {
         (rule("sales", "last_login>=2026-01-01"), InvalidRule),
         (rule("sales", "department="), InvalidRule),
         (rule("sales", "floor=1"), InvalidRule),
-        (rule("sales", "not disabled=yes"), InvalidRule),
+        (rule("sales", "not disabled=true"), InvalidRule),
         (rule("sales", "manager=mona"), InvalidRule),
         (
             change(by_group_name("sales"), vec![set("may_join", "support")]),
@@ -256,15 +256,15 @@ fn any_operation() -> impl Strategy<Value = Operation> {
         "department=SALES",
         "department=s*",
         "not department=Sales",
-        "not disabled=true and department=Support",
-        "department=IT or disabled=*",
+        "not description=true and department=Support",
+        "department=IT or description=*",
         "department=IT or department=Sa*",
     ]);
     prop_oneof![
         (person(), select(vec!["Sales", "Support", "IT"]))
             .prop_map(|(name, to)| transfer(name, to)),
         (person(), select(vec!["true", "false"]))
-            .prop_map(|(name, flag)| change(by_login(name), vec![set("disabled", flag)])),
+            .prop_map(|(name, flag)| change(by_login(name), vec![set("description", flag)])),
         (group(), rules).prop_map(|(group, text)| rule(group, text)),
         (group(), person()).prop_map(|(group, name)| members(group, vec![by_login(name)], vec![])),
         object().prop_map(delete),

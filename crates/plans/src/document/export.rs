@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 
 use quorid_api::{Client, Read, Setting};
 use quorid_directory::{
-    AttributeNumber, AttributeSyntax, MAY_JOIN, OWNED_BY_GROUP, PROVIDER_QUIRK, ROLE, SCIM_ADOPTS,
-    SCIM_BRAKES_CREATION, SCIM_CLIENT_ID, SCIM_DELETES, SCIM_LACKS, SCIM_SCOPE, SCIM_TOKEN_ADDRESS,
-    SCIM_USER_NAME, SiteText, delivery::Protocol, provider::Permission,
+    AttributeNumber, AttributeSyntax, MAY_JOIN, MEMBER_RULE, OWNED_BY_GROUP, PROVIDER_QUIRK, ROLE,
+    SCIM_ADOPTS, SCIM_BRAKES_CREATION, SCIM_CLIENT_ID, SCIM_DELETES, SCIM_LACKS, SCIM_SCOPE,
+    SCIM_TOKEN_ADDRESS, SCIM_USER_NAME, SiteText, delivery::Protocol, provider::Permission,
 };
 
 use super::{
@@ -85,7 +85,8 @@ pub async fn export(client: &Client) -> Result<String> {
             .find(|service| service.id == stored.id);
         if *kind == Kind::Group {
             let mut present = Present::read(client, &directory, &stored.id).await?;
-            let lists_persons = privileged.contains(key);
+            let lists_persons =
+                privileged.contains(key) && directory.values(stored, MEMBER_RULE).is_empty();
             present.persons.retain(|_, _| lists_persons);
             let groups = lasting(&present.groups)
                 .filter_map(|name| directory.get(Kind::Group, name))
@@ -153,6 +154,16 @@ pub async fn export(client: &Client) -> Result<String> {
     let text =
         text.map_err(|why| Error::new(ErrorKind::Fault, format!("cannot write TOML: {why}")))?;
     Ok(format!("{HEAD}{text}"))
+}
+
+/// The ids of the [`privileged_groups`].
+pub(crate) async fn read_privileged_groups(client: &Client) -> Result<BTreeSet<String>> {
+    let directory = Directory::read(client).await?;
+    let keys = privileged_groups(client, &directory).await?;
+    Ok(keys
+        .iter()
+        .filter_map(|key| Some(directory.get(Kind::Group, key)?.id.clone()))
+        .collect())
 }
 
 /// The keys of the groups whose members have a role, can get one by joining a group, or own such a group.

@@ -2,6 +2,8 @@
 //!
 //! The file owns what it has ever named, by `managed_by`. Those of its persons who are missing are disabled, and leave its groups.
 
+mod privileges;
+
 use std::{
     collections::{BTreeMap, BTreeSet, HashMap},
     io::BufRead,
@@ -26,6 +28,7 @@ use quorid_formats::{
     without_hashes,
 };
 
+use self::privileges::Privileges;
 use super::{
     Import,
     difference::is_reference,
@@ -37,13 +40,7 @@ use crate::{Error, Result, members::change_members, names::values, rule};
 const ABSENT: &str = "absent";
 const EMPLOYEE_NUMBER: &str = "employee_number";
 /// Attributes that an empty field does not remove, because they identify a person or keep her out.
-const KEPT: [&str; 5] = [
-    EMPLOYEE_NUMBER,
-    "external_id",
-    "disabled",
-    "valid_from",
-    "expires",
-];
+const KEPT: [&str; 4] = [EMPLOYEE_NUMBER, "external_id", "valid_from", "expires"];
 
 /// A file that was read to its end without an error.
 pub struct Source {
@@ -134,6 +131,7 @@ pub struct Plan {
     /// The persons who lose something, by their present login names.
     pub losses: BTreeMap<String, Loss>,
     source: Source,
+    privileges: Privileges,
     /// Number of the file's persons who exist and are not disabled.
     active: usize,
     /// Ids of the missing persons to disable.
@@ -162,6 +160,7 @@ impl Plan {
         let named_groups = source.lines.iter().flat_map(|line| &line.person.groups);
         let mut plan = Self {
             losses: BTreeMap::new(),
+            privileges: Privileges::read(&import.client, &groups).await?,
             named_groups: named_groups.map(|name| group_key(name)).collect(),
             source,
             active: 0,
@@ -172,13 +171,23 @@ impl Plan {
         for group in &groups {
             rules.extend(rule::stored(schema, &group.attributes)?.map(|rule| (group, rule)));
         }
+        let mut ids: HashMap<_, _> = accounts
+            .iter()
+            .map(|account| (account.login_name.clone(), account.id.as_str()))
+            .collect();
+        ids.extend(listed.iter().map(|(id, index)| {
+            (
+                normal_name(&plan.source.lines[*index].person.login_name),
+                *id,
+            )
+        }));
         let mut owned = HashMap::new();
         for account in accounts.iter().filter(|account| account.kind != SERVICE) {
             let line = listed.get(account.id.as_str()).copied();
             if line.is_some() || text(schema, &account.attributes, MANAGED_BY) == plan.source.owner
             {
                 owned.insert(account.id.as_str(), line);
-                plan.compare_person(schema, account, line, &rules);
+                plan.compare_person(schema, account, line, &rules, &ids)?;
             }
         }
         for group in &groups {
@@ -191,19 +200,25 @@ impl Plan {
         Ok(plan)
     }
 
-    /// Refuses a plan by which more than two persons and more than a tenth lose something, unless so many are approved. This is
-    /// stricter than the brake of deliveries, because nothing else notices a file that ends early after a whole line.
+    /// Refuses a plan by which more than two persons and more than a tenth lose something, or anybody a role, unless so many are
+    /// approved. This is stricter than the brake of deliveries, because nothing else notices a file that ends early after a whole line.
     pub fn check_brake(&self, approved: usize) -> Result {
         let count = self.losses.len();
-        if count <= approved.max(2).max(self.active / 10) {
-            return Ok(());
-        }
-        Err(Error::input(format!(
-            "{count} persons would be disabled or leave a group: is the file complete?"
-        ))
-        .hint(format!(
-            "read the list of --dry-run, then add --approve {count}"
-        )))
+        let privileged = self
+            .losses
+            .iter()
+            .find(|(name, loss)| self.privileges.is_affected(name, loss));
+        let what = match privileged {
+            _ if count <= approved => return Ok(()),
+            Some((name, _)) => format!("`{name}` would lose a role"),
+            None if count <= (self.active / 10).max(2) => return Ok(()),
+            None => format!("{count} persons would be disabled or leave a group"),
+        };
+        Err(
+            Error::input(format!("{what}: is the file complete?")).hint(format!(
+                "read the list of --dry-run, then add --approve {count}"
+            )),
+        )
     }
 
     /// Sends what restricts, and then imports the lines.
@@ -226,20 +241,18 @@ impl Plan {
         Ok(self.adopt_groups(import).await?)
     }
 
+    /// `ids` has the id for each login name.
     fn compare_person(
         &mut self,
         schema: &Schema,
         account: &Account,
         line: Option<usize>,
         rules: &[(&Group, MemberRule)],
-    ) {
-        if is_disabled(schema, &account.attributes) {
-            return;
-        }
-        self.active += 1;
+        ids: &HashMap<String, &str>,
+    ) -> Result {
         let mut loss = Loss::default();
         if let Some(index) = line {
-            let person = &self.source.lines[index].person;
+            let Line { number, person, .. } = &self.source.lines[index];
             let before = rule::numbered(schema, &account.attributes);
             let mut after = before.clone();
             after.retain(|number, _| {
@@ -248,10 +261,27 @@ impl Plan {
                     .iter()
                     .all(|name| *name != schema.name(*number).name)
             });
-            // A line names a manager by login name, and a rule by id, so a change of managers is not foreseen.
+            // A line names a manager by login name, and a rule by id.
             let mut stated = person.attributes.clone();
-            stated.retain(|attribute| !is_reference(schema, attribute));
+            let references = stated
+                .iter_mut()
+                .filter(|attribute| is_reference(schema, attribute));
+            for value in references.flat_map(|attribute| &mut attribute.values) {
+                if let Some(id) = ids.get(&normal_name(value)) {
+                    *value = (*id).to_owned();
+                }
+            }
             after.extend(rule::numbered(schema, &stated));
+            let joined = rules
+                .iter()
+                .filter(|(_, rule)| !rule.matches(&before) && rule.matches(&after));
+            for group in joined
+                .map(|(group, _)| &group.group_name)
+                .chain(&person.groups)
+            {
+                self.privileges
+                    .check_joining(*number, &account.login_name, group)?;
+            }
             let left = rules
                 .iter()
                 .filter(|(_, rule)| rule.matches(&before) && !rule.matches(&after));
@@ -260,11 +290,17 @@ impl Plan {
             loss.is_disabled = is_disabled(schema, &person.attributes);
         } else {
             loss.is_disabled = true;
-            self.missing.push(account.id.clone());
         }
+        if is_disabled(schema, &account.attributes) {
+            return Ok(());
+        }
+        self.active += 1;
+        self.missing
+            .extend(line.is_none().then(|| account.id.clone()));
         if loss.is_disabled || !loss.groups.is_empty() {
             self.losses.insert(account.login_name.clone(), loss);
         }
+        Ok(())
     }
 
     /// Finds the permanent members whose lines do not name a group. `owned` has the line of each of the file's persons, by id.

@@ -122,7 +122,7 @@ fn page(visit: &Visit, roster: &Roster) -> Page {
         "remove".to_owned(),
         language.text("owners-remove").to_owned(),
     )];
-    if !roster.may_add {
+    if !roster.may_change {
         members = members.lead(language.text("owners-privileged"));
     } else if let Some(review) = roster.review {
         let duration = language.duration(review.period_ms);
@@ -147,16 +147,24 @@ fn page(visit: &Visit, roster: &Roster) -> Page {
         ..PageForm::default()
     };
     let head = ["owners-selection", "owners-member", "access-until"].map(|id| language.text(id));
-    let rows = roster.members.iter().map(|member| row(visit, member));
+    let first_column = if roster.may_change { 0 } else { 1 };
+    let rows = roster
+        .members
+        .iter()
+        .map(|member| row(visit, member).split_off(first_column));
     let table = HtmlTable {
-        selection: (!roster.members.is_empty()).then_some(selection),
+        selection: (roster.may_change && !roster.members.is_empty()).then_some(selection),
         more: roster.next.map(|(kind, id)| {
             PageLink::new(
                 language.text("owners-more"),
                 format!("{url}?after={}", format_member(kind, id)),
             )
         }),
-        ..HtmlTable::new(&head, language.text("owners-no-members"), rows)
+        ..HtmlTable::new(
+            &head[first_column..],
+            language.text("owners-no-members"),
+            rows,
+        )
     };
     let page = Page::new(&roster.group.name)
         .language(language)
@@ -164,7 +172,7 @@ fn page(visit: &Visit, roster: &Roster) -> Page {
         .with_success(profile::success_message(visit))
         .link(language.text("owners-title"), Url::Requests)
         .section(members.table(table));
-    if !roster.may_add {
+    if !roster.may_change {
         return page;
     }
     page.section(

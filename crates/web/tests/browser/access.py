@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """Tests a delegated group in Chromium: a person asks, the owner approves, the app opens, and the review ends it.
+Then an auditor downloads the list of these changes.
 
     access.py                       runs all tests
     access.py --pictures FOLDER     also saves a screenshot of each page: wide and narrow
@@ -8,8 +9,10 @@
 The tests run $QUORID, or target/debug/quorid. They need what try.py needs.
 """
 
+import csv
 import importlib
 import tempfile
+from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
 from relying_party import RelyingParty
@@ -32,7 +35,8 @@ def main():
         site = Site(chromium, cluster, pictures)
         site.ask_and_approve()
         site.review()
-    print("requests and reviews work")
+        site.audit(chromium)
+    print("requests, reviews and reports work")
 
 
 class Site:
@@ -96,6 +100,28 @@ class Site:
         wait_for(lambda: len(self.cluster.run_json("group", "show", "writers")["members"]) == 1, "the end")
         console.open_app(self.ben, self.wiki, "has no access to wiki")
         console.report("the review renews one member, and the other loses the app")
+
+    def audit(self, chromium):
+        self.cluster.run("create", "audrey", "Audrey", "--password-stdin", typed=console.PASSWORD)
+        self.cluster.run("group", "create", "auditors", "--set", "role=auditor", "--member", "audrey")
+        audrey = console.Browser(chromium, self.cluster.issuer).log_in("audrey")
+        page = audrey.page
+        without_suggestions(page)
+        audrey.follow("Logins")
+        self.check_page(audrey, "logins")
+        audrey.follow("Access report")
+        self.check_page(audrey, "report")
+        page.get_by_label("App or API").fill("wiki")
+        page.get_by_label("Changes since").fill(f"{datetime.now(UTC) - timedelta(days=91):%Y-%m-%dT%H:%M}")
+        audrey.press("Show")
+        self.check_page(audrey, "period")
+        with page.expect_download() as download:
+            page.get_by_role("link", name="Download CSV").click()
+        rows = csv.DictReader(Path(download.value.path()).read_text(encoding="utf-8-sig").splitlines())
+        changes = [(row["login_name"], row["change"], row["author"]) for row in rows]
+        expected = [("ben", "gained", "olga"), ("ana", "gained", "olga"), ("ben", "lost", "the server")]
+        console.expect(changes == expected, f"the file has the quarter's changes: {changes}")
+        console.report("an auditor downloads the quarter's list")
 
 
 if __name__ == "__main__":

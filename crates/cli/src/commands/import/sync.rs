@@ -20,7 +20,8 @@ pub(crate) struct SyncOptions {
     /// Like --update, and disable those whom earlier files of this source had and this one lacks; SOURCE is a name such as hr
     #[arg(long, value_name = "SOURCE", value_parser = source_name)]
     pub(super) sync: Option<String>,
-    /// With --sync, let up to this many persons be disabled or leave a group. Needed for more than two and more than a tenth
+    /// With --sync, let up to this many persons be disabled or leave a group. Needed for more than two and more than a tenth,
+    /// and if anybody loses a role
     #[arg(long, value_name = "NUMBER", requires = "sync")]
     pub(super) approve: Option<usize>,
 }

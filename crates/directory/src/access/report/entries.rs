@@ -167,6 +167,22 @@ impl<'a, V: StateView> Catalog<'a, V> {
         Ok(entries)
     }
 
+    /// The entry of a privileged account that has no role at this moment.
+    pub(super) fn reachable_role(&self, account: &ObjectId) -> Result<Option<Entry>, V::Error> {
+        let resource = Resource {
+            kind: ResourceKind::Role,
+            id: None,
+            name: "(may join or owns a privileged group)".to_owned(),
+        };
+        let account = self
+            .moment
+            .read(account)?
+            .filter(|account| account.may_log_in(self.moment.time));
+        account
+            .map(|account| self.entry(&account, resource, Ok(Admission::UNLIMITED)))
+            .transpose()
+    }
+
     fn of_services(&self, applicant: &Applicant, explains: bool) -> Result<Vec<Entry>, V::Error> {
         let account = &applicant.account;
         let is_person = account.kind == ObjectKind::Person;
