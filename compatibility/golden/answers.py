@@ -69,6 +69,9 @@ def compare(expected: Json, found: Json, at: str) -> Iterator[str]:
         yield from (f"{at}: {it} is missing" for it in expected if it not in found)
     elif at.startswith(".discovery") and expected is False:
         return
+    elif at == ".schema.output.role.values_max" and isinstance(found, int) and found >= expected:
+        # This is the number of roles, to which later versions may add.
+        return
     elif GROWING.match(at) and (named := by_name(expected)) and (named_found := by_name(found)):
         yield from compare(named, named_found, at)
     elif isinstance(expected, list) and isinstance(found, list) and len(expected) == len(found):

@@ -492,7 +492,9 @@ def check_apps(chromium, cluster, issuer, scripts):
     ben.shows("Your name, login name")
     ben.press(f"End access of {name}")
     ben.shows("No app has access to your data.")
-    for hidden in ["/apps/all", "/apps/new", path.removeprefix("/console")]:
+    ben.open("/apps/all")
+    ben.shows("This page is for")
+    for hidden in ["/apps/new", path.removeprefix("/console")]:
         ben.open(hidden)
         ben.shows("Only operators can do this")
 
