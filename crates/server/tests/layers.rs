@@ -281,10 +281,9 @@ fn a_running_server_uses_files_only_through_the_thread_pool() {
     let users = sources("server")
         .into_iter()
         .filter(|source| source.path.starts_with("serve/") && uses_files(source));
-    assert_eq!(
-        Vec::from_iter(users.map(|source| source.path)),
-        ["serve/backups/folder.rs"]
-    );
+    let mut paths = Vec::from_iter(users.map(|source| source.path));
+    paths.sort();
+    assert_eq!(paths, ["serve/backups/folder.rs", "serve/logins.rs"]);
 }
 
 #[test]

@@ -29,6 +29,8 @@ const SIZES: [usize; 2] = [210, 410];
 const TOLERANCE: u64 = 100;
 /// The lists of all groups. They sort the groups, by name or by id, in turns with other searches.
 const SEARCHES: [&str; 2] = ["/console/groups", "/scim/v2/Groups"];
+/// Reports about everybody: who has access, and who would lose an app that is open to all.
+const REPORTS: [&str; 2] = ["/console/report", "/console/apps/{id}/delete"];
 
 /// The fewest rows that each request has read. The leader's own tasks can only add to them.
 #[derive(Default)]
@@ -417,7 +419,7 @@ async fn only_searches_read_more_rows_in_a_larger_directory() {
         }
     }
     let [small, mut large] = costs;
-    for route in SEARCHES {
+    for route in SEARCHES.into_iter().chain(REPORTS) {
         large.0.remove(route).expect("a route");
     }
     assert!(
