@@ -319,8 +319,8 @@ type FakeServerRpcResult<T> = Result<Response<T>, Status>;
 impl proto::accounts_server::Accounts for FakeServer {
     async fn list_dormant_accounts(
         &self,
-        _: Request<quorid_api::proto::ListDormantAccountsRequest>,
-    ) -> Result<Response<quorid_api::proto::ListDormantAccountsResponse>, Status> {
+        _: Request<proto::ListDormantAccountsRequest>,
+    ) -> Result<Response<proto::ListDormantAccountsResponse>, Status> {
         Err(Status::unimplemented("no test asks for it"))
     }
 
