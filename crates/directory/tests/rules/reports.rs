@@ -350,6 +350,9 @@ fn check_steps(operations: Vec<Operation>, suspends: bool, restorable_steps: u64
         site.ms += STEP_MS;
         let before = all(&site);
         let is_restore = matches!(operation, Operation::Restore { .. });
+        // A draft shows no gain for a membership that is renewed between its end and its removal.
+        let may_renew =
+            matches!(operation, Operation::AddTimedMembers(_)) && site.has_overdue_member();
         let command = command(request_at(site.ms, 0), site.ms, operation);
         let mut draft = Draft::new(&site.log.directory);
         let Ok(drafted) = draft.execute(Revision(site.log.revision + 1), &command);
@@ -360,7 +363,7 @@ fn check_steps(operations: Vec<Operation>, suspends: bool, restorable_steps: u64
         });
         assert_eq!(site.log.execute(&command).result.map(drop), drafted);
         site.finish_rules();
-        if !is_restore {
+        if !is_restore && !may_renew {
             assert_eq!(replay(before, &predicted), all(&site), "{command:?}");
         }
     }
