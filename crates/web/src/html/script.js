@@ -66,6 +66,7 @@ enhanceSelection();
 // Search forms of the web console show their results while the visitor types. An unfinished search is completed.
 for (const form of document.querySelectorAll("[data-search]")) {
   const results = "[data-search] + .results";
+  if (!document.querySelector(results)) continue;
   const load = latestLoader();
   const show = (html) => {
     replacePart(html, results);
