@@ -31,6 +31,8 @@ pub struct Draft<'a, V> {
     /// The same by member and group.
     groups: BTreeMap<(ObjectId, ObjectId), bool>,
     ends: BTreeMap<(ObjectId, ObjectId), Option<Time>>,
+    /// The memberships in `ends`.
+    timed: BTreeSet<GroupMembership>,
     /// The next steps of the rules that were set.
     passes: BTreeSet<Deadline>,
 }
@@ -46,6 +48,7 @@ impl<'a, V: StateView> Draft<'a, V> {
             memberships: BTreeMap::new(),
             groups: BTreeMap::new(),
             ends: BTreeMap::new(),
+            timed: BTreeSet::new(),
             passes: BTreeSet::new(),
         }
     }
@@ -85,7 +88,7 @@ impl<'a, V: StateView> Draft<'a, V> {
     }
 
     pub(crate) fn changed_memberships(&self) -> impl Iterator<Item = &GroupMembership> {
-        self.memberships.keys()
+        self.memberships.keys().chain(&self.timed)
     }
 
     #[allow(
@@ -113,6 +116,7 @@ impl<'a, V: StateView> Draft<'a, V> {
             StateChangeEvent::MemberRemoved(membership) => self.set_membership(membership, false),
             StateChangeEvent::MembershipEndSet { membership, end } => {
                 self.ends.insert((membership.member, membership.group), end);
+                self.timed.insert(membership);
             }
             StateChangeEvent::DeadlineStored(deadline)
                 if matches!(deadline.task, DueTask::ApplyRule(_)) =>

@@ -74,6 +74,16 @@ impl Entitlements {
         }
     }
 
+    /// Decides them for a request with all optional scopes.
+    pub(super) fn widest(applicant: &Applicant, client: &DirectoryObject) -> Self {
+        let optional = unconditional(client.texts(OPTIONAL_SCOPE), |_| true);
+        Self::new(
+            applicant,
+            client,
+            &Vec::from_iter(optional.map(str::to_owned)),
+        )
+    }
+
     /// The values that have no condition, or whose scope is granted, without their conditions.
     pub fn select<'a>(
         &self,

@@ -22,7 +22,7 @@ use crate::id::ObjectId;
 use crate::model::Time;
 use crate::object::{DirectoryObject, ObjectKind};
 use crate::rights::is_privileged;
-use crate::schema::{GRANTS, NEEDS_SECOND_FACTOR, OPENS_APP, ROLE};
+use crate::schema::{GRANTS, NEEDS_SECOND_FACTOR, OPENS_APP, ROLE, SHARED_ROLE};
 use crate::sso::is_app;
 use crate::syntax::referenced;
 use crate::view::{ObjectView as _, StateView};
@@ -268,6 +268,7 @@ impl<'a, V: StateView> Report<'a, V> {
         };
         self.scope == Scope::Group(group.id)
             || !group.values(ROLE).is_empty()
+            || !group.values(SHARED_ROLE).is_empty()
             || !group.values(NEEDS_SECOND_FACTOR).is_empty()
             || group
                 .values(OPENS_APP)

@@ -5,7 +5,7 @@ use std::{
     ops::ControlFlow,
 };
 
-use proptest::{prelude::*, test_runner::RngSeed};
+use proptest::prelude::*;
 use quorid_directory::{
     AttributeEdit, DirectorySetting, Draft, DueTask, EditAction, FeatureLevel, MemoryState,
     ObjectId, ObjectKind, ObjectSelector, Operation, Retention, Revision, SettingChange,
@@ -55,7 +55,7 @@ impl Site {
                 &[("api_address", "urn:billing"), ("api_scope", "read")],
             ),
             service(22, "wiki", &[app, ("calls_api", "billing")]),
-            service(23, "crm", &[app]),
+            service(23, "crm", &[app, ("role_filter", "*")]),
             change(
                 by_group_name("staff"),
                 vec![set("opens_app", "wiki"), set("grants", "billing:read")],
@@ -95,14 +95,6 @@ impl Site {
                 Operation::PassDeadline,
             ));
         }
-    }
-
-    /// Whether a membership has ended and awaits its removal. Until then, its group still demands a second factor.
-    fn has_overdue_member(&self) -> bool {
-        let Ok(deadlines) = self.log.directory.deadlines(usize::MAX);
-        deadlines.iter().any(|deadline| {
-            matches!(deadline.task, DueTask::EndMembership(_)) && deadline.time <= self.now().1
-        })
     }
 
     fn now(&self) -> Point {
@@ -285,6 +277,7 @@ fn operation() -> impl Strategy<Value = Operation> {
         ("grants", "wiki:admin"),
         ("grants", "billing:read"),
         ("role", "reader"),
+        ("shared_role", "/clerk"),
         ("member_rule", "department=Sales"),
         ("needs_second_factor", "true"),
     ]);
@@ -310,8 +303,7 @@ fn operation() -> impl Strategy<Value = Operation> {
 }
 
 proptest! {
-    // PROPTEST_RNG_SEED chooses other sequences.
-    #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::with_cases(40) })]
+    #![proptest_config(ProptestConfig::with_cases(40))]
 
     #[test]
     fn the_past_periods_and_drafts_agree_with_what_was_reported_at_each_step(
@@ -338,9 +330,7 @@ fn check_steps(operations: Vec<Operation>, suspends: bool, restorable_steps: u64
     ];
     let all = |site: &Site| rights(&site.listed(&queries[0], site.now()));
     let mut recorded = Vec::new();
-    let mut overdue = Vec::new();
     for operation in operations {
-        overdue.push(site.has_overdue_member());
         recorded.push((
             site.now(),
             queries
@@ -350,9 +340,6 @@ fn check_steps(operations: Vec<Operation>, suspends: bool, restorable_steps: u64
         site.ms += STEP_MS;
         let before = all(&site);
         let is_restore = matches!(operation, Operation::Restore { .. });
-        // A draft shows no gain for a membership that is renewed between its end and its removal.
-        let may_renew =
-            matches!(operation, Operation::AddTimedMembers(_)) && site.has_overdue_member();
         let command = command(request_at(site.ms, 0), site.ms, operation);
         let mut draft = Draft::new(&site.log.directory);
         let Ok(drafted) = draft.execute(Revision(site.log.revision + 1), &command);
@@ -363,7 +350,7 @@ fn check_steps(operations: Vec<Operation>, suspends: bool, restorable_steps: u64
         });
         assert_eq!(site.log.execute(&command).result.map(drop), drafted);
         site.finish_rules();
-        if !is_restore && !may_renew {
+        if !is_restore {
             assert_eq!(replay(before, &predicted), all(&site), "{command:?}");
         }
     }
@@ -373,15 +360,11 @@ fn check_steps(operations: Vec<Operation>, suspends: bool, restorable_steps: u64
         of_wiki.retain(|entry| entry.resource.name == "wiki");
         assert_eq!(of_wiki, reports[1]);
         for ((query, entries), later) in queries.iter().zip(reports).zip(later) {
-            let mut compared = [site.listed(query, *point), entries.clone()];
-            for entry in compared.iter_mut().flatten() {
-                if overdue[number]
-                    && let Ok(admission) = &mut entry.decision
-                {
-                    admission.needs_factor = false;
-                }
-            }
-            assert_eq!(compared[0], compared[1], "{query:?} at {point:?}");
+            assert_eq!(
+                site.listed(query, *point),
+                *entries,
+                "{query:?} at {point:?}"
+            );
             if number % 6 == 0 {
                 let changes = site.changes(query, [*point, *end]);
                 assert_eq!(
@@ -409,6 +392,43 @@ fn a_person_whom_a_rule_has_left_out_at_her_restoration_is_no_former_member() {
         ],
         false,
         60,
+    );
+}
+
+#[test]
+fn a_membership_that_awaits_its_removal_demands_a_factor_and_can_be_renewed() {
+    let steps = vec![
+        change(
+            by_group_name("staff"),
+            vec![set("needs_second_factor", "true")],
+        ),
+        timed("staff", by_login("cleo"), Some(1)),
+        create(4, "dora"),
+        timed("staff", by_login("cleo"), Some(2)),
+        delete(by_group_name("staff")),
+        Operation::PassDeadline,
+        restore(by_group_name("staff")),
+        delete(by_group_name("staff")),
+    ];
+    for suspends in [false, true] {
+        check_steps(steps.clone(), suspends, 60);
+    }
+}
+
+#[test]
+fn a_shared_role_is_listed_at_the_apps_that_learn_it() {
+    let mut site = Site::new(Log::new());
+    site.run([change(
+        by_group_name("team"),
+        vec![set("shared_role", "/clerk")],
+    )]);
+
+    let mut rights = rights(&site.listed(&Query::default(), site.now()));
+
+    rights.retain(|_, roles| roles.contains("/clerk"));
+    assert_eq!(
+        Vec::from_iter(rights.into_keys()),
+        [(account_id(1), ResourceKind::App, "crm".to_owned())]
     );
 }
 

@@ -6,6 +6,7 @@ use std::rc::Rc;
 use strum::IntoStaticStr;
 
 use super::Scope;
+use crate::access::entitlements::Entitlements;
 use crate::access::timeline::Moment;
 use crate::access::{
     Admission, Applicant, OpenTo, Refusal, STRONGEST_LOGIN, Target, decide, open_to,
@@ -211,7 +212,13 @@ impl<'a, V: StateView> Catalog<'a, V> {
                 flow,
                 login: STRONGEST_LOGIN,
             };
-            let decision = decide(&self.moment, applicant, target, self.moment.time)?;
+            let mut decision = decide(&self.moment, applicant, target, self.moment.time)?;
+            if let Ok(admission) = &mut decision {
+                let shared = Entitlements::widest(applicant, service).roles;
+                admission
+                    .roles
+                    .extend(shared.iter().map(|role| role.text()));
+            }
             if is_person && let Ok(source) = decision.clone() {
                 calls.push(Call {
                     client: service,

@@ -224,19 +224,46 @@ impl<V: StateView> Timeline<'_, V> {
             ) if !is_deleted_first => Some(ABSENT),
             (_, Some(next)) => before(next),
         };
-        if stated.is_some() {
-            return Ok(stated);
+        let end = match stated {
+            Some(end) => end,
+            // The membership has existed, and the nearest record that states an end has it.
+            None => earlier
+                .iter()
+                .rev()
+                .find_map(after)
+                .or_else(|| later.iter().find_map(before))
+                .or(self.present.membership_end(group, member)?)
+                .filter(|end| *end != ABSENT)
+                .unwrap_or(Time::NEVER),
+        };
+        if is_deleted_first
+            && let Some(last) = earlier.last()
+            && self.has_ended_while_deleted(last, end, revision)?
+        {
+            return Ok(Some(ABSENT));
         }
-        // The membership has existed, and the nearest record that states an end has it.
-        let nearest = earlier
-            .iter()
-            .rev()
-            .find_map(after)
-            .or_else(|| later.iter().find_map(before));
-        let end = nearest.or(self.present.membership_end(group, member)?);
-        Ok(Some(
-            end.filter(|end| *end != ABSENT).unwrap_or(Time::NEVER),
-        ))
+        Ok(Some(end))
+    }
+
+    /// Whether the member or its deleted group was restored after the membership's end, between an event and a revision. No record
+    /// has the removal of such a membership.
+    fn has_ended_while_deleted(
+        &self,
+        last: &Event,
+        end: Time,
+        until: Revision,
+    ) -> Result<bool, V::Error> {
+        if end == ABSENT || self.deletions()[&last.group].time < end {
+            return Ok(false);
+        }
+        for id in [&last.member, &last.group] {
+            for (revision, restored) in self.versions_after(id, last.revision)? {
+                if revision <= until && restored >= Some(end) {
+                    return Ok(true);
+                }
+            }
+        }
+        Ok(false)
     }
 
     /// Whether an account was restored without its existing group, between an event and a revision. A rule has that effect.
@@ -244,12 +271,12 @@ impl<V: StateView> Timeline<'_, V> {
         if self.index.memberships.groups.contains(&last.member) {
             return Ok(false);
         }
-        for (revision, is_restoration) in self.versions_after(&last.member, last.revision)? {
-            if is_restoration
+        for (revision, restored) in self.versions_after(&last.member, last.revision)? {
+            if restored.is_some()
                 && revision <= until
                 && matches!(
                     self.versions_after(&last.group, revision)?.last(),
-                    Some((_, false))
+                    Some((_, None))
                 )
             {
                 return Ok(true);
@@ -258,12 +285,12 @@ impl<V: StateView> Timeline<'_, V> {
         Ok(false)
     }
 
-    /// The later versions of an object, the newest first, each with whether it was restored then.
+    /// The later versions of an object, the newest first, each with its time if it is a restoration.
     fn versions_after(
         &self,
         id: &ObjectId,
         after: Revision,
-    ) -> Result<Vec<(Revision, bool)>, V::Error> {
+    ) -> Result<Vec<(Revision, Option<Time>)>, V::Error> {
         let deletion = self
             .deletions()
             .get(id)
@@ -277,10 +304,8 @@ impl<V: StateView> Timeline<'_, V> {
         while let Some(revision) = next.filter(|revision| *revision > after)
             && let Some(record) = self.present.change(revision)?
         {
-            versions.push((
-                revision,
-                record.id == *id && record.done == ObjectChangeKind::Restored,
-            ));
+            let is_restoration = record.id == *id && record.done == ObjectChangeKind::Restored;
+            versions.push((revision, is_restoration.then_some(record.stamp.time)));
             next = record.previous_of(id);
         }
         Ok(versions)

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
 use super::Timeline;
+use super::memberships::ABSENT;
 use crate::access::Memberships;
 use crate::deleted::Tombstone;
 use crate::history::object_before;
@@ -46,8 +47,8 @@ pub(super) struct Cache {
     /// By id and the revision of the next change.
     objects: Memo<(ObjectId, Option<Revision>), Option<Rc<DirectoryObject>>>,
     present_groups: Memo<ObjectId, Groups>,
-    groups: Memo<(ObjectId, Revision, Time), Groups>,
-    nested: Memo<(ObjectId, Revision, Time), Vec<ObjectId>>,
+    groups: Memo<(ObjectId, Revision), Groups>,
+    nested: Memo<(ObjectId, Revision), Vec<ObjectId>>,
     indexed: Memo<(SearchKey, Revision), Vec<ObjectId>>,
 }
 
@@ -128,31 +129,29 @@ impl<V: StateView> Moment<'_, V> {
             .get((*id, next), || Ok(self.read(id)?.map(Rc::new)))
     }
 
+    /// Like the stored state, it has a membership that has ended until the leader has removed it.
     fn groups(&self, member: &ObjectId) -> Result<Groups, V::Error> {
         let timeline = self.timeline;
-        timeline
-            .cache
-            .groups
-            .get((*member, self.revision, self.time), || {
-                let present = timeline.present_groups(member)?;
-                let mut groups = BTreeMap::new();
-                for group in BTreeSet::from_iter(
-                    timeline
-                        .recorded_groups(member)
-                        .chain(present.keys().copied()),
-                ) {
-                    let end = match timeline.former_end(member, &group, self.revision)? {
-                        Some(end) => (self.time < end).then_some(end),
-                        None => present.get(&group).copied(),
-                    };
-                    if let Some(end) = end
-                        && self.shared(&group)?.is_some()
-                    {
-                        groups.insert(group, end);
-                    }
+        timeline.cache.groups.get((*member, self.revision), || {
+            let present = timeline.present_groups(member)?;
+            let mut groups = BTreeMap::new();
+            for group in BTreeSet::from_iter(
+                timeline
+                    .recorded_groups(member)
+                    .chain(present.keys().copied()),
+            ) {
+                let end = match timeline.former_end(member, &group, self.revision)? {
+                    Some(end) => (end != ABSENT).then_some(end),
+                    None => present.get(&group).copied(),
+                };
+                if let Some(end) = end
+                    && self.shared(&group)?.is_some()
+                {
+                    groups.insert(group, end);
                 }
-                Ok(Rc::new(groups))
-            })
+            }
+            Ok(Rc::new(groups))
+        })
     }
 }
 
@@ -172,19 +171,15 @@ impl<V: StateView> ObjectView for Moment<'_, V> {
     }
 
     fn nested_groups(&self, group: &ObjectId) -> Result<Vec<ObjectId>, V::Error> {
-        self.timeline
-            .cache
-            .nested
-            .get((*group, self.revision, self.time), || {
-                let mut nested = Vec::new();
-                for member in self.timeline.subgroups(group)? {
-                    if self.shared(&member)?.is_some() && self.groups(&member)?.contains_key(group)
-                    {
-                        nested.push(member);
-                    }
+        self.timeline.cache.nested.get((*group, self.revision), || {
+            let mut nested = Vec::new();
+            for member in self.timeline.subgroups(group)? {
+                if self.shared(&member)?.is_some() && self.groups(&member)?.contains_key(group) {
+                    nested.push(member);
                 }
-                Ok(nested)
-            })
+            }
+            Ok(nested)
+        })
     }
 
     fn indexed(&self, key: &SearchKey) -> Result<Vec<ObjectId>, V::Error> {
