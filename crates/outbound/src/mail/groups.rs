@@ -3,7 +3,7 @@
 //! The queue is part of the replicated state. A notice leaves it after its mails, so a new leader may repeat them.
 
 use std::{
-    collections::BTreeSet,
+    collections::{BTreeMap, BTreeSet},
     sync::{Arc, Weak},
     time::Duration,
 };
@@ -14,7 +14,7 @@ use quorid_service::{
     DirectoryService, ServiceError,
     delegation::{GroupMail, Topic},
 };
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 use tracing::{debug, info, warn};
 
 use super::{Mailer, invitations::LinkFormat, time};
@@ -24,7 +24,7 @@ use crate::one_line;
 const LOOK: Duration = Duration::from_millis(500);
 /// Minimum time between two mails.
 const PACE: Duration = Duration::from_millis(100);
-/// After a failure the pause doubles up to this.
+/// After a failure, the pause of that notice doubles up to this.
 const LONGEST_PAUSE: Duration = Duration::from_secs(5 * 60);
 
 /// Task that mails the notices about delegated groups. Each server runs one.
@@ -37,22 +37,34 @@ pub struct GroupMailSender {
     pub url: LinkFormat,
 }
 
+#[derive(Default)]
 struct Progress {
     /// The last notice that was tried. One that fails does not block those behind it.
     cursor: Option<Notice>,
     /// Addresses that are done with, of notices that are not.
     served: BTreeSet<(Notice, String)>,
-    pause: Duration,
+    /// The last failure of each deferred notice, and the pause after it.
+    deferred: BTreeMap<Notice, (Instant, Duration)>,
+}
+
+impl Progress {
+    fn is_due(&self, notice: &Notice) -> bool {
+        self.deferred
+            .get(notice)
+            .is_none_or(|(failed, pause)| failed.elapsed() >= *pause)
+    }
+
+    fn defer(&mut self, notice: Notice) {
+        let last = self.deferred.get(&notice).map_or(LOOK, |(_, pause)| *pause);
+        self.deferred
+            .insert(notice, (Instant::now(), (last * 2).min(LONGEST_PAUSE)));
+    }
 }
 
 impl GroupMailSender {
     /// Mails the queue whenever this server is the leader, until the server stops.
     pub async fn run(self) {
-        let mut progress = Progress {
-            cursor: None,
-            served: BTreeSet::new(),
-            pause: LOOK,
-        };
+        let mut progress = Progress::default();
         while self.service.strong_count() > 0 {
             let pause = self.mail_next(&mut progress).await.unwrap_or_else(|error| {
                 debug!("notices about groups are mailed later: {error}");
@@ -73,11 +85,14 @@ impl GroupMailSender {
         let after = progress.cursor.take();
         let Some(notice) = service.next_group_notice(after.as_ref())? else {
             if after.is_none() {
-                progress.served.clear();
+                *progress = Progress::default();
             }
             return Ok(LOOK);
         };
         progress.cursor = Some(notice);
+        if !progress.is_due(&notice) {
+            return Ok(Duration::ZERO);
+        }
         let mail = service.group_mail(notice)?;
         let site = client.site(&service);
         drop(service);
@@ -116,18 +131,18 @@ impl GroupMailSender {
                         event = "notice_mailed",
                         account, "a notice about {group:?} was mailed for {account:?}"
                     );
-                    progress.pause = LOOK;
                 }
                 progress.served.insert(delivery);
             }
         }
         if is_deferred {
-            progress.pause = (progress.pause * 2).min(LONGEST_PAUSE);
-            return Ok(progress.pause);
+            progress.defer(notice);
+            return Ok(Duration::ZERO);
         }
         if let Some(service) = self.service.upgrade() {
             service.finish_group_notice(notice).await?;
         }
+        progress.deferred.remove(&notice);
         progress.served.retain(|(served, _)| *served != notice);
         Ok(Duration::ZERO)
     }
