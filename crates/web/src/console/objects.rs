@@ -2,7 +2,9 @@
 
 use http::StatusCode;
 use quorid_api::Draft;
-use quorid_directory::{LOGIN_NAME, MEMBER_RULE, ObjectKind, ObjectSelector, Revision, Role};
+use quorid_directory::{
+    LOGIN_NAME, MEMBER_RULE, ObjectKind, ObjectSelector, Revision, Role, delegation::Review,
+};
 use quorid_languages::Language;
 use quorid_service::{ChangeRequest, CreateRequest, DeleteRequest, PasswordChange, ServiceError};
 
@@ -93,6 +95,9 @@ async fn group_page(visit: &Visit, subject: &Subject) -> Result<Page, ServiceErr
     }
     if allowed.attributes.contains(&MEMBER_RULE) {
         page = page.link(visit.language.text("desk-rule"), Url::GroupRule(group.id));
+    }
+    if allowed.members && Review::of(group).is_some() {
+        page = page.link(visit.language.text("owners-title"), Url::Review(group.id));
     }
     if allowed.history {
         page = page.link(

@@ -108,17 +108,14 @@ async fn read(visit: &Visit, account: ObjectId) -> Result<Receipt, ServiceError>
 }
 
 fn section(visit: &Visit, account: ObjectId, receipt: &Receipt) -> PageSection {
+    let has_actions = receipt.has_left && visit.has(Role::UserManager);
     let lines = receipt.confirmations.iter().chain(&receipt.by_hand);
     let rows = lines.map(|line| {
         let mut row = row(visit, line);
-        row.extend(
-            receipt
-                .has_left
-                .then(|| HtmlTableCell::button(button(account, line))),
-        );
+        row.extend(has_actions.then(|| HtmlTableCell::button(button(account, line))));
         row
     });
-    let head: &[_] = if receipt.has_left {
+    let head: &[_] = if has_actions {
         &["App", "By", "State", "Details", "Action"]
     } else {
         &["App", "By", "State", "Details"]
@@ -128,7 +125,7 @@ fn section(visit: &Visit, account: ObjectId, receipt: &Receipt) -> PageSection {
         "No app has to do with this account.",
         rows,
     ));
-    if !receipt.has_left || receipt.confirmations.is_empty() {
+    if !has_actions || receipt.confirmations.is_empty() {
         return section;
     }
     section.form(PageForm {
