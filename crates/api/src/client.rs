@@ -136,6 +136,16 @@ impl Client {
         }
     }
 
+    /// Returns a client that changes nothing and validates nothing. It adds its changes to this client's
+    /// [draft](Self::drafting), if there is one. A dry run uses it for a change that depends on an earlier one.
+    pub fn unvalidated(&self) -> Self {
+        Self {
+            dry_run: false,
+            draft: Some(self.draft.clone().unwrap_or_default()),
+            ..self.clone()
+        }
+    }
+
     /// Whether this client changes nothing, because [`dry_run`](Self::dry_run) or
     /// [`drafting`](Self::drafting) returned it.
     pub fn is_dry_run(&self) -> bool {

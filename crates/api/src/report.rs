@@ -3,6 +3,7 @@
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use futures_util::Stream;
+use prost::Message as _;
 
 use crate::{
     Client, Error,
@@ -18,21 +19,44 @@ use crate::{
 
 /// Changes that a client has [collected](Client::drafting) instead of making them. Clones share them.
 #[derive(Clone, Default)]
-pub struct Draft(Arc<Mutex<Vec<ValidateRequest>>>);
+pub struct Draft(Arc<Mutex<Collected>>);
+
+#[derive(Default)]
+struct Collected {
+    request: PreviewAccessRequest,
+    /// Encoded size of `request`.
+    bytes: usize,
+}
 
 impl Draft {
+    /// Maximum encoded size of the changes that a server previews.
+    pub const BYTES_MAX: usize = 192 * 1024;
+
     /// Whether no change was collected.
     pub fn is_empty(&self) -> bool {
-        self.changes().is_empty()
+        self.lock().bytes == 0
+    }
+
+    /// Whether the changes exceed [`BYTES_MAX`](Self::BYTES_MAX). Such a draft takes no more, and a server refuses it.
+    pub fn is_too_large(&self) -> bool {
+        self.lock().bytes > Self::BYTES_MAX
     }
 
     pub(crate) fn add(&self, change: Change) {
-        self.changes().push(ValidateRequest {
-            request: Some(change),
-        });
+        if self.is_too_large() {
+            return;
+        }
+        let further = PreviewAccessRequest {
+            changes: vec![ValidateRequest {
+                request: Some(change),
+            }],
+        };
+        let mut collected = self.lock();
+        collected.bytes += further.encoded_len();
+        collected.request.changes.extend(further.changes);
     }
 
-    fn changes(&self) -> MutexGuard<'_, Vec<ValidateRequest>> {
+    fn lock(&self) -> MutexGuard<'_, Collected> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -62,8 +86,8 @@ impl Client {
 
     /// Returns who would gain and lose access by the changes of a draft. Fails as the first refused change would.
     pub async fn preview_access(&self, draft: &Draft) -> Result<AccessEffects, Error> {
-        let changes = draft.changes().clone();
-        self.report(PreviewAccessRequest { changes }).await
+        let request = draft.lock().request.clone();
+        self.report(request).await
     }
 
     async fn report_page<R: UnaryRpcRequest>(

@@ -106,7 +106,7 @@ pub fn router(frontend: &Arc<Frontend>) -> axum::Router {
     routes = routes
         .add_service(
             ReportsServer::from_arc(Arc::clone(&api))
-                .max_decoding_message_size(reports::MESSAGE_BYTES_MAX),
+                .max_decoding_message_size(quorid_api::Draft::BYTES_MAX),
         )
         .add_service(SsoServer::from_arc(api).max_decoding_message_size(sso_bytes_max))
         .add_service(health::service(frontend));

@@ -24,9 +24,6 @@ use super::{
     convert::{self, pages, timestamp},
 };
 
-/// Maximum size of a request, in bytes. That for a preview has all changes of a plan.
-pub(super) const MESSAGE_BYTES_MAX: usize = 192 * 1024;
-
 grpc_service!(Reports {
     list_access(ListAccessRequest) -> ListAccessResponse;
     list_access_changes(ListAccessChangesRequest) -> ListAccessChangesResponse;

@@ -12,7 +12,7 @@ use quorid_api::{
 };
 use quorid_formats::with_text_mark;
 
-use crate::{Result, document::authors::author};
+use crate::{Error, Result, document::authors::author};
 
 /// Number of accounts whose effects are spelled out.
 const ACCOUNTS_MAX: usize = 20;
@@ -253,6 +253,9 @@ fn text(value: Option<impl ToString>) -> String {
 pub async fn effects(client: &Client, draft: &Draft) -> Result<Vec<String>> {
     if draft.is_empty() {
         return Ok(Vec::new());
+    }
+    if draft.is_too_large() {
+        return Err(Error::invalid("there are too many changes for one preview"));
     }
     Ok(sentences(client.preview_access(draft).await?))
 }

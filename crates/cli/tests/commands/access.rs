@@ -221,6 +221,36 @@ async fn dry_runs_say_who_would_gain_and_lose_what() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn the_dry_run_of_an_import_has_the_effects_for_new_people_too_or_says_that_it_has_none() {
+    let site = Site::start().await;
+    let import = |lines: &str| {
+        let file = format!("login_name,real_name,groups,manager,description\n{lines}");
+        let file = site.directory.write_file("people.csv", &file);
+        let mut notes = site.effects(&format!("import --update {file}"));
+        notes.retain(|note| note.contains("payroll") || note.contains("effects"));
+        notes
+    };
+    site.run("group create managed --set member_rule=manager=*");
+    site.run("group add staff --group managed");
+    let before = site.run("changes");
+
+    assert_eq!(
+        import("ben,Ben,staff,,\ncleo,Cleo,team,,\ndora,Dora,,cleo,\nemil,Emil,,,\n"),
+        [
+            "ben would gain payroll",
+            "cleo would gain payroll (clerk)",
+            "dora would gain payroll"
+        ]
+    );
+    let many = (0..200).map(|number| format!("p{number},P,team,,{}\n", "x".repeat(1_000)));
+    assert_eq!(
+        import(&String::from_iter(many)),
+        ["the effects on access are not known: there are too many changes for one preview"]
+    );
+    assert_eq!(site.run("changes"), before);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn an_auditor_reads_reports_apps_and_exports_without_a_secret() {
     let site = Site::start().await;
     site.run("modify payroll --set webhook_address=https://hooks.example.org/hidden-path");

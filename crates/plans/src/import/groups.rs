@@ -134,14 +134,9 @@ impl<'a> GroupImporter<'a> {
         let nested = stream::iter(nested).map(async |(group, (mut object, mut refused, later))| {
             let asked = later.len();
             let before = refused.len();
-            if asked > 0 && !self.import.client.is_dry_run() {
-                let members = MemberChanges {
-                    add: later,
-                    ..MemberChanges::default()
-                };
-                let request = GroupRequest::Update(change_of(&group.line, None, Vec::new()));
-                match self.put(&group.line, request, members).await {
-                    Ok((_, further)) => refused.extend(further),
+            if asked > 0 {
+                match self.add_deferred(&group.line, later).await {
+                    Ok(further) => refused.extend(further),
                     Err(failure) => refused.push(failure),
                 }
             }
@@ -160,6 +155,27 @@ impl<'a> GroupImporter<'a> {
             report.record(group.position, object)?;
         }
         Ok(())
+    }
+
+    /// Adds the members that had to wait for other lines. Returns the errors for refused ones.
+    async fn add_deferred(&self, line: &ParsedGroup, add: Vec<MemberName>) -> Result<Vec<Error>> {
+        let members = MemberChanges {
+            add,
+            ..MemberChanges::default()
+        };
+        let change = change_of(line, None, Vec::new());
+        let client = &self.import.client;
+        if client.is_dry_run() {
+            client
+                .unvalidated()
+                .update_group_with_members(change, members)
+                .await?;
+            return Ok(Vec::new());
+        }
+        let (_, refused) = self
+            .put(line, GroupRequest::Update(change), members)
+            .await?;
+        Ok(refused)
     }
 
     /// Leaves out the groups that do not exist, unless the import creates them.

@@ -150,7 +150,12 @@ pub(crate) async fn run(args: KeycloakArgs, context: &Context) -> CommandResult 
         None => None,
     };
     let import = Import {
-        client: context.client(args.how.dry_run),
+        // No draft: without the realm's groups and clients, its effects on access would be wrong.
+        client: if args.how.dry_run {
+            context.client.dry_run()
+        } else {
+            context.client.clone()
+        },
         schema: rules.columns.schema.clone(),
         in_flight: usize::from(args.how.in_flight),
         update: true,
