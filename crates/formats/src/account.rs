@@ -55,6 +55,8 @@ pub struct ParsedAccount {
     pub groups: Vec<String>,
     /// For each invalid value that the account is imported without, a message that names it.
     pub left_out: Vec<String>,
+    /// Names of the attributes with such a value, in a line of CSV or JSON.
+    pub invalid_attributes: Vec<String>,
 }
 
 /// Second factors and links of an imported person. `Debug` hides them.
@@ -223,7 +225,10 @@ impl ParsedAccount {
                 attribute.is_descriptive() && attribute.syntax != AttributeSyntax::Reference;
             match is_checked.then(|| attribute.syntax.parse(&text)) {
                 Some(Err(_)) if text.is_empty() => {}
-                Some(Err(why)) => self.left_out.push(left_out(&attribute.name, &text, why)),
+                Some(Err(why)) => {
+                    self.left_out.push(left_out(&attribute.name, &text, why));
+                    self.invalid_attributes.push(attribute.name.to_string());
+                }
                 Some(Ok(_)) | None => usable.push(text),
             }
         }

@@ -177,8 +177,8 @@ pub type AccountImportFileReader<'s, R> = ImportFileReader<R, ImportColumnRules<
 pub struct ImportFileReader<R, C: ImportLineParser> {
     format: FormatReader<R, C>,
     ended: bool,
-    /// Whether a CSV file without a final line break counts as cut off.
-    pub needs_line_break: bool,
+    /// Whether a CSV file counts as cut off if it lacks the final line break, or a line lacks fields.
+    pub is_strict: bool,
     /// Groups and numbers of ignored entries in an LDIF file. `None` for other formats.
     pub others: Option<LdifRemainder>,
 }
@@ -212,7 +212,7 @@ impl<R> AccountImportFileReader<'_, R> {
         Self {
             format: FormatReader::Entries(Box::new(found.accounts.into_lines())),
             ended: false,
-            needs_line_break: false,
+            is_strict: false,
             others: Some(found.others),
         }
     }
@@ -316,7 +316,7 @@ impl<R: BufRead, C: ImportLineParser> ImportFileReader<R, C> {
         Self {
             format,
             ended: false,
-            needs_line_break: false,
+            is_strict: false,
             others: None,
         }
     }
@@ -334,7 +334,7 @@ impl<R: BufRead, C: ImportLineParser> Iterator for ImportFileReader<R, C> {
                 reader,
                 header,
                 names,
-            } => next_csv::<R, C>(reader, header, names, self.needs_line_break),
+            } => next_csv::<R, C>(reader, header, names, self.is_strict),
             FormatReader::Jsonl {
                 input,
                 line,
@@ -458,7 +458,7 @@ fn next_csv<R: BufRead, C: ImportLineParser>(
     reader: &mut CsvReader<R>,
     header: &CsvHeader<C::Field>,
     names: &[Vec<u8>],
-    needs_line_break: bool,
+    is_strict: bool,
 ) -> Result<Option<ParsedImportLine<C::Line>>, ImportReadError> {
     let record = loop {
         let next = reader.next_record();
@@ -483,7 +483,18 @@ fn next_csv<R: BufRead, C: ImportLineParser>(
             ),
         ));
     }
-    if needs_line_break && record.at_end {
+    if let Ok(fields) = &record.fields
+        && is_strict
+        && fields.len() < header.count
+    {
+        let why = format!(
+            "this line has {} of {} fields: is it cut off?",
+            fields.len(),
+            header.count
+        );
+        return Err(ImportReadError::truncated(number, why));
+    }
+    if is_strict && record.at_end {
         return Err(ImportReadError::truncated(
             number,
             "the file ends without a line break: is it cut off?",

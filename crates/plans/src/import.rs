@@ -60,7 +60,18 @@ impl Import {
         others: Option<LdifRemainder>,
         report: &mut Recorder<R>,
     ) -> Result<(), R::Error> {
-        let importer = Arc::new(AccountImporter::new(self));
+        self.run_by(AccountImporter::new(self), lines, others, report)
+            .await
+    }
+
+    async fn run_by<R: Report>(
+        &self,
+        importer: AccountImporter,
+        lines: impl Stream<Item = Result<ParsedImportLine, ImportReadError>>,
+        others: Option<LdifRemainder>,
+        report: &mut Recorder<R>,
+    ) -> Result<(), R::Error> {
+        let importer = Arc::new(importer);
         let turns = Turns::new();
         let outcomes = lines
             .map(|line| process(&turns, Arc::clone(&importer), line))

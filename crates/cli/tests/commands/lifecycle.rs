@@ -34,6 +34,12 @@ fn staff(count: usize) -> String {
     )
 }
 
+/// Adds a column that has the same value in each line.
+fn with_column(file: &str, name: &str, value: &str) -> String {
+    file.replace('\n', &format!(",{value}\n"))
+        .replacen(value, name, 1)
+}
+
 async fn wait_for_wiki(directory: &CliTestCluster, key: &str, count: u64) {
     let deadline = Instant::now() + Duration::from_secs(120);
     loop {
@@ -138,6 +144,22 @@ async fn a_synchronised_file_moves_and_disables_only_its_own_persons() {
     run(&sync_command(&directory, &staff(4)));
     assert_eq!(["p2", "p3"].map(is_disabled), [true, false]);
     assert_eq!(directory.groups_of("p0"), ["choir", "lisbon", "sales"]);
+
+    // A bad value keeps neither a leaver nor a mover.
+    let bad = with_column(
+        &with_column(&staff(4), "mail", "no address"),
+        "active",
+        "true",
+    )
+    .replace("p0,P,e0,Sales", "p0,P,e0,")
+    .replace(
+        "p1,P,e1,Sales,lisbon,no address,true",
+        "guest,P,e1,Sales,lisbon,,false",
+    );
+    let output = directory.run(&Vec::from_iter(sync_command(&directory, &bad).split(' ')));
+    assert_eq!(output.status.code(), Some(7), "{output:?}");
+    assert!(is_disabled("p1"));
+    assert_eq!(directory.groups_of("p0"), ["choir", "lisbon"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -166,6 +188,21 @@ async fn a_damaged_file_is_not_synchronised() {
         (whole.replace("e4", "e3"), "the same person"),
         (whole.replace("e4", "e9"), "another employee number"),
         (format!("{whole}kim,Kim,,,\n"), "managed by keycloak:office"),
+        (whole.replace("e4,Sales,lisbon", "e4"), "3 of 5 fields"),
+        (whole.replace("p4,P,e4", "a b!,P,e7"), "line 6"),
+        (
+            format!("{whole}n1,N,e7,,\nn2,N,e7,,\n"),
+            "the same employee number",
+        ),
+        (
+            format!("{}sam,S,e7,,\n", whole.replace("p4", "sam")),
+            "the same login name",
+        ),
+        (with_column(&whole, "expires", "2020-01-01"), "--approve 5"),
+        (
+            with_column(&whole, "valid_from", "2999-01-01"),
+            "--approve 5",
+        ),
     ] {
         assert_refused(&directory, &sync_command(&directory, &content), expected);
     }
@@ -188,11 +225,7 @@ async fn a_synchronised_file_gives_no_existing_account_a_role_and_takes_none_una
         &directory.succeed(&["export", "--format", "toml"]),
     );
     let whole = format!("{}boss,B,e8,IT,\n", staff(3));
-    let with_manager = |name: &str| {
-        whole
-            .replace('\n', &format!(",{name}\n"))
-            .replacen(name, "manager", 1)
-    };
+    let with_manager = |name| with_column(&whole, "manager", name);
     run(&sync_command(&directory, &with_manager("prepared")));
     assert_eq!(directory.groups_of("boss"), ["it", "reports"]);
     for (content, expected) in [
@@ -204,6 +237,10 @@ async fn a_synchronised_file_gives_no_existing_account_a_role_and_takes_none_una
             format!("{whole}prepared,P,,,Desk\n"),
             "`prepared` would join",
         ),
+        (
+            format!("{whole}nina,N,e7,,desk\n"),
+            "a new account would join",
+        ),
         (staff(3), "`boss` would lose a role"),
         (whole.replace("IT", "Sales"), "`boss` would lose a role"),
         (with_manager("p0"), "--approve 4"),
@@ -211,4 +248,27 @@ async fn a_synchronised_file_gives_no_existing_account_a_role_and_takes_none_una
         assert_refused(&directory, &sync_command(&directory, &content), expected);
     }
     directory.succeed(&["apply", &document]);
+
+    // The new manager does not exist, so p0 keeps the one that the rule names.
+    let rule = format!(
+        "member_rule=department=Legal and manager={}",
+        prepared["id"].as_str().expect("an id")
+    );
+    directory.succeed(&[
+        "group",
+        "create",
+        "legal",
+        "--set",
+        "role=operator",
+        "--set",
+        &rule,
+    ]);
+    let moved =
+        with_manager("prepared").replace("e0,Sales,lisbon,prepared", "e0,Legal,lisbon,gone");
+    let output = directory.run(&Vec::from_iter(sync_command(&directory, &moved).split(' ')));
+    assert!(
+        format!("{output:?}").contains("`p0` would join the privileged group `legal`"),
+        "{output:?}"
+    );
+    assert_eq!(directory.groups_of("p0"), ["lisbon", "reports"]);
 }

@@ -26,6 +26,7 @@ use super::{
     ledger::content_hash,
     pace::PasswordRequestLimit,
     report::{Effect, Imported, Rejection},
+    sync::PrivilegedRules,
 };
 use crate::{Error, ErrorKind, Result, members::change_members, names::values};
 
@@ -54,6 +55,8 @@ pub struct AccountImporter {
     /// Whether the import changes accounts that exist already.
     pub(super) update: bool,
     pub(super) rejects_denied: bool,
+    /// Rules that no change may bring an existing account to match.
+    pub(super) closed_rules: PrivilegedRules,
     /// Values of references whose accounts are known to exist.
     existing: Mutex<HashSet<String>>,
     /// Login names of lines that were rejected because an account has another spelling of them.
@@ -75,6 +78,7 @@ impl AccountImporter {
             schema: import.schema.clone(),
             update: import.update,
             rejects_denied: import.rejects_denied,
+            closed_rules: PrivilegedRules::default(),
             existing: Mutex::default(),
             namesakes: Mutex::default(),
             passwords: PasswordRequestLimit::up_to(import.in_flight),
@@ -339,7 +343,11 @@ impl AccountImporter {
                         };
                         return Ok((effect, fields, account));
                     }
-                    let changed = self.client.update_account(difference.change(&account));
+                    let change = self
+                        .closed_rules
+                        .check(&self.client, &self.schema, difference.change(&account))
+                        .await?;
+                    let changed = self.client.update_account(change);
                     (self.paced(line, changed).await, Effect::Updated, fields)
                 }
                 None => {

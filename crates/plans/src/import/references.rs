@@ -113,12 +113,21 @@ impl DeferredReferences {
         // A dry run cannot validate a change that needs accounts which it has not created.
         let is_unverifiable =
             importer.client.is_dry_run() && (self.unreported.is_none() || !planned.is_empty());
-        if !edits.is_empty() && !is_unverifiable {
+        if !edits.is_empty() {
             let change = UpdateAccount {
                 edits,
                 ..UpdateAccount::of(name)
             };
-            importer.client.update_account(change).await?;
+            let client = if is_unverifiable {
+                &importer.client.unvalidated()
+            } else {
+                &importer.client
+            };
+            let change = importer
+                .closed_rules
+                .check(client, &importer.schema, change)
+                .await?;
+            client.update_account(change).await?;
         }
         Ok(messages)
     }

@@ -16,8 +16,8 @@ use quorid_api::{
     Read, UpdateAccount, UpdateGroup,
 };
 use quorid_directory::{
-    AttributeNumber, AttributeSyntax, DISABLED, MANAGED_BY, MEMBER_RULE, MIGRATED_STATE,
-    MemberRule, Schema,
+    AccountBar, AttributeNumber, AttributeSyntax, DISABLED, LoginName, MANAGED_BY, MEMBER_RULE,
+    MIGRATED_STATE, MemberRule, Schema,
 };
 use quorid_formats::{
     SERVICE,
@@ -27,10 +27,13 @@ use quorid_formats::{
     lines::{AccountImportFileReader, ParsedImportLine},
     without_hashes,
 };
+use quorid_runtime::seams::{Clock as _, SystemClock};
 
+pub(super) use self::privileges::PrivilegedRules;
 use self::privileges::Privileges;
 use super::{
     Import,
+    accounts::AccountImporter,
     difference::is_reference,
     report::{Recorder, Report},
 };
@@ -68,7 +71,7 @@ impl Source {
                     .hint("quorid migrate"),
             );
         }
-        reader.needs_line_break = true;
+        reader.is_strict = true;
         let fields = reader.header_fields();
         let mut lines = Vec::new();
         for line in reader {
@@ -81,6 +84,11 @@ impl Source {
                 content.map_err(|bad| bad_line(number, &without_hashes(&bad.message)))?;
             if person.id.is_none() && person.login_name.is_empty() {
                 return Err(bad_line(number, "it has neither an id nor a login_name"));
+            }
+            if let Err(why) = LoginName::parse(&person.login_name)
+                && !person.login_name.is_empty()
+            {
+                return Err(bad_line(number, &why.to_string()));
             }
             clear_empty(&mut person, &fields);
             lines.push(Line {
@@ -105,11 +113,14 @@ impl Source {
 
 /// Lets the empty fields of a line remove the values on which rules can depend.
 fn clear_empty(person: &mut ParsedAccount, fields: &[AccountField<'_>]) {
-    // A value that was left out as invalid looks like an empty field.
-    for field in fields.iter().filter(|_| person.left_out.is_empty()) {
+    for field in fields {
         if let AccountField::Attribute(row) = field
             && MemberRule::may_name(row)
             && !KEPT.contains(&&*row.name)
+            && person
+                .invalid_attributes
+                .iter()
+                .all(|name| *name != row.name)
             && values(&person.attributes, &row.name).is_empty()
         {
             person.cleared.push(row.name.to_string());
@@ -117,10 +128,10 @@ fn clear_empty(person: &mut ParsedAccount, fields: &[AccountField<'_>]) {
     }
 }
 
-/// What one person loses.
+/// The access that one person loses.
 #[derive(Debug, Default)]
 pub struct Loss {
-    /// Whether her account is disabled.
+    /// Whether her account is disabled, or stops being valid.
     pub is_disabled: bool,
     /// Names of the groups that she leaves, also by their rules.
     pub groups: BTreeSet<String>,
@@ -132,10 +143,11 @@ pub struct Plan {
     pub losses: BTreeMap<String, Loss>,
     source: Source,
     privileges: Privileges,
-    /// Number of the file's persons who exist and are not disabled.
+    closed_rules: PrivilegedRules,
+    /// Number of the file's persons who exist and may log in.
     active: usize,
-    /// Ids of the missing persons to disable.
-    missing: Vec<String>,
+    /// The edits that keep persons out, by their ids. They are sent apart from the lines, which may be rejected.
+    exits: BTreeMap<String, Vec<AttributeEdit>>,
     /// Members to remove, by the id of their group.
     removals: BTreeMap<String, MemberChanges>,
     /// Keys of the groups that the file names.
@@ -164,12 +176,21 @@ impl Plan {
             named_groups: named_groups.map(|name| group_key(name)).collect(),
             source,
             active: 0,
-            missing: Vec::new(),
+            exits: BTreeMap::new(),
+            closed_rules: PrivilegedRules::default(),
             removals: BTreeMap::new(),
         };
         let mut rules = Vec::new();
         for group in &groups {
             rules.extend(rule::stored(schema, &group.attributes)?.map(|rule| (group, rule)));
+        }
+        plan.closed_rules = plan.privileges.rules(&rules);
+        let matched = BTreeSet::from_iter(listed.values());
+        for (index, line) in plan.source.lines.iter().enumerate() {
+            if !matched.contains(&index) {
+                plan.privileges
+                    .check_new(line.number, &line.person.groups)?;
+            }
         }
         let mut ids: HashMap<_, _> = accounts
             .iter()
@@ -237,7 +258,11 @@ impl Plan {
                     content: Ok(line.person),
                 })
             });
-        import.run(stream::iter(lines), None, report).await?;
+        let mut importer = AccountImporter::new(import);
+        importer.closed_rules = std::mem::take(&mut self.closed_rules);
+        import
+            .run_by(importer, stream::iter(lines), None, report)
+            .await?;
         Ok(self.adopt_groups(import).await?)
     }
 
@@ -251,7 +276,7 @@ impl Plan {
         ids: &HashMap<String, &str>,
     ) -> Result {
         let mut loss = Loss::default();
-        if let Some(index) = line {
+        let exit = if let Some(index) = line {
             let Line { number, person, .. } = &self.source.lines[index];
             let before = rule::numbered(schema, &account.attributes);
             let mut after = before.clone();
@@ -287,16 +312,25 @@ impl Plan {
                 .filter(|(_, rule)| rule.matches(&before) && !rule.matches(&after));
             loss.groups
                 .extend(left.map(|(group, _)| group.group_name.clone()));
-            loss.is_disabled = is_disabled(schema, &person.attributes);
+            barring(schema, &person.attributes)
         } else {
-            loss.is_disabled = true;
-        }
-        if is_disabled(schema, &account.attributes) {
+            vec![
+                set(schema, DISABLED, "true"),
+                set(schema, MIGRATED_STATE, ABSENT),
+            ]
+        };
+        if text(schema, &account.attributes, DISABLED) == "true" {
             return Ok(());
         }
-        self.active += 1;
-        self.missing
-            .extend(line.is_none().then(|| account.id.clone()));
+        let is_active = barring(schema, &account.attributes).is_empty();
+        self.active += usize::from(is_active);
+        // A line that repeats a past end is no loss.
+        let repeats =
+            |edit: &AttributeEdit| !is_active && edit.attribute != schema.name(DISABLED).name;
+        loss.is_disabled = !exit.iter().all(repeats);
+        if loss.is_disabled {
+            self.exits.insert(account.id.clone(), exit);
+        }
         if loss.is_disabled || !loss.groups.is_empty() {
             self.losses.insert(account.login_name.clone(), loss);
         }
@@ -349,12 +383,9 @@ impl Plan {
     }
 
     async fn restrict(&self, import: &Import) -> Result {
-        let disablings = stream::iter(&self.missing).map(|id| {
+        let disablings = stream::iter(&self.exits).map(|(id, edits)| {
             import.client.update_account(UpdateAccount {
-                edits: vec![
-                    set(&import.schema, DISABLED, "true"),
-                    set(&import.schema, MIGRATED_STATE, ABSENT),
-                ],
+                edits: edits.clone(),
                 ..UpdateAccount::of(AccountName::meant_by(id))
             })
         });
@@ -418,14 +449,18 @@ fn match_lines<'a>(
             .and_then(|id| by_id.get(&id.to_string()))
             .or_else(|| by_number.get(number.as_ref()?));
         let account = identified.or_else(|| by_name.get(&name)).copied();
-        if let Some(earlier) = seen.insert(
-            account.map_or(name, |account| account.id.clone()),
-            line.number,
-        ) {
-            return Err(bad_line(
-                line.number,
-                &format!("line {earlier} has the same person"),
-            ));
+        let keys = [
+            ("person", account.map(|account| account.id.clone())),
+            ("login name", Some(name).filter(|name| !name.is_empty())),
+            ("employee number", number.clone()),
+        ];
+        for (what, key) in keys {
+            if let Some(earlier) = key.and_then(|key| seen.insert((what, key), line.number)) {
+                return Err(bad_line(
+                    line.number,
+                    &format!("line {earlier} has the same {what}"),
+                ));
+            }
         }
         if person.service == Some(true) || account.is_some_and(|account| account.kind == SERVICE) {
             return Err(bad_line(
@@ -492,9 +527,17 @@ fn set(schema: &Schema, number: AttributeNumber, value: &str) -> AttributeEdit {
     AttributeEdit::replace(&schema.name(number).name, [value.to_owned()])
 }
 
-fn is_disabled(schema: &Schema, attributes: &[Attribute]) -> bool {
-    let flag = AttributeSyntax::Flag.parse(text(schema, attributes, DISABLED));
-    flag.is_ok_and(|flag| flag.as_text() == Some("true"))
+/// Those of the values that keep a person from logging in now, as edits.
+fn barring(schema: &Schema, attributes: &[Attribute]) -> Vec<AttributeEdit> {
+    let now = SystemClock.now();
+    let bar = |attribute: &Attribute| {
+        let row = schema.by_name(&attribute.name).ok()?;
+        let value = row.syntax.parse(attribute.values.first()?).ok()?;
+        let text = value.as_text()?;
+        AccountBar::of(|number| if number == row.number { text } else { "" }, now)?;
+        Some(set(schema, row.number, text))
+    };
+    attributes.iter().filter_map(bar).collect()
 }
 
 fn has_rule(schema: &Schema, group: &Group) -> bool {

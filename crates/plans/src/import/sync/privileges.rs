@@ -2,14 +2,16 @@
 //!
 //! **Invariant:** a run gives no existing account a role. While the account was ordinary, the help desk could set its
 //! password, and a user manager the name or the number by which a line finds it.
+//! A new account joins the groups of its line later, so only a rule can give it a role, in the command that creates it.
 
 use std::collections::{BTreeSet, HashMap};
 
 use futures_util::TryStreamExt as _;
-use quorid_api::{Client, Group, GroupName, Read};
+use quorid_api::{Client, Group, GroupName, Read, Reason, UpdateAccount};
+use quorid_directory::{MemberRule, Schema};
 
 use super::{Loss, bad_line, group_key};
-use crate::{Result, document::export::read_privileged_groups};
+use crate::{Error, ErrorKind, Result, document::export::read_privileged_groups, rule};
 
 /// The login names of the direct members of each privileged group, by its key.
 pub(super) struct Privileges(HashMap<String, BTreeSet<String>>);
@@ -37,18 +39,80 @@ impl Privileges {
         {
             return Ok(());
         }
-        let why =
-            format!("the existing account `{account}` would join the privileged group `{group}`");
-        Err(bad_line(line, &why)
+        Err(bad_line(line, &promotion(account, group))
             .hint("read its history to see who holds it, then make this change by hand"))
+    }
+
+    /// Refuses the line of a new account that names a privileged group.
+    pub(super) fn check_new(&self, line: u64, groups: &[String]) -> Result {
+        groups
+            .iter()
+            .find(|group| self.contains(group))
+            .map_or(Ok(()), |group| {
+                Err(bad_line(
+                    line,
+                    &format!("a new account would join the privileged group `{group}`"),
+                )
+                .hint("create the account and add it to the group by hand"))
+            })
+    }
+
+    /// Selects the rules of privileged groups.
+    pub(super) fn rules(&self, all: &[(&Group, MemberRule)]) -> PrivilegedRules {
+        let named = all
+            .iter()
+            .map(|(group, rule)| (group.group_name.clone(), rule.clone()));
+        PrivilegedRules(named.filter(|(group, _)| self.contains(group)).collect())
+    }
+
+    fn contains(&self, group: &str) -> bool {
+        self.0.contains_key(&group_key(group))
     }
 
     /// Whether a loss takes a privilege from an account.
     pub(super) fn is_affected(&self, account: &str, loss: &Loss) -> bool {
         loss.is_disabled && self.0.values().any(|members| members.contains(account))
-            || loss
-                .groups
-                .iter()
-                .any(|group| self.0.contains_key(&group_key(group)))
+            || loss.groups.iter().any(|group| self.contains(group))
     }
+}
+
+/// The rules of privileged groups, each with the name of its group.
+#[derive(Default)]
+pub(in crate::import) struct PrivilegedRules(Vec<(String, MemberRule)>);
+
+impl PrivilegedRules {
+    /// Refuses a change after which an account would match one more rule, and ties any other to the version that was checked.
+    /// The plan cannot know this: a value may be left out, and user managers go on working during a run.
+    pub(in crate::import) async fn check(
+        &self,
+        client: &Client,
+        schema: &Schema,
+        mut change: UpdateAccount,
+    ) -> Result<UpdateAccount> {
+        if self.0.is_empty() || client.is_dry_run() {
+            return Ok(change);
+        }
+        let account = client
+            .get_account(&change.account, Read::Linearizable)
+            .await?;
+        change.etag.get_or_insert(account.etag);
+        let changed = client.dry_run().update_account(change.clone()).await?;
+        let before = rule::numbered(schema, &account.attributes);
+        let after = rule::numbered(schema, &changed.attributes);
+        match self
+            .0
+            .iter()
+            .find(|(_, rule)| !rule.matches(&before) && rule.matches(&after))
+        {
+            Some((group, _)) => Err(Error::new(
+                ErrorKind::Refused(Reason::NotPermitted),
+                promotion(&account.login_name, group),
+            )),
+            None => Ok(change),
+        }
+    }
+}
+
+fn promotion(account: &str, group: &str) -> String {
+    format!("the existing account `{account}` would join the privileged group `{group}`")
 }
