@@ -51,6 +51,12 @@ impl ReadView {
                 return Ok(Some(table.name));
             }
         }
+        for id in model.objects().keys().chain(model.tombstones().keys()) {
+            let Ok(requests) = model.membership_requests(id);
+            if self.membership_requests(id)? != requests {
+                return Ok(Some("the requests for membership differ"));
+            }
+        }
         if self.schema() != model.schema() {
             return Ok(Some("the schema differs"));
         }

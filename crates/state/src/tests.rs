@@ -1,6 +1,7 @@
 //! Tests that compare the directory's state on disk with the in-memory model.
 
 mod levels;
+mod lifecycle;
 mod snapshots;
 mod staged;
 mod suspended;

@@ -1,0 +1,131 @@
+//! Requests, reviews, rules and dormancy in random order, on disk and in the model.
+
+use std::collections::BTreeSet;
+
+use proptest::{sample::select, strategy::ValueTree as _, test_runner::TestRunner};
+use quorid_directory::delegation::Step;
+
+use super::*;
+
+const PERSONS: u8 = 4;
+const OWNER: u8 = 0;
+const OWNED: u8 = 10;
+const RULED: u8 = 11;
+const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
+
+/// The name of a kind of step, its author, and the operation.
+type Action = (&'static str, Principal, Operation);
+
+fn account(number: u8) -> ObjectSelector {
+    ObjectSelector::AccountId(object_id(number))
+}
+
+fn group(number: u8) -> ObjectSelector {
+    ObjectSelector::GroupId(object_id(number))
+}
+
+/// The first commands create the persons, in their order.
+fn person(number: u8) -> Principal {
+    Principal::Account {
+        id: object_id(number),
+        password: Revision(u64::from(number) + 1),
+    }
+}
+
+fn set(target: ObjectSelector, name: &str, value: &str) -> Operation {
+    let attribute = Schema::builtin().by_name(name).expect("an attribute");
+    Operation::Change {
+        target,
+        expected_version: None,
+        edits: vec![AttributeEdit::set(
+            attribute.number,
+            AttributeValue::Text(value.to_owned()),
+        )],
+        verifier: HashChange::Keep,
+        members: None,
+    }
+}
+
+fn setup() -> impl Iterator<Item = Action> {
+    let settings = [
+        (DirectorySetting::DormantAfter, 90),
+        (DirectorySetting::Tombstones, 365),
+    ]
+    .map(|(setting, days)| SettingChange::new(setting, Some(days * DAY_MS)).expect("valid"));
+    (0..PERSONS)
+        .map(|number| create(number, number, true))
+        .chain([
+            create_group(OWNED, OWNED),
+            create_group(RULED, RULED),
+            set(group(OWNED), "owned_by", login_name(OWNER).as_str()),
+            set(group(OWNED), "takes_requests", "true"),
+            set(group(OWNED), "review_period", "10d"),
+            Operation::Configure(settings.to_vec()),
+        ])
+        .map(|operation| ("setup", operator(), operation))
+}
+
+fn action() -> impl Strategy<Value = Action> {
+    (1..PERSONS, select(&[OWNED, RULED][..]), select(&["Sales", "Support"][..])).prop_flat_map(|(number, either, department)| {
+        let ask = Step::Ask { group: group(OWNED), reason: "work".to_owned() };
+        let answer = |approves| Operation::Delegation(Step::Answer { group: group(OWNED), account: account(number), approves });
+        let delete = |target| Operation::Delete { target, expected_version: None };
+        let server = Principal::Unauthenticated;
+        let rare = vec![
+            ("delete", operator(), delete(account(number))),
+            ("delete", operator(), delete(group(either))),
+            ("rule", operator(), set(group(RULED), "member_rule", &format!("department={department}"))),
+        ];
+        let usual = vec![
+            ("ask", person(number), Operation::Delegation(ask)),
+            ("withdraw", person(number), Operation::Delegation(Step::Withdraw(group(OWNED)))),
+            ("approve", person(OWNER), answer(true)),
+            ("refuse", person(OWNER), answer(false)),
+            ("move", operator(), set(account(number), "department", department)),
+            ("restore", operator(), Operation::Restore { target: account(number) }),
+            ("restore", operator(), Operation::Restore { target: group(either) }),
+            ("dormancy", server.clone(), Operation::FollowDormancy { account: object_id(number) }),
+        ];
+        prop_oneof![1 => select(rare), 12 => select(usual), 3 => Just(("deadline", server, Operation::PassDeadline))]
+    })
+}
+
+#[test]
+fn delegation_and_rules_are_stored_as_in_the_model_and_pass_the_checks_of_a_snapshot() {
+    let folder = TempDir::new().expect("a temporary folder");
+    let store = store(&folder);
+    let mut model = MemoryState::new();
+    let actions = proptest::collection::vec(action(), 600).new_tree(&mut TestRunner::default());
+    let mut accepted = BTreeSet::new();
+
+    for (index, (kind, principal, operation)) in
+        (1..).zip(setup().chain(actions.expect("drawn").current()))
+    {
+        let command = Command {
+            principal,
+            time: Time(NOW_MS + index * DAY_MS / 5),
+            ..command(index, operation)
+        };
+        let at = RaftLogPosition { term: 1, index };
+        let reply = store
+            .write(|state| state.command(at, &encode_command(&command)))
+            .expect("written");
+        assert_eq!(
+            reply,
+            model.execute(Revision(index), &command),
+            "{command:?}"
+        );
+        accepted.extend(reply.outcome.result.is_ok().then_some(kind));
+        if index % 50 == 0 {
+            let view = store.read().expect("a view");
+            assert_eq!(view.difference(&model).expect("read"), None, "at {index}");
+            let loaded = snapshots::load_all(&store, snapshots::chunks(&store).0);
+            assert!(loaded.is_ok(), "{:?}", loaded.err());
+        }
+    }
+
+    assert_eq!(
+        Vec::from_iter(accepted).join(" "),
+        "approve ask deadline delete dormancy move refuse restore rule setup withdraw"
+    );
+}
