@@ -20,7 +20,7 @@
 //! | 11 | a long history is redacted in steps; a group with very many groups as members is not deleted |
 //! | 12 | settings for privacy and confirmations; the day of the last login; unused invitations are deleted |
 //! | 13 | staged changes of members; states of grants; unconfirmed second factors; marks of strangers; links end with an address; APIs and claims; passkeys instead of passwords; deadlines; deliveries; providers; imported credentials |
-//! | 14 | an app stays closed without groups; flows and PKCE of clients; unique client ids; every loss of access ends a grant; accounts are bound to their provider; confirmed login names; evidence and checklists for receipts, options of SCIM receivers, headers of webhooks; options of tokens, of SAML apps and of providers; several APIs in a login; tokens in Keycloak's format, tried addresses, further hashes; mail, backups and texts of the site; auditors; owners of groups, requests and reviews |
+//! | 14 | an app stays closed without groups; flows and PKCE of clients; unique client ids; every loss of access ends a grant; accounts are bound to their provider; confirmed login names; evidence and checklists for receipts, options of SCIM receivers, headers of webhooks; options of tokens, of SAML apps and of providers; several APIs in a login; tokens in Keycloak's format, tried addresses, further hashes; mail, backups and texts of the site; auditors; owners of groups, requests and reviews; groups by rule; dormant accounts |
 //!
 //! Every new field or operation of commands needs the next level. So does every change in the effect of an existing
 //! command.

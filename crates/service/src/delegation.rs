@@ -38,7 +38,7 @@ pub struct ShownRequest {
     pub may_answer: bool,
 }
 
-/// What people learn about a group that they own or can ask for.
+/// A group as people see it who own it or can ask for it.
 #[derive(Debug)]
 pub struct GroupSummary {
     /// Id of the group.

@@ -1,4 +1,4 @@
-//! Who owns a group, and which changes of its members they may make.
+//! The owners of a group, and the changes of its members that they may make.
 
 use std::collections::{BTreeMap, BTreeSet};
 

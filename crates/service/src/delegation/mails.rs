@@ -20,7 +20,7 @@ pub struct GroupMail {
     pub group: ObjectId,
     /// Name of the group.
     pub group_name: String,
-    /// What has happened.
+    /// The occasion of the mail.
     pub topic: Topic,
     /// Each gets a mail of their own.
     pub recipients: Vec<Recipient>,
