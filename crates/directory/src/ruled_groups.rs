@@ -15,7 +15,7 @@ use crate::filter::MemberRule;
 use crate::id::ObjectId;
 use crate::level::FeatureLevel;
 use crate::members::{
-    AddedGroupMemberships, DirectoryLimit, GroupMembership, NewGroupMemberValidator, check_limit,
+    DirectoryLimit, GroupMembership, NewGroupMemberValidator, all_groups_of, check_limit,
     set_version,
 };
 use crate::object::{DirectoryObject, ObjectKind, SchemaViolation};
@@ -161,14 +161,16 @@ fn follow_person<V: StateView>(
             continue;
         }
         let membership = membership(id, person.id);
-        let current = CurrentGroupMembers::of(view, &id)?;
         if matches && !is_operator(view, principal)? && is_privileged(view, &id)? {
             return refuse(view, SchemaViolation::RulePromotes);
         }
-        if matches == current.contains(&membership)? {
-            continue;
+        if record.done != ObjectChangeKind::Created {
+            let current = CurrentGroupMembers::of(view, &id)?;
+            if matches == current.contains(&membership)? {
+                continue;
+            }
+            current.settle(&membership, events)?;
         }
-        current.settle(&membership, events)?;
         events.push(member_event(membership, matches));
         if !matches && view.membership_end(&id, &person.id)?.is_some() {
             events.push(StateChangeEvent::MembershipEndSet {
@@ -189,15 +191,21 @@ fn follow_person<V: StateView>(
 
 /// Refuses a change by which rules would put a person into too many groups.
 fn check_group_count<V: StateView>(view: &V, record: &ChangeRecord) -> Checked<(), V> {
-    let Some(first) = record.groups.iter().find(|change| change.joined_by_rule) else {
+    if !record.groups.iter().any(|change| change.joined_by_rule) {
         return Ok(());
-    };
-    let mut joining = AddedGroupMemberships::default();
-    for (group, _) in record.own_memberships().filter(|(_, joined)| *joined) {
-        joining.add(&membership(group, record.id));
     }
-    NewGroupMemberValidator::of_restored(view, first.group, &joining)
-        .check_member(&membership(first.group, record.id))
+    let groups = all_groups_of(&record.id, |id| {
+        if *id != record.id {
+            return view.groups_of(id);
+        }
+        let joined = record.own_memberships().filter(|(_, joined)| *joined);
+        let mut direct = Vec::from_iter(joined.map(|(group, _)| group));
+        if record.done != ObjectChangeKind::Created {
+            direct.extend(view.groups_of(id)?);
+        }
+        Ok(direct)
+    })?;
+    check_limit(DirectoryLimit::GroupsOfOne, groups.len())
 }
 
 /// Refuses to add or remove a person against the rule of her group, and to give her membership an end.

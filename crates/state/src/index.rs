@@ -62,10 +62,15 @@ pub(super) fn keep(
     id: &ObjectId,
     after: Option<&DirectoryObject>,
 ) -> Result<(), Fault> {
+    let before = object::find(batch, id)?;
+    // A change of members gives a group only a new version.
+    if before.as_ref().map(|object| &object.attributes) == after.map(|object| &object.attributes) {
+        return Ok(());
+    }
     let keys = |object: Option<&DirectoryObject>| -> BTreeSet<SearchKey> {
         object.map(|it| it.index_keys(schema)).unwrap_or_default()
     };
-    let before = keys(object::find(batch, id)?.as_ref());
+    let before = keys(before.as_ref());
     let after = keys(after);
     for key in before.difference(&after) {
         batch.remove(&TABLE, &row_key(key, *id))?;
