@@ -25,9 +25,9 @@ from testkit import Cluster, Processes
 from testkit.oidc_client import PASSWORD, REDIRECT_URI, LoginClient, set_up
 
 DIVISIONS = 10
-# Rounds in which each person gets another title, and in which somebody of each team moves to the next one.
+# Rounds in which each person gets another title, and in which somebody of each team joins another one.
 TITLE_ROUNDS = 8
-MOVE_ROUNDS = 22
+JOIN_ROUNDS = 22
 LOGINS = 300
 
 
@@ -93,9 +93,11 @@ class Site:
         for turn in range(TITLE_ROUNDS):
             self.load(["import", "--update"], ({"login_name": name, "title": f"Grade {turn}"} for name in self.people))
         teams = list(self.teams.values())
-        for _ in range(MOVE_ROUNDS):
-            for team, following in zip(teams, teams[1:] + teams[:1], strict=True):
-                following.append(team.pop(0))
+        for turn in range(JOIN_ROUNDS):
+            # Only the first round crosses divisions, so that `payroll` keeps about a tenth of the people.
+            step = DIVISIONS if turn else 1
+            for team, other in zip(teams, teams[step:] + teams[:step], strict=True):
+                other.append(team[turn])
             self.load_teams()
 
     def load_teams(self) -> None:
