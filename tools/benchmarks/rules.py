@@ -24,7 +24,7 @@ RULES = {
     "nobody joins a group": [f'department="Office {number}"' for number in NUMBERS],
     "half join one": [f'department="Unit {number}"' for number in NUMBERS],
     "all join one": [f'department="Unit {number}" or department="Unit {number + 100}"' for number in NUMBERS],
-    "nobody joins, and all rules are read": [f"department=Unit-{number}*" for number in NUMBERS],
+    "nobody joins, by prefixes": [f"department=Unit-{number}*" for number in NUMBERS],
 }
 
 

@@ -8,11 +8,11 @@ use crate::view::forward;
 use crate::{
     AccountInvitation, AccountToken, Assertion, ChangeRecord, Command, CommandOutcome, Deadline,
     DirectoryHistoryReader, DirectoryObject, DirectorySetting, DueTask, Expiry, FeatureLevel,
-    GroupMemberChange, GroupMembership, HistoryRecord, HistoryRecordSummary, HolderName,
+    GroupMemberChange, GroupMembership, HistoryRecord, HistoryRecordSummary, HolderName, LazyRules,
     LoginNameReservation, LogoutNotice, ObjectId, ObjectKind, ObjectView, Operation, Rejection,
-    RequestId, Revision, Schema, SearchKey, SsoConfiguration, StagedChange, StagedChangeId,
-    StateChangeEvent, StateView, StoredHash, SweepCursor, Time, TokenId, Tombstone, UniqueValueKey,
-    decide, delegation,
+    RequestId, Revision, RuleSet, Schema, SearchKey, SsoConfiguration, StagedChange,
+    StagedChangeId, StateChangeEvent, StateView, StoredHash, SweepCursor, Time, TokenId, Tombstone,
+    UniqueValueKey, decide, delegation,
 };
 
 const LOWEST: ObjectId = ObjectId::from_bytes([0; 16]);
@@ -35,6 +35,7 @@ pub struct Draft<'a, V> {
     timed: BTreeSet<GroupMembership>,
     /// The next steps of the rules that were set.
     passes: BTreeSet<Deadline>,
+    rules: LazyRules,
 }
 
 impl<'a, V: StateView> Draft<'a, V> {
@@ -50,6 +51,7 @@ impl<'a, V: StateView> Draft<'a, V> {
             ends: BTreeMap::new(),
             timed: BTreeSet::new(),
             passes: BTreeSet::new(),
+            rules: LazyRules::default(),
         }
     }
 
@@ -96,6 +98,7 @@ impl<'a, V: StateView> Draft<'a, V> {
         reason = "other events do not bear on access"
     )]
     fn apply(&mut self, event: StateChangeEvent) {
+        self.rules.follow(&event);
         match event {
             StateChangeEvent::ObjectStored(object) => {
                 for key in object.index_keys(self.base.schema()) {
@@ -216,6 +219,10 @@ impl<V: StateView> DirectoryHistoryReader for Draft<'_, V> {
 }
 
 impl<V: StateView> StateView for Draft<'_, V> {
+    fn rules(&self) -> Result<RuleSet, V::Error> {
+        self.rules.get_or_read(self)
+    }
+
     fn is_member(&self, membership: &GroupMembership) -> Result<bool, V::Error> {
         self.memberships
             .get(membership)

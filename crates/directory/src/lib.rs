@@ -57,6 +57,7 @@ mod retention;
 mod revert;
 mod revocation;
 mod rights;
+mod rule_set;
 mod ruled_groups;
 mod schema;
 mod secret_path;
@@ -149,6 +150,7 @@ pub use revocation::{HolderName, HolderRevocation};
 pub use rights::{
     Action, PasswordAction, Role, authorize, is_held_by_stranger, is_privileged, roles_of,
 };
+pub use rule_set::{LazyRules, RuleSet};
 pub use ruled_groups::RulePass;
 pub use schema::{
     ACCESS_TOKEN_LIFETIME, ALLOWS_ENDPOINT_AUDIENCE, ALLOWS_REGISTRATION, API_ADDRESS, API_SCOPE,

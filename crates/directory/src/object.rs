@@ -386,7 +386,7 @@ impl DirectoryObject {
     }
 
     /// The object's values of indexed attributes. Unique attributes are not included, because they have their own
-    /// index. A group also has the keys of its rule.
+    /// index. All groups with a rule share one more key.
     pub fn index_keys(&self, schema: &Schema) -> BTreeSet<SearchKey> {
         let indexed = self.attributes.iter().filter(|(number, _)| {
             let row = schema.by_number(**number);
@@ -396,9 +396,8 @@ impl DirectoryObject {
             let key = |value| SearchKey::of(*number, value);
             values.iter().map(key)
         });
-        let rule = MemberRule::of_group(schema, self);
-        keys.chain(rule.iter().flat_map(MemberRule::index_keys))
-            .collect()
+        let rule = self.attributes.get(&crate::MEMBER_RULE);
+        keys.chain(rule.map(|_| MemberRule::index_key())).collect()
     }
 
     /// The objects to which attributes of this one such as `manager` refer. They may have been deleted since.

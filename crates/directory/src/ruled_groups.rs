@@ -4,8 +4,6 @@
 //!
 //! **Invariant:** a rule adds a person to a privileged group only by an operator's change of the person or of the rule.
 
-use std::collections::BTreeSet;
-
 use crate::change_record::{ChangeRecord, GroupMemberChange, GroupWithChangedMembers};
 use crate::command::{Operation, Principal};
 use crate::deadline::DueTask;
@@ -103,7 +101,7 @@ fn follow_group<V: StateView>(
     if change.is_some_and(|change| change.before.is_empty()) {
         check_limit(
             DirectoryLimit::Rules,
-            view.indexed(&MemberRule::common_key())?.len() + 1,
+            view.indexed(&MemberRule::index_key())?.len() + 1,
         )?;
     }
     // While a group is deleted, nothing keeps a user manager from making somebody match its rule.
@@ -118,7 +116,7 @@ fn follow_group<V: StateView>(
     )))
 }
 
-/// Lets a new, changed or restored person join and leave groups. Reads only the rules that the index has for her values.
+/// Lets a new, changed or restored person join and leave groups.
 fn follow_person<V: StateView>(
     view: &V,
     principal: &Principal,
@@ -138,20 +136,7 @@ fn follow_person<V: StateView>(
         }
         before = view.object(&person.id)?;
     }
-    let mut probes = MemberRule::probes(schema, &person.attributes);
-    probes.extend(
-        before
-            .iter()
-            .flat_map(|before| MemberRule::probes(schema, &before.attributes)),
-    );
-    let mut candidates = BTreeSet::new();
-    for key in &probes {
-        candidates.extend(view.indexed(key)?);
-    }
-    for id in candidates {
-        let Some((mut group, rule)) = ruled_group(view, &id)? else {
-            continue;
-        };
+    for (id, rule) in view.rules()?.iter() {
         let matches = rule.matches(&person.attributes);
         if matches
             == before
@@ -160,6 +145,9 @@ fn follow_person<V: StateView>(
         {
             continue;
         }
+        let Some(mut group) = view.object(&id)? else {
+            continue;
+        };
         let membership = membership(id, person.id);
         if matches && !is_operator(view, principal)? && is_privileged(view, &id)? {
             return refuse(view, SchemaViolation::RulePromotes);

@@ -18,6 +18,7 @@ use crate::members::GroupMembership;
 use crate::model::{Revision, StoredHash, Time};
 use crate::object::{DirectoryObject, ObjectKind, SearchKey, UniqueValueKey};
 use crate::revocation::HolderName;
+use crate::rule_set::RuleSet;
 use crate::schema::{AttributeNumber, GRANTS, GROUP_NAME, GROUP_PATH, SHARED_ROLE, Schema};
 use crate::settings::DirectorySetting;
 use crate::sso::{LogoutNotice, SsoConfiguration};
@@ -142,6 +143,11 @@ pub trait StateView: DirectoryHistoryReader {
     /// The values of a group that tokens may have: those of [`CLAIMED_ATTRIBUTES`], in this order.
     fn claimed_texts(&self, group: &ObjectId) -> Result<[Vec<String>; 4], Self::Error> {
         Ok(claimed_texts(self.object(group)?.as_ref()))
+    }
+
+    /// The rules of all groups.
+    fn rules(&self) -> Result<RuleSet, Self::Error> {
+        RuleSet::read(self)
     }
 
     /// The first deadlines, in ascending order, at most `limit`.

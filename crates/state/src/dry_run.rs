@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use quorid_directory::{
     AccountToken, Command, CommandOutcome, Decision, Expiry, GroupMemberChange, GroupMembership,
     HistoryRecordSummary, HolderName, LoginNameReservation, ObjectId, ObjectKind, RequestId,
-    Revision, SsoConfiguration, StagedChange, StagedChangeId, StateView, StoredHash, Time, TokenId,
-    UniqueValueKey, decide,
+    Revision, RuleSet, SsoConfiguration, StagedChange, StagedChangeId, StateView, StoredHash, Time,
+    TokenId, UniqueValueKey, decide,
     delivery::{Item, Receiver, ReceiverId, RemoteCopy},
 };
 use quorid_storage::{Fault, StateTableReader as _};
@@ -31,6 +31,16 @@ impl ReadView {
 
 impl StateView for ReadView {
     uncached_lookups!();
+
+    fn rules(&self) -> Result<RuleSet, Fault> {
+        let sum = self.rows().row_sum()?;
+        if let Some(rules) = self.rule_cache.get(sum) {
+            return Ok(rules);
+        }
+        let rules = RuleSet::read(self)?;
+        self.rule_cache.set(sum, rules.clone());
+        Ok(rules)
+    }
 
     fn next_number(&self) -> Result<u64, Fault> {
         self.rows().number(NEXT_NUMBER)

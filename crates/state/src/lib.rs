@@ -36,6 +36,7 @@ mod read_view;
 mod redaction;
 mod rejection;
 mod revocation;
+mod rule_cache;
 mod scan;
 mod schema;
 mod search_source;
@@ -161,6 +162,7 @@ pub struct DirectoryStore {
     /// The schema (all attribute definitions) after the last change, cached for read transactions
     /// and write batches.
     schema: RwLock<Schema>,
+    rule_cache: rule_cache::RuleCache,
     /// The list of revoked certificates that the TLS listeners use, if one was registered.
     revoked: OnceLock<RevocationList>,
     /// Fingerprint of the cluster secret that single sign-on uses, after the last change.
@@ -179,6 +181,7 @@ impl DirectoryStore {
         Ok(Self {
             store,
             schema,
+            rule_cache: rule_cache::RuleCache::default(),
             revoked: OnceLock::new(),
             current_secret: watch::Sender::new(current_secret),
         })
@@ -189,7 +192,7 @@ impl DirectoryStore {
     pub fn read(&self) -> Result<ReadView, Fault> {
         let view = self.store.view()?;
         let schema = schema::as_of(&*view, self.schema())?;
-        Ok(ReadView::of(view, schema))
+        Ok(ReadView::of(view, schema, self.rule_cache.clone()))
     }
 
     /// The current schema: built-in attributes and the attributes that operators have added.
@@ -297,7 +300,7 @@ impl DirectoryStore {
     ) -> Result<T, Fault> {
         let (result, renewed) = self.store.write(|batch| {
             let schema = schema::as_of(batch, self.schema())?;
-            let mut changes = StateWriteBatch::begin(batch, schema)?;
+            let mut changes = StateWriteBatch::begin(batch, schema, self.rule_cache.clone())?;
             let result = work(&mut changes)?;
             Ok((result, changes.finish()?))
         })?;

@@ -21,6 +21,7 @@ use super::{
     member::{self, GroupMembersStep},
     object::{self, SearchPageLimits},
     revocation,
+    rule_cache::RuleCache,
     search_source::SearchCandidateSource,
     single_values::{self, CHANGES_BYTES, CHANGES_FLOOR, CLOCK, SERVER_ID_MAX},
     sso, token, tombstone, unique,
@@ -32,6 +33,7 @@ use super::{
 pub struct ReadView {
     rows: Arc<StateReadView>,
     pub(super) schema: Schema,
+    pub(super) rule_cache: RuleCache,
 }
 
 /// Position in the list of all API tokens: the account and the id of a token.
@@ -61,8 +63,12 @@ pub struct ObjectHistoryPage {
 }
 
 impl ReadView {
-    pub(super) fn of(rows: Arc<StateReadView>, schema: Schema) -> Self {
-        Self { rows, schema }
+    pub(super) fn of(rows: Arc<StateReadView>, schema: Schema, rule_cache: RuleCache) -> Self {
+        Self {
+            rows,
+            schema,
+            rule_cache,
+        }
     }
 
     /// The revision of this read transaction: the index of the last log entry that it includes.

@@ -5,10 +5,10 @@ use std::collections::{BTreeMap, VecDeque};
 
 use quorid_directory::{
     AccountToken, CommandOutcome, CommandReply, ExpiringItem, Expiry, FeatureLevel,
-    GroupMemberChange, GroupMembership, HistoryRecord, HistoryRecordSummary, HolderName,
-    LoginNameReservation, ObjectId, ObjectKind, RequestId, Revision, Schema, SsoConfiguration,
-    StagedChange, StagedChangeId, StateChangeEvent, StateView, StoredHash, Time, TokenId,
-    UniqueValueKey, decide,
+    GroupMemberChange, GroupMembership, HistoryRecord, HistoryRecordSummary, HolderName, LazyRules,
+    LoginNameReservation, ObjectId, ObjectKind, RequestId, Revision, RuleSet, Schema,
+    SsoConfiguration, StagedChange, StagedChangeId, StateChangeEvent, StateView, StoredHash, Time,
+    TokenId, UniqueValueKey, decide,
     delivery::{Item, Receiver, ReceiverId, RemoteCopy},
     reject_above_level,
 };
@@ -21,7 +21,9 @@ use super::{
     command::PartlyDecodedLogCommand,
     counts, deadline, delegation, delivery, expirations, last_login,
     lookups::uncached_lookups,
-    member, object, outcome, redaction, revocation, schema,
+    member, object, outcome, redaction, revocation,
+    rule_cache::RuleCache,
+    schema,
     single_values::{
         self, CHANGES_BYTES, CHANGES_FLOOR, CLOCK, LEVEL, NEXT_NUMBER, SERVER_ID_MAX,
         TIMED_REQUESTS_FLOOR,
@@ -58,6 +60,8 @@ pub struct StateWriteBatch<'b, 't> {
     /// The tombstone or reserved value that expires first, as a cache: `None` if it has to be read, `Some(None)` if
     /// there is none.
     first_due: Option<Option<Expiry>>,
+    rules: LazyRules,
+    rule_cache: RuleCache,
 }
 
 /// The size and the start of the change history, as a write batch has changed them.
@@ -88,7 +92,11 @@ pub(super) struct StateCacheUpdates {
 }
 
 impl<'b, 't> StateWriteBatch<'b, 't> {
-    pub(super) fn begin(batch: &'b mut TableWriteBatch<'t>, schema: Schema) -> Result<Self, Fault> {
+    pub(super) fn begin(
+        batch: &'b mut TableWriteBatch<'t>,
+        schema: Schema,
+        rule_cache: RuleCache,
+    ) -> Result<Self, Fault> {
         let level = single_values::level(batch)?;
         if level >= FeatureLevel::DEFERRED_ROWS {
             batch.allow_deferring();
@@ -107,6 +115,8 @@ impl<'b, 't> StateWriteBatch<'b, 't> {
             oldest: VecDeque::new(),
             outcomes_ahead: OUTCOMES_AHEAD_MIN,
             first_due: None,
+            rules: LazyRules::new(rule_cache.get(batch.sum())),
+            rule_cache,
             outcome_count: batch.count(&outcome::TABLE)?,
             recorded: HistoryExtent {
                 bytes: batch.number(CHANGES_BYTES)?,
@@ -209,6 +219,7 @@ impl<'b, 't> StateWriteBatch<'b, 't> {
     /// Stores the effect of one event, such as a created object. [`command`](Self::command) calls this for all events
     /// of a command.
     pub fn record(&mut self, event: &StateChangeEvent) -> Result<(), Fault> {
+        self.rules.follow(event);
         match event {
             StateChangeEvent::ObjectStored(object) => {
                 if object.kind == ObjectKind::Group && !object::is_there(self.batch, &object.id)? {
@@ -475,6 +486,9 @@ impl<'b, 't> StateWriteBatch<'b, 't> {
             self.batch
                 .set_value(CHANGES_FLOOR, &floor.0.to_be_bytes())?;
         }
+        if let Some(rules) = self.rules.into_known() {
+            self.rule_cache.set(self.batch.sum(), rules);
+        }
         Ok(StateCacheUpdates {
             schema: self.schema_changed.then_some(self.schema),
             revoked: if self.revoked {
@@ -489,6 +503,10 @@ impl<'b, 't> StateWriteBatch<'b, 't> {
 
 impl StateView for StateWriteBatch<'_, '_> {
     uncached_lookups!();
+
+    fn rules(&self) -> Result<RuleSet, Fault> {
+        self.rules.get_or_read(self)
+    }
 
     fn next_number(&self) -> Result<u64, Fault> {
         Ok(self.next_number)

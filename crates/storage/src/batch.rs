@@ -236,7 +236,8 @@ impl<'t> TableWriteBatch<'t> {
     }
 
     /// The checksum over all rows of the state after the changes of this batch.
-    pub(super) fn sum(&self) -> StateRowHashSum {
+    #[must_use]
+    pub fn sum(&self) -> StateRowHashSum {
         self.sum
     }
 

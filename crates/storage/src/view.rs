@@ -29,6 +29,11 @@ pub struct StateReadView {
 }
 
 impl StateReadView {
+    /// The checksum over all rows.
+    pub fn row_sum(&self) -> Result<StateRowHashSum, Fault> {
+        row_sum::stored(self)
+    }
+
     pub(super) fn of(
         database: &StateDatabase,
         tables: StateTableDefinitions,

@@ -1,6 +1,6 @@
 //! The rule of a group: a filter that every server evaluates alike, because it uses no Unicode tables.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use super::{InvalidSearchFilter, SearchFilter};
 use crate::object::{DirectoryObject, ObjectKind, SearchKey};
@@ -144,77 +144,11 @@ impl MemberRule {
         })
     }
 
-    /// The keys under which the index has a group with this rule. They are part of the stored format.
-    ///
-    /// **Invariant:** one of them is among the [`probes`](Self::probes) of each person who matches.
-    pub(crate) fn index_keys(&self) -> Vec<SearchKey> {
-        let mut keys = self
-            .required_keys()
-            .unwrap_or_else(|| vec![unconditional_key()]);
-        keys.push(Self::common_key());
-        keys
-    }
-
-    /// The key that all groups with a rule have.
-    pub(crate) fn common_key() -> SearchKey {
-        key(b"all".to_vec())
-    }
-
-    /// The keys under which the index has the rules that a person may match.
-    pub(crate) fn probes(schema: &Schema, person: &Attributes) -> BTreeSet<SearchKey> {
-        let mut keys = BTreeSet::from([unconditional_key()]);
-        for (&attribute, values) in person {
-            if schema.by_number(attribute).is_some_and(Self::may_name) {
-                for text in values.iter().filter_map(AttributeValue::as_text) {
-                    keys.insert(value_key(attribute, text));
-                    keys.extend(initial_key(attribute, text));
-                }
-            }
+    /// The key under which the index has all groups with a rule. It is part of the stored format.
+    pub(crate) fn index_key() -> SearchKey {
+        SearchKey {
+            attribute: MEMBER_RULE,
+            key: b"all".to_vec(),
         }
-        keys
-    }
-
-    /// Keys of which each member has one; `None` if the rule demands no particular value.
-    fn required_keys(&self) -> Option<Vec<SearchKey>> {
-        match self {
-            Self::And(rules) => rules.iter().find_map(Self::required_keys),
-            Self::Or(rules) => Some(
-                rules
-                    .iter()
-                    .map(Self::required_keys)
-                    .collect::<Option<Vec<_>>>()?
-                    .concat(),
-            ),
-            Self::Not(_) => None,
-            Self::Equal(attribute, value) => Some(vec![value_key(*attribute, value)]),
-            Self::Begins(attribute, prefix) => Some(vec![initial_key(*attribute, prefix)?]),
-        }
-    }
-}
-
-fn unconditional_key() -> SearchKey {
-    key(b"any".to_vec())
-}
-
-fn value_key(attribute: AttributeNumber, text: &str) -> SearchKey {
-    key([
-        &attribute.0.to_be_bytes()[..],
-        b"=",
-        &text.as_bytes().to_ascii_lowercase(),
-    ]
-    .concat())
-}
-
-fn initial_key(attribute: AttributeNumber, text: &str) -> Option<SearchKey> {
-    let initial = text.bytes().next()?.to_ascii_lowercase();
-    Some(key(
-        [&attribute.0.to_be_bytes()[..], &[b'*', initial]].concat()
-    ))
-}
-
-fn key(key: Vec<u8>) -> SearchKey {
-    SearchKey {
-        attribute: MEMBER_RULE,
-        key,
     }
 }
