@@ -272,3 +272,28 @@ async fn a_synchronised_file_gives_no_existing_account_a_role_and_takes_none_una
     );
     assert_eq!(directory.groups_of("p0"), ["lisbon", "reports"]);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_leaver_whose_end_alone_would_give_a_role_is_disabled_instead() {
+    let directory = CliTestCluster::start().await;
+    run(&directory, &sync_command(&directory, &staff(1)));
+    let rule = "member_rule=department=Sales and expires=*";
+    directory.succeed(&[
+        "group",
+        "create",
+        "interim",
+        "--set",
+        "role=operator",
+        "--set",
+        rule,
+    ]);
+
+    let left = with_column(&staff(1).replace("Sales", "Legal"), "expires", "2020-01-01");
+    run(&directory, &sync_command(&directory, &left));
+
+    let history = directory.succeed(&["history", "p0"]);
+    assert!(
+        history.contains("disabled") && !history.contains("interim"),
+        "{history}"
+    );
+}

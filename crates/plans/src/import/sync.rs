@@ -314,10 +314,7 @@ impl Plan {
                 .extend(left.map(|(group, _)| group.group_name.clone()));
             barring(schema, &person.attributes)
         } else {
-            vec![
-                set(schema, DISABLED, "true"),
-                set(schema, MIGRATED_STATE, ABSENT),
-            ]
+            absence(schema)
         };
         if text(schema, &account.attributes, DISABLED) == "true" {
             return Ok(());
@@ -383,19 +380,35 @@ impl Plan {
     }
 
     async fn restrict(&self, import: &Import) -> Result {
-        let disablings = stream::iter(&self.exits).map(|(id, edits)| {
-            import.client.update_account(UpdateAccount {
-                edits: edits.clone(),
-                ..UpdateAccount::of(AccountName::meant_by(id))
-            })
-        });
+        let disablings =
+            stream::iter(&self.exits).map(|(id, edits)| self.keep_out(import, id, edits));
         disablings
             .buffer_unordered(import.in_flight)
-            .try_for_each(async |_| Ok(()))
+            .try_collect::<()>()
             .await?;
         for (group, members) in &self.removals {
             change_members(&import.client, group, members.clone()).await?;
         }
+        Ok(())
+    }
+
+    /// Rules can name `expires` and `valid_from`. If these edits cannot be shown to give no role, the person is disabled instead.
+    async fn keep_out(&self, import: &Import, id: &str, edits: &[AttributeEdit]) -> Result {
+        let Import { client, schema, .. } = import;
+        let change = |edits| UpdateAccount {
+            edits,
+            ..UpdateAccount::of(AccountName::meant_by(id))
+        };
+        let checked = self
+            .closed_rules
+            .check(client, schema, change(edits.to_vec()))
+            .await;
+        if let Ok(checked) = checked
+            && client.update_account(checked).await.is_ok()
+        {
+            return Ok(());
+        }
+        client.update_account(change(absence(schema))).await?;
         Ok(())
     }
 
@@ -525,6 +538,14 @@ fn text<'a>(schema: &Schema, attributes: &'a [Attribute], number: AttributeNumbe
 
 fn set(schema: &Schema, number: AttributeNumber, value: &str) -> AttributeEdit {
     AttributeEdit::replace(&schema.name(number).name, [value.to_owned()])
+}
+
+/// The edits that disable a person until a file lists her again.
+fn absence(schema: &Schema) -> Vec<AttributeEdit> {
+    vec![
+        set(schema, DISABLED, "true"),
+        set(schema, MIGRATED_STATE, ABSENT),
+    ]
 }
 
 /// Those of the values that keep a person from logging in now, as edits.
