@@ -200,6 +200,19 @@ mod tests {
 
     use super::*;
 
+    #[tokio::test(start_paused = true)]
+    async fn a_deferred_notice_waits_longer_each_time_and_holds_up_no_other() {
+        let [failing, other] = [1, 2].map(|id| Notice::Review(ObjectId::from_bytes([id; 16])));
+        let mut progress = Progress::default();
+        for half_pause in [LOOK, 2 * LOOK, 4 * LOOK] {
+            progress.defer(failing);
+            sleep(half_pause).await;
+            assert!(!progress.is_due(&failing) && progress.is_due(&other));
+            sleep(half_pause).await;
+            assert!(progress.is_due(&failing));
+        }
+    }
+
     #[test]
     fn names_stay_text_and_the_link_has_a_line_in_every_language() {
         let review = Topic::Review {
