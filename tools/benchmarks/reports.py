@@ -28,7 +28,9 @@ DIVISIONS = 10
 # Rounds in which each person gets another title, and in which somebody of each team joins another one.
 TITLE_ROUNDS = 8
 JOIN_ROUNDS = 22
-LOGINS = 300
+# Logins with and without a report take turns, so that a busy minute of the machine slows both.
+TURNS = 10
+LOGINS = 100
 
 
 def main() -> None:
@@ -121,21 +123,24 @@ class Site:
 
     def slowdown(self, client: LoginClient, options: list[str]) -> float:
         """The p99 of logins while a report is repeated, divided by that without it."""
-        quiet = login_p99_s(client)
-        with ThreadPoolExecutor() as threads:
-            loaded = threads.submit(login_p99_s, client)
-            while not loaded.done():
-                self.report(options)
-        return loaded.result() / quiet
+        quiet, loaded = [], []
+        for _ in range(TURNS):
+            quiet += login_times_s(client)
+            with ThreadPoolExecutor() as threads:
+                logins = threads.submit(login_times_s, client)
+                while not logins.done():
+                    self.report(options)
+            loaded += logins.result()
+        return quantiles(loaded, n=100)[-1] / quantiles(quiet, n=100)[-1]
 
 
-def login_p99_s(client: LoginClient) -> float:
+def login_times_s(client: LoginClient) -> list[float]:
     seconds = []
     for _ in range(LOGINS):
         began = time.perf_counter()
         client.log_in("visitor")
         seconds.append(time.perf_counter() - began)
-    return quantiles(seconds, n=100)[-1]
+    return seconds
 
 
 def peak_mib(pid: int) -> float:
