@@ -22,7 +22,8 @@ use super::{
     },
     metrics::Pick as _,
     peer_service::IntoGrpcStatus as _,
-    wire::proto,
+    read_barrier::Witness,
+    wire::{self, proto},
 };
 
 /// Function that counts wrong passwords which other servers report to the leader. Returns `None` while the server is
@@ -54,9 +55,12 @@ impl RaftNode {
 
     /// Returns the read index: the revisions that a follower must have applied before it answers a
     /// read that begins now. Only the leader knows them.
-    pub(super) async fn read_index(&self) -> Result<ReadIndexRevisions, ServerUnavailable> {
+    pub(super) async fn read_index(
+        &self,
+        witness: Option<Witness>,
+    ) -> Result<ReadIndexRevisions, ServerUnavailable> {
         let last = self.raft().metrics().pick(|now| now.last_log_index);
-        self.read_barrier().await?;
+        self.read_barrier_with(witness).await?;
         Ok(ReadIndexRevisions {
             // The revision is read from the state itself, because the Raft engine updates its metrics only after
             // clients have received their responses.
@@ -80,12 +84,25 @@ pub(super) async fn propose(
 
 /// Answers a follower that asks which revisions it must have applied before it answers a read that
 /// begins now.
-pub(super) async fn read_index(node: &RaftNode) -> Result<proto::ReadIndexResponse, Status> {
-    let index = node.read_index().await.map_err(refused)?;
+pub(super) async fn read_index(
+    node: &RaftNode,
+    from: u64,
+    request: proto::ReadIndexRequest,
+) -> Result<proto::ReadIndexResponse, Status> {
+    let index = node
+        .read_index(witness(from, request.vote))
+        .await
+        .map_err(refused)?;
     Ok(proto::ReadIndexResponse {
         acknowledged: index.acknowledged.0,
         last: index.last.0,
     })
+}
+
+/// Servers before 0.4 send no vote.
+fn witness(server: u64, vote: Option<quorid_state::proto::Vote>) -> Option<Witness> {
+    let vote = wire::vote_from(vote).ok()?;
+    Some(Witness { server, vote })
 }
 
 /// Counts a password attempt at another server, and returns how long that server must wait before

@@ -36,6 +36,10 @@ impl LastRaftVoteToPersist {
         self.kept.fetch_max(term, Ordering::Relaxed);
     }
 
+    pub(super) fn get(&self) -> Option<RaftVote> {
+        *self.last.lock()
+    }
+
     /// Raft term of the last vote that is on disk.
     pub(super) fn kept_term(&self) -> u64 {
         self.kept.load(Ordering::Relaxed)

@@ -3,7 +3,10 @@
 
 use std::{
     future::Future,
-    sync::atomic::{AtomicU64, Ordering},
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering},
+    },
     time::Duration,
 };
 
@@ -18,8 +21,9 @@ use tracing::debug;
 use super::{
     ClusterMember, RaftNode, ServerUnavailable,
     bootstrap::status_text,
+    last_vote::LastRaftVoteToPersist,
     network::{PeerClientFactory, PeerGrpcClient},
-    wire::proto,
+    wire::{self, proto},
 };
 
 /// Number of requests that this server has forwarded to leaders for its own clients.
@@ -105,6 +109,7 @@ impl From<ServerUnavailable> for ForwardedRequestError {
 /// Sends requests of a follower's clients to the current leader.
 pub(super) struct RequestToLeaderForwarder {
     peers: PeerClientFactory,
+    given: Arc<LastRaftVoteToPersist>,
     /// Server id of the last leader that got a request, and the gRPC client for that leader.
     open: Mutex<Option<(u64, PeerGrpcClient)>>,
     /// Number of requests to the leader for a read index that were started.
@@ -117,9 +122,10 @@ pub(super) struct RequestToLeaderForwarder {
 }
 
 impl RequestToLeaderForwarder {
-    pub(super) fn new(peers: PeerClientFactory) -> Self {
+    pub(super) fn new(peers: PeerClientFactory, given: Arc<LastRaftVoteToPersist>) -> Self {
         Self {
             peers,
+            given,
             open: Mutex::default(),
             begun: AtomicU64::new(0),
             last: tokio::sync::Mutex::default(),
@@ -172,7 +178,9 @@ impl RequestToLeaderForwarder {
         }
         let number = self.begun.fetch_add(1, Ordering::SeqCst) + 1;
         let mut client = self.client(leader);
-        let answer = client.read_index(proto::ReadIndexRequest {});
+        let answer = client.read_index(proto::ReadIndexRequest {
+            vote: self.given.get().as_ref().map(wire::vote_message),
+        });
         let lost = || node.not_leader(Some(leader.id));
         let answer = self.ask(node, leader, until, answer, lost).await;
         let index = answer.map(|answer| ReadIndexRevisions {

@@ -162,7 +162,10 @@ impl RaftNode {
             }
             loop {
                 let index = match search.next().await? {
-                    None => self.read_index().await.map_err(ForwardedRequestError::from),
+                    None => self
+                        .read_index(None)
+                        .await
+                        .map_err(ForwardedRequestError::from),
                     Some(leader) => {
                         let channel = &self.inner.leader;
                         channel.read_index(self, &leader, search.until).await

@@ -125,7 +125,7 @@ use self::{
     metrics::Pick as _,
     network::PeerClientFactory,
     peer_logins::LoginsCallback,
-    read_barrier::ReadBarrier,
+    read_barrier::{ReadBarrier, Witness},
     revision_waiters::SharedRevisionWaiterQueue,
     secret_store::ClusterSecretStore,
     types::{AppliedLogEntryResult, EncodedLogCommand, RaftEngine, TypeConfig},
@@ -338,12 +338,17 @@ impl RaftNode {
     /// Waits until [`read`](Self::read) shows every change that any server had acknowledged before
     /// this call. Returns an error if this server is not the leader.
     pub async fn read_barrier(&self) -> Result<(), ServerUnavailable> {
+        self.read_barrier_with(None).await
+    }
+
+    async fn read_barrier_with(&self, witness: Option<Witness>) -> Result<(), ServerUnavailable> {
         self.check_leader()?;
         if is_planted(PlantedBug::ReadSkipsBarrier) {
             return Ok(());
         }
-        let pass =
-            self.while_leader_known(self.inner.barrier.pass(), || ServerUnavailable::NoQuorum);
+        let pass = self.while_leader_known(self.inner.barrier.pass_with(witness), || {
+            ServerUnavailable::NoQuorum
+        });
         match pass.await? {
             Ok(()) => Ok(()),
             Err(error) => Err(error.unavailable(|| self.not_leader(None))),
@@ -353,7 +358,7 @@ impl RaftNode {
     /// Waits until [`read`](Self::read) shows the effect of every entry that this leader's log had at the time of the
     /// call.
     pub async fn wait_log_applied(&self) -> Result<(), ServerUnavailable> {
-        let index = self.read_index().await?;
+        let index = self.read_index(None).await?;
         self.wait_applied(index.last).await
     }
 

@@ -616,7 +616,10 @@ impl Peer for PeerService {
         request: Request<proto::ReadIndexRequest>,
     ) -> Result<Response<proto::ReadIndexResponse>, Status> {
         let node = self.node_for(&request)?;
-        Ok(Response::new(answer_followers::read_index(&node).await?))
+        let from = introduction(request.metadata())?.from;
+        answer_followers::read_index(&node, from, request.into_inner())
+            .await
+            .map(Response::new)
     }
 
     async fn count_guess(

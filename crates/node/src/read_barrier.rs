@@ -8,6 +8,8 @@
 //! entry of its own term. The barrier waits until that entry is applied. It also waits for every entry that the leader
 //! has reported to other servers as committed, so that a client which saw a change there also sees it here. The barrier
 //! uses no clock, and causes no work for the Raft engine.
+//!
+//! A follower sends its last vote with its request. If it and the leader are a majority, nobody else is asked.
 
 use std::{future::Future, sync::Arc, time::Duration};
 
@@ -45,11 +47,21 @@ pub(crate) enum ReadBarrierError {
     Stopped,
 }
 
+/// The last vote of another server, at a time after a read has begun.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Witness {
+    pub(crate) server: u64,
+    pub(crate) vote: RaftVote,
+}
+
 /// Barrier for linearizable reads: asks a majority of the voters whether this server still leads, once for many
 /// readers.
 #[derive(Clone)]
 pub(crate) struct ReadBarrier {
     waiting: mpsc::Sender<ReadBarrierResultSender>,
+    own: OwnState,
+    /// Time-out of a round.
+    patience: Duration,
 }
 
 impl ReadBarrier {
@@ -64,15 +76,49 @@ impl ReadBarrier {
         let (waiting, queue) = mpsc::channel(WAITING_MAX);
         let election = Duration::from_millis(timing.election_max_ms);
         let ask_again = Duration::from_millis(timing.heartbeat_ms);
-        let rounds = ReadBarrierTask {
+        let patience = 2 * election;
+        let own = OwnState {
             raft,
             given,
             told: peers.sent_commit_index().clone(),
+        };
+        let rounds = ReadBarrierTask {
+            own: own.clone(),
             voters: LeadershipCheckStreams::new(peers, election, ask_again),
             ask_again,
             begun: None,
         };
-        (Self { waiting }, rounds.run(queue, 2 * election))
+        (
+            Self {
+                waiting,
+                own,
+                patience,
+            },
+            rounds.run(queue, patience),
+        )
+    }
+
+    /// Like [`pass`](Self::pass), for a read that began before the witness looked at its vote.
+    pub(crate) async fn pass_with(&self, witness: Option<Witness>) -> Result<(), ReadBarrierError> {
+        if let Some(witness) = witness {
+            let shown = self.own.told.index();
+            let Leadership {
+                this,
+                vote,
+                members,
+            } = self.own.leadership()?;
+            if witness.vote.leader_id == vote.leader_id
+                && is_majority(members.membership(), &[this, witness.server])
+            {
+                let applied = self.own.applied(|last| {
+                    last.leader_id.term >= vote.leader_id.term && last.index >= shown
+                });
+                return timeout(self.patience, applied)
+                    .await
+                    .unwrap_or(Err(ReadBarrierError::NoQuorum));
+            }
+        }
+        self.pass().await
     }
 
     /// Waits until a read transaction of this server shows every change that was acknowledged before this call.
@@ -87,9 +133,7 @@ impl ReadBarrier {
 }
 
 struct ReadBarrierTask {
-    raft: RaftEngine,
-    given: Arc<LastRaftVoteToPersist>,
-    told: AnnouncedCommit,
+    own: OwnState,
     voters: LeadershipCheckStreams,
     /// Pause before the voters that have not confirmed this server's leadership are asked again.
     ask_again: Duration,
@@ -116,12 +160,12 @@ impl ReadBarrierTask {
     }
 
     async fn round(&mut self) -> Result<(), ReadBarrierError> {
-        let shown = self.told.index();
+        let shown = self.own.told.index();
         let Leadership {
             this,
             vote,
             members,
-        } = self.leadership()?;
+        } = self.own.leadership()?;
         let begins = self.begin(&vote).await?;
         self.voters.follow(&members, this);
         let members = members.membership();
@@ -142,7 +186,7 @@ impl ReadBarrierTask {
                 biased;
                 answer = self.voters.answer() => round.record_answer(&answer),
                 () = sleep_until(ask_all) => {
-                    if self.leadership()?.vote != vote {
+                    if self.own.leadership()?.vote != vote {
                         return Err(ReadBarrierError::NotLeader);
                     }
                     self.voters.ask(&vote, |id| !round.held.contains(&id));
@@ -157,18 +201,7 @@ impl ReadBarrierTask {
         if late {
             self.voters.prefer(&round.held);
         }
-        self.applied(|last| last.index >= shown).await
-    }
-
-    /// The vote that elected this leader, and the members of the cluster. Returns an error if this
-    /// server does not lead, or has given another vote since.
-    fn leadership(&self) -> Result<Leadership, ReadBarrierError> {
-        let leadership = self.raft.server_metrics().pick(Leadership::of)?;
-        if self.given.is_for(&leadership.vote) {
-            Ok(leadership)
-        } else {
-            Err(ReadBarrierError::NotLeader)
-        }
+        self.own.applied(|last| last.index >= shown).await
     }
 
     /// Waits until this leader has applied an entry of its own term, and so all entries of earlier
@@ -178,9 +211,30 @@ impl ReadBarrierTask {
         if self.begun == Some(term) {
             return Ok(false);
         }
-        self.applied(|last| last.leader_id.term >= term).await?;
+        self.own.applied(|last| last.leader_id.term >= term).await?;
         self.begun = Some(term);
         Ok(true)
+    }
+}
+
+/// What a barrier needs to know of this server.
+#[derive(Clone)]
+struct OwnState {
+    raft: RaftEngine,
+    given: Arc<LastRaftVoteToPersist>,
+    told: AnnouncedCommit,
+}
+
+impl OwnState {
+    /// The vote that elected this leader, and the members of the cluster. Returns an error if this
+    /// server does not lead, or has given another vote since.
+    fn leadership(&self) -> Result<Leadership, ReadBarrierError> {
+        let leadership = self.raft.server_metrics().pick(Leadership::of)?;
+        if self.given.is_for(&leadership.vote) {
+            Ok(leadership)
+        } else {
+            Err(ReadBarrierError::NotLeader)
+        }
     }
 
     /// Waits until the last log entry that this server has applied fulfils the condition.

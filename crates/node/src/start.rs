@@ -524,7 +524,7 @@ impl RaftNode {
             Arc::clone(&compared),
             (disk, fault.clone()),
         ));
-        let leader = RequestToLeaderForwarder::new(peers.clone());
+        let leader = RequestToLeaderForwarder::new(peers.clone(), Arc::clone(gate.given()));
         let (given, asked) = (Arc::clone(gate.given()), peers.clone());
         let (barrier, rounds) = ReadBarrier::new(raft.clone(), given, asked, config.timing);
         // The task that asks voters runs on a thread for client connections, so that readers on that thread need not

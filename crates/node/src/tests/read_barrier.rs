@@ -9,7 +9,10 @@ use tokio::time::timeout;
 use tonic::{Code, Status};
 
 use super::harness::{TestCluster, create};
-use crate::wire::{self, proto};
+use crate::{
+    read_barrier::Witness,
+    wire::{self, proto},
+};
 
 const PATIENCE: Duration = Duration::from_secs(10);
 
@@ -118,4 +121,40 @@ async fn a_change_that_was_visible_on_a_follower_is_visible_on_the_leader() {
     let seen = leader.read().expect("a view").revision().expect("one");
     assert!(seen > before);
     write.await.expect("no panic").expect("written");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 4)]
+async fn a_voter_that_sends_its_vote_for_the_leader_saves_the_round() {
+    let mut cluster = TestCluster::new(3).await;
+    cluster.start(&[0, 1, 2]).await;
+    cluster.write(0..1).await;
+    let (first, leader) = cluster.leader().await;
+    leader.read_barrier().await.expect("all answer");
+    let term = leader.state().term;
+    let candidate = leader.state().this;
+    for other in [1, 2] {
+        cluster.kill_and_wait((first + other) % 3).await;
+    }
+    let passes = async |server, term| {
+        let vote = wire::vote(StoredRaftVote {
+            term,
+            candidate,
+            committed: true,
+        });
+        leader
+            .inner
+            .barrier
+            .pass_with(Some(Witness { server, vote }))
+            .await
+            .is_ok()
+    };
+
+    let voter = candidate % 3 + 1;
+    assert!(passes(voter, term).await);
+    let refused = tokio::join!(
+        passes(voter, term + 1),
+        passes(candidate, term),
+        passes(4, term)
+    );
+    assert_eq!(refused, (false, false, false));
 }
