@@ -464,6 +464,12 @@ impl RaftNode {
         self.inner.cluster.clone()
     }
 
+    /// The threads of this server.
+    #[must_use]
+    pub fn threads(&self) -> Arc<dyn Executor> {
+        Arc::clone(&self.inner.threads)
+    }
+
     /// The status of this server.
     pub fn status(&self) -> Result<ServerStatus, Fault> {
         let metrics = self.inner.raft.metrics().pick(Clone::clone);

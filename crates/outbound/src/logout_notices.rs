@@ -177,6 +177,7 @@ impl LogoutNoticeSender {
             let signed = service
                 .sso()
                 .signed_logout_notice(issuer.as_ref()?, notice.clone())
+                .await
                 .ok()?;
             let sent = self.send(&signed).await;
             Some((signed, sent))

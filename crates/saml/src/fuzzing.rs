@@ -75,7 +75,8 @@ fn response(text: &str) -> Option<String> {
         session_ends_ms: None,
     };
     assertion
-        .response(&Certificate(Vec::new()), |_| Vec::new())
+        .response()
+        .sign(&Certificate(Vec::new()), |_| Vec::new())
         .ok()
 }
 

@@ -25,7 +25,7 @@ pub use self::{
     reader::Error,
     registration::{Demands, Registration, UnknownIndex, Unmet},
     request::AuthnRequest,
-    response::{Assertion, NameFormat, Refusal, Status},
+    response::{Assertion, NameFormat, Refusal, Status, UnsignedResponse},
     writer::ForbiddenCharacter,
 };
 

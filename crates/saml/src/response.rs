@@ -73,30 +73,58 @@ pub struct Assertion<'a> {
     pub session_ends_ms: Option<u64>,
 }
 
-impl Assertion<'_> {
+/// A response and its assertion, before they are signed.
+pub struct UnsignedResponse {
+    response: Element,
+    response_id: String,
+    assertion: Element,
+    assertion_id: String,
+}
+
+impl UnsignedResponse {
     /// Writes the response. `sign` makes the RSA-SHA256 signatures of the assertion, and then of the response.
-    pub fn response(
-        &self,
+    pub fn sign(
+        self,
         certificate: &Certificate,
         sign: impl Fn(&[u8]) -> Vec<u8>,
     ) -> Result<String, ForbiddenCharacter> {
+        let assertion = signed(self.assertion, &self.assertion_id, certificate, &sign)?;
+        signed(
+            self.response.child(assertion),
+            &self.response_id,
+            certificate,
+            &sign,
+        )?
+        .canonical()
+    }
+}
+
+impl Assertion<'_> {
+    /// Builds the response.
+    #[must_use]
+    pub fn response(&self) -> UnsignedResponse {
         let message = |element: Element, id: &str| {
             let element = element.attribute("ID", id).attribute("Version", "2.0");
             element
                 .attribute("IssueInstant", &time(self.issued_at_ms))
                 .child(Element::new(SAML, "Issuer").text(self.issuer))
         };
-        let id = format!("_a{}", self.id);
-        let assertion = message(Element::new(SAML, "Assertion"), &id).children(self.statements());
-        let assertion = signed(assertion, &id, certificate, &sign)?;
-        let id = format!("_r{}", self.id);
+        let assertion_id = format!("_a{}", self.id);
+        let assertion =
+            message(Element::new(SAML, "Assertion"), &assertion_id).children(self.statements());
+        let response_id = format!("_r{}", self.id);
         let success = Element::new(SAMLP, "StatusCode")
             .attribute("Value", "urn:oasis:names:tc:SAML:2.0:status:Success");
-        let response = message(Element::new(SAMLP, "Response"), &id)
+        let response = message(Element::new(SAMLP, "Response"), &response_id)
             .attribute("Destination", self.consumer)
             .optional("InResponseTo", self.request)
-            .children([Element::new(SAMLP, "Status").child(success), assertion]);
-        signed(response, &id, certificate, &sign)?.canonical()
+            .child(Element::new(SAMLP, "Status").child(success));
+        UnsignedResponse {
+            response,
+            response_id,
+            assertion,
+            assertion_id,
+        }
     }
 
     fn statements(&self) -> Vec<Element> {

@@ -176,6 +176,7 @@ pub struct DirectoryService {
     audit: Option<Arc<AuditLineQueue>>,
     refusals: Mutex<RefusalAuditRateLimiter>,
     sso: sso::State,
+    signer: sso::Signer,
     providers: providers::Remote,
     admission: Admission,
     /// Time of the last new object id in ms, and the number of earlier ids with that time.
@@ -199,6 +200,7 @@ impl DirectoryService {
         let logins = VerifiedLoginCache::new(entropy.as_ref());
         let passwords = Arc::new(passwords);
         Self {
+            signer: sso::Signer::new(node.threads()),
             node,
             access,
             self_rename,

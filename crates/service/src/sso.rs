@@ -25,6 +25,7 @@ mod proofs;
 mod pushed;
 mod refresh_text;
 mod revocation;
+mod signer;
 mod site;
 mod stale_logins;
 mod tokens;
@@ -35,7 +36,6 @@ use std::sync::Arc;
 use quorid_directory::{FeatureLevel, TokenId};
 use quorid_storage::Fault;
 
-pub(crate) use self::apps::to_sso_app;
 pub use self::{
     apis::LoginApi,
     appearance::{AppIconChange, InvalidLoginPageAppearance, LoginPageAppearanceChange},
@@ -56,6 +56,7 @@ pub use self::{
     site::SiteUpdate,
     tokens::Redeemed,
 };
+pub(crate) use self::{apps::to_sso_app, signer::Signer};
 use self::{grants::device::DeviceLoginPollTimes, issuer::SsoIssuerCache, memo::Memo};
 use crate::DirectoryService;
 

@@ -35,6 +35,11 @@ pub trait Executor: Send + Sync + 'static {
         self.run(work);
     }
 
+    /// Number of functions that the pool can compute at the same time.
+    fn cores(&self) -> usize {
+        1
+    }
+
     /// Returns the tokio runtime of a thread for client connections. Successive calls return the
     /// threads in turn.
     fn connection_runtime(&self) -> Handle;
@@ -145,6 +150,10 @@ impl ConnectionRuntimeThread {
 }
 
 impl Executor for SystemThreadExecutor {
+    fn cores(&self) -> usize {
+        thread::available_parallelism().map_or(1, usize::from)
+    }
+
     fn run(&self, work: Box<dyn FnOnce() + Send>) {
         drop(tokio::task::spawn_blocking(work));
     }

@@ -110,7 +110,7 @@ impl Sso<'_> {
                 (redeemed, api)
             }
             OauthGrantToRedeem::ClientCredentials => {
-                return self.issue_machine_token(caller, sso, client, request);
+                return self.issue_machine_token(caller, sso, client, request).await;
             }
             OauthGrantToRedeem::TokenExchange {
                 subject_token,
@@ -125,7 +125,7 @@ impl Sso<'_> {
                 });
             }
         };
-        self.sign_tokens(sso, client, redeemed, api)
+        self.sign_tokens(caller, sso, client, redeemed, api).await
     }
 
     /// Chooses among the APIs of a login: the one that a request names, or else the first that has its scopes, or else the first.

@@ -34,13 +34,13 @@ pub struct Issuer {
     /// through the browser.
     pub(crate) secret: Arc<ClusterSecret>,
     /// Key that signs new tokens by RS256.
-    rs256_key: JwtSigningKey,
+    rs256_key: Arc<JwtSigningKey>,
     /// Key that signs new tokens by ES256. There is none below feature level 9.
-    es256_key: Option<JwtSigningKey>,
+    es256_key: Option<Arc<JwtSigningKey>>,
     /// Public keys for verifying all signed tokens that have not expired.
     pub public_keys: Vec<JwtVerificationKey>,
     /// Keys that sign SAML, the oldest first.
-    saml_keys: Vec<(Certificate, JwtSigningKey)>,
+    saml_keys: Vec<(Certificate, Arc<JwtSigningKey>)>,
     /// Appearance of the login page.
     pub appearance: LoginPageAppearance,
     pub(super) site: Site,
@@ -63,7 +63,7 @@ impl Issuer {
     }
 
     /// The key with this id, or else the oldest.
-    fn saml_key(&self, id: &str) -> Option<&(Certificate, JwtSigningKey)> {
+    fn saml_key(&self, id: &str) -> Option<&(Certificate, Arc<JwtSigningKey>)> {
         let chosen = self
             .saml_keys
             .iter()
@@ -119,7 +119,7 @@ impl Deref for CurrentIssuer {
 impl CurrentIssuer {
     /// Key that signs new tokens by an algorithm. While that has no key yet, it is the key for RS256, which OpenID
     /// Connect requires of every issuer.
-    pub(super) fn signing_key(&self, algorithm: JwtSigningAlgorithm) -> &JwtSigningKey {
+    pub(super) fn signing_key(&self, algorithm: JwtSigningAlgorithm) -> &Arc<JwtSigningKey> {
         match algorithm {
             JwtSigningAlgorithm::Rs256 => &self.rs256_key,
             JwtSigningAlgorithm::Es256 => self.es256_key.as_ref().unwrap_or(&self.rs256_key),
@@ -127,7 +127,7 @@ impl CurrentIssuer {
     }
 
     /// Key that signs for an app with this `saml_key`.
-    pub(super) fn saml_signing_key(&self, id: &str) -> Option<&(Certificate, JwtSigningKey)> {
+    pub(super) fn saml_signing_key(&self, id: &str) -> Option<&(Certificate, Arc<JwtSigningKey>)> {
         self.saml_key(id)
     }
 
@@ -242,7 +242,9 @@ fn decrypt_issuer(
     let decrypt = |key: &SsoSigningKey, algorithm| {
         let private = secret.unwrap_bytes(PRIVATE_KEY, &key.private);
         let private = private.ok_or("the cluster secret does not decrypt the signing key")?;
-        JwtSigningKey::from_pkcs8(algorithm, &private, nonces).map_err(|error| error.to_string())
+        JwtSigningKey::from_pkcs8(algorithm, &private, nonces)
+            .map(Arc::new)
+            .map_err(|error| error.to_string())
     };
     let signing_key = |algorithm: JwtSigningAlgorithm| {
         stored

@@ -36,7 +36,7 @@ impl Sso<'_> {
     }
 
     /// Signs a back-channel logout notice.
-    pub fn signed_logout_notice(
+    pub async fn signed_logout_notice(
         self,
         sso: &CurrentIssuer,
         notice: LogoutNotice,
@@ -55,6 +55,7 @@ impl Sso<'_> {
                 .object(&notice.account)?
                 .and_then(|account| chosen.of(&account)),
         };
+        drop(view);
         let claims = logout_token_claims(
             &sso.issuer,
             &client_id,
@@ -64,7 +65,16 @@ impl Sso<'_> {
             self.service.clock.now().0,
         );
         let algorithm = app.as_ref().map(signing_algorithm).unwrap_or_default();
-        let token = sso.signing_key(algorithm).sign(LOGOUT_TOKEN_TYPE, &claims);
+        let token = self
+            .service
+            .signer
+            .sign_token(
+                None,
+                sso.signing_key(algorithm),
+                LOGOUT_TOKEN_TYPE,
+                claims.into(),
+            )
+            .await?;
         Ok(SignedLogoutNotice {
             address: app
                 .map(|it| it.text(LOGOUT_NOTICE_ADDRESS).to_owned())

@@ -18,6 +18,7 @@ use super::{
     apps::{signing_algorithm, to_sso_app},
     refresh_text,
 };
+use crate::Caller;
 
 /// Maximum number of access tokens whose signatures a server remembers. One takes about 600 bytes.
 const VERIFIED_MAX: usize = 2_048;
@@ -38,8 +39,9 @@ pub struct Redeemed {
 
 impl Sso<'_> {
     /// Signs an access token for a login and, for the scope `openid`, an ID token.
-    pub(super) fn sign_tokens(
+    pub(super) async fn sign_tokens(
         self,
+        caller: &Caller,
         sso: &CurrentIssuer,
         client: &AuthenticatedClient,
         redeemed: Redeemed,
@@ -71,8 +73,8 @@ impl Sso<'_> {
             }),
             ..Access::of_grant(&active, scopes)
         };
-        let (claims, response) = self.sign_access_token(sso, client, &access)?;
-        let id_token = scopes.contains(OauthScope::Openid).then(|| {
+        let (claims, response) = self.sign_access_token(caller, sso, client, &access).await?;
+        let id_token = if scopes.contains(OauthScope::Openid) {
             let claimed_until = active
                 .profile
                 .claimed_until(active.user.claimed_groups(scopes));
@@ -91,8 +93,16 @@ impl Sso<'_> {
                 expires_at_ms: until_ms.min(claims.issued_at_ms + app.id_token_lifetime_ms),
             };
             let key = sso.signing_key(app.signing_algorithm);
-            SecretFromOauthClient::new(key.sign(ID_TOKEN_TYPE, &id_token.claims(&sso.issuer)))
-        });
+            let token = self.service.signer.sign_token(
+                caller.source(),
+                key,
+                ID_TOKEN_TYPE,
+                id_token.claims(&sso.issuer).into(),
+            );
+            Some(SecretFromOauthClient::new(token.await?))
+        } else {
+            None
+        };
         // The secret of any other app binds its refresh token.
         let refresh_token = match &client.proof_key {
             Some(key) if app.registration.is_public => refresh_text::bind(sso, &refresh_token, key),
@@ -110,8 +120,9 @@ impl Sso<'_> {
 
     /// Signs an access token that expires with the first thing that it relies on, at the latest. Returns its claims, and
     /// a response with it alone.
-    pub(super) fn sign_access_token(
+    pub(super) async fn sign_access_token(
         self,
+        caller: &Caller,
         sso: &CurrentIssuer,
         client: &AuthenticatedClient,
         access: &Access,
@@ -131,7 +142,11 @@ impl Sso<'_> {
         drop(view);
         all.extend(claims.claims(&sso.issuer));
         let key = sso.signing_key(signing_algorithm(access.receiver()));
-        let token = key.sign(claims.header_type(), &all);
+        let token = self
+            .service
+            .signer
+            .sign_token(caller.source(), key, claims.header_type(), all.into())
+            .await?;
         let response = OauthTokenResponse {
             access_token: SecretFromOauthClient::new(token),
             token_type: claims.token_type(),

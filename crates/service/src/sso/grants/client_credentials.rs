@@ -13,7 +13,7 @@ use crate::{
 };
 
 impl Sso<'_> {
-    pub(super) fn issue_machine_token(
+    pub(super) async fn issue_machine_token(
         self,
         caller: &Caller,
         sso: &CurrentIssuer,
@@ -21,7 +21,7 @@ impl Sso<'_> {
         request: &ApiRequest,
     ) -> Result<OauthTokenResponse, GrantError> {
         let access = self.machine_access(client, request)?;
-        let (claims, response) = self.sign_access_token(sso, client, &access)?;
+        let (claims, response) = self.sign_access_token(caller, sso, client, &access).await?;
         self.service.token_issued(
             caller,
             "issue_token",

@@ -123,6 +123,7 @@ impl Sso<'_> {
     ) -> Result<String, SamlError> {
         let (certificate, key) = sso
             .saml_signing_key(app.account.text(SAML_KEY))
+            .cloned()
             .ok_or(SamlError::NoKey)?;
         let (account, seed) = (user.account.id, self.service.random_bytes::<16>());
         let id = sso.derive_id("grant id", &seed);
@@ -190,6 +191,9 @@ impl Sso<'_> {
                 .min()
                 .filter(|it| *it < u64::MAX),
         };
-        Ok(assertion.response(certificate, |message| key.signature(message))?)
+        let response = assertion.response();
+        let sign = move || response.sign(&certificate, |message| key.signature(message));
+        let signed = self.service.signer.run(caller.source(), sign).await;
+        Ok(signed.map_err(GrantError::from)??)
     }
 }

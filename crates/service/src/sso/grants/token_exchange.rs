@@ -55,6 +55,7 @@ impl Sso<'_> {
             wanted.scopes = allowed;
         }
         let api = self.grant_scopes(&view, held.exchange_by(from), wanted)??;
+        drop(view);
         // Whether a factor that is not confirmed counts is each receiver's own choice.
         let person = &held.profile.account().id;
         let counts = held.login.is_some_and(LoginMethod::is_trusted)
@@ -83,7 +84,7 @@ impl Sso<'_> {
             actors: held.actors.into_iter().chain([from.clone()]).collect(),
             ..held
         };
-        let (claims, response) = self.sign_access_token(sso, client, &access)?;
+        let (claims, response) = self.sign_access_token(caller, sso, client, &access).await?;
         self.service.token_issued(
             caller,
             "exchange_token",

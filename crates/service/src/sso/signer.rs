@@ -1,0 +1,56 @@
+//! Makes RSA signatures in the pool. One takes as long as twenty requests, which would wait for it on a thread for connections.
+
+use std::sync::Arc;
+
+use quorid_oidc::{JwtSigningAlgorithm, JwtSigningKey};
+use quorid_runtime::{seams::Executor, source::SourceAddress, turns::FairSemaphore};
+use quorid_storage::Fault;
+use serde_json::Value;
+
+/// Number of signatures that run at once for each core. With one, a core would idle until the next request is woken.
+const SIGNATURES_PER_CORE: usize = 2;
+
+/// Queue of signatures, in which client addresses take turns.
+pub(crate) struct Signer {
+    threads: Arc<dyn Executor>,
+    turns: FairSemaphore,
+}
+
+impl Signer {
+    pub(crate) fn new(threads: Arc<dyn Executor>) -> Self {
+        Self {
+            turns: FairSemaphore::of(SIGNATURES_PER_CORE * threads.cores()),
+            threads,
+        }
+    }
+
+    /// Signs a JWT. ES256 takes little more than a change of threads, so it stays on this one.
+    pub(super) async fn sign_token(
+        &self,
+        from: Option<SourceAddress>,
+        key: &Arc<JwtSigningKey>,
+        header_type: &'static str,
+        claims: Value,
+    ) -> Result<String, Fault> {
+        match key.public().algorithm() {
+            JwtSigningAlgorithm::Es256 => Ok(key.sign(header_type, &claims)),
+            JwtSigningAlgorithm::Rs256 => {
+                let key = Arc::clone(key);
+                self.run(from, move || key.sign(header_type, &claims)).await
+            }
+        }
+    }
+
+    pub(super) async fn run<T: Send + 'static>(
+        &self,
+        from: Option<SourceAddress>,
+        sign: impl FnOnce() -> T + Send + 'static,
+    ) -> Result<T, Fault> {
+        let turn = self.turns.turn(from).await;
+        let work = move || {
+            let _turn = turn;
+            sign()
+        };
+        self.threads.run_in_pool(work).await
+    }
+}
