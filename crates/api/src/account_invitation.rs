@@ -99,7 +99,7 @@ impl Client {
         mut request: ListInvitationsRequest,
         read: Read,
     ) -> Result<ListInvitationsResponse, Error> {
-        request.read = Some(read.options(self.session_revision()));
+        request.read = Some(self.read_options(read));
         self.read(read, request).await
     }
 }

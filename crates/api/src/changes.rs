@@ -88,7 +88,7 @@ impl Client {
         let request = ListChangesRequest {
             since_revision: since,
             page_size: page_size.try_into().unwrap_or(i32::MAX),
-            read: Some(read.options(self.session_revision())),
+            read: Some(self.read_options(read)),
         };
         self.read(read, request).await
     }
@@ -97,7 +97,7 @@ impl Client {
     pub async fn get_change(&self, revision: u64, read: Read) -> Result<Change, Error> {
         let request = GetChangeRequest {
             revision,
-            read: Some(read.options(self.session_revision())),
+            read: Some(self.read_options(read)),
         };
         self.read(read, request).await
     }
@@ -130,7 +130,7 @@ impl Client {
             name: of.to_string(),
             page_size: page_size.try_into().unwrap_or(i32::MAX),
             page_token: page_token.to_owned(),
-            read: Some(read.options(self.session_revision())),
+            read: Some(self.read_options(read)),
         };
         self.read(read, request).await
     }

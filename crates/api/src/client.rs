@@ -3,7 +3,10 @@
 use std::{
     collections::{BTreeMap, VecDeque},
     fmt,
-    sync::{Arc, OnceLock},
+    sync::{
+        Arc, OnceLock,
+        atomic::{AtomicBool, Ordering},
+    },
     time::Duration,
 };
 
@@ -51,6 +54,7 @@ pub(crate) struct ApiClientInner {
     pub(crate) caller: RetryingRpcSender,
     pub(crate) attempt_timeout: Duration,
     any_server: bool,
+    uses_read_leases: AtomicBool,
     watch: OnceLock<AbortHandle>,
 }
 
@@ -85,6 +89,7 @@ impl Client {
                 },
                 attempt_timeout: config.attempt_timeout,
                 any_server: config.any_server,
+                uses_read_leases: AtomicBool::new(false),
                 watch: OnceLock::new(),
             }),
             deadline: config.deadline,
@@ -110,6 +115,23 @@ impl Client {
             session: Arc::default(),
             ..self.clone()
         }
+    }
+
+    /// Lets servers answer [`Read::Linearizable`] by their read leases, for this client and all its clones.
+    ///
+    /// Such a read still sees every acknowledged change, but may lack the latest logins. Two reads may disagree about a
+    /// change that is not acknowledged yet. With [`ClientConfig::any_server`], it need not go to the leader. Servers before
+    /// version 0.4 refuse it.
+    pub fn use_read_leases(&self) {
+        self.inner.uses_read_leases.store(true, Ordering::Relaxed);
+    }
+
+    pub(crate) fn read_options(&self, read: Read) -> crate::proto::ReadOptions {
+        let mut options = read.options(self.session_revision());
+        if read == Read::Linearizable && self.inner.uses_read_leases.load(Ordering::Relaxed) {
+            options.set_consistency(crate::proto::Consistency::Leased);
+        }
+        options
     }
 
     /// Returns a client that changes nothing. Its calls that create, change or delete accounts and
@@ -176,7 +198,7 @@ impl Client {
     ) -> Result<Account, Error> {
         let request = GetAccountRequest {
             name: name.to_string(),
-            read: Some(read.options(self.session_revision())),
+            read: Some(self.read_options(read)),
             with_groups,
         };
         self.read(read, request).await
@@ -209,7 +231,7 @@ impl Client {
             kinds: kinds.into(),
             page_size: page_size.try_into().unwrap_or(i32::MAX),
             page_token: page_token.to_owned(),
-            read: Some(read.options(self.session_revision())),
+            read: Some(self.read_options(read)),
         };
         self.read(read, request).await
     }
@@ -322,7 +344,7 @@ impl Client {
         let request = CheckPasswordRequest {
             name: name.to_string(),
             password: password.reveal().to_owned(),
-            read: Some(read.options(self.session_revision())),
+            read: Some(self.read_options(read)),
         };
         self.read(read, request).await
     }

@@ -24,7 +24,7 @@ impl Client {
             let request = ListDeletedRequest {
                 page_size: 0,
                 page_token,
-                read: Some(read.options(client.session_revision())),
+                read: Some(client.read_options(read)),
             };
             let page = client.read(read, request).await?;
             Ok((page.objects, page.next_page_token))
@@ -63,7 +63,7 @@ impl Client {
             let request = ListReservedNamesRequest {
                 page_size: 0,
                 page_token,
-                read: Some(read.options(client.session_revision())),
+                read: Some(client.read_options(read)),
             };
             let page = client.read(read, request).await?;
             Ok((page.names, page.next_page_token))

@@ -19,7 +19,7 @@ impl Client {
     ) -> Result<ListFactorsResponse, Error> {
         let request = ListFactorsRequest {
             account: account.to_string(),
-            read: Some(read.options(self.session_revision())),
+            read: Some(self.read_options(read)),
         };
         self.read(read, request).await
     }

@@ -160,7 +160,7 @@ impl Client {
     pub async fn get_group(&self, name: &GroupName, read: Read) -> Result<Group, Error> {
         let request = GetGroupRequest {
             name: name.to_string(),
-            read: Some(read.options(self.session_revision())),
+            read: Some(self.read_options(read)),
             with_groups: true,
         };
         self.read(read, request).await
@@ -178,7 +178,7 @@ impl Client {
         let request = ListGroupsRequest {
             page_size: page_size.try_into().unwrap_or(i32::MAX),
             page_token: page_token.to_owned(),
-            read: Some(read.options(self.session_revision())),
+            read: Some(self.read_options(read)),
         };
         self.read(read, request).await
     }
@@ -205,7 +205,7 @@ impl Client {
             name: group.to_string(),
             page_size: page_size.try_into().unwrap_or(i32::MAX),
             page_token: page_token.to_owned(),
-            read: Some(read.options(self.session_revision())),
+            read: Some(self.read_options(read)),
         };
         self.read(read, request).await
     }

@@ -21,7 +21,7 @@ impl Client {
     ) -> Result<ListLoginsResponse, Error> {
         let request = ListLoginsRequest {
             account: account.to_string(),
-            read: Some(read.options(self.session_revision())),
+            read: Some(self.read_options(read)),
         };
         self.read(read, request).await
     }

@@ -53,7 +53,7 @@ impl Client {
         read: Read,
     ) -> Result<ListMembershipRequestsResponse, Error> {
         let request = ListMembershipRequestsRequest {
-            read: Some(read.options(self.session_revision())),
+            read: Some(self.read_options(read)),
         };
         self.read(read, request).await
     }

@@ -56,7 +56,7 @@ impl Client {
     ) -> Result<Vec<ProviderLink>, Error> {
         let request = ListProviderLinksRequest {
             account: account.to_string(),
-            read: Some(read.options(self.session_revision())),
+            read: Some(self.read_options(read)),
         };
         Ok(self.read(read, request).await?.links)
     }

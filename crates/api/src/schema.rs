@@ -23,7 +23,7 @@ impl Client {
     /// empty if the server is too old to have a schema; its accounts have only names.
     pub async fn list_attributes(&self, read: Read) -> Result<Vec<AttributeDefinition>, Error> {
         let request = ListAttributesRequest {
-            read: Some(read.options(self.session_revision())),
+            read: Some(self.read_options(read)),
         };
         match self.read(read, request).await {
             Ok(listed) => Ok(listed.attributes),

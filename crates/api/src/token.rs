@@ -153,7 +153,7 @@ impl Client {
                     account,
                     page_size: 0,
                     page_token,
-                    read: Some(read.options(client.session_revision())),
+                    read: Some(client.read_options(read)),
                     purpose: purpose.to_owned(),
                 };
                 let mut page = client.read(read, request).await?;

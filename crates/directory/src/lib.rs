@@ -31,6 +31,7 @@ mod filter;
 mod grant;
 mod history;
 mod id;
+mod impact;
 mod invalid_name;
 mod invitation;
 mod last_login;
@@ -117,6 +118,7 @@ pub use history::{
     DirectoryHistoryReader, last_record_of_deleted, object_at_version, object_in_first_answer,
 };
 pub use id::{InvalidObjectId, InvalidRequestId, ObjectId, RequestEpoch, RequestId};
+pub use impact::Impact;
 pub use invalid_name::{CharacterError, InvalidNameReason, NameKind};
 pub use invitation::{INVITED_LOGIN_NAME_PREFIX, is_unused_invitation};
 pub use last_login::should_store_login;

@@ -78,6 +78,16 @@ pub enum PlantedBug {
     RequestUnannounced,
     /// Deliberate bug: a webhook that has failed counts as delivered.
     WebhookLost,
+    /// Deliberate bug: the holder of a read lease answers before it has applied the revision that the leader has named.
+    LeaseIgnoresFloor,
+    /// Deliberate bug: a change is acknowledged before the holders of read leases know of it.
+    HoldersNotAwaited,
+    /// Deliberate bug: the answer to a retry does not wait for the holders of read leases.
+    RetrySkipsHolders,
+    /// Deliberate bug: a new leader does not wait for the read leases of earlier ones.
+    EarlierLeasesIgnored,
+    /// Deliberate bug: the holder of a read lease refuses a session that it does not know yet.
+    RefusalIsLocal,
 }
 
 #[cfg(feature = "planted-bugs")]

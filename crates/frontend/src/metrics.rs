@@ -138,6 +138,7 @@ pub struct Metrics {
     clock_ahead_ms: IntGauge,
     clock_is_wrong: IntGauge,
     round_trip_ms: IntGauge,
+    read_lease_held: IntGauge,
     disk_free_bytes: IntGauge,
     disk_reserve_bytes: IntGauge,
     disk_is_low: IntGauge,
@@ -322,6 +323,10 @@ impl Metrics {
             round_trip_ms: gauge(
                 "quorid_round_trip_milliseconds",
                 "Round-trip time to the farthest other server",
+            ),
+            read_lease_held: gauge(
+                "quorid_read_lease_held",
+                "1 while this server holds a read lease",
             ),
             disk_free_bytes: gauge(
                 "quorid_disk_free_bytes",
@@ -541,6 +546,7 @@ impl Metrics {
         set(&self.differs, u64::from(status.differs));
         self.clock_ahead_ms.set(status.clock_ahead_ms.unwrap_or(0));
         set(&self.clock_is_wrong, u64::from(status.clock_is_wrong));
+        set(&self.read_lease_held, status.holds_read_lease.into());
         set(&self.round_trip_ms, status.round_trip_ms.unwrap_or(0));
         set(&self.disk_free_bytes, status.disk.free_bytes);
         set(&self.disk_reserve_bytes, status.disk.reserve_bytes);

@@ -352,6 +352,7 @@ pub(super) fn consistency(
         proto::Consistency::AtLeastRevision => {
             ReadConsistency::AtLeast(Revision(read.min_revision))
         }
+        proto::Consistency::Leased => ReadConsistency::Leased,
         proto::Consistency::Stale => ReadConsistency::Stale,
     })
 }

@@ -528,13 +528,13 @@ impl LdapServerSession {
             .await
     }
 
-    /// Runs a read request with linearizable consistency. If the Raft cluster has no leader and `ldap.stale_reads` is
+    /// Runs a read that sees all acknowledged changes. If the Raft cluster has no leader and `ldap.stale_reads` is
     /// set, repeats the request with the local state of this server, which may be old.
     async fn with_current_state<T, F: Future<Output = Result<T, ServiceError>>>(
         &self,
         ask: impl Fn(ReadConsistency) -> F,
     ) -> Result<T, Failure> {
-        let asked = ask(ReadConsistency::Linearizable).await;
+        let asked = ask(ReadConsistency::Leased).await;
         let no_leader = matches!(
             asked,
             Err(ServiceError::Unavailable(

@@ -2,7 +2,7 @@
 //! identity of the client: a malicious member could also be elected and write anything.
 //!
 //! **Invariant:** the leader does three things for clients of other servers: it proposes a command, it names the
-//! revision for a linearizable read, and it counts wrong passwords. It passes none of these requests on.
+//! revision for a linearizable read or a lease, and it counts wrong passwords. It passes none of these requests on.
 
 use std::{
     sync::{Arc, Weak},
@@ -58,9 +58,13 @@ impl RaftNode {
     pub(super) async fn read_index(
         &self,
         witness: Option<Witness>,
+        awaits_holders: bool,
     ) -> Result<ReadIndexRevisions, ServerUnavailable> {
         let last = self.raft().metrics().pick(|now| now.last_log_index);
         self.read_barrier_with(witness).await?;
+        if awaits_holders {
+            self.await_holders().await;
+        }
         Ok(ReadIndexRevisions {
             // The revision is read from the state itself, because the Raft engine updates its metrics only after
             // clients have received their responses.
@@ -90,12 +94,31 @@ pub(super) async fn read_index(
     request: proto::ReadIndexRequest,
 ) -> Result<proto::ReadIndexResponse, Status> {
     let index = node
-        .read_index(witness(from, request.vote))
+        .read_index(witness(from, request.vote), request.awaits_holders)
         .await
         .map_err(refused)?;
     Ok(proto::ReadIndexResponse {
         acknowledged: index.acknowledged.0,
         last: index.last.0,
+    })
+}
+
+/// Gives a member a read lease.
+pub(super) async fn read_lease(
+    node: &RaftNode,
+    from: u64,
+    request: proto::ReadLeaseRequest,
+) -> Result<proto::ReadLeaseResponse, Status> {
+    let member = node.state().member(from).cloned();
+    let member = member.ok_or_else(|| Status::failed_precondition("only members get a lease"))?;
+    let granted = node.grant_lease(
+        Some((member, Revision(request.floor))),
+        witness(from, request.vote),
+    );
+    let lease = granted.await.map_err(refused)?;
+    Ok(proto::ReadLeaseResponse {
+        length_ms: u32::try_from(lease.length.as_millis()).expect("a lease takes seconds"),
+        floor: lease.floor.0,
     })
 }
 

@@ -23,6 +23,7 @@ use super::{
     bootstrap::status_text,
     last_vote::LastRaftVoteToPersist,
     network::{PeerClientFactory, PeerGrpcClient},
+    read_lease::Lease,
     wire::{self, proto},
 };
 
@@ -112,13 +113,21 @@ pub(super) struct RequestToLeaderForwarder {
     given: Arc<LastRaftVoteToPersist>,
     /// Server id of the last leader that got a request, and the gRPC client for that leader.
     open: Mutex<Option<(u64, PeerGrpcClient)>>,
+    plain_reads: ReadIndexQueue,
+    /// These wait for the holders of read leases, and must not hold up the others.
+    settled_reads: ReadIndexQueue,
+    answered: AtomicU64,
+    failed: AtomicU64,
+}
+
+/// Readers that share their requests for a read index.
+#[derive(Default)]
+struct ReadIndexQueue {
     /// Number of requests to the leader for a read index that were started.
     begun: AtomicU64,
     /// Number and result of the last request to the leader for a read index. The mutex is locked
     /// while a request is running.
     last: tokio::sync::Mutex<Option<(u64, Result<ReadIndexRevisions, ForwardedRequestError>)>>,
-    answered: AtomicU64,
-    failed: AtomicU64,
 }
 
 impl RequestToLeaderForwarder {
@@ -127,8 +136,8 @@ impl RequestToLeaderForwarder {
             peers,
             given,
             open: Mutex::default(),
-            begun: AtomicU64::new(0),
-            last: tokio::sync::Mutex::default(),
+            plain_reads: ReadIndexQueue::default(),
+            settled_reads: ReadIndexQueue::default(),
             answered: AtomicU64::new(0),
             failed: AtomicU64::new(0),
         }
@@ -167,19 +176,26 @@ impl RequestToLeaderForwarder {
         &self,
         node: &RaftNode,
         leader: &ClusterMember,
+        awaits_holders: bool,
         until: Instant,
     ) -> Result<ReadIndexRevisions, ForwardedRequestError> {
-        let before = self.begun.load(Ordering::SeqCst);
-        let mut last = self.last.lock().await;
+        let queue = if awaits_holders {
+            &self.settled_reads
+        } else {
+            &self.plain_reads
+        };
+        let before = queue.begun.load(Ordering::SeqCst);
+        let mut last = queue.last.lock().await;
         if let Some((number, answer)) = &*last
             && *number > before
         {
             return answer.clone();
         }
-        let number = self.begun.fetch_add(1, Ordering::SeqCst) + 1;
+        let number = queue.begun.fetch_add(1, Ordering::SeqCst) + 1;
         let mut client = self.client(leader);
         let answer = client.read_index(proto::ReadIndexRequest {
             vote: self.given.get().as_ref().map(wire::vote_message),
+            awaits_holders,
         });
         let lost = || node.not_leader(Some(leader.id));
         let answer = self.ask(node, leader, until, answer, lost).await;
@@ -189,6 +205,26 @@ impl RequestToLeaderForwarder {
         });
         *last = Some((number, index.clone()));
         index
+    }
+
+    /// Asks the leader for a read lease. No client waits for that, so it is not counted.
+    pub(super) async fn read_lease(
+        &self,
+        node: &RaftNode,
+        leader: &ClusterMember,
+        floor: Revision,
+        until: Instant,
+    ) -> Option<Lease> {
+        let mut client = self.client(leader);
+        let answer = client.read_lease(proto::ReadLeaseRequest {
+            vote: self.given.get().as_ref().map(wire::vote_message),
+            floor: floor.0,
+        });
+        let answer = self.answer(node, leader, until, answer).await.ok()?;
+        Some(Lease {
+            length: Duration::from_millis(answer.length_ms.into()),
+            floor: Revision(answer.floor),
+        })
     }
 
     /// Reports a password attempt to the leader. Returns `None` if the leader does not answer.
@@ -219,8 +255,32 @@ impl RequestToLeaderForwarder {
         })
     }
 
-    /// Waits for the leader's answer to a request, until the deadline or until another leader is
-    /// known. `lost` is the error if there is no answer.
+    /// Waits for the leader's answer to a request, until the deadline or until another leader is known.
+    async fn answer<A>(
+        &self,
+        node: &RaftNode,
+        leader: &ClusterMember,
+        until: Instant,
+        answer: impl Future<Output = Result<Response<A>, Status>>,
+    ) -> Result<A, Status> {
+        let mut cluster = node.cluster();
+        let answered = tokio::select! {
+            biased;
+            answered = timeout_at(until, answer) => answered.ok(),
+            _ = cluster.wait_for(|state| state.leader != Some(leader.id)) => None,
+        };
+        let Some(answered) = answered else {
+            // The network path to the leader may be cut, and this connection may stay silent
+            // long after the path works again. So the next request opens a new connection.
+            self.open.lock().take_if(|(id, _)| *id == leader.id);
+            return Err(Status::deadline_exceeded(
+                "it does not answer, or is no longer the leader",
+            ));
+        };
+        answered.map(Response::into_inner)
+    }
+
+    /// Waits for the answer to a client's request, and counts it. `lost` is the error if there is no answer.
     async fn ask<A>(
         &self,
         node: &RaftNode,
@@ -229,24 +289,12 @@ impl RequestToLeaderForwarder {
         answer: impl Future<Output = Result<Response<A>, Status>>,
         lost: impl Fn() -> ServerUnavailable,
     ) -> Result<A, ForwardedRequestError> {
-        let mut cluster = node.cluster();
-        let answered = tokio::select! {
-            biased;
-            answered = timeout_at(until, answer) => answered.ok(),
-            _ = cluster.wait_for(|state| state.leader != Some(leader.id)) => None,
-        };
-        let status = match answered {
-            Some(Ok(answer)) => {
+        let status = match self.answer(node, leader, until, answer).await {
+            Ok(answer) => {
                 self.answered.fetch_add(1, Ordering::Relaxed);
-                return Ok(answer.into_inner());
+                return Ok(answer);
             }
-            Some(Err(status)) => status,
-            None => {
-                // The network path to the leader may be cut, and this connection may stay silent
-                // long after the path works again. So the next request opens a new connection.
-                self.open.lock().take_if(|(id, _)| *id == leader.id);
-                Status::deadline_exceeded("it does not answer, or is no longer the leader")
-            }
+            Err(status) => status,
         };
         self.failed.fetch_add(1, Ordering::Relaxed);
         let (name, why) = (&leader.server.name, status_text(&status));

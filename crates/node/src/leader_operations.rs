@@ -18,7 +18,7 @@ use tokio::{
 };
 
 use super::{
-    ClusterMember, ObservedCluster, RaftNode, ServerUnavailable,
+    ClusterMember, Freshness, ObservedCluster, RaftNode, ServerUnavailable,
     leader_channel::{
         ForwardedRequestError, PasswordAttemptAtFollower, ReadIndexRevisions, ThrottleDecision,
     },
@@ -103,14 +103,26 @@ impl RaftNode {
         })
     }
 
-    /// Waits until [`RaftNode::read`] shows every change that any server had acknowledged before this call.
+    /// Waits until [`RaftNode::read`] shows the changes that any server had acknowledged before this call.
     pub async fn read_barrier_anywhere(
         &self,
         policy: IfNotLeader,
+        freshness: Freshness,
     ) -> Result<(), ServerUnavailable> {
+        if freshness == Freshness::Leased
+            && let Some(floor) = self.lease_floor()
+        {
+            return self.wait_applied(floor).await;
+        }
+        let awaits_holders = freshness == Freshness::Settled;
         match self.read_barrier().await {
             Err(why) if policy == IfNotLeader::Forward => {
-                self.catch_up(why, |index| index.acknowledged).await
+                self.catch_up(why, awaits_holders, |index| index.acknowledged)
+                    .await
+            }
+            Ok(()) if awaits_holders => {
+                self.await_holders().await;
+                Ok(())
             }
             passed => passed,
         }
@@ -121,7 +133,7 @@ impl RaftNode {
     pub async fn settle(&self, policy: IfNotLeader) -> Result<(), ServerUnavailable> {
         match self.wait_log_applied().await {
             Err(why) if policy == IfNotLeader::Forward => {
-                self.catch_up(why, |index| index.last).await
+                self.catch_up(why, false, |index| index.last).await
             }
             settled => settled,
         }
@@ -150,6 +162,7 @@ impl RaftNode {
     fn catch_up(
         &self,
         why: ServerUnavailable,
+        awaits_holders: bool,
         needed: fn(&ReadIndexRevisions) -> Revision,
     ) -> BoxFuture<'_, Result<(), ServerUnavailable>> {
         Box::pin(async move {
@@ -163,12 +176,14 @@ impl RaftNode {
             loop {
                 let index = match search.next().await? {
                     None => self
-                        .read_index(None)
+                        .read_index(None, awaits_holders)
                         .await
                         .map_err(ForwardedRequestError::from),
                     Some(leader) => {
                         let channel = &self.inner.leader;
-                        channel.read_index(self, &leader, search.until).await
+                        channel
+                            .read_index(self, &leader, awaits_holders, search.until)
+                            .await
                     }
                 };
                 match index {

@@ -12,7 +12,7 @@
 //!   damaged files of the log.
 //! - Elections: `leader_death`, `leader_silence`, `succession`, `send_heartbeats`, `receive_heartbeats`,
 //!   `standing_channels`, `engine_ticks`, `stall`.
-//! - Linearizable reads: `read_barrier`, `ask_voters`, `last_vote`.
+//! - Linearizable reads: `read_barrier`, `ask_voters`, `last_vote`. Reads without a message: `read_lease`.
 //! - Requests that reach a follower: `leader_operations`, `leader_channel`, `answer_followers`.
 //! - Members: `membership`, `joint_consensus`, `member_registry`, `greetings`, `divergence`.
 //! - Cluster secrets: `share_secrets` (other servers), `secret_store` (disk).
@@ -59,6 +59,7 @@ pub mod peer_port;
 mod peer_service;
 mod peer_status;
 mod read_barrier;
+mod read_lease;
 mod receive_heartbeats;
 mod receive_snapshot;
 mod revision_waiters;
@@ -100,7 +101,8 @@ use openraft::{
     type_config::alias::WatchReceiverOf,
 };
 use quorid_directory::{
-    Command, CommandReply, FeatureLevel, PlantedBug, Revision, Schema, StateView as _, is_planted,
+    Command, CommandReply, FeatureLevel, Impact, PlantedBug, Revision, Schema, StateView as _,
+    is_planted,
 };
 use quorid_runtime::{
     revoked::Issuance,
@@ -126,6 +128,7 @@ use self::{
     network::PeerClientFactory,
     peer_logins::LoginsCallback,
     read_barrier::{ReadBarrier, Witness},
+    read_lease::Leases,
     revision_waiters::SharedRevisionWaiterQueue,
     secret_store::ClusterSecretStore,
     types::{AppliedLogEntryResult, EncodedLogCommand, RaftEngine, TypeConfig},
@@ -144,6 +147,7 @@ pub use self::{
     new_cluster::{apply_entries, begin_new_cluster, sole_member},
     peer_service::{PeerCertificateName, PeerService},
     peer_status::{ServerStatusCallback, ServerStatusForPeers},
+    read_lease::Freshness,
     start::{ServerStartError, StartingClusterNode},
     start_refusal::StartRefusal,
     tasks::is_panic,
@@ -216,6 +220,10 @@ pub struct ServerStatus {
     pub round_trip_ms: Option<u64>,
     /// The preset to take, if this server's time-outs are too short for that time.
     pub advised_timing: Option<RaftTimingPreset>,
+    /// The setting `read_lease`.
+    pub read_lease: Duration,
+    /// Whether this server answers without asking the others now.
+    pub holds_read_lease: bool,
     /// Free space on the disk of the data directory.
     pub disk: FreeDiskSpaceStatus,
     /// Reason why the cluster refuses commands that make the directory larger: too few disks have free space. `None`
@@ -256,6 +264,7 @@ struct RunningRaftNodeInner {
     secrets: Arc<ClusterSecretStore>,
     deaths: Arc<LeaderDeathDetector>,
     barrier: ReadBarrier,
+    leases: Arc<Leases>,
     leader: RequestToLeaderForwarder,
     guesses: OnceLock<PasswordAttemptCallback>,
     describe: OnceLock<ServerStatusCallback>,
@@ -286,6 +295,11 @@ impl RaftNode {
             })
         };
         let applied = traces::split("propose", self.write(command), stages).await?;
+        match applied.impact {
+            Impact::Login => {}
+            Impact::Answer if is_planted(PlantedBug::RetrySkipsHolders) => {}
+            Impact::Answer | Impact::Change => self.await_holders().await,
+        }
         let none = || Fault::new("changing the state", "the command has no outcome").into();
         applied.reply.ok_or_else(none)
     }
@@ -358,7 +372,7 @@ impl RaftNode {
     /// Waits until [`read`](Self::read) shows the effect of every entry that this leader's log had at the time of the
     /// call.
     pub async fn wait_log_applied(&self) -> Result<(), ServerUnavailable> {
-        let index = self.read_index(None).await?;
+        let index = self.read_index(None, false).await?;
         self.wait_applied(index.last).await
     }
 
@@ -509,6 +523,8 @@ impl RaftNode {
             clock_is_wrong: self.inner.own_clock.is_wrong(),
             round_trip_ms,
             advised_timing: round_trip_ms.and_then(|it| self.inner.config.timing.advice(it)),
+            read_lease: self.inner.leases.length(),
+            holds_read_lease: self.lease_floor().is_some(),
             disk: self.inner.own_room.found(),
             shortage: self.shortage(),
             level: view.level()?,

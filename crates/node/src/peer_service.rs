@@ -13,7 +13,7 @@ use openraft::{
     raft::{TransferLeaderRequest, VoteRequest},
 };
 use prost::Message as _;
-use quorid_directory::{FeatureLevel, PlantedBug, Time, is_planted};
+use quorid_directory::{FeatureLevel, PlantedBug, Revision, Time, is_planted};
 use quorid_runtime::seams::{Clock, Executor, Seams};
 use quorid_state::{DirectoryStore, PartlyDecodedLogCommand};
 use quorid_storage::{DurableRaftLog, ROW_FORMATS, ServerIdentity, StoredRaftVote};
@@ -620,6 +620,28 @@ impl Peer for PeerService {
         answer_followers::read_index(&node, from, request.into_inner())
             .await
             .map(Response::new)
+    }
+
+    async fn read_lease(
+        &self,
+        request: Request<proto::ReadLeaseRequest>,
+    ) -> Result<Response<proto::ReadLeaseResponse>, Status> {
+        let node = self.node_for(&request)?;
+        let from = introduction(request.metadata())?.from;
+        answer_followers::read_lease(&node, from, request.into_inner())
+            .await
+            .map(Response::new)
+    }
+
+    async fn raise_floor(
+        &self,
+        request: Request<proto::RaiseFloorRequest>,
+    ) -> Result<Response<proto::RaiseFloorResponse>, Status> {
+        let node = self.node_for(&request)?;
+        node.inner
+            .leases
+            .raise_floor(Revision(request.into_inner().floor));
+        Ok(Response::new(proto::RaiseFloorResponse {}))
     }
 
     async fn count_guess(

@@ -38,6 +38,7 @@ use super::{
     own_identity::OwnServerIdentityStore,
     peer_service::PeerService,
     read_barrier::ReadBarrier,
+    read_lease::{self, Leases},
     round_trips::RoundTrips,
     secret_store::{self, ClusterSecretStore},
     share_secrets, stall,
@@ -250,7 +251,10 @@ impl StartingClusterNode {
         );
         let flushed = log_store.flushed().clone();
         let (state, threads) = (Arc::clone(&store), Arc::clone(&outside.threads));
-        let state_machine = DirectoryRaftStateMachine::new(state, threads, flushed, supports);
+        let leases = Leases::new(Arc::clone(&outside.clock));
+        leases.opened(&store)?;
+        let state_machine =
+            DirectoryRaftStateMachine::new(state, threads, flushed, supports, Arc::clone(&leases));
         let checkpoints = state_machine.checkpoints().clone();
         let raft = RaftEngine::new(
             identity.server_id,
@@ -280,6 +284,7 @@ impl StartingClusterNode {
             disk: outside.disk,
             secrets,
             clock: outside.clock,
+            leases,
             fault,
         };
         Ok(RaftNode::run(
@@ -350,6 +355,7 @@ struct Engine {
     /// The cluster secrets that are on the disk.
     secrets: Vec<Arc<ClusterSecret>>,
     clock: Arc<dyn Clock>,
+    leases: Arc<Leases>,
     /// Gets the reason why the server cannot continue.
     fault: watch::Sender<Option<Fault>>,
 }
@@ -390,6 +396,7 @@ impl RaftNode {
             disk,
             secrets,
             clock,
+            leases,
             fault,
         } = engine;
         let state = ObservedCluster::of(cluster_id, &raft.server_metrics().pick(Clone::clone));
@@ -532,6 +539,11 @@ impl RaftNode {
         tasks.spawn_on(rounds, &threads.connection_runtime());
         let inner = Arc::new_cyclic(|node| {
             tasks.spawn(stall::watch(WeakRaftNodeHandle(node.clone())));
+            tasks.spawn(read_lease::renew(
+                WeakRaftNodeHandle(node.clone()),
+                Arc::clone(&leases),
+                cluster.clone(),
+            ));
             let supervisor = tokio::spawn(tasks::supervise(tasks, fault)).abort_handle();
             RunningRaftNodeInner {
                 config,
@@ -552,6 +564,7 @@ impl RaftNode {
                 secrets,
                 deaths: Arc::clone(gate.deaths()),
                 barrier,
+                leases,
                 leader,
                 guesses: OnceLock::new(),
                 describe: OnceLock::new(),

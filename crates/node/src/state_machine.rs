@@ -11,7 +11,7 @@ use openraft::{
     storage::{ApplyResponder, EntryResponder, RaftStateMachine},
 };
 use quorid_directory::{
-    CommandReply, FeatureLevel, LOGIN_NAME, Operation, PlantedBug, RequestId, is_planted,
+    CommandReply, FeatureLevel, Impact, LOGIN_NAME, Operation, PlantedBug, RequestId, is_planted,
 };
 use quorid_runtime::seams::Executor;
 use quorid_state::{
@@ -24,6 +24,7 @@ use tracing::info;
 use super::{
     checkpoints::{CheckpointWriter, LastSyncedRaftLogIndex},
     log_store::tell_entries,
+    read_lease::Leases,
     snapshot::RaftSnapshotData,
     types::{
         AppliedLogEntryResult, RaftEntry, RaftLogId, RaftMembership, RaftSnapshot,
@@ -49,6 +50,7 @@ pub(crate) struct DirectoryRaftStateMachine {
     checkpoints: CheckpointWriter,
     /// The highest feature level that this server supports.
     supports: FeatureLevel,
+    leases: Arc<Leases>,
 }
 
 impl DirectoryRaftStateMachine {
@@ -59,6 +61,7 @@ impl DirectoryRaftStateMachine {
         threads: Arc<dyn Executor>,
         flushed: LastSyncedRaftLogIndex,
         supports: FeatureLevel,
+        leases: Arc<Leases>,
     ) -> Self {
         let checkpoints = CheckpointWriter::new(Arc::clone(&store), Arc::clone(&threads), flushed);
         Self {
@@ -66,6 +69,7 @@ impl DirectoryRaftStateMachine {
             threads,
             checkpoints,
             supports,
+            leases,
         }
     }
 
@@ -85,6 +89,7 @@ impl DirectoryRaftStateMachine {
             let applier = Applier {
                 store: Arc::clone(&self.store),
                 supports: self.supports,
+                leases: Arc::clone(&self.leases),
             };
             let apply = move || {
                 let _turn = turn;
@@ -96,8 +101,12 @@ impl DirectoryRaftStateMachine {
             // The engine must end by a panic too, because only then the server may restart.
             let (answers, rest) = applied.expect("applying commands does not panic")?;
             waiting = rest;
-            for (responder, reply) in answers {
-                responder.send(AppliedLogEntryResult { reply, began });
+            for (responder, reply, impact) in answers {
+                responder.send(AppliedLogEntryResult {
+                    reply,
+                    impact,
+                    began,
+                });
             }
             // A quick batch is done without a yield, and heartbeats must not wait for a series of them.
             yield_now().await;
@@ -115,12 +124,13 @@ impl DirectoryRaftStateMachine {
 }
 
 /// A client that waits for an entry, and the outcome of its command.
-type Answer = (ApplyResponder<TypeConfig>, Option<CommandReply>);
+type Answer = (ApplyResponder<TypeConfig>, Option<CommandReply>, Impact);
 
 /// The part of the state machine that waits for the disk.
 struct Applier {
     store: Arc<DirectoryStore>,
     supports: FeatureLevel,
+    leases: Arc<Leases>,
 }
 
 impl Applier {
@@ -148,6 +158,7 @@ impl Applier {
             {
                 last = entry.log_id.index;
                 let at = wire::log_pos(&entry.log_id);
+                let mut impact = Impact::Answer;
                 let outcome = match entry.payload {
                     EntryPayload::Blank => {
                         state.applied(at);
@@ -161,7 +172,8 @@ impl Applier {
                         None
                     }
                     EntryPayload::Normal(proposal) => {
-                        let outcome = state.command(at, &proposal.0)?;
+                        let outcome;
+                        (outcome, impact) = state.command_with_impact(at, &proposal.0)?;
                         if responder.is_none() && is_planted(PlantedBug::SumNotCompared) {
                             state.plant_outcome(&proposal.0)?;
                         }
@@ -175,7 +187,8 @@ impl Applier {
                         None
                     }
                 };
-                answers.extend(responder.map(|responder| (responder, outcome)));
+                self.leases.applied(at, impact, state.read_lease());
+                answers.extend(responder.map(|responder| (responder, outcome, impact)));
             }
             Ok((level, self.check_level(state.level()?)?))
         })?;
@@ -274,9 +287,11 @@ impl RaftStateMachine<TypeConfig> for DirectoryRaftStateMachine {
         };
         let turn = self.store.lock_writer().await;
         let store = Arc::clone(&self.store);
+        let leases = Arc::clone(&self.leases);
         let install = move || {
             let _turn = turn;
-            store.install(loaded)
+            let durable = store.install(loaded)?;
+            leases.opened(&store).map(|()| durable)
         };
         let durable = self.threads.run_in_pool(install).await??;
         let revision = durable.applied.map_or(0, |at| at.index);

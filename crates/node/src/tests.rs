@@ -17,6 +17,7 @@ mod levels;
 mod membership;
 mod network;
 mod read_barrier;
+mod read_leases;
 mod secrets;
 mod start;
 mod stories;
@@ -78,6 +79,7 @@ fn open(folder: &TempDir) -> (RaftLogStore, DirectoryRaftStateMachine) {
             Arc::new(CallerThreadExecutor),
             flushed,
             FeatureLevel::SUPPORTED,
+            crate::read_lease::Leases::new(Arc::new(quorid_runtime::seams::SystemClock)),
         ),
     )
 }

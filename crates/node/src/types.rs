@@ -6,7 +6,7 @@ use bytes::Bytes;
 use openraft::type_config::alias::{
     LogIdOf, SnapshotMetaOf, SnapshotOf, StoredMembershipOf, VoteOf,
 };
-use quorid_directory::{CommandReply, FeatureLevel};
+use quorid_directory::{CommandReply, FeatureLevel, Impact};
 use quorid_net::named_server::NamedServer;
 use tokio::time::Instant;
 
@@ -73,6 +73,7 @@ impl fmt::Display for EncodedLogCommand {
 pub(crate) struct AppliedLogEntryResult {
     /// Reply to the command in the log entry; `None` if the entry has no command.
     pub(crate) reply: Option<CommandReply>,
+    pub(crate) impact: Impact,
     /// Time at which the server began to apply the batch that includes this log entry.
     pub(crate) began: Instant,
 }

@@ -24,6 +24,7 @@ use socket2::SockRef;
 use tokio::{
     io::Interest,
     net::{TcpListener, TcpSocket, TcpStream},
+    time::Instant,
 };
 
 pub use self::threads::{CallerThreadExecutor, Executor, SystemThreadExecutor, wake_in_batch};
@@ -69,6 +70,11 @@ pub fn has_hung_up(io: &BoxedIo) -> bool {
 pub trait Clock: Send + Sync + 'static {
     /// The current Unix time in ms.
     fn now(&self) -> Time;
+
+    /// A time that never jumps, for read leases. Only its differences have a meaning.
+    fn monotonic(&self) -> Instant {
+        Instant::now()
+    }
 }
 
 /// A source of random bytes that are good enough for salts and ids.

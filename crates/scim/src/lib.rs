@@ -367,7 +367,7 @@ impl ScimRequest {
         of: ScimResourceType,
         parameters: &ScimSearchParameters,
     ) -> Result<Response, ScimError> {
-        let reading = self.reading(ReadConsistency::Linearizable).await?;
+        let reading = self.reading(ReadConsistency::Leased).await?;
         let shows = ScimResourceBuilder {
             reading: &reading,
             of,
@@ -384,7 +384,7 @@ impl ScimRequest {
     }
 
     async fn get(&self, of: ScimResourceType, id: ObjectId) -> Result<Response, ScimError> {
-        let reading = self.reading(ReadConsistency::Linearizable).await?;
+        let reading = self.reading(ReadConsistency::Leased).await?;
         let object = find_resource(&reading, of, id)?;
         let mut response = self.shown(StatusCode::OK, of, &reading, &object).await?;
         let etag = response.headers().get(header::ETAG);
@@ -470,9 +470,9 @@ impl ScimRequest {
         let is_known = !is_short && {
             // Clients without read access get an authentication error instead of an error about the size of the request
             // body.
-            self.reading(ReadConsistency::Linearizable).await?;
+            self.reading(ReadConsistency::Leased).await?;
             let service = &self.frontend.service;
-            let login = service.log_in(&self.caller, ReadConsistency::Linearizable);
+            let login = service.log_in(&self.caller, ReadConsistency::Leased);
             self.caller.operator.is_some() || login.await.is_ok()
         };
         let (max, _room) = if is_known {

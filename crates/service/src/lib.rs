@@ -64,8 +64,9 @@ use parking_lot::Mutex;
 use quorid_directory::Time;
 use quorid_node::RaftNode;
 pub use quorid_node::{
-    ClusterMember, IfNotLeader, MembershipError, ObservedCluster, RaftRole, ServerStatus,
-    ServerStatusForPeers, ServerUnavailable, StateBackupReader, Timing, VotersShortOfDiskSpace,
+    ClusterMember, Freshness, IfNotLeader, MembershipError, ObservedCluster, RaftRole,
+    ServerStatus, ServerStatusForPeers, ServerUnavailable, StateBackupReader, Timing,
+    VotersShortOfDiskSpace,
 };
 use quorid_passwords::HashPool;
 use quorid_runtime::{

@@ -3,8 +3,8 @@
 //! **Invariant:** a read uses one view of the state, opened after the barrier. The revision in the answer comes from
 //! the same transaction as the data.
 
-use quorid_directory::{ObjectView as _, Revision};
-use quorid_node::ServerUnavailable;
+use quorid_directory::{ObjectView as _, PlantedBug, Revision, is_planted};
+use quorid_node::{Freshness, IfNotLeader, ServerUnavailable};
 use quorid_runtime::{access::AccessDenied, traces::part};
 use quorid_state::ReadView;
 
@@ -50,6 +50,14 @@ impl DirectoryService {
     ) -> Result<(), ServiceError> {
         match consistency {
             ReadConsistency::Linearizable => part("read_barrier", self.read_barrier(caller)).await,
+            // The client has chosen this server, so one without a lease asks the leader in its place.
+            ReadConsistency::Leased => {
+                part(
+                    "read_barrier",
+                    self.barrier(caller, IfNotLeader::Forward, Freshness::Leased),
+                )
+                .await
+            }
             ReadConsistency::AtLeast(revision) => Ok(self.node.wait_applied(revision).await?),
             ReadConsistency::Stale => Ok(()),
         }
@@ -59,10 +67,18 @@ impl DirectoryService {
     /// checks again whether the client's certificate is revoked, because this server may not have
     /// known of the revocation when it accepted the connection.
     pub async fn read_barrier(&self, caller: &Caller) -> Result<(), ServiceError> {
+        self.barrier(caller, caller.if_not_leader, caller.freshness)
+            .await
+    }
+
+    pub(crate) async fn barrier(
+        &self,
+        caller: &Caller,
+        policy: IfNotLeader,
+        freshness: Freshness,
+    ) -> Result<(), ServiceError> {
         if !caller.state_is_current {
-            self.node
-                .read_barrier_anywhere(caller.if_not_leader)
-                .await?;
+            self.node.read_barrier_anywhere(policy, freshness).await?;
         }
         let certificate = caller.certificate.as_ref();
         if certificate.is_some_and(|it| self.node.has_revoked(it)) {
@@ -70,6 +86,28 @@ impl DirectoryService {
         } else {
             Ok(())
         }
+    }
+
+    /// Looks for a session or a grant. A read lease does not cover new ones, so a refusal is never local: the server passes a
+    /// barrier, and looks again.
+    pub(crate) async fn find_login<T>(
+        &self,
+        find: impl Fn() -> Result<T, ServiceError>,
+        is_found: fn(&T) -> bool,
+    ) -> Result<T, ServiceError> {
+        let result = find()?;
+        if is_found(&result)
+            || !self.node.may_lack_logins()
+            || is_planted(PlantedBug::RefusalIsLocal)
+        {
+            return Ok(result);
+        }
+        Box::pin(
+            self.node
+                .read_barrier_anywhere(IfNotLeader::Forward, Freshness::Committed),
+        )
+        .await?;
+        find()
     }
 
     /// Passes a read barrier, and returns a client whose later steps in the same request need no other one.

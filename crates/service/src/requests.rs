@@ -6,7 +6,7 @@ use quorid_directory::{
     ObjectKind, ObjectSelector, ObjectView as _, PasswordAction, PresentedToken, Principal,
     RequestId, Revision, Schema, StoredHash, Time, TokenPurpose, WeakPasswordReason,
 };
-use quorid_node::IfNotLeader;
+use quorid_node::{Freshness, IfNotLeader};
 use quorid_passwords::Scope;
 use quorid_runtime::{revoked::Issuance, source::SourceAddress};
 use quorid_state::ReadView;
@@ -30,6 +30,8 @@ pub struct Caller {
     pub(crate) principal: Option<Principal>,
     /// Whether a follower forwards requests that only the Raft leader can execute, or refuses them.
     pub if_not_leader: IfNotLeader,
+    /// What the read barriers of the request wait for.
+    pub freshness: Freshness,
     /// Whether this server's state is known to include all changes that were acknowledged before the
     /// request. If so, the request needs no other read barrier.
     pub(crate) state_is_current: bool,
@@ -54,6 +56,7 @@ impl Caller {
             login: None,
             principal: None,
             if_not_leader: IfNotLeader::Forward,
+            freshness: Freshness::default(),
             state_is_current: false,
             dry_run: false,
             checks_second_factor: false,
@@ -183,6 +186,8 @@ pub enum ReadConsistency {
     /// The read includes all changes that were acknowledged before it. The Raft leader answers, or
     /// tells a follower which revision the follower must have applied.
     Linearizable,
+    /// The same, except for logins and uses of tokens. A server with a read lease asks no other.
+    Leased,
     /// The read includes this revision. Any server answers once it has applied the revision.
     AtLeast(Revision),
     /// The read uses the current state of the server that answers, which may be old.

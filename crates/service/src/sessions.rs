@@ -88,7 +88,8 @@ impl DirectoryService {
         session: PresentedToken,
     ) -> Result<Option<(Caller, SessionUser)>, ServiceError> {
         self.read_barrier(caller).await?;
-        let Some((token, visitor)) = self.session_owner(&session)? else {
+        let owner = self.find_login(|| self.session_owner(&session), Option::is_some);
+        let Some((token, visitor)) = owner.await? else {
             return Ok(None);
         };
         // Every request for a web console page counts as a use of the session.

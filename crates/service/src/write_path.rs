@@ -4,7 +4,7 @@ use quorid_directory::{
     ClientAddress, Command, CommandReply, DirectoryObject, Effect, HashChange, Operation,
     Principal, Rejection, RequestEpoch, RequestId, Retention, Revision,
 };
-use quorid_node::IfNotLeader;
+use quorid_node::{Freshness, IfNotLeader};
 use quorid_runtime::{
     admission::{Class, Overloaded, Permit},
     source::SourceAddress,
@@ -98,7 +98,8 @@ impl DirectoryService {
             // The state machine checks the rights of accounts again when it applies a command, but
             // it cannot check operators' certificates. So a follower must know all certificate
             // revocations before it forwards an operator's command.
-            self.read_barrier(caller).await?;
+            self.barrier(caller, caller.if_not_leader, Freshness::Leased)
+                .await?;
         }
         let command = self.command(&caller.address, principal, request, operation);
         let allowed = bare_password::check_command(caller, &self.node, &command);

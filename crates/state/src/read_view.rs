@@ -3,6 +3,7 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
+    time::Duration,
 };
 
 use data_encoding::HEXLOWER;
@@ -74,6 +75,11 @@ impl ReadView {
     /// The revision of this read transaction: the index of the last log entry that it includes.
     pub fn revision(&self) -> Result<Revision, Fault> {
         Ok(Revision(self.rows.applied()?.map_or(0, |at| at.index)))
+    }
+
+    /// The length of read leases; `None` if the directory has never had any.
+    pub fn read_lease(&self) -> Result<Option<Duration>, Fault> {
+        single_values::read_lease(self.rows())
     }
 
     /// One page of the API tokens for which `is_wanted` returns true, in the order of account and id, after the

@@ -2,6 +2,8 @@
 //! number of 8 bytes, big-endian. The store also keeps the log position and the cluster membership
 //! in this table.
 
+use std::time::Duration;
+
 use prost::Message as _;
 use quorid_directory::{
     DirectoryLimit, DirectorySetting, FeatureLevel, Revision, SettingChange, SweepCursor,
@@ -78,6 +80,7 @@ pub(super) const TABLE: StateTable = StateTable {
             DirectorySetting::RefreshTokenLimit.stored_name(),
             DirectorySetting::DormantAfter.stored_name(),
             DirectorySetting::DormantLimit.stored_name(),
+            DirectorySetting::ReadLease.stored_name(),
             TIMED_REQUESTS_FLOOR,
             LOGIN_EPOCH,
         ],
@@ -130,6 +133,17 @@ pub(super) fn setting(
 ) -> Result<Option<u64>, Fault> {
     let stored = rows.number(setting.stored_name())?;
     Ok(stored.checked_sub(1))
+}
+
+/// The length of read leases; `None` if the directory has never had any. A reset leaves the row of a setting.
+pub(super) fn read_lease(rows: &impl StateTableReader) -> Result<Option<Duration>, Fault> {
+    let lease = DirectorySetting::ReadLease;
+    if rows.value(lease.stored_name(), |_| Ok(()))?.is_none() {
+        return Ok(None);
+    }
+    Ok(Some(Duration::from_millis(
+        setting(rows, lease)?.unwrap_or(lease.default_value()),
+    )))
 }
 
 pub(super) fn put_setting(

@@ -1,12 +1,15 @@
 //! Executes the commands of several log entries and stores their effects, all in one write
 //! transaction.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::{
+    collections::{BTreeMap, VecDeque},
+    time::Duration,
+};
 
 use quorid_directory::{
     AccountToken, CommandOutcome, CommandReply, ExpiringItem, Expiry, FeatureLevel,
-    GroupMemberChange, GroupMembership, HistoryRecord, HistoryRecordSummary, HolderName, LazyRules,
-    LoginNameReservation, ObjectId, ObjectKind, RequestId, Revision, RuleSet, Schema,
+    GroupMemberChange, GroupMembership, HistoryRecord, HistoryRecordSummary, HolderName, Impact,
+    LazyRules, LoginNameReservation, ObjectId, ObjectKind, RequestId, Revision, RuleSet, Schema,
     SsoConfiguration, StagedChange, StagedChangeId, StateChangeEvent, StateView, StoredHash, Time,
     TokenId, UniqueValueKey, decide,
     delivery::{Item, Receiver, ReceiverId, RemoteCopy},
@@ -49,6 +52,7 @@ pub struct StateWriteBatch<'b, 't> {
     level: FeatureLevel,
     /// True if this write batch has raised the feature level of the directory.
     level_changed: bool,
+    read_lease: Option<Duration>,
     /// Number of groups that this write batch has added, less those that it has removed.
     added_groups: i64,
     /// The oldest request ids that have a stored outcome, read ahead as a cache.
@@ -111,6 +115,7 @@ impl<'b, 't> StateWriteBatch<'b, 't> {
             next_number_changed: false,
             level,
             level_changed: false,
+            read_lease: single_values::read_lease(batch)?,
             added_groups: 0,
             oldest: VecDeque::new(),
             outcomes_ahead: OUTCOMES_AHEAD_MIN,
@@ -134,6 +139,12 @@ impl<'b, 't> StateWriteBatch<'b, 't> {
         Ok(self.level)
     }
 
+    /// The length of read leases, after the commands of this batch.
+    #[must_use]
+    pub fn read_lease(&self) -> Duration {
+        self.read_lease.unwrap_or_default()
+    }
+
     pub(super) fn rows(&self) -> &TableWriteBatch<'t> {
         self.batch
     }
@@ -147,22 +158,37 @@ impl<'b, 't> StateWriteBatch<'b, 't> {
     /// Executes an encoded command of the Raft log entry at this position, and stores its effects.
     /// If the request was already executed, returns the outcome of the first execution.
     pub fn command(&mut self, at: RaftLogPosition, command: &[u8]) -> Result<CommandReply, Fault> {
+        Ok(self.command_with_impact(at, command)?.0)
+    }
+
+    /// Like [`command`](Self::command). In a directory that has never had read leases, each command counts as a change.
+    pub fn command_with_impact(
+        &mut self,
+        at: RaftLogPosition,
+        command: &[u8],
+    ) -> Result<(CommandReply, Impact), Fault> {
         self.batch.command_bytes(command.len() as u64);
         self.read_ahead()?;
         let command = PartlyDecodedLogCommand::read(command)?;
         let revision = Revision(at.index);
+        let mut impact = Impact::Change;
         // A command that needs a higher feature level may have fields that this server does not
         // know. So only its level and time are read, and it is rejected.
         let decision = if command.level() > self.level {
             reject_above_level(&*self, revision, command.time(), command.level())?
         } else {
-            decide(&*self, revision, &command.decode()?)?
+            let command = command.decode()?;
+            let decision = decide(&*self, revision, &command)?;
+            if self.read_lease.is_some() {
+                impact = Impact::classify(&*self, &command, &decision)?;
+            }
+            decision
         };
         for event in &decision.events {
             self.record(event)?;
         }
         self.applied(at);
-        Ok(decision.reply())
+        Ok((decision.reply(), impact))
     }
 
     /// Stores the outcome of a command a second time, under a request id that no client used.
@@ -367,7 +393,9 @@ impl<'b, 't> StateWriteBatch<'b, 't> {
                 Ok(())
             }
             StateChangeEvent::SettingChanged(change) => {
-                single_values::put_setting(self.batch, change)
+                single_values::put_setting(self.batch, change)?;
+                self.read_lease = single_values::read_lease(self.batch)?;
+                Ok(())
             }
             StateChangeEvent::Revoked(it) => {
                 self.revoked = true;

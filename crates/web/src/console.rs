@@ -70,7 +70,7 @@ use quorid_frontend::{
 use quorid_languages::Language;
 use quorid_net::ports::{Remote, until_taken};
 use quorid_runtime::traces;
-use quorid_service::{Caller, Fault, ServiceError};
+use quorid_service::{Caller, Fault, Freshness, ServiceError};
 use tonic::Code;
 
 #[cfg(any(test, feature = "fuzzing"))]
@@ -384,7 +384,10 @@ async fn authenticate(
     let remote = parts.extensions.get::<Remote>();
     let remote =
         remote.ok_or_else(|| Fault::new("reading a request", "it came without its connection"))?;
-    let caller = quorid_frontend::caller_without_certificate(remote)?;
+    let mut caller = quorid_frontend::caller_without_certificate(remote)?;
+    if parts.method.is_safe() || matches!(route, Some((Path::ConsoleLogin, _))) {
+        caller.freshness = Freshness::Leased;
+    }
     let Some((token, text)) = session::token(&parts.headers) else {
         return Ok((caller, None));
     };

@@ -11,8 +11,9 @@ use quorid_factors::{PasskeyError, is_totp_code};
 use quorid_languages::Language;
 use quorid_runtime::access::AccessDenied;
 use quorid_service::{
-    BrowserStateAtLogin, Caller, LoginCredentials, NewBrowserSession, PasswordLoginOutcome,
-    PasswordResetLinkAccount, SecondFactorAnswer, SecondFactorError, ServiceError,
+    BrowserStateAtLogin, Caller, Freshness, LoginCredentials, NewBrowserSession,
+    PasswordLoginOutcome, PasswordResetLinkAccount, SecondFactorAnswer, SecondFactorError,
+    ServiceError,
 };
 
 use crate::{
@@ -221,6 +222,12 @@ impl<'a> LoginForms<'a> {
         headers: &HeaderMap,
         form: &FormValues,
     ) -> LoginFormOutcome {
+        let mut caller = caller.clone();
+        // The login continues the browser's session, which a read lease may not cover.
+        if session::token(headers).is_some() {
+            caller.freshness = Freshness::Committed;
+        }
+        let caller = &caller;
         let (name, verified) = (form.get("name"), form.get("verified"));
         let browser = BrowserStateAtLogin {
             remembers_device: form.find("remember").is_some(),

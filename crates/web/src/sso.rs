@@ -41,7 +41,7 @@ use quorid_net::ports::{Remote, until_taken};
 use quorid_oidc::{PendingAuthorization, discovery, extend_discovery, key_set};
 use quorid_runtime::traces;
 use quorid_service::{
-    Caller, CurrentIssuer, DirectoryService, Fault, GrantError, Issuer, ServiceError,
+    Caller, CurrentIssuer, DirectoryService, Fault, Freshness, GrantError, Issuer, ServiceError,
     SsoAvailability,
 };
 use serde_json::Value as Json;
@@ -200,6 +200,36 @@ impl SsoEndpoint {
             Self::Device | Self::DevicePage => "sso/device",
             Self::ForwardAuth => "sso/forward_auth",
             Self::LogIn | Self::Logo | Self::Icon | Self::Color => "sso/login",
+        }
+    }
+
+    const fn freshness(self) -> Freshness {
+        match self {
+            // These succeed if they find nothing to end.
+            Self::Revoke | Self::LogOut => Freshness::Settled,
+            // These act on the absence of a session or a grant.
+            Self::ProviderCallback | Self::DevicePage => Freshness::Committed,
+            Self::Discovery
+            | Self::Keys
+            | Self::Authorize
+            | Self::Resume
+            | Self::Consent
+            | Self::Push
+            | Self::Token
+            | Self::UserInfo
+            | Self::Introspect
+            | Self::Register
+            | Self::LogIn
+            | Self::Device
+            | Self::ForwardAuth
+            | Self::Logo
+            | Self::Icon
+            | Self::Color
+            | Self::ProviderLogin
+            | Self::SamlMetadata
+            | Self::SamlCertificate
+            | Self::SamlLogin
+            | Self::SamlStart => Freshness::Leased,
         }
     }
 
@@ -430,7 +460,7 @@ async fn respond(
     let no_connection = || Fault::new("reading a request", "it came without its connection").into();
     let caller = caller.unwrap_or_else(|| Err(no_connection()));
     let known = caller.and_then(|caller| Ok((caller, web.service.sso().availability()?)));
-    let (caller, sso) = match known {
+    let (mut caller, sso) = match known {
         Ok((caller, SsoAvailability::Ready(sso))) => (caller, sso),
         Ok((_, SsoAvailability::Off)) if endpoint == SsoEndpoint::LogIn && web.console => {
             return pages::redirect(CONSOLE);
@@ -447,6 +477,7 @@ async fn respond(
         }
         Err(error) => return pages::failed(&error, web, web.language(&parts.headers)),
     };
+    caller.freshness = endpoint.freshness();
     let request = SsoHttpRequest {
         web: Arc::clone(web),
         sso,

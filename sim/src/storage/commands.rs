@@ -296,6 +296,7 @@ impl RandomRaftLogEntryGenerator {
             | DirectorySetting::RefreshTokenLimit
             | DirectorySetting::DormantAfter
             | DirectorySetting::DormantLimit
+            | DirectorySetting::ReadLease
             | DirectorySetting::RolesNeedSecondFactor
             | DirectorySetting::RolesNeedFreshLogin => {
                 let value = self

@@ -17,6 +17,7 @@ from quorid._tries import Tries
 from quorid.errors import Rejected
 from quorid.v1.accounts_pb2 import (
     CONSISTENCY_AT_LEAST_REVISION,
+    CONSISTENCY_LEASED,
     CONSISTENCY_LINEARIZABLE,
     CONSISTENCY_STALE,
     CheckPasswordRequest,
@@ -107,6 +108,8 @@ class Read(enum.Enum):
     """The read sees every change that this client has read or made. Any server answers."""
     STALE = enum.auto()
     """The read sees the current state of the server that answers, which may be old. Needs no majority of servers."""
+    LEASED = enum.auto()
+    """The read sees every acknowledged change but the latest logins. Any server answers; with a read lease, alone."""
 
 
 @dataclass(frozen=True)
@@ -128,6 +131,8 @@ class Calls:
                 options = ReadOptions(consistency=CONSISTENCY_AT_LEAST_REVISION, min_revision=self.cluster.revision)
             case Read.STALE:
                 options = ReadOptions(consistency=CONSISTENCY_STALE)
+            case Read.LEASED:
+                options = ReadOptions(consistency=CONSISTENCY_LEASED)
         request.read.CopyFrom(options)
         tries = Tries(self.cluster, self.deadline, to_leader=read is Read.LINEARIZABLE)
         return await self._call(tries, method, request, answer)

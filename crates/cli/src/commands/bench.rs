@@ -117,6 +117,11 @@ pub(crate) async fn run(args: BenchArgs, context: &Context) -> CommandResult {
     let connections = (0..args.connections())
         .map(|_| context.another_client())
         .collect::<Result<Vec<_>, _>>()?;
+    if args.read.is_leased() {
+        connections
+            .iter()
+            .for_each(quorid_api::Client::use_read_leases);
+    }
     let connections = LoadTestConnections::new(connections)?;
     let run_load = |kind| load(&args, kind, &connections, context);
     let run_comparison = |pair| compare(&args, pair, &connections, context);

@@ -127,6 +127,8 @@ pub fn seeds() -> Vec<Vec<u8>> {
         clock_is_wrong: true,
         round_trip_ms: Some(100),
         advised_timing: "busy".to_owned(),
+        read_lease_ms: 2_000,
+        holds_read_lease: true,
         disk_free_bytes: 1 << 20,
         disk_reserve_bytes: 256 << 20,
         disk_is_low: true,

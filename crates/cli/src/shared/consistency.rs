@@ -24,6 +24,8 @@ pub(crate) struct ConsistencyOptions {
 enum ReadConsistencyCliValue {
     /// The answer contains every change acknowledged before the request; the leader must confirm this
     Linearizable,
+    /// The same, except for the latest logins; a server with a read lease answers alone
+    Leased,
     /// The answer contains every change that earlier commands of this user on this machine saw or made; any server can
     /// answer
     Session,
@@ -39,21 +41,34 @@ impl ConsistencyOptions {
         if let Read::AtLeast(revision) = read {
             context.client.raise_session_revision(revision);
         }
+        if self.is_leased() {
+            context.client.use_read_leases();
+        }
         Ok(read)
+    }
+
+    pub(crate) fn is_leased(&self) -> bool {
+        self.consistency == Some(ReadConsistencyCliValue::Leased)
     }
 
     fn level(&self, kept_revision: u64) -> CommandResult<Read> {
         match (self.consistency, self.min_revision) {
-            (None, None) | (Some(ReadConsistencyCliValue::Linearizable), None) => {
-                Ok(Read::Linearizable)
-            }
+            (None, None)
+            | (
+                Some(ReadConsistencyCliValue::Linearizable | ReadConsistencyCliValue::Leased),
+                None,
+            ) => Ok(Read::Linearizable),
             (Some(ReadConsistencyCliValue::Stale), None) => Ok(Read::Stale),
             (None, Some(revision)) => Ok(Read::AtLeast(revision)),
             (Some(ReadConsistencyCliValue::Session), revision) => {
                 Ok(Read::AtLeast(revision.unwrap_or(0).max(kept_revision)))
             }
             (
-                Some(ReadConsistencyCliValue::Linearizable | ReadConsistencyCliValue::Stale),
+                Some(
+                    ReadConsistencyCliValue::Linearizable
+                    | ReadConsistencyCliValue::Leased
+                    | ReadConsistencyCliValue::Stale,
+                ),
                 Some(_),
             ) => Err(CommandFailure::usage(
                 "--min-revision can only be combined with --consistency session: a linearizable \

@@ -1,7 +1,7 @@
 //! Tests of second factors: each code and signature is accepted once, wrong codes lock, and who changes factors.
 
 use quorid_directory::{
-    Command, DirectoryLimit, DirectorySetting, FactorCredential, FeatureLevel, HashChange,
+    Command, DirectoryLimit, DirectorySetting, FactorCredential, FeatureLevel, HashChange, Impact,
     Irreversible, LoginMethod, LoginRequirement, NewSecondFactor, NewTokenSpec, OauthAppGrant,
     ObjectKind, ObjectView as _, Operation, Principal, Rejection, RequestId, Revision, Role,
     SECOND_FACTORS, SchemaViolation,
@@ -587,5 +587,20 @@ fn factors_without_the_mark_of_feature_level_13_are_confirmed() {
 
         let Ok(tokens) = directory.log.directory.tokens_of(&account_id(ANA));
         assert_eq!(has_confirmed_factor(&tokens), !is_unconfirmed);
+    }
+}
+
+#[test]
+fn a_login_by_a_factor_skips_the_holders_of_read_leases_unless_it_uses_the_factor_up() {
+    let mut directory = FactorTestDirectory::enrolled();
+    for (factor, expected) in [
+        (TOTP, Impact::Login),
+        (PASSKEY, Impact::Login),
+        (RECOVERY, Impact::Change),
+    ] {
+        directory
+            .log_in_as(&by_password(), (factor, 1_000, 1_000), None)
+            .expect("logged in");
+        assert_eq!(directory.log.impact, expected, "{factor}");
     }
 }

@@ -1,10 +1,10 @@
 //! Tests of single sign-on: who can open an app, how long the app keeps its access, and its refresh tokens.
 
 use quorid_directory::{
-    ClientAddress, Command, DirectorySetting, Effect, HashChange, LoginPageAppearance, MemoryState,
-    NewTokenSpec, OauthAppGrant, ObjectKind, ObjectView as _, Operation, Principal, Rejection,
-    Revision, SchemaViolation, SettingChange, SsoConfiguration, StateView as _, Time, TokenPurpose,
-    TokenScope, TokenSecretDigest, is_grant_valid,
+    ClientAddress, Command, DirectorySetting, Effect, HashChange, Impact, LoginPageAppearance,
+    MemoryState, NewTokenSpec, OauthAppGrant, ObjectKind, ObjectView as _, Operation, Principal,
+    Rejection, Revision, SchemaViolation, SettingChange, SsoConfiguration, StateView as _, Time,
+    TokenPurpose, TokenScope, TokenSecretDigest, is_grant_valid,
 };
 
 use crate::support::{
@@ -442,4 +442,66 @@ fn device_logins_of_one_address_do_not_cancel_those_of_another() {
     }
     let Ok(pending) = log.directory.tokens_of(&account_id(GITEA));
     assert_eq!((pending.len(), pending[0].id), (64, token_id(100)));
+}
+
+#[test]
+fn only_a_login_that_ends_nothing_skips_the_holders_of_read_leases() {
+    let session = |number| {
+        let token = NewTokenSpec {
+            purpose: TokenPurpose::Session,
+            digest: new_token(99, TokenScope::Write).digest,
+            ..new_token(number, TokenScope::Write)
+        };
+        create_token(by_login("ana"), token)
+    };
+    let ana = logged_in(ANA, 1);
+    let server = Principal::Unauthenticated;
+    let soon = HOUR_MS / 2;
+    for (ms, principal, operation, expected) in [
+        (soon, &ana, session(11), Impact::Login),
+        (soon, &in_session(), open_app(21, "openid"), Impact::Login),
+        (
+            soon,
+            &server,
+            Operation::NoteTokenUse {
+                token: token_id(SESSION),
+            },
+            Impact::Login,
+        ),
+        // This one clears yesterday's session and grant away.
+        (24 * HOUR_MS, &ana, session(11), Impact::Login),
+        // This one replaces the secret of the browser's session.
+        (soon, &ana, session(SESSION), Impact::Change),
+        (
+            soon,
+            &ana,
+            create_token(by_login("ana"), new_token(11, TokenScope::Read)),
+            Impact::Change,
+        ),
+        (
+            soon,
+            &ana,
+            revoke_tokens(by_login("ana"), Some(SESSION)),
+            Impact::Change,
+        ),
+        (soon, &server, session(11), Impact::Answer),
+    ] {
+        let mut log = log();
+        run(&mut log, &in_session(), open_app(GRANT, "openid")).expect("open");
+        let command = Command {
+            principal: principal.clone(),
+            ..command(request_at(ms, 0), ms, operation)
+        };
+        for expected in [expected, Impact::Answer] {
+            log.execute(&command);
+            assert_eq!(log.impact, expected, "{command:?}");
+        }
+    }
+
+    // The 65th session ends the first.
+    let mut log = log();
+    for count in 2..=65 {
+        run(&mut log, &ana, session(100 + count)).expect("logged in");
+        assert_eq!(log.impact == Impact::Change, count == 65);
+    }
 }

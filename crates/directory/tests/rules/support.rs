@@ -3,11 +3,11 @@
 use quorid_directory::{
     AttributeEdit, AttributeNumber, AttributeValue, ClientAddress, Command, CommandOutcome,
     CommonName, DirectoryObject, DirectorySetting, Effect, GroupMemberEdits, GroupName, HashChange,
-    LOGIN_NAME, LoginName, MemoryState, NewTokenSpec, ObjectChangeKind, ObjectChangeSummary,
-    ObjectId, ObjectKind, ObjectSelector, Operation, Principal, REAL_NAME, Rejection, RequestId,
-    Retention, Revision, Schema, SettingChange, StateChangeEvent, StoredHash, Time, TokenId,
-    TokenLabel, TokenPurpose, TokenScope, TokenSecretDigest, TokenSelector, UniqueValueKey,
-    decide_with,
+    Impact, LOGIN_NAME, LoginName, MemoryState, NewTokenSpec, ObjectChangeKind,
+    ObjectChangeSummary, ObjectId, ObjectKind, ObjectSelector, Operation, Principal, REAL_NAME,
+    Rejection, RequestId, Retention, Revision, Schema, SettingChange, StateChangeEvent, StoredHash,
+    Time, TokenId, TokenLabel, TokenPurpose, TokenScope, TokenSecretDigest, TokenSelector,
+    UniqueValueKey, decide_with,
 };
 
 /// Time at which the tests begin, in Unix milliseconds.
@@ -274,6 +274,8 @@ pub(crate) struct CommandExecutingTestDirectory {
     pub(crate) object: Option<DirectoryObject>,
     /// Events of the last command.
     pub(crate) events: Vec<StateChangeEvent>,
+    /// Impact of the last command.
+    pub(crate) impact: Impact,
 }
 
 impl CommandExecutingTestDirectory {
@@ -288,6 +290,7 @@ impl CommandExecutingTestDirectory {
             revision: 0,
             object: None,
             events: Vec::new(),
+            impact: Impact::Answer,
         }
     }
 
@@ -304,6 +307,8 @@ impl CommandExecutingTestDirectory {
         self.revision += 1;
         let revision = Revision(self.revision);
         let Ok(decision) = decide_with(&self.retention, &self.directory, revision, command);
+        let Ok(impact) = Impact::classify(&self.directory, command, &decision);
+        self.impact = impact;
         for event in &decision.events {
             self.directory.apply(event);
         }

@@ -160,6 +160,7 @@ fn install(store: &Arc<DirectoryStore>, snapshot: RaftSnapshot) {
         threads,
         flushed,
         FeatureLevel::SUPPORTED,
+        crate::read_lease::Leases::new(Arc::new(quorid_runtime::seams::SystemClock)),
     );
     state
         .install_snapshot(&snapshot.meta, snapshot.snapshot)

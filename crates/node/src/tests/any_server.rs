@@ -11,7 +11,8 @@ async fn a_server_that_was_shut_down_forwards_nothing() {
     let mut others = cluster.running.iter().filter(|(it, _)| **it != leading);
     let follower = others.next().expect("another server").1.node.clone();
 
-    let barrier = || follower.read_barrier_anywhere(IfNotLeader::Forward);
+    let barrier =
+        || follower.read_barrier_anywhere(IfNotLeader::Forward, crate::Freshness::Settled);
     follower.propose_anywhere(create(1)).await.expect("made");
     barrier().await.expect("caught up");
     follower.shutdown().await.expect("stopped");

@@ -99,6 +99,7 @@ async fn small_commands_that_change_many_rows_are_applied_in_several_batches() {
         threads.clone(),
         Default::default(),
         level,
+        crate::read_lease::Leases::new(Arc::new(quorid_runtime::seams::SystemClock)),
     );
     let group = |number: u64| ObjectId::from_bytes(u128::from(number).to_be_bytes());
     let account = |number| {

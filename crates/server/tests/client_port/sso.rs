@@ -29,6 +29,7 @@ mod one_grant;
 mod prompts;
 mod providers;
 mod refresh;
+mod round_trips;
 mod stale_reads;
 mod testbed;
 mod token_options;

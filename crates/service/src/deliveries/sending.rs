@@ -215,9 +215,13 @@ impl Deliveries<'_> {
         Ok(self.service.node.check_leader()?)
     }
 
-    /// Fails unless a majority confirms that this server leads.
+    /// Fails unless a majority confirms that this server leads. An app that then asks any server about a change sees it.
     pub async fn confirm_leader(self) -> Result<(), ServiceError> {
-        Ok(self.service.node.read_barrier().await?)
+        Ok(self
+            .service
+            .node
+            .read_barrier_anywhere(IfNotLeader::Refuse, crate::Freshness::Settled)
+            .await?)
     }
 
     /// Stores a report. Returns the receiver's new `revision`, or `None` if somebody else has changed it first.

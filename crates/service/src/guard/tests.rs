@@ -96,6 +96,7 @@ impl<'a> SimulatedLoginClient<'a> {
                 login: None,
                 if_not_leader: IfNotLeader::Refuse,
                 principal: None,
+                freshness: crate::Freshness::default(),
                 state_is_current: false,
                 dry_run: false,
                 checks_second_factor: false,

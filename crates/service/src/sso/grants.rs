@@ -215,7 +215,8 @@ impl Sso<'_> {
         self,
         id: &TokenId,
     ) -> Result<Result<Arc<ActiveGrant>, InvalidGrant>, ServiceError> {
-        let checked = self.active_grant(&self.service.node.read()?, id)?;
+        let find = || Ok(self.active_grant(&self.service.node.read()?, id)?);
+        let checked = self.service.find_login(find, Result::is_ok).await?;
         if checked.as_ref().is_err_and(|invalid| invalid.is_loss()) {
             Box::pin(self.end_lost_grant(id)).await?;
         }
@@ -235,7 +236,18 @@ impl Sso<'_> {
     }
 
     /// Whether the app has access to all of these scopes already, so that the person need not consent again.
-    pub fn has_consented(
+    pub async fn has_consented(
+        self,
+        app: &SsoApp,
+        person: &ObjectId,
+        scopes: OauthScopeSet,
+        apis: &[LoginApi],
+    ) -> Result<bool, ServiceError> {
+        let find = || self.has_grant_with(app, person, scopes, apis);
+        self.service.find_login(find, |has_grant| *has_grant).await
+    }
+
+    fn has_grant_with(
         self,
         app: &SsoApp,
         person: &ObjectId,

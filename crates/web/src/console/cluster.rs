@@ -290,6 +290,7 @@ fn facts(
         .fact("Term", status.term)
         .fact("Revision", status.applied_index)
         .fact("Changes behind", behind)
+        .fact("Holds a read lease", yes(status.holds_read_lease))
         .fact("Last checkpoint", status.checkpoint_index)
         .fact("Free disk space", free_space_lines(status).join(", "))
         .fact("Log and state", mebibytes(status.disk_bytes))

@@ -461,7 +461,8 @@ async fn proceed(
         || app.registration.asks_consent
             && !service
                 .sso()
-                .has_consented(app, person, asked.scopes, &apis)?;
+                .has_consented(app, person, asked.scopes, &apis)
+                .await?;
     if must_ask {
         return Ok(if is_silent {
             fails(

@@ -29,6 +29,9 @@ Examples:
 LAG is the number of committed log entries that a server has not applied yet. The feature level determines which
 features are enabled: see `quorid cluster raise-level`.";
 
+/// Round-trip time from which read leases are suggested. They then take a tenth of a second off a login.
+const FAR_APART_MS: u64 = 20;
+
 #[derive(Args, Debug)]
 pub(crate) struct ClusterStatusArgs {
     /// Also compare the servers' copies of the directory, by their digests at one revision; needs an operator's
@@ -237,11 +240,37 @@ pub(crate) fn to_text(
         ));
     }
     lines.extend(explain_missing_leader(view, members).map(|it| it.to_text()));
+    lines.extend(lease_line(members));
     lines.extend(timing_warning(members));
     lines.extend(disk_warnings(members));
     lines.extend(expiry_warnings(members, authority_dir));
     lines.extend(levels.and_then(|levels| levels.to_text(members)));
     lines.join("\n")
+}
+
+/// The holders of read leases, or the advice to switch them on where servers are far apart.
+fn lease_line(members: &[ClusterMemberStatus]) -> Option<String> {
+    let statuses = || answers(members).map(|(_, status)| status);
+    let length_ms = statuses()
+        .max_by_key(|status| status.applied_index)?
+        .read_lease_ms;
+    if length_ms > 0 {
+        let holders = answers(members).filter(|(_, status)| status.holds_read_lease);
+        let names = Vec::from_iter(holders.map(|(server, _)| escape(&server.name).to_string()));
+        let names = if names.is_empty() {
+            "no server".to_owned()
+        } else {
+            names.join(", ")
+        };
+        return Some(format!("read leases of {length_ms} ms are held by {names}"));
+    }
+    let able =
+        statuses().filter(|status| status.level >= quorid_directory::FeatureLevel::LIFECYCLE.0);
+    let apart_ms = able.filter_map(|status| status.round_trip_ms).max()?;
+    (apart_ms >= FAR_APART_MS).then(|| format!(
+        "the servers are up to {apart_ms} ms apart; with read leases, each answers by itself, and changes take longer: \
+         quorid cluster settings --set read_lease=2s"
+    ))
 }
 
 /// Warning about time-outs that are too short for the distance between the servers, with the preset to take.
@@ -422,6 +451,8 @@ pub(crate) fn to_json(
                     "clock_is_wrong": status.clock_is_wrong,
                     "round_trip_ms": status.round_trip_ms,
                     "advised_timing": status.advised_timing,
+                    "read_lease_ms": status.read_lease_ms,
+                    "holds_read_lease": status.holds_read_lease,
                     "disk_free_bytes": status.disk_free_bytes,
                     "disk_reserve_bytes": status.disk_reserve_bytes,
                     "disk_is_low": status.disk_is_low,

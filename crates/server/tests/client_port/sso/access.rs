@@ -7,7 +7,7 @@ mod model;
 mod notices;
 mod reports;
 mod steps;
-mod world;
+pub(super) mod world;
 
 use self::{doors::Doors, reports::Reports, world::World};
 

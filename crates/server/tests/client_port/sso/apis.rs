@@ -41,7 +41,7 @@ const ORDERS: &str = "https://orders.example.org/v1";
 /// in the group `readers`, which grants reading at both. Only Ana is in `writers`, which grants writing at `billing`.
 pub(super) struct Apis {
     testbed: SsoTestbed,
-    billing: Client,
+    pub(super) billing: Client,
     pub(super) orders: Client,
     reports: Client,
 }
@@ -64,7 +64,7 @@ impl Apis {
         Self::with(SsoTestbed::with(vec![server]).await).await
     }
 
-    async fn with(testbed: SsoTestbed) -> Self {
+    pub(super) async fn with(testbed: SsoTestbed) -> Self {
         let service = async |client_id, attributes: &[_]| {
             create(&testbed.operator, "service", client_id, attributes).await;
             let secret = Some(create_secret(&testbed.operator, client_id).await);

@@ -411,7 +411,7 @@ pub(super) fn address(api: Key) -> String {
     format!("https://{api}.example.org")
 }
 
-pub(super) async fn wait_until(what: &str, condition: impl AsyncFn() -> bool) {
+pub(crate) async fn wait_until(what: &str, condition: impl AsyncFn() -> bool) {
     let deadline = Instant::now() + Duration::from_secs(120);
     let mut polls = interval(Duration::from_millis(25));
     while !condition().await {

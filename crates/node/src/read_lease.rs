@@ -1,0 +1,95 @@
+//! Read leases: a server answers from its own state, and still sees every acknowledged change.
+//!
+//! A *holder* notes its time and asks the leader, which passes a read barrier, records it, and names a revision. That is the
+//! holder's *floor*: it answers only from a state that has it. The leader acknowledges a change once each holder has raised its
+//! floor to it, or that lease has run out. `docs/decisions/consensus.md` has the argument.
+//!
+//! `holder` and `leader` are the two ends. `ledger` decides what the leader waits for.
+
+mod holder;
+mod leader;
+mod ledger;
+
+use std::{sync::Arc, time::Duration};
+
+use parking_lot::Mutex;
+use quorid_directory::{Impact, Revision};
+use quorid_runtime::seams::Clock;
+use quorid_state::DirectoryStore;
+use quorid_storage::{Fault, RaftLogPosition};
+use tokio::sync::Notify;
+
+pub(super) use self::holder::renew;
+use self::{holder::Held, ledger::Ledger};
+
+/// The changes that a read must see.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub enum Freshness {
+    /// All acknowledged ones but [logins](Impact::Login). A server with a lease sends no message for that.
+    Leased,
+    /// All that were acknowledged or shown anywhere.
+    Committed,
+    /// The same, and no holder of a lease lacks one of them. So a request that finds its work done may acknowledge it.
+    #[default]
+    Settled,
+}
+
+/// The leader's answer to a holder.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) struct Lease {
+    /// Zero if leases are off.
+    pub(super) length: Duration,
+    pub(super) floor: Revision,
+}
+
+/// The lease that this server holds, and those that it has given. None of them outlives its process.
+pub(crate) struct Leases {
+    clock: Arc<dyn Clock>,
+    ledger: Mutex<Ledger>,
+    held: Mutex<Held>,
+    /// Wakes the task that renews.
+    switched_on: Notify,
+}
+
+impl Leases {
+    pub(crate) fn new(clock: Arc<dyn Clock>) -> Arc<Self> {
+        Arc::new(Self {
+            ledger: Mutex::new(Ledger::new(clock.monotonic())),
+            clock,
+            held: Mutex::default(),
+            switched_on: Notify::new(),
+        })
+    }
+
+    /// Takes note of a state whose entries this process has not applied itself: at a start, and from a snapshot.
+    pub(super) fn opened(&self, store: &DirectoryStore) -> Result<(), Fault> {
+        let view = store.read()?;
+        if let Some(length) = view.read_lease()? {
+            let revision = view.revision()?;
+            self.ledger
+                .lock()
+                .opened(self.clock.monotonic(), revision, length);
+            self.switched_on.notify_one();
+        }
+        Ok(())
+    }
+
+    /// Takes note of a committed entry before any reader sees it. `length` is the setting after it.
+    pub(super) fn applied(&self, at: RaftLogPosition, impact: Impact, length: Duration) {
+        let mut ledger = self.ledger.lock();
+        if ledger.length() != length {
+            self.switched_on.notify_one();
+        }
+        ledger.applied(self.clock.monotonic(), at, impact, length);
+    }
+
+    /// The setting `read_lease`.
+    pub(super) fn length(&self) -> Duration {
+        self.ledger.lock().length()
+    }
+}
+
+/// The time by which a holder shortens a lease, and the leader lengthens it. So each clock may run 9 % fast or slow.
+fn margin(length: Duration) -> Duration {
+    length / 10
+}

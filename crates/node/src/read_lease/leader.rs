@@ -1,0 +1,97 @@
+//! The leader's end: gives leases, and tells their holders of a change before it is acknowledged.
+
+use std::time::Duration;
+
+use futures_util::{FutureExt as _, future::join_all};
+use quorid_directory::{PlantedBug, Revision, is_planted};
+use tokio::time::{Instant, sleep};
+
+use super::{Lease, ledger::Holder};
+use crate::{
+    ClusterMember, RaftNode, ServerUnavailable, read_barrier::Witness, standing_channels::Lane,
+    wire::proto,
+};
+
+/// Interval at which a waiting change repeats a failed message, and looks for the floor in a renewal.
+const PAUSE: Duration = Duration::from_millis(25);
+
+impl RaftNode {
+    /// Gives a lease to another member, which states its present floor, or else to this server.
+    pub(crate) async fn grant_lease(
+        &self,
+        holder: Option<(ClusterMember, Revision)>,
+        witness: Option<Witness>,
+    ) -> Result<Lease, ServerUnavailable> {
+        self.read_barrier_with(witness).await?;
+        let leases = &self.inner.leases;
+        let written = self.written();
+        let mut ledger = leases.ledger.lock();
+        if let Some((member, floor)) = &holder {
+            ledger.confirm(member.id, *floor);
+        }
+        Ok(ledger.grant(
+            leases.clock.monotonic(),
+            holder.map(|(member, _)| member),
+            written,
+        ))
+    }
+
+    /// Waits until no lease lacks a change that this server has applied as the leader. That takes at most the length of a lease
+    /// and its margin. It need not lead any more: the leases of later leaders have these changes.
+    pub(crate) async fn await_holders(&self) {
+        let leases = &self.inner.leases;
+        let Some(pending) = leases.ledger.lock().pending(leases.clock.monotonic()) else {
+            return;
+        };
+        let wait = async {
+            join_all(
+                pending
+                    .holders
+                    .iter()
+                    .map(|holder| self.await_holder(holder, pending.revision)),
+            )
+            .await;
+            self.wait_while(pending.unknown_end, || true).await;
+        };
+        wait.boxed().await;
+    }
+
+    async fn await_holder(&self, holder: &Holder, revision: Revision) {
+        if is_planted(PlantedBug::HoldersNotAwaited) {
+            return;
+        }
+        let ledger = &self.inner.leases.ledger;
+        let ClusterMember { id, server, .. } = &holder.member;
+        let lacks = || ledger.lock().lacks(*id, revision);
+        let tell = async {
+            let _line = holder.line.lock().await;
+            while lacks() {
+                let floor = ledger.lock().last_change();
+                let mut client = self
+                    .inner
+                    .peers
+                    .standing_client(Lane::Heartbeats, *id, server);
+                match client
+                    .raise_floor(proto::RaiseFloorRequest { floor: floor.0 })
+                    .await
+                {
+                    Ok(_) => ledger.lock().confirm(*id, floor),
+                    Err(_) => sleep(PAUSE).await,
+                }
+            }
+        };
+        tokio::select! {
+            biased;
+            () = self.wait_while(holder.end, lacks) => {}
+            () = tell => {}
+        }
+    }
+
+    /// Waits while a condition holds, but not beyond `end` on the clock of the leases.
+    async fn wait_while(&self, end: Instant, condition: impl Fn() -> bool) {
+        let clock = &self.inner.leases.clock;
+        while condition() && clock.monotonic() < end {
+            sleep(PAUSE.min(end - clock.monotonic())).await;
+        }
+    }
+}

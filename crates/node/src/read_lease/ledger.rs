@@ -1,0 +1,235 @@
+//! The leases that may lack a change, and the times at which they end. All times are arguments.
+//!
+//! **Invariant:** a lease that lacks an entry began before this server applied that entry. Otherwise the barrier of its grant
+//! would have seen it. This bounds the leases of earlier leaders and of earlier settings, which no table has.
+
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
+
+use quorid_directory::{DirectorySetting, Impact, PlantedBug, Revision, is_planted};
+use quorid_storage::RaftLogPosition;
+use tokio::time::Instant;
+
+use super::{Lease, margin};
+use crate::ClusterMember;
+
+const LENGTH_MAX: Duration = Duration::from_millis(DirectorySetting::ReadLease.max_value());
+
+pub(super) struct Ledger {
+    length: Duration,
+    term: u64,
+    /// End of all leases with an earlier length.
+    earlier_lengths_end: Instant,
+    /// End of all leases from earlier terms.
+    earlier_terms_end: Instant,
+    /// The last entry that holders must know of.
+    last_change: Revision,
+    /// End of all leases that lack `last_change`.
+    last_change_end: Instant,
+    /// The other servers to which this one has given a lease, in any term.
+    holders: BTreeMap<u64, Holder>,
+}
+
+#[derive(Clone)]
+pub(super) struct Holder {
+    pub(super) member: ClusterMember,
+    pub(super) end: Instant,
+    floor: Revision,
+    /// Locked while the holder is told of a change, so that the changes which wait share the next message.
+    pub(super) line: Arc<tokio::sync::Mutex<()>>,
+}
+
+/// What an acknowledgement waits for.
+pub(super) struct Pending {
+    pub(super) revision: Revision,
+    /// End of the leases whose holders are unknown.
+    pub(super) unknown_end: Instant,
+    /// Later renewals have the revision, so they do not move these ends.
+    pub(super) holders: Vec<Holder>,
+}
+
+impl Ledger {
+    pub(super) fn new(now: Instant) -> Self {
+        Self {
+            length: Duration::ZERO,
+            term: 0,
+            earlier_lengths_end: now,
+            earlier_terms_end: now,
+            last_change: Revision(0),
+            last_change_end: now,
+            holders: BTreeMap::new(),
+        }
+    }
+
+    pub(super) fn length(&self) -> Duration {
+        self.length
+    }
+
+    pub(super) fn last_change(&self) -> Revision {
+        self.last_change
+    }
+
+    /// Assumes the worst of entries that were not seen: the last one has shortened the longest lease.
+    pub(super) fn opened(&mut self, now: Instant, revision: Revision, length: Duration) {
+        let end = now + LENGTH_MAX + margin(LENGTH_MAX);
+        self.length = length;
+        self.earlier_lengths_end = end;
+        self.last_change = revision;
+        self.last_change_end = end;
+    }
+
+    pub(super) fn applied(
+        &mut self,
+        now: Instant,
+        at: RaftLogPosition,
+        impact: Impact,
+        length: Duration,
+    ) {
+        let end = self
+            .earlier_lengths_end
+            .max(now + self.length + margin(self.length));
+        if std::mem::replace(&mut self.length, length) != length {
+            self.earlier_lengths_end = end;
+        }
+        if std::mem::replace(&mut self.term, at.term) != at.term
+            && !is_planted(PlantedBug::EarlierLeasesIgnored)
+        {
+            self.earlier_terms_end = end;
+        }
+        if impact == Impact::Change {
+            self.last_change = Revision(at.index);
+            self.last_change_end = end;
+        }
+    }
+
+    /// Gives a lease, behind a read barrier. The leader's own has no `member`, because it applies what it acknowledges.
+    pub(super) fn grant(
+        &mut self,
+        now: Instant,
+        member: Option<ClusterMember>,
+        applied: Revision,
+    ) -> Lease {
+        let floor = applied.max(self.last_change);
+        let end = now + self.length + margin(self.length);
+        self.holders.retain(|_, holder| now < holder.end);
+        if let Some(member) = member {
+            // The answer may be lost, so the floor of a running lease stays.
+            let holder = self.holders.entry(member.id).or_insert_with(|| Holder {
+                member,
+                end,
+                floor,
+                line: Arc::default(),
+            });
+            holder.end = holder.end.max(end);
+        }
+        Lease {
+            length: self.length,
+            floor,
+        }
+    }
+
+    /// Records a floor that a holder has confirmed.
+    pub(super) fn confirm(&mut self, server: u64, floor: Revision) {
+        if let Some(holder) = self.holders.get_mut(&server) {
+            holder.floor = holder.floor.max(floor);
+        }
+    }
+
+    pub(super) fn lacks(&self, server: u64, revision: Revision) -> bool {
+        self.holders
+            .get(&server)
+            .is_some_and(|holder| holder.floor < revision)
+    }
+
+    /// The leases that may lack the last change, if there are any.
+    pub(super) fn pending(&self, now: Instant) -> Option<Pending> {
+        let lacking = self
+            .holders
+            .values()
+            .filter(|holder| holder.floor < self.last_change);
+        let holders: Vec<_> = lacking
+            .map(|holder| Holder {
+                end: holder.end.min(self.last_change_end),
+                ..holder.clone()
+            })
+            .filter(|holder| now < holder.end)
+            .collect();
+        let unknown_end = self.earlier_terms_end.min(self.last_change_end);
+        (now < unknown_end || !holders.is_empty()).then_some(Pending {
+            revision: self.last_change,
+            unknown_end,
+            holders,
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// An event at a time in ms.
+    enum Step {
+        /// An entry with its term, and the setting after it in ms.
+        Entry(u64, Impact, u64),
+        Grant,
+        Confirm,
+        /// A start with this setting.
+        Open(u64),
+    }
+    use Impact::{Answer, Change, Login};
+    use Step::{Confirm, Entry, Grant, Open};
+
+    /// The time until which an acknowledgement waits after the steps, if the holder is silent. Leases of 1 s are on at first.
+    fn waits_until_ms(steps: &[(u64, Step)]) -> Option<u128> {
+        let start = Instant::now();
+        let mut now = start;
+        let mut ledger = Ledger::new(start);
+        let member = ClusterMember {
+            id: 2,
+            server: Default::default(),
+            voter: true,
+        };
+        for (index, (ms, step)) in (1..).zip([(0, Entry(1, Change, 1000))].iter().chain(steps)) {
+            now = start + Duration::from_millis(*ms);
+            match *step {
+                Entry(term, impact, ms) => ledger.applied(
+                    now,
+                    RaftLogPosition { term, index },
+                    impact,
+                    Duration::from_millis(ms),
+                ),
+                Grant => drop(ledger.grant(now, Some(member.clone()), Revision(0))),
+                Confirm => ledger.confirm(member.id, ledger.last_change()),
+                Open(ms) => ledger.opened(now, Revision(index), Duration::from_millis(ms)),
+            }
+        }
+        let pending = ledger.pending(now)?;
+        let end = pending
+            .holders
+            .iter()
+            .map(|holder| holder.end)
+            .fold(pending.unknown_end, Instant::max);
+        Some((end - start).as_millis())
+    }
+
+    #[test]
+    #[rustfmt::skip]
+    fn an_acknowledgement_waits_for_each_lease_that_may_lack_the_last_change() {
+        let cases: [(&str, &[_], _); 12] = [
+            ("switched on", &[], None),
+            ("silent holder", &[(100, Grant), (200, Entry(1, Change, 1000))], Some(1200)),
+            ("confirmed", &[(100, Grant), (200, Entry(1, Change, 1000)), (210, Confirm)], None),
+            ("run out", &[(100, Grant), (1200, Entry(1, Change, 1000))], None),
+            ("lost renewal", &[(100, Grant), (200, Entry(1, Change, 1000)), (900, Grant)], Some(1300)),
+            ("login", &[(100, Grant), (200, Entry(1, Login, 1000))], None),
+            ("switched off", &[(100, Grant), (200, Entry(1, Change, 0)), (250, Grant), (300, Entry(1, Change, 0))], Some(1200)),
+            ("new leader", &[(5000, Entry(2, Answer, 1000)), (5500, Entry(2, Change, 1000))], Some(6100)),
+            ("retry of an old change", &[(5000, Entry(2, Answer, 1000))], None),
+            ("retry of a recent change", &[(4800, Entry(1, Change, 1000)), (5000, Entry(2, Answer, 1000))], Some(5900)),
+            ("new leader after switching off", &[(4800, Entry(1, Change, 0)), (5000, Entry(2, Change, 0))], Some(5900)),
+            ("restart after switching off", &[(5000, Open(0)), (5100, Entry(2, Change, 0))], Some(8300)),
+        ];
+        for (name, steps, expected) in cases {
+            assert_eq!(waits_until_ms(steps), expected, "{name}");
+        }
+    }
+}
