@@ -27,6 +27,8 @@ pub(crate) enum SimClientTargetServers {
     Any,
     /// The client asks only the server with this name. It cannot reach the others.
     One(&'static str),
+    /// The same, and the server need not lead.
+    Own(&'static str),
 }
 
 /// Connects a client with the operator's certificate, which sends its requests to the leader.
@@ -35,7 +37,7 @@ pub(crate) fn connect(settings: &SimulationSettings) -> anyhow::Result<Client> {
 }
 
 /// Creates a client that logs in with `by`, or uses the operator's certificate if `by` is `None`.
-fn connect_as(
+pub(crate) fn connect_as(
     settings: &SimulationSettings,
     by: Option<TestClientCredentials>,
     asks: SimClientTargetServers,
@@ -51,11 +53,14 @@ fn connect_as(
     let servers = servers.map(|server| format!("{server}:{CLIENT_PORT}"));
     let mut config = ClientConfig::new(servers).with_tls(tls::load(&files)?);
     let only = match asks {
-        SimClientTargetServers::One(server) => Some(server),
+        SimClientTargetServers::One(server) | SimClientTargetServers::Own(server) => Some(server),
         SimClientTargetServers::Leader | SimClientTargetServers::Any => None,
     };
     config.connector = Some(Arc::new(SimClientNetwork { only }));
-    config.any_server = asks == SimClientTargetServers::Any;
+    config.any_server = matches!(
+        asks,
+        SimClientTargetServers::Any | SimClientTargetServers::Own(_)
+    );
     config.attempt_timeout = Duration::from_millis(1000);
     config.connect_timeout = Duration::from_millis(500);
     config.deadline = Duration::from_secs(4);

@@ -18,6 +18,7 @@ use crate::{
     disk::SimDisk,
     middlebox::SimNetworkMiddlebox,
     observer::SimulationRunRecorder,
+    read_leases,
     seams::{SimClock, SimRandomByteSource, SimServerNetwork, SimThreads},
     settings::{CLIENT_PORT, HTTP_PORT, PEER_PORT, SimulationSettings},
     trace::note,
@@ -99,7 +100,9 @@ impl SimMachine {
             config,
             tls,
             disk: SimDisk::new(name, chance("disk"), observer.clone()),
-            clock: Arc::default(),
+            clock: Arc::new(SimClock::new(read_leases::clock_rate_percent(&mut chance(
+                "clock",
+            )))),
             threads: Arc::default(),
             entropy: SimRandomByteSource::new(chance("entropy")),
             observer: observer.clone(),

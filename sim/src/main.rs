@@ -23,6 +23,7 @@ mod nemesis;
 mod observer;
 mod one_time_codes;
 mod plan;
+mod read_leases;
 mod run;
 mod seams;
 mod settings;

@@ -24,6 +24,8 @@ pub(crate) enum SimInjectedBug {
     StaleAnswer,
     /// Deliberate bug: test clients retry a request with a new request id
     RequestIdForgotten,
+    /// Deliberate bug: the clocks drift by more than read leases allow
+    DriftBeyondMargin,
     // The remaining bugs are described at `PlantedBug` and `PlantedStorageBug`.
     RenameSkipsUniqueness,
     NameNotNormalised,
@@ -61,6 +63,11 @@ pub(crate) enum SimInjectedBug {
     LateRequestStays,
     RequestUnannounced,
     WebhookLost,
+    LeaseIgnoresFloor,
+    HoldersNotAwaited,
+    RetrySkipsHolders,
+    EarlierLeasesIgnored,
+    RefusalIsLocal,
     WriteOvertakesCheckpoint,
     PageCacheTrusted,
     SyncMarkIgnored,
@@ -109,6 +116,7 @@ impl SimInjectedBug {
             | Self::TruncationNotSaved
             | Self::StaleAnswer
             | Self::RequestIdForgotten
+            | Self::DriftBeyondMargin
             | Self::SnapshotForgetsRequests
             | Self::SnapshotSwapNotSynced
             | Self::ChecksumNotCompared
@@ -148,6 +156,11 @@ impl SimInjectedBug {
             Self::LateRequestStays => Some(PlantedBug::LateRequestStays),
             Self::RequestUnannounced => Some(PlantedBug::RequestUnannounced),
             Self::WebhookLost => Some(PlantedBug::WebhookLost),
+            Self::LeaseIgnoresFloor => Some(PlantedBug::LeaseIgnoresFloor),
+            Self::HoldersNotAwaited => Some(PlantedBug::HoldersNotAwaited),
+            Self::RetrySkipsHolders => Some(PlantedBug::RetrySkipsHolders),
+            Self::EarlierLeasesIgnored => Some(PlantedBug::EarlierLeasesIgnored),
+            Self::RefusalIsLocal => Some(PlantedBug::RefusalIsLocal),
         }
     }
 
@@ -169,6 +182,7 @@ impl SimInjectedBug {
             | Self::TruncationNotSaved
             | Self::StaleAnswer
             | Self::RequestIdForgotten
+            | Self::DriftBeyondMargin
             | Self::RenameSkipsUniqueness
             | Self::NameNotNormalised
             | Self::UuidChanges
@@ -200,6 +214,11 @@ impl SimInjectedBug {
             | Self::LateRequestStays
             | Self::RequestUnannounced
             | Self::WebhookLost
+            | Self::LeaseIgnoresFloor
+            | Self::HoldersNotAwaited
+            | Self::RetrySkipsHolders
+            | Self::EarlierLeasesIgnored
+            | Self::RefusalIsLocal
             | Self::OldCopyAdmitted => None,
         }
     }

@@ -8,7 +8,7 @@ use std::{
 };
 
 use anyhow::anyhow;
-use futures_util::future::join4;
+use futures_util::future::join5;
 use quorid_history::{chance::SeededRandomGenerator, report::TestRunReport, witness};
 use tokio::{
     sync::Semaphore,
@@ -30,6 +30,7 @@ use crate::{
     observer::SimulationRunRecorder,
     one_time_codes::SimAuthenticatorUsers,
     plan::{ScheduledSimFault, plan},
+    read_leases,
     settings::{
         APP_HOST, CLIENT_HOSTS, FOLLOWER_HOSTS, PEOPLE_HOST, PROBER_HOST, SimulationSettings,
         WORKERS,
@@ -231,6 +232,10 @@ impl SimulationRun {
             // Logins with codes wait for faults, so they are cancelled when the faults end.
             let with_codes = timeout_at(until, with_codes.run());
             let machine = MachineWorkload::new(&settings, &observer, &users.operator())?;
+            let leases = timeout_at(
+                until,
+                read_leases::Workload::new(&settings, &observer)?.run(),
+            );
             let operator = deliveries::Operator {
                 client: users.operator(),
                 app,
@@ -242,7 +247,8 @@ impl SimulationRun {
                 }
             };
             let (people, machine) = (users.run(there_is_time), machine.run(there_is_time));
-            let ((), (), (), _cancelled) = join4(people, machine, deliveries, with_codes).await;
+            let ((), (), (), _cancelled, _) =
+                join5(people, machine, deliveries, with_codes, leases).await;
             done.add_permits(1);
             Ok(())
         });

@@ -19,7 +19,10 @@ use quorid_runtime::seams::{
     AcceptedSocket, BoxFuture, BoxedIo, Clock, ConnectionListener, Executor, Network,
     RandomByteSource,
 };
-use tokio::{runtime::Handle, time::sleep};
+use tokio::{
+    runtime::Handle,
+    time::{Instant, sleep},
+};
 use turmoil::net::{TcpListener, TcpStream};
 
 use crate::middlebox::SimNetworkMiddlebox;
@@ -122,18 +125,32 @@ impl Connector for SimClientNetwork {
 }
 
 /// Clock of one simulated server: the simulated time plus an error that a fault sets.
-#[derive(Default)]
 pub(crate) struct SimClock {
     error_ms: AtomicI64,
+    start: Instant,
+    /// Rate of the monotonic time.
+    rate_percent: u64,
 }
 
 impl SimClock {
+    pub(crate) fn new(rate_percent: u64) -> Self {
+        Self {
+            error_ms: AtomicI64::new(0),
+            start: Instant::now(),
+            rate_percent,
+        }
+    }
+
     pub(crate) fn set_error_ms(&self, error_ms: i64) {
         self.error_ms.store(error_ms, Ordering::Relaxed);
     }
 }
 
 impl Clock for SimClock {
+    fn monotonic(&self) -> Instant {
+        self.start + Duration::from_micros(elapsed_ms() * self.rate_percent * 10)
+    }
+
     fn now(&self) -> Time {
         Time(true_time_ms().saturating_add_signed(self.error_ms.load(Ordering::Relaxed)))
     }

@@ -91,6 +91,11 @@ impl SimulationSettings {
         self.seed.is_multiple_of(3)
     }
 
+    /// Whether read leases are switched on. That is so for two of seven seeds, which have all other settings among them.
+    pub(crate) fn has_read_leases(&self) -> bool {
+        matches!(self.seed % 7, 2 | 6)
+    }
+
     /// Returns the names of the servers that join the cluster later.
     pub(crate) fn spares(&self) -> &'static [&'static str] {
         &self.machines[self.servers.len()..]

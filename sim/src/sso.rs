@@ -27,7 +27,7 @@ use crate::{
 
 pub(crate) const ISSUER: &str = "https://id.example.org";
 const PEOPLE: [&str; 2] = ["sara", "tomas"];
-const PASSWORD: &str = "seventh-sesame";
+pub(crate) const PASSWORD: &str = "seventh-sesame";
 /// Port on which the simulated app receives back-channel logout notices.
 const APP_PORT: u16 = 80;
 /// Redirect URI of the simulated app, in plain and in URL-encoded form.
@@ -242,19 +242,7 @@ impl SimSsoWorkload {
     /// Logs a person in to the app like a browser, with a random server for each request. Returns
     /// the authorization code.
     async fn log_in(&mut self, person: &str) -> Option<String> {
-        let opened = format!(
-            "GET /oauth2/authorize?client_id={APP_HOST}&response_type=code&scope=openid%20profile&redirect_uri={}\
-             &code_challenge={CHALLENGE}&code_challenge_method=S256",
-            REDIRECT_URI[1]
-        );
-        let login = http::ask(self.server(), &opened, &[], "").await?;
-        let (_, request) = login.header("location")?.split_once("/login?request=")?;
-        let form = format!("request={request}&name={person}&password={PASSWORD}");
-        let from_page = ["Sec-Fetch-Site: same-origin"];
-        let session = http::ask(self.server(), "POST /login", &from_page, &form).await?;
-        let cookie = session.header("set-cookie")?.split(';').next()?;
-        let cookie = format!("Cookie: {cookie}");
-        let resumed = format!("GET /oauth2/resume?request={request}");
+        let (resumed, cookie) = begin_session(person, || self.server()).await?;
         let response = http::ask(self.server(), &resumed, &[&cookie], "").await?;
         let (_, code) = response.header("location")?.split_once("?code=")?;
         code.split('&').next().map(str::to_owned)
@@ -315,6 +303,27 @@ impl SimSsoWorkload {
             }
         }
     }
+}
+
+/// Logs a person in at the login page. Returns the request that leads on to the app, and the header with her cookie.
+pub(crate) async fn begin_session(
+    person: &str,
+    mut server: impl FnMut() -> &'static str,
+) -> Option<(String, String)> {
+    let opened = format!(
+        "GET /oauth2/authorize?client_id={APP_HOST}&response_type=code&scope=openid%20profile&redirect_uri={}\
+         &code_challenge={CHALLENGE}&code_challenge_method=S256",
+        REDIRECT_URI[1]
+    );
+    let login = http::ask(server(), &opened, &[], "").await?;
+    let (_, request) = login.header("location")?.split_once("/login?request=")?;
+    let form = format!("request={request}&name={person}&password={PASSWORD}");
+    let from_page = ["Sec-Fetch-Site: same-origin"];
+    let session = http::ask(server(), "POST /login", &from_page, &form).await?;
+    let cookie = session.header("set-cookie")?.split(';').next()?;
+    let cookie = format!("Cookie: {cookie}");
+    let resumed = format!("GET /oauth2/resume?request={request}");
+    Some((resumed, cookie))
 }
 
 fn renewal(tokens: &SimOauthAppTokens) -> String {

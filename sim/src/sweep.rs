@@ -21,7 +21,7 @@ use quorid_history::report::{TestRunReport, shortened};
 
 use crate::{
     client_credentials, deliveries, member_changes, mutant::SimInjectedBug, one_time_codes,
-    plan::KINDS, run::LARGE_GROUPS_DELETED, sso,
+    plan::KINDS, read_leases, run::LARGE_GROUPS_DELETED, sso,
 };
 
 /// Maximum processor time of a simulation run, in seconds. A run normally takes a few seconds, so a longer one has
@@ -265,6 +265,7 @@ pub(crate) fn sweep(
         let of_logins = sso::FIGURES.into_iter().chain(one_time_codes::FIGURES);
         let of_logins = of_logins
             .chain(client_credentials::FIGURES)
+            .chain(read_leases::FIGURES)
             .chain(deliveries::FIGURES);
         for figure in of_logins.chain([member_changes::FIGURE, LARGE_GROUPS_DELETED]) {
             if sum.figure(figure) == 0 {
