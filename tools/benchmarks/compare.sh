@@ -15,6 +15,7 @@ usage: compare.sh [options]
 $TURNS_OPTIONS
     --tls           measure PostgreSQL with TLS, too
     --tls-only      measure PostgreSQL only with TLS
+    --leases        switch Quorid's read leases on, and use them for lookups
     --peers LIST    beside which programs (\`postgres,etcd,openldap\`); all that are installed, PostgreSQL at least
     --bare-log      measure a bare replicated log, too; only with cells of creates, such as --cells create
 Quorid is as \`quorid demo\` starts it: three servers, TLS. PostgreSQL is a primary and two standbys, one of which
@@ -37,6 +38,7 @@ while (($#)); do
         --help) usage && exit ;;
         --tls) postgres_systems=(postgres postgres_tls) && shift ;;
         --tls-only) postgres_systems=(postgres_tls) && shift ;;
+        --leases) consistency=leased && shift ;;
         --bare-log) has_bare_log=yes && shift ;;
         --peers)
             wanted=${2-}

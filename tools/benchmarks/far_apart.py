@@ -14,7 +14,7 @@ s1 is made the leader. For ten minutes, one client on s1 and one on s3 take turn
     token     a machine gets a token, by its client secret
     refresh   the app renews its access
     create    an operator creates an account
-    lookup    a linearizable lookup
+    lookup    a lookup with the consistency `leased`. Without --lease, it costs as much as a linearizable one
 
 Then s1 is killed, or cut off, again and again. The failover time is that of a `quorid create` which is started on
 another host at that moment.
@@ -122,6 +122,7 @@ def parse_arguments() -> argparse.Namespace:
     parser.add_argument("--round-trips", type=words, default="0,2,30,100,2/100/100", help="in ms (%(default)s)")
     parser.add_argument("--loss", type=numbers, default="0,1", help="in percent (%(default)s)")
     parser.add_argument("--timing", type=words, default="lan,busy,wan", help="time-outs (%(default)s)")
+    parser.add_argument("--lease", help="the setting read_lease, such as 2s (off)")
     parser.add_argument("--seconds", type=int, default=600, help="duration of the light load (%(default)s)")
     parser.add_argument("--failovers", type=int, default=10, help="number of kills, and of cuts (%(default)s)")
     parser.add_argument("--at-once", type=int, default=9, help="clusters that run at the same time (%(default)s)")
@@ -159,6 +160,8 @@ def try_scenario(arguments: argparse.Namespace, parent: Path, scenario: Scenario
         measured["round_trips_ms"] = [network.measure_round_trip_ms(*pair) for pair in PAIRS]
         try:
             with FarCluster(arguments.program.resolve(), processes, network, scenario) as cluster:
+                if arguments.lease:
+                    cluster.run("cluster", "settings", "--set", f"read_lease={arguments.lease}")
                 measured |= light_load(cluster, arguments.seconds)
                 for failure in ("kill", "cut"):
                     measured[f"{failure}_ms"] = [failover_ms(cluster, failure, it) for it in range(arguments.failovers)]
@@ -292,9 +295,9 @@ class Client:
             self.latencies["login"].append(sum(login))
             self.latencies["refresh"].append(refresh)
             self.latencies["token"].append(elapsed_ms(self._get_token))
-            for kind in ("create", "lookup"):
+            for kind, *options in (["create"], ["lookup", "--names=1", "--consistency=leased"]):
                 # Unlike `quorid create`, this does not count the start of the program and the handshake.
-                done = self.cluster.run_json("bench", kind, "--any-server", "--clients=1", "--count=1", "--names=1")
+                done = self.cluster.run_json("bench", kind, "--any-server", "--clients=1", "--count=1", *options)
                 self.latencies[kind].append(done["latency_us"]["p50"] / 1000)
         except (LoginError, RuntimeError) as error:
             self.errors.append(str(error))

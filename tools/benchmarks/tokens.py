@@ -2,6 +2,7 @@
 """Processor time that a server takes to issue or check a token, also in multiples of a request for /healthz.
 
     tokens.py PROGRAM [--kinds refresh,introspection] [--rounds 5] [--turn 2] [--json]
+    tokens.py PROGRAM --rs256            compares tokens by RS256 with the signatures of OpenSSL on all cores
     tokens.py PROGRAM --keep refresh     sends this kind until Ctrl-C, so that the server can be profiled
 
 PROGRAM is a release build. One server with TLS runs as `quorid demo` starts it, and `wrk` (apt-get install wrk) asks it
@@ -24,6 +25,7 @@ import argparse
 import base64
 import contextlib
 import json
+import os
 import shutil
 import signal
 import subprocess
@@ -77,6 +79,7 @@ def main() -> None:
     parser.add_argument("--rounds", type=int, default=5, help="how often each kind has its turn (5)")
     parser.add_argument("--turn", type=int, default=2, help="seconds of a turn (2)")
     parser.add_argument("--keep", choices=KINDS, metavar="KIND", help="send only this kind, until Ctrl-C")
+    parser.add_argument("--rs256", action="store_true", help="compare tokens by RS256 with OpenSSL")
     parser.add_argument("--json", action="store_true", help="print JSON instead of a table")
     arguments = parser.parse_args()
     kinds = list(dict.fromkeys(["healthz", *arguments.kinds.split(",")]))
@@ -94,6 +97,9 @@ def main() -> None:
         server = Server(cluster, Path(folder))
         if arguments.keep:
             keep_loaded(server, arguments.keep)
+            return
+        if arguments.rs256:
+            compare_rs256(server, arguments.rounds, arguments.turn)
             return
         measured = measure(server, kinds, arguments.rounds, arguments.turn)
     if arguments.json:
@@ -132,6 +138,19 @@ def print_table(measured: dict[str, dict[str, float]]) -> None:
         print(f"| {kind} | {it['per_second']:,.0f} | {it['processor_us']:,.0f} | {multiple} |")
 
 
+def compare_rs256(server: Server, rounds: int, seconds: int) -> None:
+    load = server.load("client-credentials", seconds)
+    server.cluster.run("modify", "billing", "--set", "signing_algorithm=RS256")
+    openssl = ["openssl", "speed", "-mr", "-multi", str(os.cpu_count()), "-seconds", str(seconds), "rsa2048"]
+    rates, ratios = [], []
+    for _ in range(rounds):
+        # The last line is +F2:index:bits:signatures a second:verifications a second.
+        line = subprocess.check_output(openssl, text=True, stderr=subprocess.DEVNULL).splitlines()[-1]
+        rates.append(server.run(load, seconds).per_second)
+        ratios.append(rates[-1] / float(line.split(":")[3]))
+    print(f"{median(rates):,.0f} a second, {median(ratios):.2f} of OpenSSL ({min(ratios):.2f} to {max(ratios):.2f})")
+
+
 def keep_loaded(server: Server, kind: str) -> None:
     with contextlib.suppress(KeyboardInterrupt):
         while True:
@@ -144,9 +163,10 @@ def keep_loaded(server: Server, kind: str) -> None:
 class Server:
     """Server with a person who is logged in. Apps are added when a load first needs them."""
 
-    def __init__(self, cluster: Cluster, folder: Path) -> None:
-        self.cluster, self.folder = cluster, folder
-        [self.port], [self.pid] = cluster.ports.values(), cluster.pids.values()
+    def __init__(self, cluster: Cluster, folder: Path, connections: int = CONNECTIONS) -> None:
+        self.cluster, self.folder, self.connections = cluster, folder, connections
+        # Of three servers, this is a follower.
+        self.port, self.pid = cluster.ports[cluster.names[0]], cluster.pids[cluster.names[0]]
         self.host = urlsplit(cluster.issuer).netloc
         cluster.run("sso", "init", cluster.issuer)
         cluster.run("create", "ana", "Ana Lima", "--set", "mail=ana@example.org", "--password-stdin", typed=PASSWORD)
@@ -192,7 +212,7 @@ class Server:
         """Has wrk send a load. Appends the access tokens of the answers to the file `tokens`, if it is given."""
         requests = self.folder / "requests"
         requests.write_bytes("\0".join(load.requests).encode())
-        wrk = ["wrk", "--threads=1", f"--connections={CONNECTIONS}", f"--duration={seconds}s", "--timeout=30s"]
+        wrk = ["wrk", "--threads=1", f"--connections={self.connections}", f"-d{seconds}s", "--timeout=30s"]
         script: list[str | Path] = ["--script", HERE / "tokens.lua", f"https://127.0.0.1:{self.port}", "--", requests]
         before_s = processor_s(self.pid)
         output = subprocess.check_output([*wrk, *script, load.expected, *tokens], text=True)

@@ -119,7 +119,11 @@ class Cluster:
         try:
             yield
         finally:
-            self._wait_until_ready(self._start(server))
+            self.start(server)
+
+    def start(self, server: str) -> None:
+        """Starts a server that was killed."""
+        self._wait_until_ready(self._start(server))
 
     def stop(self) -> None:
         """Kills all servers."""
