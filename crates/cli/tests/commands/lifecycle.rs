@@ -274,7 +274,7 @@ async fn a_synchronised_file_gives_no_existing_account_a_role_and_takes_none_una
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_leaver_whose_end_alone_would_give_a_role_is_disabled_instead() {
+async fn a_leaver_whose_end_alone_would_give_a_role_is_disabled_until_her_line_is_written() {
     let directory = CliTestCluster::start().await;
     run(&directory, &sync_command(&directory, &staff(1)));
     let rule = "member_rule=department=Sales and expires=*";
@@ -291,6 +291,11 @@ async fn a_leaver_whose_end_alone_would_give_a_role_is_disabled_instead() {
     let left = with_column(&staff(1).replace("Sales", "Legal"), "expires", "2020-01-01");
     run(&directory, &sync_command(&directory, &left));
 
+    let account = directory.succeed(&["lookup", "p0"]);
+    assert!(
+        account.contains("2020-01-01") && !account.contains("absent"),
+        "{account}"
+    );
     let history = directory.succeed(&["history", "p0"]);
     assert!(
         history.contains("disabled") && !history.contains("interim"),

@@ -248,7 +248,16 @@ impl Plan {
         import: &Import,
         report: &mut Recorder<R>,
     ) -> Result<(), R::Error> {
-        self.restrict(import).await?;
+        let disabled = self.restrict(import).await?;
+        // The whole line may give no role, and then keeps her out by itself.
+        for Line { person, .. } in &mut self.source.lines {
+            if person
+                .id
+                .is_some_and(|id| disabled.contains(&id.to_string()))
+            {
+                end_absence(&import.schema, person);
+            }
+        }
         let lines = std::mem::take(&mut self.source.lines)
             .into_iter()
             .map(|line| {
@@ -379,21 +388,28 @@ impl Plan {
             && self.named_groups.contains(&group_key(&group.group_name))
     }
 
-    async fn restrict(&self, import: &Import) -> Result {
+    /// Returns the ids of those who were disabled in place of their edits.
+    async fn restrict(&self, import: &Import) -> Result<BTreeSet<String>> {
         let disablings =
             stream::iter(&self.exits).map(|(id, edits)| self.keep_out(import, id, edits));
-        disablings
+        let disabled: Vec<_> = disablings
             .buffer_unordered(import.in_flight)
-            .try_collect::<()>()
+            .try_collect()
             .await?;
         for (group, members) in &self.removals {
             change_members(&import.client, group, members.clone()).await?;
         }
-        Ok(())
+        Ok(disabled.into_iter().flatten().collect())
     }
 
-    /// Rules can name `expires` and `valid_from`. If these edits cannot be shown to give no role, the person is disabled instead.
-    async fn keep_out(&self, import: &Import, id: &str, edits: &[AttributeEdit]) -> Result {
+    /// Rules can name `expires` and `valid_from`. If these edits cannot be shown to give no role, the person is disabled instead,
+    /// and her id is returned.
+    async fn keep_out(
+        &self,
+        import: &Import,
+        id: &str,
+        edits: &[AttributeEdit],
+    ) -> Result<Option<String>> {
         let Import { client, schema, .. } = import;
         let change = |edits| UpdateAccount {
             edits,
@@ -406,10 +422,10 @@ impl Plan {
         if let Ok(checked) = checked
             && client.update_account(checked).await.is_ok()
         {
-            return Ok(());
+            return Ok(None);
         }
         client.update_account(change(absence(schema))).await?;
-        Ok(())
+        Ok(Some(id.to_owned()))
     }
 
     /// Marks the groups that the file names, so that a later file without their names still empties them.
@@ -523,10 +539,16 @@ fn claim(schema: &Schema, owner: &str, person: &mut ParsedAccount, account: Opti
     };
     person.id = account.id.parse().ok();
     if text(schema, &account.attributes, MIGRATED_STATE) == ABSENT {
-        person.cleared.push(name(MIGRATED_STATE));
-        if text(schema, &person.attributes, DISABLED).is_empty() {
-            person.cleared.push(name(DISABLED));
-        }
+        end_absence(schema, person);
+    }
+}
+
+/// Lets a line undo [`absence`].
+fn end_absence(schema: &Schema, person: &mut ParsedAccount) {
+    let name = |attribute| schema.name(attribute).name.into_owned();
+    person.cleared.push(name(MIGRATED_STATE));
+    if text(schema, &person.attributes, DISABLED).is_empty() {
+        person.cleared.push(name(DISABLED));
     }
 }
 
