@@ -322,6 +322,13 @@ impl AccountToken {
         self.used < Some(self.rounded_use_time(now))
     }
 
+    /// Whether a use is worth a command. The beginning of a session counts as a use already.
+    pub fn should_propose_use(&self, now: Time) -> bool {
+        self.should_store_use(now)
+            && (self.purpose != TokenPurpose::Session
+                || self.created.time < self.rounded_use_time(now))
+    }
+
     /// Rounds the time of a token's use down to the resolution with which it is stored: a day, or five minutes for a
     /// web console session.
     pub(crate) fn rounded_use_time(&self, now: Time) -> Time {

@@ -156,7 +156,7 @@ impl DirectoryService {
     /// already says so. If the cluster cannot execute the command now, the next use of the token is
     /// recorded instead.
     fn record_token_use(&self, caller: &Caller, token: &AccountToken) {
-        if token.should_store_use(self.clock.now()) {
+        if token.should_propose_use(self.clock.now()) {
             self.propose_use(caller, token.id);
         }
     }

@@ -229,7 +229,7 @@ impl Sso<'_> {
         let used = [Some(&active.token), active.valid.session.as_ref()];
         let now = self.service.clock.now();
         for token in used.into_iter().flatten() {
-            if token.should_store_use(now) && !token.is_expired(now) {
+            if token.should_propose_use(now) && !token.is_expired(now) {
                 self.service.propose_use(caller, token.id);
             }
         }
