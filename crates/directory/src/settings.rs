@@ -95,7 +95,7 @@ settings! {
     /// Number of dormant accounts above which none is warned or disabled.
     DormantLimit: "dormant_limit", "with more dormant accounts than this, none is warned or disabled",
         unit: Count, default: 20, range: 0..=10_000_000, level: LIFECYCLE;
-    /// Length of a read lease, in ms; 0 gives none. A change may wait that long, so it is well below the time-out of a write.
+    /// Length of a read lease, in ms; 0 gives none. A change may wait that long.
     ReadLease: "read_lease", "how long a server may answer without asking the others",
         unit: Milliseconds, default: 0, range: 0..=3_000, level: LIFECYCLE;
 }

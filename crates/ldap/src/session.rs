@@ -534,7 +534,13 @@ impl LdapServerSession {
         &self,
         ask: impl Fn(ReadConsistency) -> F,
     ) -> Result<T, Failure> {
-        let asked = ask(ReadConsistency::Leased).await;
+        // A change succeeds if it finds nothing to do, so it needs more than a lease.
+        let consistency = if self.current_caller.is_some() {
+            ReadConsistency::Linearizable
+        } else {
+            ReadConsistency::Leased
+        };
+        let asked = ask(consistency).await;
         let no_leader = matches!(
             asked,
             Err(ServiceError::Unavailable(

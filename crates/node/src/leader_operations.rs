@@ -112,20 +112,26 @@ impl RaftNode {
         if freshness == Freshness::Leased
             && let Some(floor) = self.lease_floor()
         {
-            return self.wait_applied(floor).await;
+            self.wait_applied(floor).await?;
+            // `may_lack_logins` would not know of a lease that has ended during a long wait.
+            if self.lease_floor().is_some() {
+                return Ok(());
+            }
         }
         let awaits_holders = freshness == Freshness::Settled;
+        let last_change = self.inner.leases.last_change();
         match self.read_barrier().await {
             Err(why) if policy == IfNotLeader::Forward => {
                 self.catch_up(why, awaits_holders, |index| index.acknowledged)
-                    .await
+                    .await?
             }
-            Ok(()) if awaits_holders => {
-                self.await_holders().await;
-                Ok(())
-            }
-            passed => passed,
+            Ok(()) if awaits_holders => self.await_holders().await,
+            passed => passed?,
         }
+        if awaits_holders {
+            self.inner.leases.settle(last_change);
+        }
+        Ok(())
     }
 
     /// Waits until [`RaftNode::read`] shows the effect of every entry that the leader's log had at the
@@ -209,7 +215,7 @@ impl<'n> LeaderDiscoveryRetryLoop<'n> {
         Self {
             node,
             cluster: node.cluster(),
-            until: Instant::now() + node.config().write_timeout,
+            until: Instant::now() + node.config().write_timeout + node.inner.leases.failover_wait(),
             failed: None,
         }
     }

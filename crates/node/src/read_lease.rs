@@ -29,7 +29,7 @@ pub enum Freshness {
     Leased,
     /// All that were acknowledged or shown anywhere.
     Committed,
-    /// The same, and no holder of a lease lacks one of them. So a request that finds its work done may acknowledge it.
+    /// The same, and no holder of a lease lacks one of them.
     #[default]
     Settled,
 }
@@ -81,6 +81,22 @@ impl Leases {
             self.switched_on.notify_one();
         }
         ledger.applied(self.clock.monotonic(), at, impact, length);
+    }
+
+    /// The last change that this server has applied.
+    pub(super) fn last_change(&self) -> Revision {
+        self.ledger.lock().last_change()
+    }
+
+    /// Records that all leases have the changes up to this revision.
+    pub(super) fn settle(&self, revision: Revision) {
+        self.ledger.lock().settle(revision);
+    }
+
+    /// The time that a new leader waits for the leases of earlier ones.
+    pub(super) fn failover_wait(&self) -> Duration {
+        let length = self.length();
+        length + margin(length)
     }
 
     /// The setting `read_lease`.

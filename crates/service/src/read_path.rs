@@ -31,15 +31,27 @@ impl DirectoryService {
             return Err(AccessDenied::LoginNeeded.into());
         }
         self.wait_until_fresh(caller, consistency).await?;
-        if !login_needed {
+        let (view, visibility) = if login_needed {
+            let principal = self.authenticate(caller).await?;
+            let view = self.node.read()?;
+            let visibility = self.visibility(caller, &view, &principal)?;
+            (view, visibility)
+        } else {
             let view = self.node.read()?;
             let visibility = Visibility::without_roles(view.schema(), caller.operator.is_some());
-            return Ok((view, visibility));
+            (view, visibility)
+        };
+        // The client may find that what it wants to change has just been changed, and rely on that.
+        if consistency == ReadConsistency::Linearizable && caller.freshness == Freshness::Settled {
+            self.await_settled().await;
         }
-        let principal = self.authenticate(caller).await?;
-        let view = self.node.read()?;
-        let visibility = self.visibility(caller, &view, &principal)?;
         Ok((view, visibility))
+    }
+
+    /// Waits until no read lease lacks a change that this server has shown. A request that succeeds if it finds nothing to do calls
+    /// this before its answer, which acknowledges the change of another request.
+    pub async fn await_settled(&self) {
+        self.node.await_settled().await;
     }
 
     /// Waits until this server's copy of the directory is as fresh as the client requested.

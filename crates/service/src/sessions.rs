@@ -265,6 +265,7 @@ impl DirectoryService {
         for token in tokens {
             self.end_session(caller, token.id).await?;
         }
+        self.await_settled().await;
         Ok(())
     }
 

@@ -334,7 +334,11 @@ async fn respond(web: &Arc<Web>, request: Request) -> Response {
             return if live::is_asked(&parts) {
                 live::follow(visit, parts).await
             } else {
-                respond_authenticated(&visit, &parts).await
+                let response = respond_authenticated(&visit, &parts).await;
+                if !parts.method.is_safe() {
+                    web.service.await_settled().await;
+                }
+                response
             };
         }
         Ok((caller, _)) => {
@@ -434,6 +438,7 @@ async fn respond_unauthenticated(
             {
                 web.service.sso().end_login(&caller, &session).await?;
             }
+            web.service.await_settled().await;
             Ok(Reply::LoggedOut)
         }
         (_, None) => {

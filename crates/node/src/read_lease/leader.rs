@@ -8,8 +8,8 @@ use tokio::time::{Instant, sleep};
 
 use super::{Lease, ledger::Holder};
 use crate::{
-    ClusterMember, RaftNode, ServerUnavailable, read_barrier::Witness, standing_channels::Lane,
-    wire::proto,
+    ClusterMember, Freshness, IfNotLeader, RaftNode, ServerUnavailable, read_barrier::Witness,
+    standing_channels::Lane, wire::proto,
 };
 
 /// Interval at which a waiting change repeats a failed message, and looks for the floor in a renewal.
@@ -52,6 +52,27 @@ impl RaftNode {
             )
             .await;
             self.wait_while(pending.unknown_end, || true).await;
+        };
+        wait.boxed().await;
+    }
+
+    /// Waits until no lease lacks a change that this server has shown. A request that has found its work done calls this before
+    /// it says so. Without a leader, it waits for the end of these leases.
+    pub async fn await_settled(&self) {
+        let leases = &self.inner.leases;
+        let Some(end) = leases
+            .ledger
+            .lock()
+            .unsettled_until(leases.clock.monotonic())
+        else {
+            return;
+        };
+        let wait = async {
+            tokio::select! {
+                biased;
+                Ok(()) = self.read_barrier_anywhere(IfNotLeader::Forward, Freshness::Settled) => {}
+                () = self.wait_while(end, || true) => {}
+            }
         };
         wait.boxed().await;
     }

@@ -25,6 +25,8 @@ pub(super) struct Ledger {
     last_change: Revision,
     /// End of all leases that lack `last_change`.
     last_change_end: Instant,
+    /// The last change that all leases are known to have.
+    settled: Revision,
     /// The other servers to which this one has given a lease, in any term.
     holders: BTreeMap<u64, Holder>,
 }
@@ -56,6 +58,7 @@ impl Ledger {
             earlier_terms_end: now,
             last_change: Revision(0),
             last_change_end: now,
+            settled: Revision(0),
             holders: BTreeMap::new(),
         }
     }
@@ -138,6 +141,17 @@ impl Ledger {
         self.holders
             .get(&server)
             .is_some_and(|holder| holder.floor < revision)
+    }
+
+    /// Records that all leases have the changes up to this revision.
+    pub(super) fn settle(&mut self, revision: Revision) {
+        self.settled = self.settled.max(revision);
+    }
+
+    /// The time until which a lease may lack the last change, as far as any server can tell.
+    pub(super) fn unsettled_until(&self, now: Instant) -> Option<Instant> {
+        (self.settled < self.last_change && now < self.last_change_end)
+            .then_some(self.last_change_end)
     }
 
     /// The leases that may lack the last change, if there are any.

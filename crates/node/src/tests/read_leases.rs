@@ -41,7 +41,7 @@ async fn a_holder_that_cannot_apply_holds_up_its_readers_but_no_change() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn a_read_that_finds_a_change_made_waits_for_a_silent_holder_like_the_change() {
     let (mut cluster, number, holder) = with_holder().await;
-    let (_, leader) = cluster.leader().await;
+    let (first, leader) = cluster.leader().await;
     cluster.kill(number);
     let before = leader.written();
     let is_safe = || holder.lease_floor().is_none_or(|floor| floor > before);
@@ -59,5 +59,16 @@ async fn a_read_that_finds_a_change_made_waits_for_a_silent_holder_like_the_chan
         is_safe()
     };
 
-    assert_eq!(tokio::join!(write, read), (true, true));
+    let (_, other) = cluster
+        .running
+        .iter()
+        .find(|(number, _)| **number != first)
+        .expect("a follower");
+    let seen = async {
+        other.node.wait_beyond(before).await.expect("applied");
+        other.node.await_settled().await;
+        is_safe()
+    };
+
+    assert_eq!(tokio::join!(write, read, seen), (true, true, true));
 }

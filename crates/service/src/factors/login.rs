@@ -132,7 +132,12 @@ impl Factors<'_> {
         let found = self.service.node.read()?.object(&account)?;
         let has_factor = found.as_ref().is_some_and(has_second_factor);
         if let (true, Principal::Account { password, .. }) = (has_factor, &principal) {
-            let Some(proof) = self.remembered_device(&account, &browser.devices)? else {
+            // Its barrier also puts the challenge for a passkey after her last login.
+            let device = self.service.find_login(
+                || self.remembered_device(&account, &browser.devices),
+                Option::is_some,
+            );
+            let Some(proof) = device.await? else {
                 let verified = SecondFactorStepState {
                     account: Some(account),
                     revision: *password,

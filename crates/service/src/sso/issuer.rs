@@ -17,7 +17,7 @@ use quorid_storage::IntoStorageFault as _;
 use zeroize::Zeroizing;
 
 use super::{Sso, tokens::VerifiedTokens};
-use crate::{Caller, ServiceError};
+use crate::{Caller, Freshness, IfNotLeader, ServiceError};
 
 /// Context label with which private signing keys are encrypted by the cluster secret.
 pub(super) const PRIVATE_KEY: &str = "signing key";
@@ -180,7 +180,10 @@ impl Sso<'_> {
 
     /// Returns the issuer for the leader's own work. Fails at other servers.
     pub async fn current_issuer_of_leader(self) -> Result<CurrentIssuer, ServiceError> {
-        self.service.node.read_barrier().await?;
+        self.service
+            .node
+            .read_barrier_anywhere(IfNotLeader::Refuse, Freshness::Settled)
+            .await?;
         self.issuer_behind_barrier()
     }
 

@@ -234,6 +234,7 @@ pub(super) async fn revoke(request: &SsoHttpRequest) -> Result<Json, GrantError>
     };
     let revoked = revoked.await;
     revoked.inspect_err(|error| audit(request, "revoke_tokens", &asked.client.client_id, error))?;
+    request.service().await_settled().await;
     Ok(Json::Null)
 }
 

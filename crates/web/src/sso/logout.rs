@@ -105,6 +105,7 @@ pub(super) async fn answer(request: &SsoHttpRequest) -> Result<BrowserReply, Ser
     {
         service.sso().end_login(caller, &session).await?;
     }
+    service.await_settled().await;
     Ok(finish(Page::translated(language, "logout-done")))
 }
 
