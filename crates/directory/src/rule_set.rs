@@ -1,12 +1,44 @@
-//! The parsed rules of all groups. Each new person is compared with all of them, so a view may keep them between commands.
+//! The parsed rules of all groups. Each new person needs them, so a view may keep them between commands.
 
-use std::{cell::OnceCell, sync::Arc};
+use std::{cell::OnceCell, collections::BTreeMap, sync::Arc};
 
-use crate::{MEMBER_RULE, MemberRule, ObjectId, ObjectView, StateChangeEvent};
+use crate::{
+    AttributeNumber, DirectoryObject, MEMBER_RULE, MemberRule, ObjectId, ObjectView,
+    StateChangeEvent,
+};
 
-/// The rules of all groups, in the order of the groups' ids. Cloning is cheap.
+/// The rules of all groups. Cloning is cheap.
 #[derive(Debug, Clone)]
-pub struct RuleSet(Arc<[Entry]>);
+pub struct RuleSet(Arc<Rules>);
+
+#[derive(Debug, Default)]
+struct Rules {
+    /// In the order of the groups' ids.
+    entries: Vec<Entry>,
+    /// Indexes of the rules that demand a value, by its attribute and its text in lower case.
+    by_value: BTreeMap<AttributeNumber, BTreeMap<String, Vec<usize>>>,
+    /// Indexes of all other rules.
+    others: Vec<usize>,
+}
+
+impl Rules {
+    fn push(&mut self, entry: Entry) {
+        let index = self.entries.len();
+        match entry.rule.required_values() {
+            None => self.others.push(index),
+            Some(values) => {
+                for (attribute, text) in values {
+                    let by_text = self.by_value.entry(attribute).or_default();
+                    by_text
+                        .entry(text.to_ascii_lowercase())
+                        .or_default()
+                        .push(index);
+                }
+            }
+        }
+        self.entries.push(entry);
+    }
+}
 
 #[derive(Debug)]
 struct Entry {
@@ -18,19 +50,19 @@ struct Entry {
 impl RuleSet {
     /// Reads and parses all rules.
     pub fn read<V: ObjectView + ?Sized>(view: &V) -> Result<Self, V::Error> {
-        let mut entries = Vec::new();
+        let mut rules = Rules::default();
         for id in view.indexed(&MemberRule::index_key())? {
             if let Some(group) = view.object(&id)?
                 && let Some(rule) = MemberRule::of_group(view.schema(), &group)
             {
-                entries.push(Entry {
+                rules.push(Entry {
                     group: id,
                     text: group.text(MEMBER_RULE).to_owned(),
                     rule,
                 });
             }
         }
-        Ok(Self(entries.into()))
+        Ok(Self(Arc::new(rules)))
     }
 
     /// Whether the rules must be read again after this event.
@@ -49,16 +81,40 @@ impl RuleSet {
         }
     }
 
-    pub(crate) fn iter(&self) -> impl Iterator<Item = (ObjectId, &MemberRule)> {
-        self.0.iter().map(|entry| (entry.group, &entry.rule))
+    /// The rules that one of the persons may match, in the order of their groups' ids.
+    pub(crate) fn candidates<'a>(
+        &self,
+        persons: impl Iterator<Item = &'a DirectoryObject>,
+    ) -> impl Iterator<Item = (ObjectId, &MemberRule)> {
+        let Rules {
+            entries,
+            by_value,
+            others,
+        } = &*self.0;
+        let mut indexes = others.clone();
+        for person in persons {
+            for (attribute, by_text) in by_value {
+                let texts = person.texts(*attribute);
+                indexes.extend(
+                    texts
+                        .filter_map(|text| by_text.get(&text.to_ascii_lowercase()))
+                        .flatten(),
+                );
+            }
+        }
+        indexes.sort_unstable();
+        indexes.dedup();
+        indexes
+            .into_iter()
+            .map(|index| (entries[index].group, &entries[index].rule))
     }
 
     fn text(&self, group: &ObjectId) -> Option<&str> {
-        let index = self
-            .0
+        let entries = &self.0.entries;
+        let index = entries
             .binary_search_by_key(group, |entry| entry.group)
             .ok()?;
-        Some(&self.0[index].text)
+        Some(&entries[index].text)
     }
 }
 

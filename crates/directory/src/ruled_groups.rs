@@ -136,7 +136,7 @@ fn follow_person<V: StateView>(
         }
         before = view.object(&person.id)?;
     }
-    for (id, rule) in view.rules()?.iter() {
+    for (id, rule) in view.rules()?.candidates(before.iter().chain([person])) {
         let matches = rule.matches(&person.attributes);
         if matches
             == before

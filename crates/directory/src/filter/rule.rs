@@ -144,6 +144,19 @@ impl MemberRule {
         })
     }
 
+    /// Values of which each member has one; `None` if the rule demands no particular value.
+    pub(crate) fn required_values(&self) -> Option<Vec<(AttributeNumber, &str)>> {
+        match self {
+            Self::And(rules) => rules.iter().find_map(Self::required_values),
+            Self::Or(rules) => {
+                let each: Option<Vec<_>> = rules.iter().map(Self::required_values).collect();
+                Some(each?.concat())
+            }
+            Self::Not(_) | Self::Begins(..) => None,
+            Self::Equal(attribute, value) => Some(vec![(*attribute, value)]),
+        }
+    }
+
     /// The key under which the index has all groups with a rule. It is part of the stored format.
     pub(crate) fn index_key() -> SearchKey {
         SearchKey {
