@@ -14,7 +14,7 @@ use quorid_directory::{
     },
 };
 use quorid_service::{
-    ChangeRequest, LoginFailure, ReadConsistency,
+    AtRevision, ChangeRequest, LoginFailure, ReadConsistency, ServiceError,
     reports::{Page, Request, Step},
 };
 
@@ -41,10 +41,11 @@ impl GrpcCall<'_> {
             .reports(&*self.frontend.threads)
             .entries(self.caller, request)
             .await?;
-        Ok(listed.map(|listed| ListAccessResponse {
+        self.convert_page(listed, |listed| ListAccessResponse {
             page: Some(page(&listed)),
             entries: listed.rows.into_iter().map(entry).collect(),
-        }))
+        })
+        .await
     }
 
     async fn list_access_changes(
@@ -61,10 +62,24 @@ impl GrpcCall<'_> {
             .reports(&*self.frontend.threads)
             .changes(self.caller, request, since)
             .await?;
-        Ok(listed.map(|listed| ListAccessChangesResponse {
+        self.convert_page(listed, |listed| ListAccessChangesResponse {
             page: Some(page(&listed)),
             changes: listed.rows.into_iter().map(change).collect(),
-        }))
+        })
+        .await
+    }
+
+    /// Makes a message in the pool. A full page takes as long as a login, and would hold up all requests of this thread.
+    async fn convert_page<T: Send + 'static, M: Send + 'static>(
+        self,
+        listed: AtRevision<Page<T>>,
+        convert: fn(Page<T>) -> M,
+    ) -> GrpcResult<M> {
+        let message = self
+            .frontend
+            .threads
+            .run_in_pool(move || listed.map(convert));
+        Ok(message.await.map_err(ServiceError::from)?)
     }
 
     async fn preview_access(self, message: PreviewAccessRequest) -> GrpcResult<AccessEffects> {
