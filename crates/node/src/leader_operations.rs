@@ -28,6 +28,9 @@ use super::{
 /// whole cluster. After the time-out, the attempt is only counted locally.
 const GUESS_TIMEOUT: Duration = Duration::from_millis(500);
 
+/// First pause before a failed request is repeated. It doubles up to the interval of heartbeats.
+const FIRST_PAUSE: Duration = Duration::from_millis(2);
+
 /// How a follower handles a request that only the leader can execute.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum IfNotLeader {
@@ -208,6 +211,7 @@ struct LeaderDiscoveryRetryLoop<'n> {
     cluster: watch::Receiver<Arc<ObservedCluster>>,
     until: Instant,
     failed: Option<ServerUnavailable>,
+    pause: Duration,
 }
 
 impl<'n> LeaderDiscoveryRetryLoop<'n> {
@@ -217,6 +221,7 @@ impl<'n> LeaderDiscoveryRetryLoop<'n> {
             cluster: node.cluster(),
             until: Instant::now() + node.config().write_timeout + node.inner.leases.failover_wait(),
             failed: None,
+            pause: FIRST_PAUSE,
         }
     }
 
@@ -224,7 +229,11 @@ impl<'n> LeaderDiscoveryRetryLoop<'n> {
     async fn next(&mut self) -> Result<Option<ClusterMember>, ServerUnavailable> {
         if self.failed.is_some() {
             // For a moment after its failure, the old leader may still be named as the current one.
-            let pause = Duration::from_millis(self.node.config().timing.heartbeat_ms);
+            // A new one refuses commands until a majority has answered it.
+            let pause = self.pause;
+            self.pause = (2 * pause).min(Duration::from_millis(
+                self.node.config().timing.heartbeat_ms,
+            ));
             if let Ok(Err(_)) = timeout(pause, self.cluster.changed()).await {
                 // The channel of cluster changes was closed, because this server is shutting down.
                 return Err(self.end(ServerUnavailable::ShuttingDown));
