@@ -38,7 +38,7 @@ const LOGINS: usize = 30;
 /// Draws the rate of a server's monotonic clock.
 pub(crate) fn clock_rate_percent(chance: &mut SeededRandomGenerator) -> u64 {
     if SimInjectedBug::DriftBeyondMargin.is_planted() {
-        *chance.choose(&[100, 200])
+        *chance.choose(&[100, 100, 1_000])
     } else {
         *chance.choose(&[91, 100, 109])
     }
