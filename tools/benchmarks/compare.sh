@@ -38,7 +38,7 @@ while (($#)); do
         --help) usage && exit ;;
         --tls) postgres_systems=(postgres postgres_tls) && shift ;;
         --tls-only) postgres_systems=(postgres_tls) && shift ;;
-        --leases) consistency=leased && shift ;;
+        --leases) export LOOKUP_CONSISTENCY=leased && shift ;;
         --bare-log) has_bare_log=yes && shift ;;
         --peers)
             wanted=${2-}

@@ -11,7 +11,7 @@ need_program() { # program
 start_quorid() { # program; a new folder
     mkdir "$2"
     run_quorid "$1" "$2"
-    [[ ${consistency:-} != leased ]] || with_quorid "$1" "$2" cluster settings --set read_lease=2s >/dev/null
+    [[ ${LOOKUP_CONSISTENCY:-} != leased ]] || with_quorid "$1" "$2" cluster settings --set read_lease=2s >/dev/null
 }
 
 # Returns when there is a leader.
@@ -44,10 +44,10 @@ fill_quorid() { # program; its folder; how many accounts
 }
 
 # How many requests succeed a second, and how many failed. 16 clients share a connection. Lookups are linearizable,
-# unless $consistency names another level.
+# unless $LOOKUP_CONSISTENCY names another level.
 load_quorid() { # program; its folder; kind; clients; seconds; accounts that lookups choose from
     local more=()
-    [[ $3 == create ]] || more=(--names "$6" --consistency "${consistency:-linearizable}")
+    [[ $3 == create ]] || more=(--names "$6" --consistency "${LOOKUP_CONSISTENCY:-linearizable}")
     [[ $3 != mixed ]] || more+=(--reads 95)
     with_quorid "$1" "$2" bench "$3" --clients "$4" --connections "$((($4 + 15) / 16))" --seconds "$5" "${more[@]}" \
         --output json >"$2/bench.json"

@@ -10,7 +10,7 @@ from statistics import median
 
 KINDS = {
     "create": "creates",
-    "lookup": "lookups, linearizable",
+    "lookup": f"lookups, {os.environ.get('LOOKUP_CONSISTENCY', 'linearizable')}",
     "mixed": "95% lookups, 5% creates",
     "bind": "logins",
 }
