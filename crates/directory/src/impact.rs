@@ -1,4 +1,4 @@
-//! What a server with a read lease would get wrong if it lacked a command.
+//! Classification of commands by their effect on a server with a read lease that lacks them.
 //!
 //! **Invariant:** a server that lacks an [`Impact::Login`] accepts nothing that it would refuse with it. Each operation and
 //! event that is not listed here is an [`Impact::Change`].

@@ -217,7 +217,7 @@ impl ReadBarrierTask {
     }
 }
 
-/// What a barrier needs to know of this server.
+/// The engine, the last vote and the announced commit of this server.
 #[derive(Clone)]
 struct OwnState {
     raft: RaftEngine,

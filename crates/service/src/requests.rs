@@ -30,7 +30,7 @@ pub struct Caller {
     pub(crate) principal: Option<Principal>,
     /// Whether a follower forwards requests that only the Raft leader can execute, or refuses them.
     pub if_not_leader: IfNotLeader,
-    /// What the read barriers of the request wait for.
+    /// Freshness of the request's read barriers.
     pub freshness: Freshness,
     /// Whether this server's state is known to include all changes that were acknowledged before the
     /// request. If so, the request needs no other read barrier.

@@ -36,11 +36,11 @@ pub(super) struct Holder {
     pub(super) member: ClusterMember,
     pub(super) end: Instant,
     floor: Revision,
-    /// Locked while the holder is told of a change, so that the changes which wait share the next message.
+    /// Lock for messages to the holder, so that the changes which wait share the next message.
     pub(super) line: Arc<tokio::sync::Mutex<()>>,
 }
 
-/// What an acknowledgement waits for.
+/// The leases that an acknowledgement waits for.
 pub(super) struct Pending {
     pub(super) revision: Revision,
     /// End of the leases whose holders are unknown.
