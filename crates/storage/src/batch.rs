@@ -2,25 +2,34 @@
 
 use std::cell::OnceCell;
 
-use redb::{AccessGuard, Key, WriteTransaction};
+use redb::{Key, WriteTransaction};
 
 use super::{
     Fault, IntoStorageFault as _,
     deferred::{self, DeferredRows, LEAF_BYTES, ROW_BYTES_MAX, RowMap},
+    key_filter::{KeyFilter, KeyFilters},
     log::RaftLogPosition,
     position::{self, APPLIED, MEMBERSHIP, RECEIVED, StatePosition},
     row_sum::{self, SUM, StateRowHashSum},
-    rows::{RowCounter, table_index},
+    rows::{RowCounter, StateTableReader as _, table_index},
     table::{
         self, Datum, OpenRedbTable, RedbWriteTable, StateTable, StateTableDefinitions,
         TableDigestCoverage, for_any, open_to_write,
     },
+    tail::{self, Tail, Tails},
 };
 
 /// Number of checkpoints that merge all deferred rows, if these take all their memory and no others are added.
 const CHECKPOINTS_PER_SWEEP: usize = 256;
 /// Number of merges after a new row. Two make room for it. More are due only after a start with a smaller cache.
 const MERGES_PER_ROW_MAX: usize = 3;
+
+/// The rows that a write transaction keeps in memory between its batches.
+#[derive(Default)]
+pub(super) struct PendingRows {
+    pub(super) deferred: DeferredRows,
+    pub(super) tails: Tails,
+}
 
 /// A batch of changes to the state that is being written.
 pub struct TableWriteBatch<'t> {
@@ -32,6 +41,8 @@ pub struct TableWriteBatch<'t> {
     /// Memory that deferred rows may take, in bytes.
     deferred_bytes_max: usize,
     may_defer: bool,
+    tails: Tails,
+    pub(super) filters: KeyFilters,
     applied: Option<RaftLogPosition>,
     sum: StateRowHashSum,
     sum_before: StateRowHashSum,
@@ -41,7 +52,8 @@ pub struct TableWriteBatch<'t> {
     pub(super) bytes: u64,
     changed_rows: usize,
     pub(super) rows_read: RowCounter,
-    pub(super) rows_written: RowCounter,
+    /// Other work that can wait for the disk: writes to a tree, and rows that are scanned for a filter.
+    pub(super) steps: RowCounter,
 }
 
 impl<'t> TableWriteBatch<'t> {
@@ -58,6 +70,8 @@ impl<'t> TableWriteBatch<'t> {
             deferred: deferred::Writer::new(transaction, DeferredRows::default()),
             deferred_bytes_max: 0,
             may_defer: false,
+            tails: Tails::new(),
+            filters: KeyFilters::new(),
             applied: None,
             sum,
             sum_before: sum,
@@ -65,21 +79,23 @@ impl<'t> TableWriteBatch<'t> {
             bytes: 0,
             changed_rows: 0,
             rows_read: RowCounter::default(),
-            rows_written: RowCounter::default(),
+            steps: RowCounter::default(),
         }
     }
 
-    /// Continues with the checksum that the transaction has stored, and with its deferred rows.
+    /// Continues with the checksum that the transaction has stored, and with its pending rows.
     pub(super) fn resume(
         transaction: &'t WriteTransaction,
         tables: StateTableDefinitions,
-        deferred: DeferredRows,
+        pending: PendingRows,
         deferred_bytes_max: usize,
     ) -> Result<Self, Fault> {
         let mut batch = Self::of(transaction, tables, StateRowHashSum::default());
+        batch.tails = pending.tails;
+        batch.deferred.rows = pending.deferred;
+        batch.deferred_bytes_max = deferred_bytes_max;
         batch.sum = row_sum::stored(&batch)?;
         batch.sum_before = batch.sum;
-        (batch.deferred.rows, batch.deferred_bytes_max) = (deferred, deferred_bytes_max);
         Ok(batch)
     }
 
@@ -91,6 +107,35 @@ impl<'t> TableWriteBatch<'t> {
 
     pub(super) fn deferred(&self) -> &RowMap {
         &self.deferred.rows.map
+    }
+
+    pub(super) fn tail(&self, table: &StateTable) -> Option<&Tail> {
+        self.tails.get(table_index(self.tables, table))?.as_ref()
+    }
+
+    pub(super) fn filter(&self, table: &StateTable) -> Option<&KeyFilter> {
+        self.filters.get(table_index(self.tables, table))?.as_ref()
+    }
+
+    fn tail_mut(&mut self, table: &StateTable) -> Result<&mut Tail, Fault> {
+        let index = table_index(self.tables, table);
+        if self.tail(table).is_none() {
+            self.tails.resize_with(self.tables.len(), || None);
+            self.tails[index] = Some(Tail::new(self.opened(table)?, table)?);
+        }
+        Ok(self.tails[index].as_mut().expect("it was made just now"))
+    }
+
+    fn filter_mut(&mut self, table: &StateTable) -> Result<&mut KeyFilter, Fault> {
+        let index = table_index(self.tables, table);
+        if self.filter(table).is_none_or(KeyFilter::is_full) {
+            self.filters.resize_with(self.tables.len(), || None);
+            self.filters[index] = Some(KeyFilter::new(
+                self.count(table)?,
+                self.deferred_bytes_max / 2,
+            ));
+        }
+        Ok(self.filters[index].as_mut().expect("it was made just now"))
     }
 
     /// Returns an open table of the batch. A table is opened at its first use, because opening takes longer than
@@ -109,63 +154,110 @@ impl<'t> TableWriteBatch<'t> {
 
     fn opened_mut(&mut self, table: &StateTable) -> Result<&mut RedbWriteTable<'t>, Fault> {
         self.opened(table)?;
-        self.rows_written.add(1);
+        self.steps.add(1);
         let cell = &mut self.opened[table_index(self.tables, table)];
         Ok(cell.get_mut().expect("it was opened just now"))
     }
 
     /// Inserts a row into the table, or replaces the row with the same key.
     pub fn insert(&mut self, table: &StateTable, key: &[u8], value: &[u8]) -> Result<(), Fault> {
-        let was_deferred = self.remove_deferred(table, key)?;
-        let defers = self.may_defer
-            && table.is_scattered
-            && key.len() + value.len() <= ROW_BYTES_MAX
-            && !for_any!(self.opened(table)?, opened => contains(opened, table, key))?;
-        let replaced = if defers {
-            self.deferred.set((table.number, key), Some(value))?;
-            for _ in 0..MERGES_PER_ROW_MAX {
-                if self.deferred().bytes() > self.deferred_bytes_max {
-                    self.merge_next()?;
-                }
-            }
-            was_deferred
+        self.replace(table, key, value).map(drop)
+    }
+
+    /// Like [`insert`](Self::insert). Returns the value that the key had before.
+    pub fn replace(
+        &mut self,
+        table: &StateTable,
+        key: &[u8],
+        value: &[u8],
+    ) -> Result<Option<Vec<u8>>, Fault> {
+        table.check_shape(key, value)?;
+        let replaced = if table.is_scattered {
+            self.store_scattered(table, key, value)?
         } else {
-            self.store(table, key, value)?.or(was_deferred)
+            self.store(table, key, value)?
         };
-        let now = counts_in_row_sum(table).then(|| row_sum::of_row(table, key, value));
-        self.changed(replaced, now);
-        Ok(())
+        self.changed(table, key, replaced.as_deref(), Some(value));
+        Ok(replaced)
     }
 
     /// Removes the row with this key from the table, if it exists.
     pub fn remove(&mut self, table: &StateTable, key: &[u8]) -> Result<(), Fault> {
         let removed = match self.remove_deferred(table, key)? {
+            None if self.tail(table).is_some_and(|tail| tail.covers(key)) => {
+                self.tail_mut(table)?.remove(key)
+            }
             None => for_any!(self.opened_mut(table)?, opened => remove(opened, table, key))?,
             deferred => deferred,
         };
-        self.changed(removed, None);
+        self.changed(table, key, removed.as_deref(), None);
         Ok(())
     }
 
+    /// Defers a row if its key is new and not at the table's end, and stores it otherwise.
+    fn store_scattered(
+        &mut self,
+        table: &StateTable,
+        key: &[u8],
+        value: &[u8],
+    ) -> Result<Option<Vec<u8>>, Fault> {
+        let filter = self.filter_mut(table)?;
+        let is_new = filter.excludes(key);
+        filter.insert(key);
+        let was_deferred = if is_new {
+            None
+        } else {
+            self.remove_deferred(table, key)?
+        };
+        let defers = self.may_defer
+            && key.len() + value.len() <= ROW_BYTES_MAX
+            && !self.tail_mut(table)?.covers(key)
+            && (is_new || !for_any!(self.opened(table)?, opened => contains(opened, table, key))?);
+        if !defers {
+            return Ok(self.store(table, key, value)?.or(was_deferred));
+        }
+        self.deferred.set((table.number, key), Some(value))?;
+        for _ in 0..MERGES_PER_ROW_MAX {
+            if self.deferred().bytes() > self.deferred_bytes_max {
+                self.merge_next()?;
+            }
+        }
+        Ok(was_deferred)
+    }
+
+    /// Puts a row into its table or that table's tail, and returns the value that it replaces there.
     fn store(
         &mut self,
         table: &StateTable,
         key: &[u8],
         value: &[u8],
-    ) -> Result<Option<u128>, Fault> {
-        for_any!(self.opened_mut(table)?, opened => insert(opened, table, key, value))
+    ) -> Result<Option<Vec<u8>>, Fault> {
+        let tail = self.tail_mut(table)?;
+        if !tail.covers(key) {
+            return for_any!(self.opened_mut(table)?, opened => insert(opened, table, key, value));
+        }
+        let replaced = tail.insert(key, value);
+        let index = table_index(self.tables, table);
+        if let Some(full) = self.tails[index].take_if(|tail| tail.is_full()) {
+            full.append_to(self.opened_mut(table)?, table)?;
+        }
+        Ok(replaced)
     }
 
-    /// Removes a row if it is deferred, and returns its hash then.
-    fn remove_deferred(&mut self, table: &StateTable, key: &[u8]) -> Result<Option<u128>, Fault> {
+    /// Removes a row if it is deferred, and returns its value then.
+    fn remove_deferred(
+        &mut self,
+        table: &StateTable,
+        key: &[u8],
+    ) -> Result<Option<Vec<u8>>, Fault> {
         let value = table
             .is_scattered
             .then(|| self.deferred().get((table.number, key)));
-        let hash = value.flatten().map(|it| row_sum::of_row(table, key, it));
-        if hash.is_some() {
+        let value = value.flatten().map(<[u8]>::to_vec);
+        if value.is_some() {
             self.deferred.set((table.number, key), None)?;
         }
-        Ok(hash)
+        Ok(value)
     }
 
     /// Moves the deferred rows that follow the cursor, up to a leaf of them, to their tables.
@@ -189,14 +281,23 @@ impl<'t> TableWriteBatch<'t> {
     }
 
     /// Updates the checksum over all rows of the state after a row was replaced, inserted or removed. `before` and
-    /// `now` are the hashes of the old and the new row.
-    fn changed(&mut self, before: Option<u128>, now: Option<u128>) {
+    /// `now` are its old and its new value.
+    fn changed(
+        &mut self,
+        table: &StateTable,
+        key: &[u8],
+        before: Option<&[u8]>,
+        now: Option<&[u8]>,
+    ) {
         self.changed_rows += 1;
-        if let Some(row) = before {
-            self.sum.subtract(row);
+        if !counts_in_row_sum(table) {
+            return;
         }
-        if let Some(row) = now {
-            self.sum.add(row);
+        if let Some(value) = before {
+            self.sum.subtract(row_sum::of_row(table, key, value));
+        }
+        if let Some(value) = now {
+            self.sum.add(row_sum::of_row(table, key, value));
         }
     }
 
@@ -241,8 +342,8 @@ impl<'t> TableWriteBatch<'t> {
         self.sum
     }
 
-    /// Ends the batch, and returns the deferred rows after it.
-    pub(super) fn finish(&mut self) -> Result<DeferredRows, Fault> {
+    /// Ends the batch, and returns the pending rows after it.
+    pub(super) fn finish(&mut self) -> Result<PendingRows, Fault> {
         if let Some(at) = self.applied {
             self.set_value(APPLIED, &position::encode(at))?;
         }
@@ -250,7 +351,28 @@ impl<'t> TableWriteBatch<'t> {
             self.set_value(SUM, &self.sum.to_bytes())?;
         }
         self.deferred.flush()?;
-        Ok(std::mem::take(&mut self.deferred.rows))
+        let mut filters = std::mem::take(&mut self.filters);
+        for (table, filter) in self.tables.iter().zip(&mut filters) {
+            if let Some(filter) = filter {
+                filter.continue_scan(|after, row| {
+                    self.scan_all(table, after, &mut |key, value| {
+                        self.steps.add(1);
+                        row(key, value)
+                    })
+                })?;
+            }
+        }
+        self.filters = filters;
+        Ok(PendingRows {
+            deferred: std::mem::take(&mut self.deferred.rows),
+            tails: std::mem::take(&mut self.tails),
+        })
+    }
+
+    /// Ends a batch that has loaded rows of a snapshot. Unlike [`finish`](Self::finish), it stores no checksum.
+    pub(super) fn finish_load(self) -> Result<(), Fault> {
+        drop(self.opened);
+        tail::append_all(self.transaction, self.tables, self.tails)
     }
 }
 
@@ -269,39 +391,29 @@ fn contains<K: Key + Datum, V: Datum>(
     Ok(table::get(opened, table, key, |_| Ok(()))?.is_some())
 }
 
-/// Inserts a row. Returns the hash of the row that it replaced, if that row counted in the checksum over all rows.
+/// Inserts a row, and returns the value that it replaces.
 fn insert<K: Key + Datum, V: Datum>(
     opened: &mut redb::Table<'_, K, V>,
     table: &StateTable,
     key: &[u8],
     value: &[u8],
-) -> Result<Option<u128>, Fault> {
-    let place = K::of(key).or_fault(table.operation("storing in"))?;
-    let value = V::of(value).or_fault(table.operation("storing in"))?;
+) -> Result<Option<Vec<u8>>, Fault> {
+    let (key, value) = table.typed::<K, V>(key, value)?;
     let replaced = opened
-        .insert(place, value)
+        .insert(key, value)
         .or_fault(table.operation("storing in"))?;
-    Ok(in_sum(table, key, replaced))
+    Ok(replaced.map(|row| V::bytes(&row.value()).to_vec()))
 }
 
-/// Removes a row from a table. Returns the row's hash, if the row counted in the checksum over all rows.
+/// Removes a row from a table, and returns its value.
 fn remove<K: Key + Datum, V: Datum>(
     opened: &mut redb::Table<'_, K, V>,
     table: &StateTable,
     key: &[u8],
-) -> Result<Option<u128>, Fault> {
+) -> Result<Option<Vec<u8>>, Fault> {
     let place = K::of(key).or_fault(table.operation("removing from"))?;
     let removed = opened
         .remove(place)
         .or_fault(table.operation("removing from"))?;
-    Ok(in_sum(table, key, removed))
-}
-
-fn in_sum<V: Datum>(
-    table: &StateTable,
-    key: &[u8],
-    row: Option<AccessGuard<'_, V>>,
-) -> Option<u128> {
-    let row = row.filter(|_| counts_in_row_sum(table))?;
-    Some(row_sum::of_row(table, key, V::bytes(&row.value())))
+    Ok(removed.map(|row| V::bytes(&row.value()).to_vec()))
 }

@@ -10,6 +10,7 @@ use super::{
     checked_file::ChecksummedFile,
     damage::{DamageReporter, storage_error},
     deferred::DeferredRows,
+    key_filter::KeyFilters,
     table::{StateTableDefinitions, open_to_read, open_to_write},
     write_behind::WriteBehindFile,
 };
@@ -20,8 +21,10 @@ pub(super) struct StateDatabase {
     database: Database,
     /// The file below the checksums.
     pub(super) file: WriteBehindFile,
-    /// The deferred rows of the last commit. Locked during a commit that changes them.
+    /// The deferred rows of the last commit. They are missing here while a transaction has open batches.
     pub(super) deferred: Mutex<DeferredRows>,
+    /// A batch takes the filters, and returns them if it succeeds.
+    pub(super) filters: Mutex<KeyFilters>,
     disk_error: LastDiskError,
     pub(super) damage: DamageReporter,
 }
@@ -72,6 +75,7 @@ impl StateDatabase {
             database,
             file,
             deferred: Mutex::new(deferred),
+            filters: Mutex::default(),
             disk_error,
             damage,
         })

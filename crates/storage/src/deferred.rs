@@ -3,8 +3,8 @@
 //! A row with a random key changes a page of its own, which the next checkpoint writes whole. So such a row is only
 //! appended to a journal at first. A cursor sweeps over the waiting rows, and merges neighbours into a page together.
 //!
-//! **Invariant:** a key is either deferred or in its table, never both. Only new keys are deferred, so a scan skips no
-//! removed rows.
+//! **Invariant:** a key is either deferred or in its table or that table's tail, never both. Only new keys are deferred,
+//! so a scan skips no removed rows.
 //!
 //! **Invariant:** the journal changes in the same transaction as the tables. Every committed transaction therefore has
 //! what [`DeferredRows::load`] needs.
@@ -17,7 +17,7 @@ use redb::{
     ReadTransaction, ReadableTable as _, Table, TableDefinition, TableError, WriteTransaction,
 };
 
-pub(crate) use self::row_map::{LEAF_BYTES, ROW_BYTES_MAX, Row, RowKey, RowMap};
+pub(crate) use self::row_map::{LEAF_BYTES, ROW_BYTES_MAX, RowKey, RowMap};
 use super::{Fault, IntoStorageFault as _};
 
 /// Key: number of the record. Value: [`Record`]. The table exists only while rows are deferred. It is local to a server,

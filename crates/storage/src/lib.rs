@@ -19,6 +19,7 @@ mod format_one;
 #[cfg(feature = "fuzzing")]
 pub mod fuzzing;
 mod inspect;
+mod key_filter;
 #[cfg(test)]
 mod limited_process;
 mod log;
@@ -33,6 +34,7 @@ mod snapshot;
 mod state_file;
 mod store;
 mod table;
+mod tail;
 #[cfg(test)]
 mod tests;
 mod view;

@@ -9,8 +9,8 @@ use redb::ReadableTableMetadata as _;
 
 use super::{
     Fault, IntoStorageFault as _, StateReadView, TableWriteBatch,
-    deferred::Row,
     table::{self, OpenRedbTable, RowVisitor, StateTable, StateTableDefinitions, for_any},
+    tail::Tail,
 };
 
 /// Read access to the tables of the state.
@@ -90,8 +90,14 @@ macro_rules! read_opened {
                 read: impl FnOnce(&[u8]) -> Result<T, Fault>,
             ) -> Result<Option<T>, Fault> {
                 self.rows_read.add(1);
+                if self.filter(table).is_some_and(|filter| filter.excludes(key)) {
+                    return Ok(None);
+                }
                 if table.is_scattered && let Some(value) = self.deferred().get((table.number, key)) {
                     return read(value).map(Some);
+                }
+                if let Some(tail) = self.tail(table).filter(|tail| tail.covers(key)) {
+                    return tail.get(key).map(read).transpose();
                 }
                 for_any!(self.opened(table)?, opened => table::get(opened, table, key, read))
             }
@@ -114,12 +120,13 @@ macro_rules! read_opened {
             fn count(&self, table: &StateTable) -> Result<u64, Fault> {
                 let stored = for_any!(self.opened(table)?, opened => opened.len());
                 let deferred = table.is_scattered.then(|| self.deferred().of_table(table.number, None).count());
-                Ok(stored.or_fault(table.operation("counting"))? + deferred.unwrap_or(0) as u64)
+                let in_memory = deferred.unwrap_or(0) + self.tail(table).map_or(0, Tail::len);
+                Ok(stored.or_fault(table.operation("counting"))? + in_memory as u64)
             }
         }
 
         impl $Type {
-            fn scan_all(
+            pub(crate) fn scan_all(
                 &self,
                 table: &StateTable,
                 after: Option<&[u8]>,
@@ -128,38 +135,52 @@ macro_rules! read_opened {
                 let stored = |row: &mut RowVisitor<'_>| {
                     for_any!(self.opened(table)?, opened => table::scan(opened, table, after, row))
                 };
+                let with_tail = |row: &mut RowVisitor<'_>| match self.tail(table) {
+                    Some(tail) => interleave(tail.rows(after), stored, row),
+                    None => stored(row),
+                };
                 if !table.is_scattered {
-                    return stored(row);
+                    return with_tail(row);
                 }
-                interleave(self.deferred().of_table(table.number, after), stored, row)
+                let deferred = self.deferred().of_table(table.number, after);
+                interleave(deferred.map(|((_, key), value)| (key, value)), with_tail, row)
             }
         })*
     };
 }
 read_opened!(TableWriteBatch<'_>, StateReadView);
 
-/// Passes the deferred and the stored rows of a table to `row` in the order of their keys, until it returns false.
+/// Passes the pending and the stored rows of a table to `row` in the order of their keys, until it returns false.
 fn interleave<'a>(
-    deferred: impl Iterator<Item = Row<'a>>,
+    pending: impl Iterator<Item = (&'a [u8], &'a [u8])>,
     scan_stored: impl FnOnce(&mut RowVisitor<'_>) -> Result<(), Fault>,
     row: &mut RowVisitor<'_>,
 ) -> Result<(), Fault> {
-    let (mut deferred, mut wants_more) = (deferred.peekable(), true);
+    let mut pending = pending.peekable();
+    let mut wants_more = true;
     scan_stored(&mut |key, value| {
-        while wants_more && let Some((earlier, value)) = deferred.next_if(|(it, _)| it.1 < key) {
-            wants_more = row(earlier.1, value)?;
+        while wants_more && let Some((earlier, value)) = pending.next_if(|(next, _)| *next < key) {
+            wants_more = row(earlier, value)?;
         }
         wants_more = wants_more && row(key, value)?;
         Ok(wants_more)
     })?;
-    while wants_more && let Some((key, value)) = deferred.next() {
-        wants_more = row(key.1, value)?;
+    while wants_more && let Some((key, value)) = pending.next() {
+        wants_more = row(key, value)?;
     }
     Ok(())
 }
 
 /// Index of a table in the list of the state's tables.
 pub(crate) fn table_index(tables: StateTableDefinitions, table: &StateTable) -> usize {
+    // Most numbers have no gaps before them.
+    let guess = table.number as usize - 1;
+    if tables
+        .get(guess)
+        .is_some_and(|other| other.number == table.number)
+    {
+        return guess;
+    }
     tables
         .iter()
         .position(|other| other.number == table.number)

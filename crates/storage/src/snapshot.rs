@@ -377,7 +377,7 @@ impl IncomingSnapshotWriter {
             batch.insert(table, key, value)?;
         }
         self.sum = batch.sum();
-        drop(batch);
+        batch.finish_load()?;
         transaction.commit().or_fault(STORING)
     }
 
@@ -406,7 +406,7 @@ impl IncomingSnapshotWriter {
         let mut batch = TableWriteBatch::of(&transaction, self.tables, sum);
         position.received = position.applied;
         batch.record_received(&position)?;
-        drop(batch);
+        batch.finish_load()?;
         transaction.commit().or_fault(STORING)?;
         Ok(SnapshotReadyToInstall {
             database: self.database,

@@ -20,7 +20,7 @@ use tokio::sync::{Notify, OwnedMutexGuard};
 
 use super::{
     Fault, IntoStorageFault as _,
-    batch::TableWriteBatch,
+    batch::{PendingRows, TableWriteBatch},
     blocking,
     damage::{DamageReporter, StateChangesLostError},
     database::StateDatabase,
@@ -32,6 +32,7 @@ use super::{
     rows::RowCounter,
     snapshot::{IncomingSnapshotWriter, SnapshotReader, SnapshotReadyToInstall, SnapshotTotals},
     table::StateTableDefinitions,
+    tail,
     view::StateReadView,
 };
 
@@ -50,7 +51,7 @@ const OPEN_BYTES_MAX: u64 = 1 << 20;
 /// Options of the state's database.
 #[derive(Debug, Clone)]
 pub struct StateStoreOptions {
-    /// Size of the database's page cache in bytes. Deferred rows take up to half as much again.
+    /// Size of the database's page cache in bytes. Deferred rows take up to half as much again, and each filter of keys a quarter.
     pub cache_bytes: usize,
     /// Total size of applied commands after which a checkpoint is due, in bytes.
     pub checkpoint_bytes: u64,
@@ -86,7 +87,7 @@ pub struct StateStore {
     /// Held while a batch is written, and while a thread waits for the only write transaction of `redb`. It must be
     /// locked before `open_batches`.
     writing: Mutex<()>,
-    /// Batches since the last commit. Locked while a batch is added, and during a commit until readers see the batches.
+    /// Batches since the last commit. Locked while a batch is added, during a commit, and while a view is opened.
     open_batches: Mutex<WriteTransactionStatus>,
     /// Log position of the last checkpoint.
     durable: Mutex<StatePosition>,
@@ -97,7 +98,7 @@ pub struct StateStore {
     bytes: AtomicU64,
     view_reads: RowCounter,
     batch_reads: RowCounter,
-    batch_writes: RowCounter,
+    batch_steps: RowCounter,
     checkpoint_due: Notify,
     /// Signal that no blocks of a checkpoint wait for the disk any more.
     queue_drained: Notify,
@@ -117,7 +118,7 @@ enum WriteTransactionStatus {
     /// Some batches are in a transaction of the state's database that is not committed yet.
     Open {
         transaction: Box<WriteTransaction>,
-        deferred: DeferredRows,
+        pending: PendingRows,
         batches: u32,
         bytes: u64,
     },
@@ -180,7 +181,7 @@ impl StateStore {
             bytes: AtomicU64::new(0),
             view_reads: RowCounter::default(),
             batch_reads: RowCounter::default(),
-            batch_writes: RowCounter::default(),
+            batch_steps: RowCounter::default(),
             checkpoint_due: Notify::new(),
             queue_drained: Notify::new(),
         })
@@ -194,11 +195,11 @@ impl StateStore {
         if let Some(view) = &*shared {
             return Ok(Arc::clone(view));
         }
-        if !is_planted(PlantedStorageBug::ReadUnsettled) {
-            self.database().with_disk_error(self.commit_batches())?;
-        }
-        let database = self.database();
-        let mut view = database.with_disk_error(StateReadView::of(&database, self.tables))?;
+        let mut view = if is_planted(PlantedStorageBug::ReadUnsettled) {
+            StateReadView::of(&self.database(), self.tables)?
+        } else {
+            self.uncounted_view()?
+        };
         view.rows_read = self.view_reads.clone();
         let view = Arc::new(view);
         *shared = Some(Arc::clone(&view));
@@ -247,14 +248,14 @@ impl StateStore {
     ) -> Result<T, Fault> {
         let writing = self.writing.lock();
         let mut made = self.open_batches.lock();
-        let (transaction, deferred, batches, bytes) =
+        let (transaction, pending, batches, bytes) =
             match std::mem::replace(&mut *made, WriteTransactionStatus::Lost(None)) {
                 WriteTransactionStatus::Open {
                     transaction,
-                    deferred,
+                    pending,
                     batches,
                     bytes,
-                } => (transaction, deferred, batches, bytes),
+                } => (transaction, pending, batches, bytes),
                 WriteTransactionStatus::Lost(cause) => {
                     return Err(lost(&mut made, "making a batch", cause));
                 }
@@ -267,19 +268,25 @@ impl StateStore {
                     made = self.open_batches.lock();
                     (
                         Box::new(transaction),
-                        database.deferred.lock().clone(),
+                        PendingRows {
+                            deferred: database.deferred.lock().clone(),
+                            tails: Vec::new(),
+                        },
                         0,
                         0,
                     )
                 }
             };
-        let added = self.batch(&transaction, deferred).and_then(|mut batch| {
+        let added = self.batch(&transaction, pending).and_then(|mut batch| {
             batch.rows_read = self.batch_reads.clone();
-            batch.rows_written = self.batch_writes.clone();
+            batch.steps = self.batch_steps.clone();
+            batch.filters = std::mem::take(&mut database.filters.lock());
             let result = work(&mut batch)?;
-            Ok((result, batch.finish()?, batch.bytes, batch.sums))
+            let pending = batch.finish()?;
+            *database.filters.lock() = batch.filters;
+            Ok((result, pending, batch.bytes, batch.sums))
         });
-        let (result, deferred, added, sums) = match added {
+        let (result, pending, added, sums) = match added {
             Ok(added) => added,
             Err(fault) => {
                 // The failed batch rolls back the whole transaction, including earlier uncommitted
@@ -292,15 +299,19 @@ impl StateStore {
                 return Err(fault);
             }
         };
+        if !is_planted(PlantedStorageBug::ReadUnsettled) {
+            // Only the rollback of a first batch needs the committed rows. With a second owner, each new row would copy its leaf.
+            *database.deferred.lock() = DeferredRows::default();
+        }
         *made = WriteTransactionStatus::Open {
             transaction,
-            deferred,
+            pending,
             batches: batches + 1,
             bytes: bytes + added,
         };
         self.sums.lock().extend(sums);
         if batches + 1 >= OPEN_BATCHES_MAX || bytes + added >= OPEN_BYTES_MAX {
-            commit(&mut made, database)?;
+            commit(&mut made, database, self.tables)?;
         }
         drop(made);
         drop(writing);
@@ -315,12 +326,12 @@ impl StateStore {
     fn batch<'t>(
         &self,
         transaction: &'t WriteTransaction,
-        deferred: DeferredRows,
+        pending: PendingRows,
     ) -> Result<TableWriteBatch<'t>, Fault> {
         TableWriteBatch::resume(
             transaction,
             self.tables,
-            deferred,
+            pending,
             self.options.cache_bytes / 2,
         )
     }
@@ -328,7 +339,7 @@ impl StateStore {
     /// Commits the open transaction, so that readers see all batches.
     fn commit_batches(&self) -> Result<(), Fault> {
         let mut open = self.open_batches.lock();
-        commit(&mut open, &self.database())
+        commit(&mut open, &self.database(), self.tables)
     }
 
     /// Writes all changes of the state so far to disk and returns their log position.
@@ -386,7 +397,7 @@ impl StateStore {
         // a crash need not read all tables.
         transaction.set_quick_repair(true);
         self.bytes.store(0, Ordering::Relaxed);
-        let durable = read_position(&self.batch(&transaction, DeferredRows::default())?)?;
+        let durable = read_position(&self.batch(&transaction, PendingRows::default())?)?;
         transaction.commit().or_fault("writing a checkpoint")?;
         self.forget_view();
         Ok(durable)
@@ -397,9 +408,13 @@ impl StateStore {
         self.checkpoint_due.notified().await;
     }
 
-    /// Whether committed rows wait for a checkpoint that merges them into their tables.
+    /// Whether rows wait for a checkpoint that merges them into their tables.
     pub fn has_deferred_rows(&self) -> bool {
         blocking::assert_allowed();
+        let open = self.open_batches.lock();
+        if let WriteTransactionStatus::Open { pending, .. } = &*open {
+            return !pending.deferred.map.is_empty();
+        }
         !self.database().deferred.lock().map.is_empty()
     }
 
@@ -417,10 +432,10 @@ impl StateStore {
     /// Returns a view for a reader of the whole state, which [`rows_read`](Self::rows_read) leaves out.
     pub(super) fn uncounted_view(&self) -> Result<StateReadView, Fault> {
         blocking::assert_allowed();
-        let view = self
-            .commit_batches()
-            .and_then(|()| StateReadView::of(&self.database(), self.tables));
-        self.database().with_disk_error(view)
+        let mut open = self.open_batches.lock();
+        let database = self.database();
+        database.with_disk_error(commit(&mut open, &database, self.tables))?;
+        database.with_disk_error(StateReadView::of(&database, self.tables))
     }
 
     /// Number of rows that views and batches have read.
@@ -430,7 +445,7 @@ impl StateStore {
 
     /// A number that grows as long as batches, or the checkpoint for which they wait, get on, however slowly.
     pub fn progress(&self) -> u64 {
-        self.batch_reads.get() + self.batch_writes.get() + self.database().file.steps_done()
+        self.batch_reads.get() + self.batch_steps.get() + self.database().file.steps_done()
     }
 
     /// Checksum over all rows of the state after the log entry with this index; `None` if the entry is not among the
@@ -527,17 +542,21 @@ fn begin_batch(database: &StateDatabase) -> Result<WriteTransaction, Fault> {
     Ok(transaction)
 }
 
-fn commit(made: &mut WriteTransactionStatus, database: &StateDatabase) -> Result<(), Fault> {
+fn commit(
+    made: &mut WriteTransactionStatus,
+    database: &StateDatabase,
+    tables: StateTableDefinitions,
+) -> Result<(), Fault> {
     match std::mem::replace(made, WriteTransactionStatus::Lost(None)) {
         WriteTransactionStatus::Committed => {}
         WriteTransactionStatus::Open {
             transaction,
-            deferred,
+            pending,
             ..
         } => {
-            let mut committed = database.deferred.lock();
+            tail::append_all(&transaction, tables, pending.tails)?;
             transaction.commit().or_fault("committing a batch")?;
-            *committed = deferred;
+            *database.deferred.lock() = pending.deferred;
         }
         WriteTransactionStatus::Lost(cause) => return Err(lost(made, "reading the state", cause)),
     }

@@ -41,6 +41,35 @@ impl StateTable {
         let name = self.name;
         fmt::from_fn(move |f| write!(f, "{what} {name}"))
     }
+
+    /// Converts a new row to the types of `redb`.
+    pub(crate) fn typed<'a, K: Datum, V: Datum>(
+        &self,
+        key: &'a [u8],
+        value: &'a [u8],
+    ) -> Result<(K::SelfType<'a>, V::SelfType<'a>), Fault> {
+        let storing = &self.operation("storing in");
+        Ok((
+            K::of(key).or_fault(storing)?,
+            V::of(value).or_fault(storing)?,
+        ))
+    }
+
+    /// Refuses a row that `redb` could not store.
+    pub(crate) fn check_shape(&self, key: &[u8], value: &[u8]) -> Result<(), Fault> {
+        match self.shape {
+            TableKeyValueTypes::IdToBytes => self
+                .typed::<RedbIdBytes, RedbByteSlice>(key, value)
+                .map(drop),
+            TableKeyValueTypes::BytesToId => self
+                .typed::<RedbByteSlice, RedbIdBytes>(key, value)
+                .map(drop),
+            TableKeyValueTypes::TextToBytes => self
+                .typed::<RedbTextKey, RedbByteSlice>(key, value)
+                .map(drop),
+            TableKeyValueTypes::BytesToBytes => Ok(()),
+        }
+    }
 }
 
 /// Types of a table's keys and values in `redb`. An id has 16 bytes.

@@ -9,11 +9,13 @@ use super::{
     Fault, IntoStorageFault as _,
     database::StateDatabase,
     deferred::RowMap,
+    key_filter::KeyFilter,
     log::RaftLogPosition,
     position::{StatePosition, read_applied, read_position},
     row_sum::{self, StateRowHashSum},
     rows::{RowCounter, StateTableReader, table_index},
     table::{RedbReadTable, StateTable, StateTableDefinitions, TableDigestCoverage, open_to_read},
+    tail::Tail,
 };
 
 /// A read view of the state at one position of the log.
@@ -34,11 +36,11 @@ impl StateReadView {
         row_sum::stored(self)
     }
 
+    /// Opens a view of a database without open batches. None may begin meanwhile.
     pub(super) fn of(
         database: &StateDatabase,
         tables: StateTableDefinitions,
     ) -> Result<Self, Fault> {
-        // The lock keeps a commit from coming between the rows and the transaction.
         let deferred = database.deferred.lock();
         Self::with_deferred(database, deferred.map.clone(), tables)
     }
@@ -61,6 +63,16 @@ impl StateReadView {
 
     pub(super) fn deferred(&self) -> &RowMap {
         &self.deferred
+    }
+
+    /// A committed transaction has no tails.
+    pub(super) fn tail(&self, _: &StateTable) -> Option<&Tail> {
+        None
+    }
+
+    /// A filter may lack keys that were removed after this view.
+    pub(super) fn filter(&self, _: &StateTable) -> Option<&KeyFilter> {
+        None
     }
 
     /// Returns an open table of the view. A table is opened at its first use, because opening takes longer than reading

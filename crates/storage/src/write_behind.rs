@@ -14,6 +14,7 @@ use std::{
     },
 };
 
+use bytes::Bytes;
 use parking_lot::{Mutex, RwLock};
 
 use super::{
@@ -51,7 +52,9 @@ struct OperationQueue {
 #[derive(Debug)]
 enum FileOperation {
     /// Blocks by their offsets. They may be written in any order.
-    Write(BTreeMap<u64, Arc<[u8]>>),
+    ///
+    /// An `Arc<[u8]>` would have the size of a cached page. The allocator would mix them, and could return little.
+    Write(BTreeMap<u64, Bytes>),
     /// A change of the size, with the size before it.
     Resize {
         from: u64,
@@ -125,7 +128,7 @@ impl WriteBehindFile {
             None => return Ok(false),
             Some(FileOperation::Write(blocks)) => {
                 let slice = blocks.iter().take(SLICE_BLOCKS);
-                let slice: Vec<_> = slice.map(|(at, it)| (*at, Arc::clone(it))).collect();
+                let slice: Vec<_> = slice.map(|(at, block)| (*at, block.clone())).collect();
                 let is_synced_later = waiting.operations.len() > 1;
                 let has_more = blocks.len() > slice.len();
                 drop(waiting);
@@ -177,7 +180,7 @@ impl OperationQueue {
     }
 
     fn add_blocks(&mut self, offset: u64, data: &[u8]) {
-        let new = offsets(offset).zip(data.chunks(BLOCK).map(Arc::from));
+        let new = offsets(offset).zip(data.chunks(BLOCK).map(Bytes::copy_from_slice));
         match self.operations.back_mut() {
             Some(FileOperation::Write(blocks)) => blocks.extend(new),
             Some(_) | None => self
@@ -187,12 +190,15 @@ impl OperationQueue {
     }
 
     /// Removes blocks from the first operation, unless they were replaced while they were written.
-    fn remove_written(&mut self, written: &[(u64, Arc<[u8]>)]) {
+    fn remove_written(&mut self, written: &[(u64, Bytes)]) {
         let Some(FileOperation::Write(blocks)) = self.operations.front_mut() else {
             return;
         };
         for (offset, block) in written {
-            if blocks.get(offset).is_some_and(|it| Arc::ptr_eq(it, block)) {
+            if blocks
+                .get(offset)
+                .is_some_and(|queued| queued.as_ptr() == block.as_ptr())
+            {
                 blocks.remove(offset);
             }
         }

@@ -73,6 +73,12 @@ fn change(store: &StateStore, model: &mut Model, seed: &mut u64, defers: bool) {
 }
 
 fn assert_shows(view: &StateReadView, model: &Model) {
+    assert_reads(view, model);
+    // This compares the rows with their stored checksum.
+    view.digest().unwrap();
+}
+
+fn assert_reads(view: &impl StateTableReader, model: &Model) {
     for table in &TABLES[1..] {
         let all = model.iter().filter(|(key, _)| key.0 == table.number);
         let all = Vec::from_iter(all.map(|(key, value)| (key.1.clone(), value.clone())));
@@ -90,9 +96,21 @@ fn assert_shows(view: &StateReadView, model: &Model) {
         for rows in all.windows(4).step_by(37) {
             assert_eq!(scan(Some(&rows[0].0), 3), rows[1..]);
         }
+        for (key, value) in &all {
+            assert_eq!(
+                view.get(table, key, |found| Ok(found == value)).unwrap(),
+                Some(true)
+            );
+        }
     }
-    // This compares the rows with their stored checksum.
-    view.digest().unwrap();
+}
+
+fn assert_batch_reads(store: &StateStore, model: &Model) {
+    let read = store.write(|batch| {
+        assert_reads(batch, model);
+        Ok(())
+    });
+    read.unwrap();
 }
 
 #[test]
@@ -105,6 +123,7 @@ fn deferred_rows_read_like_stored_ones_also_in_old_views_and_after_restarts() {
         for _ in 0..draw(&mut seed, 20) {
             change(&store, &mut model, &mut seed, round % 10 != 9);
         }
+        assert_batch_reads(&store, &model);
         assert_shows(&store.view().unwrap(), &model);
         assert_shows(&old.0, &old.1);
         drop(old);
@@ -124,17 +143,25 @@ fn deferred_rows_read_like_stored_ones_also_in_old_views_and_after_restarts() {
 }
 
 #[test]
-fn a_failed_batch_defers_nothing() {
+fn a_failed_batch_leaves_the_deferred_rows_as_they_were_and_no_filter() {
     let folder = TempDir::new().unwrap();
     let store = open(&folder);
+    let mut model = Model::new();
+    for numbers in [0..10, 10..20] {
+        insert_numbers(&store, &mut model, numbers);
+        store.view().unwrap();
+    }
     let failed = store.write(|batch| {
+        assert!(!batch.deferred().is_empty() && batch.filter(&NAMES).is_some());
         batch.allow_deferring();
         batch.insert(&NAMES, b"never", b"row")?;
+        assert!(batch.deferred().get((NAMES.number, b"never")).is_some());
         Err::<(), _>(Fault::new("testing", "it fails"))
     });
     assert!(failed.is_err());
+    assert!(store.database().filters.lock().is_empty());
     store.checkpoint().unwrap();
-    assert_shows(&store.view().unwrap(), &Model::new());
+    assert_shows(&store.view().unwrap(), &model);
 }
 
 /// Number of changes in each record of the journal after a checkpoint; `None` if there is no journal.
@@ -171,4 +198,90 @@ fn memory_and_journal_are_bounded_and_the_journal_exists_only_while_rows_are_def
     assert!((0..10).any(|_| records(&store).is_none()));
     assert!(!store.has_deferred_rows());
     assert_shows(&store.view().unwrap(), &model);
+}
+
+#[test]
+fn rows_in_a_tail_read_like_stored_ones() {
+    let folder = TempDir::new().unwrap();
+    let store = open(&folder);
+    let mut model = Model::new();
+    let mut seed = 3;
+    let mut longest_tail = 0;
+    for round in 0..120 {
+        let written = store.write(|batch| {
+            batch.allow_deferring();
+            for _ in 0..draw(&mut seed, 40) {
+                // Like request ids, the keys ascend only roughly.
+                let key = (10 * round + draw(&mut seed, 30)).to_be_bytes().to_vec();
+                if draw(&mut seed, 4) == 0 {
+                    batch.remove(&NAMES, &key)?;
+                    model.remove(&(NAMES.number, key));
+                } else {
+                    let value = vec![seed as u8; draw(&mut seed, 1000) as usize];
+                    let replaced = batch.replace(&NAMES, &key, &value)?;
+                    assert_eq!(replaced, model.insert((NAMES.number, key), value));
+                }
+            }
+            longest_tail = longest_tail.max(batch.tail(&NAMES).map_or(0, |tail| tail.len()));
+            Ok(())
+        });
+        written.unwrap();
+        assert_batch_reads(&store, &model);
+        if round % 40 >= 35 {
+            assert_shows(&store.view().unwrap(), &model);
+        }
+    }
+    assert!((40..130).contains(&longest_tail), "{longest_tail}");
+    store.checkpoint().unwrap();
+    drop(store);
+    assert_shows(&open(&folder).view().unwrap(), &model);
+}
+
+/// Inserts rows with scattered keys, ten in a batch.
+fn insert_numbers(store: &StateStore, model: &mut Model, numbers: std::ops::Range<u32>) {
+    for numbers in Vec::from_iter(numbers).chunks(10) {
+        let written = store.write(|batch| {
+            batch.allow_deferring();
+            for number in numbers {
+                let key = number.reverse_bits().to_be_bytes();
+                batch.insert(&NAMES, &key, &[])?;
+                model.insert((NAMES.number, key.to_vec()), Vec::new());
+            }
+            Ok(())
+        });
+        written.unwrap();
+    }
+}
+
+/// Number of keys that the filter excludes, among 1,000 absent ones.
+fn excluded_keys(store: &StateStore) -> usize {
+    let counted = store.write(|batch| {
+        let keys = (0..1000_u64).map(u64::to_be_bytes);
+        let filter = batch.filter(&NAMES).unwrap();
+        Ok(keys.filter(|key| filter.excludes(key)).count())
+    });
+    counted.unwrap()
+}
+
+#[test]
+fn a_filter_hides_no_row_while_it_is_built_or_replaced() {
+    let folder = TempDir::new().unwrap();
+    let mut model = Model::new();
+    let store = open(&folder);
+    insert_numbers(&store, &mut model, 0..1500);
+    store.checkpoint().unwrap();
+    drop(store);
+
+    let store = open(&folder);
+    for (numbers, is_complete) in [
+        (1500..1520, false),
+        (1520..6000, true),
+        (6000..6020, false),
+        (6020..6300, true),
+    ] {
+        insert_numbers(&store, &mut model, numbers);
+        let expected = if is_complete { 940..=1000 } else { 0..=0 };
+        assert!(expected.contains(&excluded_keys(&store)));
+        assert_batch_reads(&store, &model);
+    }
 }

@@ -1,0 +1,105 @@
+//! A Bloom filter of the keys of a scattered table. Without it, each new name would cost the read of a random page.
+//!
+//! A filter exists only in memory, and only batches use it. A start does not wait for it: each insertion pays for the
+//! scan of some rows, and the filter excludes nothing before that scan has ended.
+//!
+//! **Invariant:** a filter has every key up to the position of its scan. A rollback may bring back keys that the scan
+//! did not see, so a batch that fails drops all filters.
+
+use twox_hash::XxHash3_64;
+
+use super::{Fault, table::RowVisitor};
+
+/// Keys for each word of a full filter. About 3 % of absent keys pass then.
+const KEYS_PER_WORD: usize = 8;
+/// Factor by which a table can grow before its filter is replaced.
+const GROWTH: usize = 4;
+const BITS_PER_KEY: u32 = 5;
+/// Number of rows up to which all tables get the same, smallest filter.
+const ROWS_MIN: usize = 256;
+/// Number of rows that are scanned for each insertion. They fill about half a page.
+const SCANNED_PER_INSERTION: usize = 32;
+/// Maximum number of rows that one batch scans.
+const SCANNED_MAX: usize = 4096;
+
+/// The filters of a database, in the order of the tables. A scattered table gets one at its first insertion.
+pub(crate) type KeyFilters = Vec<Option<KeyFilter>>;
+
+pub(crate) struct KeyFilter {
+    /// All bits of a key are in one word, so a lookup has one cache miss.
+    words: Vec<u64>,
+    /// Number of further insertions before the filter should be replaced.
+    room: usize,
+    /// `None` once the filter has all keys.
+    scan: Option<Scan>,
+}
+
+#[derive(Default)]
+struct Scan {
+    after: Option<Vec<u8>>,
+    /// Number of rows for the next step.
+    due: usize,
+}
+
+impl KeyFilter {
+    /// Begins the filter of a table with this number of rows. With too few bytes, it excludes fewer keys.
+    pub(crate) fn new(rows: u64, bytes_max: usize) -> Self {
+        let rows = (rows as usize).max(ROWS_MIN);
+        let words = (GROWTH * rows / KEYS_PER_WORD).min(bytes_max / size_of::<u64>());
+        Self {
+            words: vec![0; words.max(1)],
+            room: (GROWTH - 1) * rows,
+            scan: Some(Scan::default()),
+        }
+    }
+
+    /// Whether the table certainly lacks this key.
+    pub(crate) fn excludes(&self, key: &[u8]) -> bool {
+        let (index, bits) = self.locate(key);
+        self.scan.is_none() && self.words[index] & bits != bits
+    }
+
+    pub(crate) fn is_full(&self) -> bool {
+        self.room == 0
+    }
+
+    /// Records the insertion of a row.
+    pub(crate) fn insert(&mut self, key: &[u8]) {
+        self.set_bits(key);
+        self.room = self.room.saturating_sub(1);
+        if let Some(scan) = &mut self.scan {
+            scan.due = SCANNED_MAX.min(scan.due + SCANNED_PER_INSERTION);
+        }
+    }
+
+    /// Adds the keys that are due. `scan_table` visits the rows after a key.
+    pub(crate) fn continue_scan(
+        &mut self,
+        scan_table: impl FnOnce(Option<&[u8]>, &mut RowVisitor<'_>) -> Result<(), Fault>,
+    ) -> Result<(), Fault> {
+        let Some(Scan { after, mut due }) = self.scan.take_if(|scan| scan.due > 0) else {
+            return Ok(());
+        };
+        scan_table(after.as_deref(), &mut |key, _| {
+            self.set_bits(key);
+            due -= 1;
+            if due == 0 {
+                let after = Some(key.to_vec());
+                self.scan = Some(Scan { after, due });
+            }
+            Ok(due > 0)
+        })
+    }
+
+    fn set_bits(&mut self, key: &[u8]) {
+        let (index, bits) = self.locate(key);
+        self.words[index] |= bits;
+    }
+
+    /// The index of a key's word, and its bits in that word.
+    fn locate(&self, key: &[u8]) -> (usize, u64) {
+        let hash = XxHash3_64::oneshot(key);
+        let bits = (0..BITS_PER_KEY).fold(0, |bits, turn| bits | 1 << ((hash >> (6 * turn)) % 64));
+        ((hash >> 32) as usize % self.words.len(), bits)
+    }
+}
