@@ -60,17 +60,13 @@ pub(super) fn keep(
     batch: &mut TableWriteBatch<'_>,
     schema: &Schema,
     id: &ObjectId,
+    before: Option<&DirectoryObject>,
     after: Option<&DirectoryObject>,
 ) -> Result<(), Fault> {
-    let before = object::find(batch, id)?;
-    // A change of members gives a group only a new version.
-    if before.as_ref().map(|object| &object.attributes) == after.map(|object| &object.attributes) {
-        return Ok(());
-    }
     let keys = |object: Option<&DirectoryObject>| -> BTreeSet<SearchKey> {
         object.map(|it| it.index_keys(schema)).unwrap_or_default()
     };
-    let before = keys(before.as_ref());
+    let before = keys(before);
     let after = keys(after);
     for key in before.difference(&after) {
         batch.remove(&TABLE, &row_key(key, *id))?;

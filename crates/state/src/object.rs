@@ -3,7 +3,10 @@
 
 use std::{borrow::Cow, collections::BTreeMap};
 
-use prost::Message as _;
+use prost::{
+    DecodeError, Message as _,
+    encoding::{DecodeContext, decode_key, skip_field},
+};
 use quorid_directory::{
     AttributeLabel, AttributeNumber, AttributeValue, ChangeAuthor, ChangeMetadata, DirectoryObject,
     ObjectId, ObjectSelector, Schema,
@@ -103,24 +106,36 @@ pub(super) fn text_of(
         .transpose()
 }
 
-/// Stores an account or group, and updates its rows in the index of attribute values.
+/// Stores an account or group, and updates its rows in the index of attribute values. Returns whether it is new.
 pub(super) fn put(
     batch: &mut TableWriteBatch<'_>,
     schema: &Schema,
     object: &DirectoryObject,
-) -> Result<(), Fault> {
-    index::keep(batch, schema, &object.id, Some(object))?;
-    batch.insert(&TABLE, object.id.as_bytes(), &encode(object))
+) -> Result<bool, Fault> {
+    let encoded = encode(object);
+    let replaced = batch.replace(&TABLE, object.id.as_bytes(), &encoded)?;
+    // A change of members gives a group only a new version.
+    if replaced
+        .as_deref()
+        .is_some_and(|replaced| from_attributes(replaced) == from_attributes(&encoded))
+    {
+        return Ok(false);
+    }
+    let before = replaced.as_deref().map(decode).transpose()?;
+    index::keep(batch, schema, &object.id, before.as_ref(), Some(object))?;
+    Ok(before.is_none())
 }
 
-/// Removes an account or group, and its rows in the index of attribute values.
+/// Removes an account or group, and its rows in the index of attribute values. Returns the object.
 pub(super) fn remove(
     batch: &mut TableWriteBatch<'_>,
     schema: &Schema,
     id: &ObjectId,
-) -> Result<(), Fault> {
-    index::keep(batch, schema, id, None)?;
-    batch.remove(&TABLE, id.as_bytes())
+) -> Result<Option<DirectoryObject>, Fault> {
+    let before = find(batch, id)?;
+    index::keep(batch, schema, id, before.as_ref(), None)?;
+    batch.remove(&TABLE, id.as_bytes())?;
+    Ok(before)
 }
 
 /// Limits for one page of a search for accounts or groups.
@@ -254,6 +269,21 @@ impl SearchPageBuilder {
 
 pub(super) fn encode(object: &DirectoryObject) -> Vec<u8> {
     encode_as::<proto::Object>(object)
+}
+
+/// The end of an encoded object, from its attributes on.
+fn from_attributes(mut encoded: &[u8]) -> Result<&[u8], DecodeError> {
+    const ATTRIBUTES_FIELD: u32 = 7;
+    while !encoded.is_empty() {
+        let mut rest = encoded;
+        let (field, wire_type) = decode_key(&mut rest)?;
+        if field >= ATTRIBUTES_FIELD {
+            break;
+        }
+        skip_field(wire_type, field, &mut rest, DecodeContext::default())?;
+        encoded = rest;
+    }
+    Ok(encoded)
 }
 
 pub(super) fn decode(bytes: &[u8]) -> Result<DirectoryObject, Fault> {

@@ -248,18 +248,18 @@ impl<'b, 't> StateWriteBatch<'b, 't> {
         self.rules.follow(event);
         match event {
             StateChangeEvent::ObjectStored(object) => {
-                if object.kind == ObjectKind::Group && !object::is_there(self.batch, &object.id)? {
+                let is_new = object::put(self.batch, &self.schema, object)?;
+                if is_new && object.kind == ObjectKind::Group {
                     self.added_groups += 1;
                 }
-                object::put(self.batch, &self.schema, object)
+                Ok(())
             }
             StateChangeEvent::ObjectRemoved { id } => {
-                if object::find(self.batch, id)?
-                    .is_some_and(|object| object.kind == ObjectKind::Group)
-                {
+                let removed = object::remove(self.batch, &self.schema, id)?;
+                if removed.is_some_and(|object| object.kind == ObjectKind::Group) {
                     self.added_groups -= 1;
                 }
-                object::remove(self.batch, &self.schema, id)
+                Ok(())
             }
             StateChangeEvent::UniqueValueAssigned { key, holder } => {
                 unique::put(self.batch, key, *holder)
