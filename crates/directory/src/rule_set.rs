@@ -1,10 +1,14 @@
 //! The parsed rules of all groups. Each new person needs them, so a view may keep them between commands.
 
-use std::{cell::OnceCell, collections::BTreeMap, sync::Arc};
+use std::{
+    cell::OnceCell,
+    collections::BTreeMap,
+    sync::{Arc, OnceLock},
+};
 
 use crate::{
-    AttributeNumber, DirectoryObject, MEMBER_RULE, MemberRule, ObjectId, ObjectView,
-    StateChangeEvent,
+    AttributeNumber, DirectoryObject, MEMBER_RULE, MemberRule, ObjectId, ObjectKind, ObjectView,
+    StateChangeEvent, members::all_groups_of,
 };
 
 /// The rules of all groups. Cloning is cheap.
@@ -45,6 +49,8 @@ struct Entry {
     group: ObjectId,
     text: String,
     rule: MemberRule,
+    /// All groups that contain this one. They are read when the first person joins.
+    outer: OnceLock<Vec<ObjectId>>,
 }
 
 impl RuleSet {
@@ -59,6 +65,7 @@ impl RuleSet {
                     group: id,
                     text: group.text(MEMBER_RULE).to_owned(),
                     rule,
+                    outer: OnceLock::new(),
                 });
             }
         }
@@ -68,7 +75,7 @@ impl RuleSet {
     /// Whether the rules must be read again after this event.
     #[allow(
         clippy::wildcard_enum_match_arm,
-        reason = "rules follow from objects and the schema"
+        reason = "the set follows from objects, the schema and the nesting of groups"
     )]
     fn is_outdated_by(&self, event: &StateChangeEvent) -> bool {
         match event {
@@ -76,7 +83,11 @@ impl RuleSet {
                 self.text(&object.id) != object.texts(MEMBER_RULE).next()
             }
             StateChangeEvent::ObjectRemoved { id } => self.text(id).is_some(),
-            StateChangeEvent::AttributeDefined(_) => true,
+            StateChangeEvent::MemberAdded(membership)
+            | StateChangeEvent::MemberRemoved(membership) => membership.kind == ObjectKind::Group,
+            StateChangeEvent::AttributeDefined(_)
+            | StateChangeEvent::MembershipsSuspended { .. }
+            | StateChangeEvent::SuspensionEnded { .. } => true,
             _ => false,
         }
     }
@@ -109,16 +120,37 @@ impl RuleSet {
             .map(|index| (entries[index].group, &entries[index].rule))
     }
 
+    /// All groups that contain a group, directly or not. The set must be that of `view`.
+    pub fn outer_groups<V: ObjectView>(
+        &self,
+        view: &V,
+        group: &ObjectId,
+    ) -> Result<Vec<ObjectId>, V::Error> {
+        let cell = self.entry(group).map(|entry| &entry.outer);
+        if let Some(known) = cell.and_then(OnceLock::get) {
+            return Ok(known.clone());
+        }
+        let outer = all_groups_of(group, |id| view.groups_of(id))?;
+        if let Some(cell) = cell {
+            cell.get_or_init(|| outer.clone());
+        }
+        Ok(outer)
+    }
+
     fn text(&self, group: &ObjectId) -> Option<&str> {
+        Some(&self.entry(group)?.text)
+    }
+
+    fn entry(&self, group: &ObjectId) -> Option<&Entry> {
         let entries = &self.0.entries;
         let index = entries
             .binary_search_by_key(group, |entry| entry.group)
             .ok()?;
-        Some(&entries[index].text)
+        Some(&entries[index])
     }
 }
 
-/// The rules of a state that changes. They are read at their first use, and again after a change of one.
+/// The rules of a state that changes. They are read at their first use, and again after a change of one or of nested groups.
 #[derive(Debug, Default)]
 pub struct LazyRules(OnceCell<RuleSet>);
 

@@ -182,17 +182,17 @@ fn check_group_count<V: StateView>(view: &V, record: &ChangeRecord) -> Checked<(
     if !record.groups.iter().any(|change| change.joined_by_rule) {
         return Ok(());
     }
-    let groups = all_groups_of(&record.id, |id| {
-        if *id != record.id {
-            return view.groups_of(id);
-        }
-        let joined = record.own_memberships().filter(|(_, joined)| *joined);
-        let mut direct = Vec::from_iter(joined.map(|(group, _)| group));
-        if record.done != ObjectChangeKind::Created {
-            direct.extend(view.groups_of(id)?);
-        }
-        Ok(direct)
-    })?;
+    let mut groups = Vec::new();
+    if record.done != ObjectChangeKind::Created {
+        groups = all_groups_of(&record.id, |id| view.groups_of(id))?;
+    }
+    let rules = view.rules()?;
+    for (group, _) in record.own_memberships().filter(|(_, joined)| *joined) {
+        groups.push(group);
+        groups.extend(rules.outer_groups(view, &group)?);
+    }
+    groups.sort_unstable();
+    groups.dedup();
     check_limit(DirectoryLimit::GroupsOfOne, groups.len())
 }
 

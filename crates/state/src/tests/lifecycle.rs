@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use proptest::{sample::select, strategy::ValueTree as _, test_runner::TestRunner};
-use quorid_directory::delegation::Step;
+use quorid_directory::{StateView as _, delegation::Step};
 
 use super::*;
 
@@ -128,4 +128,50 @@ fn delegation_and_rules_are_stored_as_in_the_model_and_pass_the_checks_of_a_snap
         Vec::from_iter(accepted).join(" "),
         "approve ask deadline delete dormancy move refuse restore rule setup withdraw"
     );
+}
+
+#[test]
+fn the_cached_groups_around_a_ruled_group_follow_their_changes() {
+    const MIDDLE: u8 = 12;
+    const TOP: u8 = 13;
+    let folder = TempDir::new().expect("a temporary folder");
+    let store = store(&folder);
+    let members = |outer, add, remove| Operation::Change {
+        target: group(outer),
+        expected_version: None,
+        edits: Vec::new(),
+        verifier: HashChange::Keep,
+        members: Some(GroupMemberEdits { add, remove }),
+    };
+    let steps = [
+        (create_group(RULED, RULED), vec![]),
+        (create_group(MIDDLE, MIDDLE), vec![]),
+        (create_group(TOP, TOP), vec![]),
+        (set(group(RULED), "member_rule", "department=Sales"), vec![]),
+        (members(MIDDLE, vec![group(RULED)], vec![]), vec![MIDDLE]),
+        (members(TOP, vec![group(MIDDLE)], vec![]), vec![MIDDLE, TOP]),
+        (
+            Operation::Delete {
+                target: group(TOP),
+                expected_version: None,
+            },
+            vec![MIDDLE],
+        ),
+        (Operation::Restore { target: group(TOP) }, vec![MIDDLE, TOP]),
+        (members(MIDDLE, vec![], vec![group(RULED)]), vec![]),
+    ];
+
+    for (index, (operation, expected)) in (1..).zip(steps) {
+        let outer = store.write(|state| {
+            let at = RaftLogPosition { term: 1, index };
+            let reply = state.command(at, &encode_command(&command(index, operation)))?;
+            reply.outcome.result.expect("accepted");
+            state.rules()?.outer_groups(state, &object_id(RULED))
+        });
+        assert_eq!(
+            outer.expect("written"),
+            Vec::from_iter(expected.into_iter().map(object_id)),
+            "at {index}"
+        );
+    }
 }
