@@ -84,7 +84,7 @@ pub(crate) fn new_account(
         verifier: password_hash(&request.password, &mut request.password_hash)?,
         password: password(&mut request.password)?,
         request: request_id(&request.request_id)?,
-        ..CreateRequest::new(kind, edits.concat())
+        ..CreateRequest::new(kind, edits.into_iter().flatten().collect())
     })
 }
 
@@ -497,20 +497,17 @@ fn referenced(shown: &VisibleObject) -> Vec<proto::ReferencedAccount> {
 
 /// Returns the attributes of an object that have no separate field in the gRPC message.
 fn other_attributes(shown: &VisibleObject) -> Vec<proto::Attribute> {
-    let object = &shown.object;
-    let rows = shown.schema.rows().iter();
-    let others =
-        rows.filter(|attribute| ![LOGIN_NAME, REAL_NAME, GROUP_NAME].contains(&attribute.number));
-    others
-        .map(|attribute| proto::Attribute {
-            name: attribute.name.to_string(),
-            values: object
-                .values(attribute.number)
-                .iter()
-                .map(ToString::to_string)
-                .collect(),
+    let attributes = shown.object.attributes.iter();
+    attributes
+        .filter(|(number, values)| {
+            !values.is_empty() && ![LOGIN_NAME, REAL_NAME, GROUP_NAME].contains(number)
         })
-        .filter(|attribute| !attribute.values.is_empty())
+        .filter_map(|(number, values)| {
+            Some(proto::Attribute {
+                name: shown.schema.by_number(*number)?.name.to_string(),
+                values: values.iter().map(ToString::to_string).collect(),
+            })
+        })
         .collect()
 }
 
