@@ -26,7 +26,9 @@ SECONDS = 10
 # The first pattern that matches the name of a function, or of the file that has it, decides.
 LIBRARIES = {
     "kernel": r"\[kernel",
-    "allocating, copying and erasing memory": r"\b_?mi_|__rust_(de|re)?alloc|__mem(move|set|cpy)",
+    "allocating, copying and erasing memory": (
+        r"\b_?mi_|^\w+ (malloc|c?free|operator (new|delete))\b|__rust_(de|re)?alloc|__mem(move|set|cpy)"
+    ),
     "redb": r"redb::",
     "openraft": r"openraft",
     "HTTP/2 and TLS": r"h2::|hyper|tonic|rustls|ring[:_]",
@@ -89,7 +91,7 @@ def classify(samples: list[str], servers: set[int]) -> tuple[Counter[str], Count
             threads["clients and other processes" if pid else "idle"] += 1
             continue
         libraries[next(name for name, pattern in LIBRARIES.items() if re.search(pattern, sample["code"]))] += 1
-        if sample["tid"] == sample["pid"]:
+        if sample["tid"] == sample["pid"] or sample["thread"] == "apply":
             threads["consensus and state, three servers"] += 1
         elif sample["thread"].startswith("connections"):
             threads["client connections"] += 1
