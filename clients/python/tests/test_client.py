@@ -103,6 +103,16 @@ async def test_a_session_reads_its_own_writes_at_any_server(cluster: Cluster) ->
             assert (await client.get_account("own", read=quorid.Read.SESSION)).real_name == str(number)
 
 
+async def test_a_leased_read_sees_the_writes_of_another_client(tmp_path: Path) -> None:
+    with Cluster(tmp_path) as cluster:
+        cluster.command("cluster", "settings", "--set", "read_lease=1s")
+        async with cluster.operator() as writer, cluster.operator() as reader:
+            await writer.create_account("leased", "0")
+            for number in range(1, 50):
+                await writer.update_account("leased", real_name=str(number))
+                assert (await reader.get_account("leased", read=quorid.Read.LEASED)).real_name == str(number)
+
+
 async def test_lists_of_several_pages_come_whole(cluster: Cluster) -> None:
     async with cluster.operator() as client:
         await asyncio.gather(*(client.create_account(f"one-of-many{number}", "One") for number in range(1001)))
