@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""What read leases give, what they cost, and whether they keep their promise.
+"""Measures the gain and the price of read leases, and tests their promise.
 
     leases.py PROGRAM speed [--rounds 5]
     leases.py PROGRAM failover [--rounds 5]
