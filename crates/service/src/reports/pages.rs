@@ -21,6 +21,9 @@ use crate::{
 
 /// Size of the rows from which a page takes no further account. gRPC libraries accept messages of 4 MiB.
 const BYTES_MAX: usize = 3 << 20;
+/// The same for a report about the present. Logins on the client's thread wait while a page is encoded. Pages about the past
+/// stay large, because each reads the history again.
+const PRESENT_BYTES_MAX: usize = 768 << 10;
 /// Maximum size of the index of a period. It is enough for five million changes of members.
 const INDEX_BYTES_MAX: usize = 256 << 20;
 
@@ -116,13 +119,18 @@ pub(super) fn read<T: Row>(
         .cursor
         .map_or(Bound::Unbounded, |cursor| Bound::Excluded(cursor.after));
     let mut accounts = candidates.accounts.range((after, Bound::Unbounded));
+    let bytes_max = if request.time.or(since).is_some() {
+        BYTES_MAX
+    } else {
+        PRESENT_BYTES_MAX
+    };
     let began = Instant::now();
     let mut size = 40 * page.purged.len();
     while let Some(&account) = accounts.next() {
         let found = rows(&report, &account)?;
         size += found.iter().map(Row::bytes).sum::<usize>();
         page.rows.extend(found);
-        if page.rows.len() >= request.rows || size >= BYTES_MAX || began.elapsed() > WORK_TIME {
+        if page.rows.len() >= request.rows || size >= bytes_max || began.elapsed() > WORK_TIME {
             page.next = accounts.next().map(|_| Cursor {
                 point: end,
                 after: account,
