@@ -1,12 +1,13 @@
 //! Tests of the rules for groups: names, members, and nested groups.
 
 use crate::support::{
-    CommandExecutingTestDirectory, account_id, by_group_name, by_login, change, create,
-    create_group, delete, members, names, set, value,
+    CommandExecutingTestDirectory, account_id, by_group_name, by_login, change, command, create,
+    create_group, create_with, delete, members, names, request_at, restore, set, value,
 };
 use quorid_directory::{
-    DirectoryLimit, GroupMemberEdits, HashChange, ObjectChangeKind, ObjectKind, ObjectSelector,
-    Operation, OwnershipReason, Principal, Rejection, Revision, SchemaViolation, all_groups_of,
+    DirectoryLimit, Draft, GroupMemberEdits, HashChange, ObjectChangeKind, ObjectKind,
+    ObjectSelector, Operation, OwnershipReason, Principal, Rejection, Revision, SchemaViolation,
+    all_groups_of,
 };
 
 /// Creates a directory with the accounts `ana` (id 1) and `ben` (id 2) and the groups `staff` (id 11), `dev` (id 12)
@@ -251,8 +252,8 @@ fn groups_are_nested_eight_deep_at_most() {
     assert_eq!(log.run(chain(8)), Err(Rejection::LimitExceeded { limit }));
 }
 
-#[test]
-fn nobody_is_in_more_than_a_thousand_groups() {
+/// Creates the groups `g0` to `g1000`. Ana is in all but the last.
+fn thousand_groups() -> CommandExecutingTestDirectory {
     let mut log = CommandExecutingTestDirectory::new();
     log.run(create(1, "ana")).expect("created");
     let group = |number: usize| {
@@ -283,9 +284,50 @@ fn nobody_is_in_more_than_a_thousand_groups() {
         log.run(members(&format!("g{inner}"), vec![by_login("ana")], vec![]))
             .expect("joined");
     }
-    let refused = log.run(members(&format!("g{most}"), vec![by_login("ana")], vec![]));
+    log
+}
+
+#[test]
+fn nobody_is_in_more_than_a_thousand_groups() {
+    let refused = thousand_groups().run(members("g1000", vec![by_login("ana")], vec![]));
     let limit = DirectoryLimit::GroupsOfOne;
     assert_eq!(refused.err(), Some(Rejection::LimitExceeded { limit }));
+}
+
+#[test]
+fn rules_put_nobody_into_more_than_a_thousand_groups() {
+    let mut log = thousand_groups();
+    for inner in (0..=1_000).step_by(25) {
+        let rule = vec![set("member_rule", "department=Sales")];
+        log.run(change(by_group_name(&format!("g{inner}")), rule))
+            .expect("changed");
+    }
+    let hire = |id, name| {
+        create_with(
+            id,
+            [names(name, name), vec![set("department", "Sales")]].concat(),
+            None,
+        )
+    };
+    let limit = DirectoryLimit::GroupsOfOne;
+    let too_many = Err(Rejection::LimitExceeded { limit });
+    let steps = [
+        (hire(3, "ben"), too_many.clone()),
+        (delete(by_group_name("g1")), Ok(())),
+        (hire(3, "ben"), Ok(())),
+        (restore(by_group_name("g1")), Ok(())),
+        (hire(4, "eva"), too_many),
+    ];
+    // Like the state of a server, a draft remembers the outer groups of each rule.
+    let mut draft = Draft::new(&log.directory);
+    for (revision, (operation, expected)) in (log.revision + 1..).zip(steps) {
+        let command = command(request_at(revision, 0), revision, operation);
+        assert_eq!(
+            draft.execute(Revision(revision), &command),
+            Ok(expected),
+            "{command:?}"
+        );
+    }
 }
 
 #[test]
