@@ -1,10 +1,11 @@
 #!/usr/bin/env python3
 """Creates a second with 100 groups by rule, divided by those without rules.
 
-    rules.py PROGRAM [--accounts 20000] [--rounds 5]
+    rules.py PROGRAM [--accounts 5000] [--rounds 20]
 
-PROGRAM is a release build. Each run has three new servers, and the 64 clients of `quorid bench create`. Its accounts
-are in the departments `Unit 0` to `Unit 199`. A round has each set of rules once, in random order.
+PROGRAM is a release build. Each set of rules has three servers, and the 64 clients of `quorid bench create`. Its
+accounts are in the departments `Unit 0` to `Unit 199`. The clusters take short turns in random order, so that a busy
+minute of the machine slows all of them. The ratio is that of the total times.
 """
 
 from __future__ import annotations
@@ -12,8 +13,9 @@ from __future__ import annotations
 import argparse
 import random
 import tempfile
+from contextlib import ExitStack
 from pathlib import Path
-from statistics import median
+from statistics import harmonic_mean, quantiles
 
 from testkit import Cluster, Processes
 
@@ -31,36 +33,34 @@ RULES = {
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("program", type=Path, metavar="PROGRAM", help="a release build of quorid")
-    parser.add_argument("--accounts", type=int, default=20_000, help="creates of each run (20,000)")
-    parser.add_argument("--rounds", type=int, default=5, help="runs with each set of rules (5)")
+    parser.add_argument("--accounts", type=int, default=5_000, help="creates of each turn (5,000)")
+    parser.add_argument("--rounds", type=int, default=20, help="turns of each set of rules, at least 2 (20)")
     arguments = parser.parse_args()
     rates: dict[str, list[float]] = {name: [] for name in RULES}
-    members = {}
-    for _ in range(arguments.rounds):
-        for name in random.sample(list(RULES), len(RULES)):
-            rate, members[name] = measure(arguments.program.resolve(), RULES[name], arguments.accounts)
-            rates[name].append(rate)
-    print("| | members | creates a second | to no rules (range) |")
+    with tempfile.TemporaryDirectory() as folder, Processes(Path(folder)) as processes, ExitStack() as stack:
+        clusters = {}
+        for name, rules in RULES.items():
+            # With these time-outs, the waiting clusters send few heartbeats.
+            clusters[name] = stack.enter_context(Cluster(arguments.program.resolve(), processes, "--timing", "busy"))
+            for number, rule in enumerate(rules):
+                clusters[name].run("group", "create", f"group{number}", "--set", f"member_rule={rule}")
+        for _ in range(arguments.rounds):
+            for name in random.sample(list(RULES), len(RULES)):
+                rates[name].append(creates_per_second(clusters[name], arguments.accounts))
+        members = {name: cluster.run("group", "export").count("bench-") for name, cluster in clusters.items()}
+    print("| | members | creates a second | to no rules (quartiles of the rounds) |")
     print("| --- | ---: | ---: | ---: |")
     for name, own in rates.items():
-        ratios = [rate / base for rate, base in zip(own, rates[BASE], strict=True)]
-        ratio = f"{median(ratios):.2f} ({min(ratios):.2f} to {max(ratios):.2f})"
-        print(f"| {name} | {members[name]:,} | {median(own):,.0f} | {ratio} |")
+        low, _, high = quantiles(rate / base for rate, base in zip(own, rates[BASE], strict=True))
+        ratio = f"{harmonic_mean(own) / harmonic_mean(rates[BASE]):.2f} ({low:.2f} to {high:.2f})"
+        print(f"| {name} | {members[name]:,} | {harmonic_mean(own):,.0f} | {ratio} |")
 
 
-def measure(program: Path, rules: list[str], accounts: int) -> tuple[float, int]:
-    """Returns the creates a second, and the number of members that the groups have afterwards."""
-    with (
-        tempfile.TemporaryDirectory() as folder,
-        Processes(Path(folder)) as processes,
-        Cluster(program, processes) as cluster,
-    ):
-        for number, rule in enumerate(rules):
-            cluster.run("group", "create", f"group{number}", "--set", f"member_rule={rule}")
-        result = cluster.run_json("bench", "create", "--count", str(accounts))
-        if result["failed"]:
-            raise RuntimeError(f"{result['failed']} creates have failed")
-        return result["per_second"], cluster.run("group", "export").count("bench-")
+def creates_per_second(cluster: Cluster, accounts: int) -> float:
+    result = cluster.run_json("bench", "create", "--count", str(accounts))
+    if result["failed"]:
+        raise RuntimeError(f"{result['failed']} creates have failed")
+    return float(result["per_second"])
 
 
 if __name__ == "__main__":
