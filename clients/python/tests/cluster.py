@@ -54,6 +54,16 @@ class Cluster:
         done = subprocess.run([PROGRAM, *arguments], env=environment, stdout=subprocess.PIPE, check=True, text=True)
         return done.stdout
 
+    def enable_read_leases(self) -> None:
+        """Returns when every server holds a lease."""
+        self.command("cluster", "settings", "--set", "read_lease=1s")
+        deadline = time.monotonic() + 60
+        while time.monotonic() < deadline:
+            servers = json.loads(self.command("cluster", "status", "--output", "json"))["servers"]
+            if all(server.get("holds_read_lease") for server in servers):
+                return
+        raise TimeoutError("a server gets no read lease")
+
     def leader(self) -> str:
         """Returns the server name of the leader."""
         name: str = json.loads(self.command("cluster", "leader", "--output", "json"))["leader"]

@@ -105,7 +105,7 @@ async def test_a_session_reads_its_own_writes_at_any_server(cluster: Cluster) ->
 
 async def test_a_leased_read_sees_the_writes_of_another_client(tmp_path: Path) -> None:
     with Cluster(tmp_path) as cluster:
-        cluster.command("cluster", "settings", "--set", "read_lease=1s")
+        cluster.enable_read_leases()
         async with cluster.operator() as writer, cluster.operator() as reader:
             await writer.create_account("leased", "0")
             for number in range(1, 50):

@@ -10,7 +10,7 @@ use ldap3_proto::{
 };
 use quorid_api::{
     AccountName, AttributeEdit, Client, NewAccount, PasswordChange, UpdateAccount,
-    proto::attribute_edit::Action,
+    proto::{SettingChange, attribute_edit::Action},
 };
 use quorid_lab::testbed::Testbed;
 use tokio::{net::TcpStream, sync::watch, time::Instant};
@@ -112,16 +112,51 @@ async fn kills(cluster: &mut Testbed, mut made: watch::Receiver<u64>) -> u64 {
     unreachable!("numbers do not end")
 }
 
-/// Test that replaces passwords while leaders are killed. `QUORID_TEST_OLD_PASSWORDS` is the number of account changes.
 #[tokio::test(flavor = "multi_thread")]
 async fn an_old_password_opens_no_server_while_leaders_are_killed() {
-    let often = number("QUORID_TEST_OLD_PASSWORDS", 14);
-    let mut cluster = testbed()
+    replace_passwords(start().await).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_old_password_opens_no_holder_of_a_read_lease() {
+    let cluster = start().await;
+    let lease = SettingChange {
+        name: "read_lease".to_owned(),
+        value: Some(2_000),
+    };
+    let operator = cluster
+        .operator()
+        .expect("a client")
+        .with_deadline(PATIENCE);
+    operator
+        .change_settings(vec![lease], None)
+        .await
+        .expect("changed");
+    let began = Instant::now();
+    for server in 0..cluster.len() {
+        while !cluster
+            .status(server)
+            .await
+            .is_ok_and(|status| status.holds_read_lease)
+        {
+            assert!(began.elapsed() < PATIENCE, "server {server} gets no lease");
+        }
+    }
+    replace_passwords(cluster).await;
+}
+
+async fn start() -> Testbed {
+    testbed()
         .setting("ldap.base", "dc=example,dc=org")
         .setting("ldap.without_tls", true)
         .start()
         .await
-        .expect("a cluster");
+        .expect("a cluster")
+}
+
+/// Replaces passwords while leaders are killed. `QUORID_TEST_OLD_PASSWORDS` is the number of account changes.
+async fn replace_passwords(mut cluster: Testbed) {
+    let often = number("QUORID_TEST_OLD_PASSWORDS", 14);
     let servers = (0..cluster.len()).map(|it| cluster.ldap_address(it).expect("it speaks LDAP"));
     let servers: Vec<_> = servers.map(str::to_owned).collect();
     let operator = cluster
