@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use quorid_runtime::seams::Executor;
 use quorid_state::DirectoryStore;
-use quorid_storage::{Fault, StatePosition};
+use quorid_storage::{Fault, IntoStorageFault as _, StatePosition};
 use tokio::sync::watch;
 
 /// Index of the last Raft log entry that is synced to this server's disk. Clones share the same
@@ -92,7 +92,7 @@ impl CheckpointWriter {
         }
     }
 
-    /// Writes a checkpoint of the state with all changes so far, in the thread pool.
+    /// Writes a checkpoint of the state with all changes so far.
     ///
     /// A server may apply an entry that a majority has synced before its own log is synced that far. The checkpoint
     /// waits for this log. So a log that ends before the checkpoint has certainly lost entries.
@@ -104,12 +104,21 @@ impl CheckpointWriter {
         let writer_guard = self.store.lock_writer().await;
         self.log_is_there().await?;
         let store = Arc::clone(&self.store);
-        let write = move || {
-            let _checkpoint_guard = checkpoint_guard;
-            let pending = store.begin_checkpoint()?;
-            drop(writer_guard);
-            store.finish_checkpoint(pending)
+        let begin = move || {
+            let _writer_guard = writer_guard;
+            store.begin_checkpoint()
         };
-        self.threads.run_in_pool(write).await?
+        let Self { store, threads, .. } = self.clone();
+        // A begun checkpoint must be finished, also if the caller is aborted.
+        let task = tokio::spawn(async move {
+            // This step fills the cache of pages, which takes less memory if one thread allocates it.
+            let pending = threads.apply(begin).await??;
+            let finish = move || {
+                let _checkpoint_guard = checkpoint_guard;
+                store.finish_checkpoint(pending)
+            };
+            threads.run_in_pool(finish).await?
+        });
+        task.await.or_fault("making a checkpoint")?
     }
 }
