@@ -272,7 +272,7 @@ impl ValidatedServerConfig {
 
         let language = language(settings.language)?;
         let memory_bytes = memory::available_bytes();
-        let (state_cache, log_cache) = default_cache_bytes(memory_bytes);
+        let state_cache = default_cache_bytes(memory_bytes);
 
         macro_rules! bounded {
             ($key:ident, $default:expr, $bounds:expr) => {
@@ -310,7 +310,7 @@ impl ValidatedServerConfig {
             http: http(settings.http_listen, settings.http_proxies)?,
             server_threads: server_threads(settings.server_threads)?,
             cache_bytes: bounded!(cache_bytes, state_cache, MEBIBYTE..=TEBIBYTE),
-            log_cache_bytes: bounded!(log_cache_bytes, log_cache, MEBIBYTE..=TEBIBYTE),
+            log_cache_bytes: bounded!(log_cache_bytes, MEBIBYTE, MEBIBYTE..=TEBIBYTE),
             password: password(&settings.password, memory_bytes)?,
             backup: backup(settings.backup, &fallback)?,
             fallback,
@@ -344,10 +344,9 @@ impl MailConfigSection {
     }
 }
 
-/// Default sizes of the caches of the state and of the log, for a server with this much memory.
-fn default_cache_bytes(memory_bytes: u64) -> (u64, u64) {
-    let cache = |share: u64, bytes_max: u64| (memory_bytes / share).clamp(MEBIBYTE, bytes_max);
-    (cache(16, 16 * MEBIBYTE), cache(64, 4 * MEBIBYTE))
+/// Default size of the state's cache, for a server with this much memory.
+fn default_cache_bytes(memory_bytes: u64) -> u64 {
+    (memory_bytes / 16).clamp(MEBIBYTE, 16 * MEBIBYTE)
 }
 
 #[cfg(test)]

@@ -110,7 +110,7 @@ pub struct LogOptions {
 impl Default for LogOptions {
     fn default() -> Self {
         Self {
-            cache_bytes: 4 << 20,
+            cache_bytes: 1 << 20,
             file_bytes: 4 << 20,
             preallocated_bytes: 256 << 10,
             sync_and_evict: page_cache::sync_and_evict,

@@ -233,8 +233,8 @@ settings! {
         /// Cache for pages of the state, bytes [default: 16777216, less on a small machine]
         #[arg(long, with_env(), value_name = "BYTES")]
         pub cache_bytes: Option<u64>,
-        /// Cache for recent log entries, bytes. The newest 4 MiB are kept in addition [default:
-        /// 4194304, less on a small machine]
+        /// Cache for recent log entries, bytes. Entries that are not on disk yet stay in it
+        /// beyond this size [default: 1048576]
         #[arg(long, with_env(), value_name = "BYTES")]
         pub log_cache_bytes: Option<u64>,
         /// Settings in table `password` of the configuration file: hashing and limits.

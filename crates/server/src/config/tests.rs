@@ -234,10 +234,10 @@ fn errors_name_the_key_and_the_reason() {
 }
 
 #[test]
-fn a_small_machine_has_small_caches() {
-    assert_eq!(default_cache_bytes(8 * MEBIBYTE), (MEBIBYTE, MEBIBYTE));
-    assert_eq!(default_cache_bytes(64 * MEBIBYTE), (4 * MEBIBYTE, MEBIBYTE));
-    assert_eq!(default_cache_bytes(TEBIBYTE), (16 * MEBIBYTE, 4 * MEBIBYTE));
+fn a_small_machine_has_a_small_cache() {
+    assert_eq!(default_cache_bytes(8 * MEBIBYTE), MEBIBYTE);
+    assert_eq!(default_cache_bytes(64 * MEBIBYTE), 4 * MEBIBYTE);
+    assert_eq!(default_cache_bytes(TEBIBYTE), 16 * MEBIBYTE);
 }
 
 #[test]

@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 """Tests the web console in Chromium, with a cluster of three servers whose leader is killed.
 
-    try.py                       runs all tests
-    try.py --pictures FOLDER     also saves a screenshot of each page: light and dark, for a desktop and a telephone
+    try.py                       runs all tests; the layout is that of a telephone, in dark colours
+    try.py --pictures FOLDER     checks each page and saves a screenshot: light and dark, for a desktop and a telephone
     try.py --can                 only checks whether the tests can run: exit code 77 if not
 
 The tests run $QUORID, or target/debug/quorid. They need `chromium`, as in Debian. The first run installs the Python packages of
@@ -570,7 +570,7 @@ def check_app_layout(chromium, cluster, issuer, pictures):
         size = browser.page.viewport_size["width"]
         check_page(browser, Axe(), f"{name}-{scheme}-{size}", pictures)
 
-    for scheme, width in [("light", 1280), ("dark", 1280), ("light", 360), ("dark", 360)]:
+    for scheme, width in screens(pictures):
         options = {"color_scheme": scheme, "viewport": {"width": width, "height": 800}}
         ana = Browser(chromium, issuer, **options).log_in(path="/apps")
         if not path:
@@ -648,7 +648,7 @@ def check_apis(chromium, cluster, issuer, pictures):
     ana.press("Preview")
     ana.shows('"read write"')
 
-    for scheme, width in [("light", 1280), ("dark", 360)]:
+    for scheme, width in screens(pictures):
         viewport = {"width": width, "height": 800}
         ana = Browser(chromium, issuer, color_scheme=scheme, viewport=viewport).log_in()
         for name, path in zip(["apis-all", "api-new", "machine-new", "api", "machine"], paths):
@@ -683,7 +683,7 @@ def check_receiver_layout(chromium, cluster, issuer, pictures):
         "receiver": f"/deliveries/{json.loads(cluster.run('lookup', 'audit', '--output', 'json'))['id']}",
         "saml-app-new": "/apps/new?protocol=saml",
     }
-    for scheme, width in [("light", 1280), ("dark", 360)]:
+    for scheme, width in screens(pictures):
         ana = Browser(chromium, issuer, color_scheme=scheme, viewport={"width": width, "height": 800})
         ana.open("/login")
         ana.page.get_by_role("link", name="Continue with GitHub").wait_for()
@@ -706,33 +706,38 @@ def check_layout(chromium, cluster, pictures):
     server = f"/servers/{cluster.names[0]}"
     paths += ["/cluster", "/elections", "/invite", server, f"{server}/remove", "/nothing"]
     seen = 0
-    widths = {"light": [1280], "dark": [360]}
-    for scheme in widths:
-        for width in [1280, 360] if pictures else widths[scheme]:
-            size = {"width": width, "height": 900}
-            ana = Browser(chromium, cluster.followers[0], color_scheme=scheme, viewport=size)
-            ana.open("/login")
-            check_page(ana, Axe(), f"login-{scheme}-{width}", pictures)
-            # Logs in to the web console by keyboard only.
-            ana.page.get_by_label("Login name").focus()
-            ana.page.keyboard.type("ana")
-            ana.page.keyboard.press("Tab")
-            ana.page.keyboard.type(PASSWORD)
-            with ana.page.expect_navigation():
-                ana.page.keyboard.press("Enter")
-            ana.open("/groups")
-            group = ana.page.get_by_role("link", name="admins").get_attribute("href").removeprefix("/console")
-            ana.open("/accounts?q=ben")
-            ben = ana.page.get_by_role("link", name="ben", exact=True).get_attribute("href").removeprefix("/console")
-            for path in [*paths, group, f"{group}/edit", f"{group}/history", ben, f"{ben}/edit", f"{ben}/password"]:
-                answer = ana.open(path)
-                expect(len(answer.body()) < 100_000, f"{path} has {len(answer.body())} bytes")
-                name = path.strip("/").replace(group.strip("/"), "group").replace(ben.strip("/"), "person")
-                name = name.replace("/", "-").replace("?scope=", "-") or "overview"
-                check_page(ana, Axe(), f"{name}-{scheme}-{width}", pictures)
-                seen += 1
-            ana.context.close()
+    for scheme, width in screens(pictures):
+        size = {"width": width, "height": 900}
+        ana = Browser(chromium, cluster.followers[0], color_scheme=scheme, viewport=size)
+        ana.open("/login")
+        check_page(ana, Axe(), f"login-{scheme}-{width}", pictures)
+        # Logs in to the web console by keyboard only.
+        ana.page.get_by_label("Login name").focus()
+        ana.page.keyboard.type("ana")
+        ana.page.keyboard.press("Tab")
+        ana.page.keyboard.type(PASSWORD)
+        with ana.page.expect_navigation():
+            ana.page.keyboard.press("Enter")
+        ana.open("/groups")
+        group = ana.page.get_by_role("link", name="admins").get_attribute("href").removeprefix("/console")
+        ana.open("/accounts?q=ben")
+        ben = ana.page.get_by_role("link", name="ben", exact=True).get_attribute("href").removeprefix("/console")
+        for path in [*paths, group, f"{group}/edit", f"{group}/history", ben, f"{ben}/edit", f"{ben}/password"]:
+            answer = ana.open(path)
+            expect(len(answer.body()) < 100_000, f"{path} has {len(answer.body())} bytes")
+            name = path.strip("/").replace(group.strip("/"), "group").replace(ben.strip("/"), "person")
+            name = name.replace("/", "-").replace("?scope=", "-") or "overview"
+            check_page(ana, Axe(), f"{name}-{scheme}-{width}", pictures)
+            seen += 1
+        ana.context.close()
     report(f"{seen} pages have no violation that axe finds, and fit their screen")
+
+
+def screens(pictures):
+    """Colour schemes and widths at which the pages are checked."""
+    if pictures:
+        return [("light", 1280), ("dark", 1280), ("light", 360), ("dark", 360)]
+    return [("dark", 360)]
 
 
 def check_page(browser, axe, name, pictures):
