@@ -45,6 +45,9 @@ API_TEST ?=
 # Options for `make deliveries-test`, such as `kills --kills 20 --changes 10000`.
 DELIVERIES_TEST ?=
 
+# Folder for screenshots. With it, `make console-pages-test` checks each page on four screens instead of one.
+PICTURES ?=
+
 # Released version at which `make upgrade-test` starts, such as 0.1.0. The default is the last one.
 UPGRADE_FROM ?=
 
@@ -174,7 +177,7 @@ bucket-test: build ## Send backups to SeaweedFS, while leaders are killed (needs
 console-test: console-pages-test factors-test daily-work-test languages-test ## Use the web console in Chromium, while the leader is killed (needs chromium and zbar-tools)
 
 console-pages-test: build
-	QUORID=$(TARGET_DIR)/debug/quorid python3 crates/web/tests/browser/try.py
+	QUORID=$(TARGET_DIR)/debug/quorid python3 crates/web/tests/browser/try.py $(if $(PICTURES),--pictures $(PICTURES))
 
 factors-test: build
 	QUORID=$(TARGET_DIR)/debug/quorid python3 crates/web/tests/browser/factors.py
