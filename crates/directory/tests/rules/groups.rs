@@ -2,7 +2,7 @@
 
 use crate::support::{
     CommandExecutingTestDirectory, account_id, by_group_name, by_login, change, command, create,
-    create_group, create_with, delete, members, names, request_at, restore, set, value,
+    create_group, create_with, delete, members, names, request_at, set, value,
 };
 use quorid_directory::{
     DirectoryLimit, Draft, GroupMemberEdits, HashChange, ObjectChangeKind, ObjectKind,
@@ -315,7 +315,11 @@ fn rules_put_nobody_into_more_than_a_thousand_groups() {
         (hire(3, "ben"), too_many.clone()),
         (delete(by_group_name("g1")), Ok(())),
         (hire(3, "ben"), Ok(())),
-        (restore(by_group_name("g1")), Ok(())),
+        (create_group(9, "outer"), Ok(())),
+        (
+            members("outer", vec![by_group_name("g1000")], vec![]),
+            Ok(()),
+        ),
         (hire(4, "eva"), too_many),
     ];
     // Like the state of a server, a draft remembers the outer groups of each rule.
