@@ -42,11 +42,16 @@ systems=(new old)
 titles=([new]=new [old]=old)
 for system in "${systems[@]}"; do start_quorid "${program_of[$system]}" "$system"; done
 # Both get their requests from NEW, because the accounts of `quorid bench` may differ between versions.
-fill() { fill_quorid "${program_of[new]}" "$1" "$accounts"; }
+fill() { fill_quorid "${program_of[new]}" "$1" "${2:-$left}"; }
 load() { load_quorid "${program_of[new]}" "$1" "$2" "$3" "$seconds" "$accounts"; }
 memory() {
     # shellcheck disable=SC2046 # process ids
     mib_of $(servers_of_quorid "$1")
 }
 count() { count_quorid "${program_of[$1]}" "$1"; }
+# Both are filled in turns. A cluster that rests for long merges its deferred rows, and would begin with less to do.
+slice=20000
+for ((left = accounts; left > slice; left -= slice)); do
+    for system in "${systems[@]}"; do fill "$system" "$slice"; done
+done
 measure_in_turns
