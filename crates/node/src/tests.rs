@@ -2,6 +2,7 @@
 //! on the real log and state.
 
 mod any_server;
+mod checkpoints;
 mod clocks;
 mod copies;
 mod damage;
