@@ -6,13 +6,18 @@
 PROGRAM is a release build. Each set of rules has three servers, and the 64 clients of `quorid bench create`. Its
 accounts are in the departments `Unit 0` to `Unit 199`. The clusters take short turns in random order, so that a busy
 minute of the machine slows all of them. The ratio is that of the total times.
+
+The last row stores as many memberships without rules: the creates of the first row, and then one import of all groups.
 """
 
 from __future__ import annotations
 
 import argparse
+import csv
+import json
 import random
 import tempfile
+import time
 from contextlib import ExitStack
 from pathlib import Path
 from statistics import harmonic_mean, quantiles
@@ -21,6 +26,7 @@ from testkit import Cluster, Processes
 
 NUMBERS = range(100)
 BASE = "no rules"
+IMPORTED = "no rules, and an import adds all to one"
 RULES = {
     BASE: [],
     "nobody joins a group": [f'department="Office {number}"' for number in NUMBERS],
@@ -47,7 +53,10 @@ def main() -> None:
         for _ in range(arguments.rounds):
             for name in random.sample(list(RULES), len(RULES)):
                 rates[name].append(creates_per_second(clusters[name], arguments.accounts))
-        members = {name: cluster.run("group", "export").count("bench-") for name, cluster in clusters.items()}
+        members = {name: count_members(cluster) for name, cluster in clusters.items()}
+        import_s = import_groups(clusters[BASE], Path(folder) / "groups.jsonl")
+        members[IMPORTED] = count_members(clusters[BASE])
+    rates[IMPORTED] = [1 / (1 / rate + import_s / members[IMPORTED]) for rate in rates[BASE]]
     print("| | members | creates a second | to no rules (quartiles of the rounds) |")
     print("| --- | ---: | ---: | ---: |")
     for name, own in rates.items():
@@ -61,6 +70,20 @@ def creates_per_second(cluster: Cluster, accounts: int) -> float:
     if result["failed"]:
         raise RuntimeError(f"{result['failed']} creates have failed")
     return float(result["per_second"])
+
+
+def count_members(cluster: Cluster) -> int:
+    return cluster.run("group", "export").count("bench-")
+
+
+def import_groups(cluster: Cluster, file: Path) -> float:
+    """Adds each account to one of 100 new groups, and returns the seconds that this takes."""
+    names = [row["login_name"] for row in csv.DictReader(cluster.run("export").splitlines())]
+    groups = ({"group_name": f"group{number}", "members": names[number :: len(NUMBERS)]} for number in NUMBERS)
+    file.write_text("".join(f"{json.dumps(group)}\n" for group in groups))
+    began = time.perf_counter()
+    cluster.run("group", "import", str(file))
+    return time.perf_counter() - began
 
 
 if __name__ == "__main__":
