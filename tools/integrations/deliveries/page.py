@@ -13,14 +13,15 @@ from testkit.checks import expect
 
 DOCS = Path(__file__).resolve().parents[3] / "docs"
 PAGE, WEBHOOKS = DOCS / "operations/deliveries.md", DOCS / "reference/webhooks.md"
+OFFBOARDING = DOCS / "operations/offboarding.md"
 
 
 def test(sender: Sender) -> None:
     wiki = sender.tenant("wiki")
 
-    def follow(begin: str) -> str:
+    def follow(begin: str, page: Path = PAGE) -> str:
         values = {"https://wiki.example.org/scim/v2": wiki.url, "file token": f"file {sender.token_file}", "140": "12"}
-        return str(sender.cluster.follow_page(begin, values, PAGE))
+        return str(sender.cluster.follow_page(begin, values, page))
 
     sender.add_people("writers", "ana", "ben")
     sender.add_people("interns", *(f"intern{number}" for number in range(12)))
@@ -43,9 +44,9 @@ def test(sender: Sender) -> None:
     sender.run("modify", "ben", "--set", "login_name=benno", "--set", "mail=ben@example.org")
     sender.run("delivery", "receipt", "benno", "--wait")
     expect("a change arrives", wiki.user("benno")["emails"][0]["value"], "ben@example.org")
-    expect_in("disabling waits for the app", follow("quorid disable"), "wiki (scim): has confirmed")
+    expect_in("disabling waits for the app", follow("quorid disable", OFFBOARDING), "wiki (scim): has confirmed")
     expect("she is out there", (wiki.user("ana")["active"], "ana" in wiki.groups()["writers"]), (False, False))
-    expect_in("the receipt stays", follow("quorid delivery receipt"), "has confirmed")
+    expect_in("the receipt stays", follow("quorid delivery receipt", OFFBOARDING), "has confirmed")
     expect_in("the list has the state", follow("quorid delivery list"), "wiki", "scim")
     expect_in("the details count accounts", follow("quorid delivery show"), "13 active")
     expect_in("the test passes", follow("quorid delivery test"), "accepted")

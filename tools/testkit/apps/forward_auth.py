@@ -1,7 +1,7 @@
 """Reverse proxies that ask Quorid who may open an application, or that stand in front of Quorid.
 
-Their lines are those of `quorid app add` and of docs/operations/console.md. Only what every site of the proxy needs is
-added: addresses, a certificate and folders.
+Their lines are those of `quorid app add` and of docs/operations/reverse-proxy.md. Only what every site of the proxy
+needs is added: addresses, a certificate and folders.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ from testkit.browser import Browser, BrowserError
 from testkit.paths import TOP
 
 HERE = Path(__file__).resolve().parent
-PAGE = TOP / "docs/operations/console.md"
+PAGE = TOP / "docs/operations/reverse-proxy.md"
 
 
 class Guard(App):

@@ -1,4 +1,4 @@
-//! Tests of nginx, Caddy and Traefik in front of three servers, with the configurations in docs/operations/console.md.
+//! Tests of nginx, Caddy and Traefik in front of three servers, with the configurations in docs/operations/reverse-proxy.md.
 
 use std::{
     fs,
@@ -22,7 +22,7 @@ use crate::{
     support::TestServer,
 };
 
-const PAGE: &str = include_str!("../../../../docs/operations/console.md");
+const PAGE: &str = include_str!("../../../../docs/operations/reverse-proxy.md");
 const NAME: &str = "id.example.org";
 /// Time limit for every step of the test. It is long, so that a busy machine does not cause a failure.
 const PATIENCE: Duration = Duration::from_secs(60);
