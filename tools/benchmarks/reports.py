@@ -13,10 +13,11 @@ from __future__ import annotations
 import argparse
 import json
 import random
+import subprocess
 import tempfile
 import time
-from collections.abc import Iterable
-from concurrent.futures import ThreadPoolExecutor
+from collections.abc import Iterable, Iterator
+from contextlib import contextmanager
 from datetime import UTC, datetime
 from pathlib import Path
 from statistics import median, quantiles
@@ -126,12 +127,23 @@ class Site:
         quiet, loaded = [], []
         for _ in range(TURNS):
             quiet += login_times_s(client)
-            with ThreadPoolExecutor() as threads:
-                logins = threads.submit(login_times_s, client)
-                while not logins.done():
-                    self.report(options)
-            loaded += logins.result()
+            with self.repeated(options):
+                loaded += login_times_s(client)
         return quantiles(loaded, n=100)[-1] / quantiles(quiet, n=100)[-1]
+
+    @contextmanager
+    def repeated(self, options: list[str]) -> Iterator[None]:
+        """Repeats a report without a pause, in a process that shares no lock with the client of the logins."""
+        report = [str(self.cluster.program), "access", *options, "--csv", "-"]
+        # The command stands for an auditor's own machine, so it yields the cores. A signal lets its last run finish.
+        command = ["nice", "-n", "19", "sh", "-ec", "trap 'exit 0' TERM; while :; do \"$@\"; done", "sh", *report]
+        with subprocess.Popen(command, env=self.cluster.environment, stdout=subprocess.DEVNULL) as loop:
+            try:
+                yield
+            finally:
+                loop.terminate()
+        if loop.returncode:
+            raise RuntimeError("a report has failed")
 
 
 def login_times_s(client: LoginClient) -> list[float]:
