@@ -9,13 +9,13 @@ use quorid_api::{
     proto::{
         Account, AddAttributeRequest, AttributeDefinition, AttributeEdit, ChangeMembersRequest,
         ChangeSettingsRequest, CheckPasswordRequest, CreateAccountRequest, CreateGroupRequest,
-        DeleteAccountRequest, FreeNameRequest, GetAccountRequest, GetSettingsRequest, Group,
-        ListAccountsRequest, ListAttributesRequest, ListChangesRequest, ListHistoryRequest,
-        ListMembersRequest, PurgeRequest, RestoreRequest, RevertChangeRequest, Revocation,
-        RevokeCertificatesRequest, SettingChange, UpdateAccountRequest,
+        DeleteAccountRequest, FreeNameRequest, GetAccountRequest, GetSettingsRequest,
+        GetSsoRequest, Group, ListAccountsRequest, ListAttributesRequest, ListChangesRequest,
+        ListHistoryRequest, ListMembersRequest, PurgeRequest, RestoreRequest, RevertChangeRequest,
+        Revocation, RevokeCertificatesRequest, SettingChange, UpdateAccountRequest,
         accounts_client::AccountsClient, attribute_edit::Action, changes_client::ChangesClient,
         deleted_client::DeletedClient, groups_client::GroupsClient, revocation::Holder,
-        schema_client::SchemaClient,
+        schema_client::SchemaClient, sso_client::SsoClient,
     },
 };
 use quorid_runtime::access::AccessMode;
@@ -403,4 +403,20 @@ async fn a_server_without_a_majority_answers_no_quorum() {
     assert_eq!(refusal(read), no_majority);
     let created = operator.create_account(creation("ana")).await;
     assert_eq!(refusal(created), no_majority);
+}
+
+/// The console's plans read it at their own server.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_follower_shows_the_configuration_of_single_sign_on() {
+    let [_leader, follower, _other] = TestServer::start_three(AccessMode::Closed).await;
+    let mut operator = SsoClient::new(follower.connect_as_operator().await);
+    operator.get_sso(GetSsoRequest {}).await.expect("shown");
+
+    let mut for_leader = Request::new(GetSsoRequest {});
+    let refuse = MetadataValue::from_static("refuse");
+    for_leader
+        .metadata_mut()
+        .insert(IF_NOT_LEADER_HEADER, refuse);
+    let refused = operator.get_sso(for_leader).await.expect_err("refused");
+    assert_eq!(refused.code(), Code::Unavailable);
 }

@@ -136,7 +136,9 @@ impl Sso<'_> {
         self,
         caller: &Caller,
     ) -> Result<AtRevision<SsoConfigurationOverview>, ServiceError> {
-        self.service.authorize_cluster_change(caller).await?;
+        self.service
+            .operator(caller, "reading the configuration of single sign-on")
+            .await?;
         self.service.read_barrier(caller).await?;
         self.read_overview()
     }
