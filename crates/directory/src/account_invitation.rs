@@ -3,6 +3,9 @@
 //!
 //! A client requests an invitation. The leader then issues a link, mails it, and reports the result. A new leader that
 //! finds no report issues another link. The earlier one stays valid, so it does not matter which mail a person opens.
+//!
+//! **Invariant:** a link's secret exists only in the leader's memory and in the mail. A link counts as made by the
+//! inviter, whose right the rules check again when they store it.
 
 mod rules;
 

@@ -5,6 +5,13 @@
 //!
 //! **Invariant:** a copy is stored as [`CopyState::Unknown`] before a request can change it at the receiver. So whatever a
 //! leader had begun, the next one finds it, and a copy in another state is what the receiver has confirmed.
+//!
+//! A leader that finds an unknown copy sends the object at once and again after a minute, because no sender can keep a
+//! deposed leader's request from arriving late.
+//!
+//! **Invariant:** a receipt says that a person is out only if her copy is `checked` after her departure and after the
+//! last restore. That takes an answer that shows her user inactive or absent, and searches that find no other. A receipt
+//! follows from the copies and her checklist alone, so every server can give it.
 
 mod checklist;
 mod consequences;

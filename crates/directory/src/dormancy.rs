@@ -2,6 +2,9 @@
 //!
 //! A warning stores `dormancy_deadline`, and the account is disabled then. Each step removes or sets that attribute, so an
 //! account that somebody enables again gets a new warning.
+//!
+//! **Invariant:** the leader only names accounts that may be dormant, and holds back if they are many. The rules decide
+//! on each: none is disabled without a stored warning, and no operator without another active one.
 
 use std::collections::BTreeSet;
 

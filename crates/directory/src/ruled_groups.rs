@@ -3,6 +3,8 @@
 //! The command that changes a person also changes her memberships. A new rule is applied by a [`RulePass`].
 //!
 //! **Invariant:** a rule adds a person to a privileged group only by an operator's change of the person or of the rule.
+//!
+//! A person's history record names the groups. Her values select the rules, which the state keeps parsed (`rule_set.rs`).
 
 use crate::change_record::{ChangeRecord, GroupMemberChange, GroupWithChangedMembers};
 use crate::command::{Operation, Principal};

@@ -2,6 +2,8 @@
 //!
 //! `quorid_oidc::provider` makes and verifies the messages, and the rules in `quorid_directory::provider` decide which
 //! account a verified person gets. Only this module decrypts a provider's secret.
+//!
+//! The browser carries a login attempt in an encrypted cookie.
 
 mod accounts;
 mod client_keys;

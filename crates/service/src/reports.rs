@@ -1,6 +1,8 @@
 //! Reports about access. `directory` computes them; this module authorizes the reader, and cuts them into pages.
 //!
 //! **Invariant:** reports run in the pool, and long ones one at a time, so they hold up no login.
+//!
+//! A page token names a revision, so a later page is a report about the past, and no server keeps a view for it.
 
 mod pages;
 

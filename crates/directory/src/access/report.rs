@@ -3,6 +3,12 @@
 //! **Invariant:** a report has no rule of its own. It asks [`decide`](super::decide) over another view.
 //!
 //! A report is computed account by account, so that its caller can stop after any of them.
+//!
+//! A `Timeline` indexes the history after a revision in one pass, and gives a view for each later one. A `Draft` is the
+//! present with the events of some commands.
+//!
+//! **Invariant:** the history can undo every input of `access::decide`. A new one needs its case in `timeline.rs`,
+//! `draft.rs` and `report/changes.rs`.
 
 mod changes;
 mod effects;

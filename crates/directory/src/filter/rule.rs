@@ -1,4 +1,6 @@
 //! The rule of a group: a filter that every server evaluates alike, because it uses no Unicode tables.
+//!
+//! **Invariant:** a rule names no attribute that can yield its name. Its grammar is part of the stored format.
 
 use std::collections::BTreeMap;
 

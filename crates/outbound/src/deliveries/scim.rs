@@ -1,6 +1,10 @@
 //! Keeps the users and groups of a SCIM receiver equal to the directory. This file chooses the objects to send next.
 //!
 //! Urgent changes come first. The history, the retries and a comparison take turns, so that none can starve the others.
+//!
+//! `round` sends some objects and decides whose failure it is. `identity` finds an object's resources, `offboarding`
+//! deactivates them, `forms` and `members` try the forms of a request, and `search` reads. Presets only set attributes of
+//! the app; servers know none.
 
 mod comparison;
 mod examination;

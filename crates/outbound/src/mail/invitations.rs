@@ -5,6 +5,8 @@
 //!
 //! A mail that the mail server does not take is deferred, and tried again after a pause. While the mail server takes
 //! none at all, the rest of the queue waits too, and one mail after each pause finds out whether it works again.
+//!
+//! `smtp.rs` sends each SMTP command itself, because only the failed one tells who is at fault.
 
 mod outcome;
 mod text;

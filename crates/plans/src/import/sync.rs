@@ -1,6 +1,9 @@
 //! An import whose file is the truth for the persons and groups that it owns.
 //!
 //! The file owns what it has ever named, by `managed_by`. Those of its persons who are missing are disabled, and leave its groups.
+//!
+//! **Invariant:** a run reads and matches its whole file before its first change, and enables only those whom its source
+//! has disabled.
 
 mod privileges;
 
