@@ -60,7 +60,7 @@ PAGES ?= $(filter-out $(DOCKER_PAGES),$(shell grep -l '^<!-- page: [^h]' docs/op
 
 .DEFAULT_GOAL := release
 .PHONY: release build demo cluster test hosts-demo hosts-test balancer-test docker-demo docker-test one-machine-test monitor-test ldap-test python-test \
-	scim-test sso-test api-test saml-test shibboleth-test providers-test deliveries-test outgoing-test bucket-test second-month-test console-test console-pages-test factors-test daily-work-test first-day-test languages-test access-test golden-test upgrade-test surface sim-build sim sim-runs \
+	scim-test sso-test api-test saml-test shibboleth-test providers-test deliveries-test outgoing-test bucket-test second-month-test console-test console-pages-test factors-test daily-work-test first-day-test languages-test access-test golden-test upgrade-test surface reference sim-build sim sim-runs \
 	planted-bugs torture hosts-torture disk-test flips old-passwords invitations-test restored-test long-tests timing hosts-timing \
 	fuzz proof image check lint fix bench figures \
 	whitepaper video video-short video-check docs deb tarball packages package-test install-test reproducible kubernetes-test clean help
@@ -200,6 +200,9 @@ languages-test: build
 surface: build ## Record what is new in the public interface: compatibility/surface (needs Python 3.11)
 	UPDATE_SURFACE=1 $(TEST) --lib --test commands surface
 	UPDATE_SURFACE=1 QUORID=$(TARGET_DIR)/debug/quorid python3 clients/python/check.py tests/test_surface.py
+
+reference: ## Write the generated pages and tables of the manual: commands, presets, settings, attributes, metrics
+	UPDATE_REFERENCE=1 $(TEST) --lib tests::reference::
 
 sim-build:
 	$(BUILD) --profile $(SIM_PROFILE) --bin quorid-sim --bin quorid-torture
@@ -350,5 +353,13 @@ clean: ## Remove everything that was built
 	cd fuzz && $(CARGO) clean --target-dir target
 	rm -f clients/python/src/quorid/v1/*_pb2.py*
 
+DAILY := demo cluster test check fix release
+DESCRIBE := awk -F ':.*\#\# ' '/^[a-z-]+:.*\#\# / { printf "  make %-19s%s\n", $$1, $$2 }'
+
 help: ## List what make can do
-	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-16s%s\n", $$1, $$2 }' Makefile
+	@echo 'Every day:'
+	@for target in $(DAILY); do grep "^$$target:" Makefile; done | $(DESCRIBE)
+	@printf '\nTest suites (docs/testing.md says when to run them):\n'
+	@grep -E '^[a-z-]+-tests?:' Makefile | $(DESCRIBE)
+	@printf '\nOthers:\n'
+	@grep -vE -e '^[a-z-]+-tests?:' $(DAILY:%=-e '^%:') Makefile | $(DESCRIBE)

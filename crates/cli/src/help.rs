@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use clap::Command;
 
 /// Headings in the output of `quorid --help`, each with the names of the commands below it.
-const PARTS: &[(&str, &str)] = &[
+pub(crate) const PARTS: &[(&str, &str)] = &[
     ("Getting started", "init join demo"),
     (
         "Accounts",
@@ -33,7 +33,7 @@ const PARTS: &[(&str, &str)] = &[
 ];
 
 /// Commands that `quorid --help` names in one line, because `quorid account` has them too.
-const SHORT_FORMS: &str = "create lookup reverse-lookup modify disable enable delete";
+pub(crate) const SHORT_FORMS: &str = "create lookup reverse-lookup modify disable enable delete";
 
 const OPTIONS: &str = "  -h, --help      Print help; after a command, its options and examples
   -V, --version   Print version";

@@ -1,4 +1,5 @@
 mod documentation;
+mod reference;
 mod surface;
 
 use super::*;

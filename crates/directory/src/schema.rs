@@ -380,45 +380,6 @@ mod tests {
     }
 
     #[test]
-    fn the_reference_lists_every_attribute_as_it_is() {
-        let page = include_str!("../../../docs/reference/attributes.md");
-        let listed: Vec<_> = page
-            .lines()
-            .filter(|line| line.starts_with("| `") && line.matches('|').count() == 7)
-            .map(|line| line.split('|').map(str::trim).collect::<Vec<_>>())
-            .map(|cells| [1, 2, 3, 5, 6].map(|cell| cells[cell].to_owned()))
-            .collect();
-        let expected: Vec<_> = Schema::builtin()
-            .rows()
-            .iter()
-            .map(|row| {
-                let values = match (row.values_max, row.required) {
-                    (1, true) => "1, required".to_owned(),
-                    (1, false) => "1".to_owned(),
-                    (most, _) => format!("up to {most}"),
-                };
-                let changed_by = row.changed_by.as_str();
-                let unique = if row.unique { "yes" } else { "" };
-                let name = format!("`{}`", row.name);
-                let accounts = match (
-                    row.kinds.contains(&ObjectKind::Person),
-                    row.kinds.contains(&ObjectKind::Service),
-                ) {
-                    (true, true) => Some("accounts"),
-                    (true, false) => Some("persons"),
-                    (false, true) => Some("services"),
-                    (false, false) => None,
-                };
-                let groups = row.kinds.contains(&ObjectKind::Group).then_some("groups");
-                let kinds: Vec<_> = accounts.into_iter().chain(groups).collect();
-                let of = kinds.join(", ");
-                [name, of, values, unique.to_owned(), changed_by.to_owned()]
-            })
-            .collect();
-        assert_eq!(listed, expected);
-    }
-
-    #[test]
     fn unknown_name_is_an_error_that_lists_the_known_ones() {
         let error = Schema::builtin()
             .by_name("e-mail\n")

@@ -93,6 +93,8 @@ pub struct MetricDescription {
     pub labels: Vec<String>,
     /// Type of the metric: counter, gauge or histogram.
     pub kind: MetricType,
+    /// The text of the metric's `HELP` line.
+    pub help: String,
 }
 
 /// Counters and gauges of one server.
@@ -596,6 +598,7 @@ fn register<C: Collector + Clone + 'static>(
         name: metric.fq_name.clone(),
         labels: metric.variable_labels.clone(),
         kind: family.get_field_type(),
+        help: metric.help.clone(),
     });
     descriptions.borrow_mut().extend(described);
     registry

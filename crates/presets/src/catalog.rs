@@ -426,22 +426,14 @@ mod tests {
 
     use super::*;
 
-    const PAGE: &str = include_str!("../../../docs/reference/sso.md");
-
     #[test]
-    fn addresses_are_valid_and_the_reference_lists_each_preset() {
+    fn addresses_are_valid_and_presets_are_sorted() {
         for preset in PRESETS {
             for uri in preset.redirect_uris.iter().chain(preset.logout_uris) {
                 let uri = uri.replace("{url}", "https://app.example.org");
                 let parsed = AttributeSyntax::RedirectUri.parse(&uri);
                 assert!(parsed.is_ok(), "{}: {uri}", preset.name);
             }
-            let row = format!("\n| `{}` | ", preset.name);
-            assert!(
-                PAGE.contains(&row),
-                "{} is not in docs/reference/sso.md",
-                preset.name
-            );
         }
         assert!(PRESETS.is_sorted_by_key(|preset| preset.name));
     }

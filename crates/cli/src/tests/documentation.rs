@@ -52,15 +52,6 @@ fn commands_are_found_and_wrong_ones_are_noticed() {
     }
 }
 
-#[test]
-fn the_reference_lists_every_command() {
-    let page = include_str!("../../../../docs/reference/command-line.md");
-    for command in cli().get_subcommands().map(clap::Command::get_name) {
-        let is_listed = command == "help" || page.contains(&format!("\n| [`{command}`](#"));
-        assert!(is_listed, "{command}");
-    }
-}
-
 fn cli() -> clap::Command {
     let mut cli = QuoridCommandLine::command();
     cli.build();

@@ -139,8 +139,6 @@ fn nearest<'a>(key: &str, known: &[&'a str]) -> Option<&'a str> {
 
 #[cfg(test)]
 mod tests {
-    use clap::Args as _;
-
     use super::*;
 
     fn error(text: &str) -> String {
@@ -260,84 +258,6 @@ mod tests {
             table.len(),
             ServerSettings::KEYS.len(),
             "a key is missing from this test"
-        );
-    }
-
-    /// The reference page of the configuration must have exactly one row for each setting, with its
-    /// key, flag and variable.
-    #[test]
-    fn the_reference_has_the_settings_and_no_others() {
-        const PAGE: &str = include_str!("../../../../docs/reference/configuration.md");
-        let of = |table: &str, args: clap::Command| -> Vec<String> {
-            args.get_arguments()
-                .map(|arg| {
-                    let flag = arg.get_long().expect("every setting has a flag");
-                    let flag = match arg.get_short() {
-                        Some(short) => format!("`--{flag}`, `-{short}`"),
-                        None => format!("`--{flag}`"),
-                    };
-                    let variable = arg.get_env().expect("every setting has a variable");
-                    let key = arg.get_id().as_str().trim_start_matches(table);
-                    format!("| `{table}{key}` | {flag} | `{}` |", variable.display())
-                })
-                .collect()
-        };
-        let mut rows = of("", ServerSettings::augment_args(clap::Command::new("all")));
-        let tables = [
-            (
-                "tls.",
-                TlsConfigSection::augment_args(clap::Command::new("tls")),
-            ),
-            (
-                "password.",
-                PasswordConfigSection::augment_args(clap::Command::new("password")),
-            ),
-            (
-                "backup.",
-                BackupConfigSection::augment_args(clap::Command::new("backup")),
-            ),
-            (
-                "fallback.",
-                FallbackConfigSection::augment_args(clap::Command::new("fallback")),
-            ),
-            (
-                "ldap.",
-                LdapConfigSection::augment_args(clap::Command::new("ldap")),
-            ),
-            (
-                "sso.",
-                SsoConfigSection::augment_args(clap::Command::new("sso")),
-            ),
-            (
-                "mail.",
-                MailConfigSection::augment_args(clap::Command::new("mail")),
-            ),
-        ];
-        for (table, args) in tables {
-            let inner: Vec<_> = args
-                .get_arguments()
-                .map(|arg| arg.get_id().clone())
-                .collect();
-            rows.retain(|row| {
-                !inner
-                    .iter()
-                    .any(|id| row.starts_with(&format!("| `{id}` ")))
-            });
-            rows.extend(of(table, args));
-        }
-        for row in &rows {
-            assert!(
-                PAGE.contains(row),
-                "{row} is not in docs/reference/configuration.md"
-            );
-        }
-        let documented = PAGE
-            .lines()
-            .filter(|line| line.starts_with("| `") && line.contains("` | `--"));
-        assert_eq!(
-            documented.count(),
-            rows.len(),
-            "rows for what is no setting"
         );
     }
 

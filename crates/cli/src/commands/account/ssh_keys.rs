@@ -13,7 +13,7 @@ pub(crate) const EXAMPLES: &str = "\
 Examples:
   quorid ssh-keys ana
 
-In sshd_config, with the full path of quorid and a client.toml that the user `nobody` can read:
+In sshd_config, with the full path of `quorid` and a client.toml that the user `nobody` can read:
   AuthorizedKeysCommand /usr/bin/quorid ssh-keys %u --config /etc/quorid/client.toml
   AuthorizedKeysCommandUser nobody";
 

@@ -1,0 +1,194 @@
+//! A page for each program that has a preset: for single sign-on, for provisioning, or as a provider.
+
+use std::{collections::BTreeMap, fs};
+
+use quorid_oidc::provider::Preset;
+use quorid_presets::{
+    PRESETS, PUBLIC_AUTHORITIES, SAML_PRESETS, SCIM_PRESETS, SamlPreset, ScimPreset, Snippet,
+    SnippetValues, SsoAppPreset,
+};
+
+use super::{assert_current, code_block, code_list, inline, page, path, table};
+
+const FOLDER: &str = "integrations/presets";
+const ISSUER: &str = "https://id.example.org";
+
+/// The part of a page about one preset.
+struct Section {
+    preset: &'static str,
+    program: &'static str,
+    heading: &'static str,
+    blocks: Vec<String>,
+}
+
+#[test]
+fn the_pages_of_presets_are_current() {
+    let providers = Preset::ALL
+        .into_iter()
+        .filter(|preset| *preset != Preset::Oidc);
+    let sections = PRESETS
+        .iter()
+        .map(single_sign_on)
+        .chain(SAML_PRESETS.iter().map(saml))
+        .chain(SCIM_PRESETS.iter().map(provisioning))
+        .chain(providers.map(provider));
+    let mut programs = BTreeMap::<_, Vec<_>>::new();
+    for section in sections {
+        programs.entry(section.preset).or_default().push(section);
+    }
+    let mut overview = Vec::new();
+    for (preset, sections) in &programs {
+        let program = sections[0].program;
+        let blocks = sections
+            .iter()
+            .map(|section| format!("## {}\n\n{}", section.heading, section.blocks.join("\n\n")));
+        assert_current(
+            &format!("{FOLDER}/{preset}.md"),
+            &page(program, &Vec::from_iter(blocks)),
+        );
+        let headings = Vec::from_iter(sections.iter().map(|section| section.heading));
+        overview.push([format!("[{program}]({preset}.md)"), headings.join("; ")]);
+    }
+    let blocks = [
+        "Other programs connect by [OpenID Connect](../../operations/sso.md), [SAML](../../operations/saml.md) or \
+         [LDAP](../README.md) without a preset.".to_owned(),
+        table(["program", "presets"], overview),
+    ];
+    assert_current(
+        &format!("{FOLDER}/README.md"),
+        &page("Integrations: programs with a preset", &blocks),
+    );
+    let files = fs::read_dir(path(FOLDER)).expect("a folder").count();
+    assert_eq!(
+        files,
+        programs.len() + 1,
+        "docs/{FOLDER} has a page without a preset"
+    );
+}
+
+fn single_sign_on(preset: &SsoAppPreset) -> Section {
+    let name = if preset.title.is_empty() {
+        "wiki"
+    } else {
+        preset.name
+    };
+    let url = format!("https://{name}.example.org");
+    let app = SnippetValues {
+        name,
+        client_id: name,
+        url: &url,
+        secret: None,
+        id_token_lifetime: Some(preset.id_token_lifetime).filter(|lifetime| !lifetime.is_empty()),
+        takes_logout_notices: true,
+        issuer: ISSUER,
+        authorities: PUBLIC_AUTHORITIES,
+    };
+    let snippet = Snippet::new(preset, &app);
+    let address = if preset.needs_url() {
+        format!(" --url {url}")
+    } else {
+        String::new()
+    };
+    let (heading, reference) = if preset.is_proxy() {
+        (
+            "Forward auth for an app without a login",
+            "[Forward authentication](../../reference/forward-auth.md) has the headers that the app gets. \
+          To serve Quorid itself, see [reverse proxies](../../operations/reverse-proxy.md).",
+        )
+    } else {
+        (
+            "Single sign-on by OpenID Connect (OIDC)",
+            "Next: [roles and claims](../../reference/apis.md#claims), or \
+          [troubleshooting](../../troubleshooting.md#an-app-does-not-work).",
+        )
+    };
+    let redirect_uris = preset
+        .redirect_uris
+        .iter()
+        .map(|uri| uri.replace("{url}", &url));
+    let notes = snippet
+        .notes
+        .iter()
+        .map(|note| format!("- {}", inline(note)));
+    Section {
+        preset: preset.name,
+        program: preset.program(),
+        heading,
+        blocks: vec![
+            "[Set up single sign-on](../../operations/sso.md). Then open the app to an existing group:".to_owned(),
+            format!("    quorid app add {name} --preset {}{address} --group staff", preset.name),
+            format!("This registers {}, and prints the following with your values. {}:", code_list(redirect_uris), snippet.place),
+            code_block(&snippet.settings),
+            Vec::from_iter(notes).join("\n"),
+            reference.to_owned(),
+        ],
+    }
+}
+
+fn saml(preset: &SamlPreset) -> Section {
+    Section {
+        preset: preset.name,
+        program: preset.title,
+        heading: "Single sign-on by SAML",
+        blocks: vec![
+            format!("    quorid app add {0} --preset {0} --tenant TENANT --group staff", preset.name),
+            format!("The tenant is {}. The command prints the address of Quorid's metadata. {}", preset.tenant, inline(preset.steps)),
+            format!("- Entity id: `{}`\n- Assertion consumer (ACS): `{}`\n- Attributes: {}", preset.entity_id, preset.consumer, code_list(preset.attributes)),
+            "The preset follows the service's documentation, and was not tried with it. [SAML](../../operations/saml.md) has the options.".to_owned(),
+        ],
+    }
+}
+
+fn provisioning(preset: &ScimPreset) -> Section {
+    let name = preset.name;
+    let user_name = if preset.needs_address {
+        "mail address"
+    } else {
+        "login name"
+    };
+    let mut facts = vec![format!("- A person's user name there is the {user_name}.")];
+    if !preset.lacks.is_empty() {
+        facts.push(format!("- Quorid does [without these parts of SCIM](../../reference/scim-receivers.md#fallbacks): {}.", code_list(preset.lacks)));
+    }
+    facts.push("- The preset was tried only with a mock. Read [what to know](../../reference/scim-receivers.md#presets) about it.".to_owned());
+    Section {
+        preset: name,
+        program: preset.title,
+        heading: "Provisioning by SCIM",
+        blocks: vec![
+            format!(
+                "Get the SCIM address and a token for your {}, and save the token in a file. Everybody who may open your \
+                     [app](../../operations/deliveries.md#add-a-scim-receiver) `{name}` gets a user there:",
+                preset.title
+            ),
+            format!(
+                "    quorid delivery add {name} --preset {name} --scim URL --secret-file token --paused\n    \
+                     quorid delivery plan {name}\n    quorid delivery resume {name}"
+            ),
+            facts.join("\n"),
+        ],
+    }
+}
+
+/// The provider is not named after its preset, because an app on the same page may have that name.
+fn provider(preset: Preset) -> Section {
+    let name = preset.as_str();
+    let (program, place) = if preset == Preset::Entra {
+        ("Microsoft Entra ID (Azure AD)", " --tenant UUID")
+    } else if preset.is_plain() {
+        (preset.label(), " --issuer URL")
+    } else {
+        (preset.label(), "")
+    };
+    Section {
+        preset: name,
+        program,
+        heading: "Log in to Quorid with it (federation)",
+        blocks: vec![
+            format!("{} The redirect URI is `{ISSUER}/login/callback/{name}-login`. Save the client secret in a file, and run:", inline(preset.registration())),
+            format!("    quorid provider add {name}-login --preset {name}{place} --client-id ID --secret-file secret"),
+            "People then [link their accounts, or get new ones](../../operations/providers.md#links). The preset was tried only with a mock; \
+             read [its notes](../../operations/providers.md#add-a-provider).".to_owned(),
+        ],
+    }
+}
