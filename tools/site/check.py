@@ -7,6 +7,9 @@ sys.dont_write_bytecode = True
 
 import pages  # noqa: E402
 
+MANUAL = ("docs/operations", "docs/integrations", "docs/reference")
+PRINTED = "compatibility/printed-pages.txt"
+
 
 def dead(page, every):
     """What is wrong with each bad link of a page."""
@@ -47,6 +50,12 @@ def main():
     wrong = [f"{path}: {why}" for path, page in every.items() for why in dead(page, every)]
     reached = pages.reached(every)
     wrong += [f"{path}: no link leads here from README.md" for path in every if path not in reached]
+    listed = {path for labels in pages.menu().values() for path in labels}
+    manual = [path for path in every if path.rpartition("/")[0] in MANUAL]
+    wrong += [f"{path}: docs/README.md does not list it" for path in manual if path not in listed]
+    printed = pages.Page("README.md")
+    printed.links = (pages.TOP / PRINTED).read_text().split()
+    wrong += [f"{PRINTED}: {why}" for why in dead(printed, every)]
     if wrong:
         sys.exit("\n".join(f"error: {it}" for it in wrong))
     print(f"{sum(len(it.links) for it in every.values())} links of {len(every)} pages lead somewhere")

@@ -80,3 +80,19 @@ def reached(pages, start="README.md"):
             if target and target[0] in pages and target[0] not in found:
                 found.append(target[0])
     return found
+
+
+def menu() -> dict[str, dict[str, str]]:
+    """The parts of the manual's index. Each has the labels of its pages, by their paths."""
+    index = Page("docs/README.md")
+    parts = {}
+    for part in (TOP / index.path).read_text().split("\n## ")[1:]:
+        entries = re.findall(r"^- \[(.+)\]\((.+)\)$", part, re.M)
+        parts[part.partition("\n")[0]] = {index.target(link)[0]: label for label, link in entries}
+    return parts
+
+
+def synonyms() -> list[list[str]]:
+    """The single words that each row of the glossary has for one thing."""
+    rows = re.findall(r"^\| (?!Here|---)(.+?) \| ([^|]+) \|", (TOP / "docs/glossary.md").read_text(), re.M)
+    return [[term for term in ", ".join(row).split(", ") if " " not in term] for row in rows]

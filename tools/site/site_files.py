@@ -16,14 +16,10 @@ import pages
 HERE = Path(__file__).resolve().parent
 # What is not text of a paragraph: emphasis, code, and where links lead.
 MARKS = re.compile(r"[`*|]|\]\([^)]*\)|\[")
-# Parts of the menu, by where their pages are; the longest that fits counts.
-PARTS = {
-    "docs/operations/": "Run it",
-    "docs/integrations/": "Log people in",
-    "docs/reference/": "Look it up",
-    "docs/": "Rely on it",
-    "docs/decisions/": "Design decisions",
-    "": "Take part",
+# Queries, and a page that each must find: by its own words, and by a synonym beside a word that no page has.
+SEARCHES = {
+    "restore+deleted+account": "docs/reference/deleted.html",
+    "how+to+reset+2FA+asap": "docs/operations/lost-passkey.html",
 }
 TEMPLATE = """<!doctype html>
 <html lang="en">
@@ -55,24 +51,22 @@ class Site:
         self.pages = {path: every[path] for path in pages.reached(every)}
         self.markdown = MarkdownIt("commonmark", {"html": True}).enable("table")
         self.texts = []
+        self.parts = pages.menu()
         self.copied = set()
 
     def menu(self, current):
-        parts = {part: [] for part in PARTS.values()}
-        for path, page in self.pages.items():
-            if path == "README.md":
-                continue
-            part = PARTS[max((it for it in PARTS if path.startswith(it)), key=len)]
-            here = ' aria-current="page"' if path == current else ""
-            link = os.path.relpath(place(path), Path(place(current)).parent)
-            parts[part].append((path, f'<li><a href="{link}"{here}>{html.escape(page.title())}</a>'))
+        # A page that the index does not list belongs to the README of its folder.
+        is_listed = any(current in labels for labels in self.parts.values())
+        listed = current if is_listed else str(Path(current).with_name("README.md"))
         menu = ""
-        for part, links in parts.items():
-            is_here = any(path == current for path, _ in links)
-            is_open = " open" if is_here or (current == "README.md" and part == PARTS["docs/operations/"]) else ""
-            menu += (
-                f"<details{is_open}><summary>{part}</summary><ul>{''.join(link for _, link in links)}</ul></details>\n"
-            )
+        for part, labels in self.parts.items():
+            links = ""
+            for path, label in labels.items():
+                here = ' aria-current="page"' if path == current else ""
+                link = os.path.relpath(place(path), Path(place(current)).parent)
+                links += f'<li><a href="{link}"{here}>{html.escape(label)}</a>'
+            is_open = " open" if listed in labels or (current == "README.md" and not menu) else ""
+            menu += f"<details{is_open}><summary>{part}</summary><ul>{links}</ul></details>\n"
         return menu
 
     def link(self, page, link):
@@ -150,7 +144,8 @@ def make(out):
     for name in ("site.css", "search.js"):
         shutil.copyfile(HERE / name, out / name)
     # A script, because pages that are opened as files may not read others.
-    site.put("sections.js", f"window.sections = {json.dumps(site.texts, ensure_ascii=False, separators=(',', ':'))};\n")
+    index = {"sections": site.texts, "synonyms": pages.synonyms()}
+    site.put("sections.js", f"window.manual = {json.dumps(index, ensure_ascii=False, separators=(',', ':'))};\n")
     check(out)
     return len(site.pages)
 
@@ -170,11 +165,8 @@ def check(out):
             assert not where or f'id="{where}"' in target.read_text(), f"{page}: {link} leads to no heading"
     if chromium := shutil.which("chromium"):
         command = [chromium, "--headless", "--no-sandbox", "--virtual-time-budget=10000", "--dump-dom"]
-        shown = subprocess.run(
-            [*command, f"file://{out}/index.html?q=restore+deleted+account"],
-            capture_output=True,
-            text=True,
-            timeout=60,
-            check=True,
-        ).stdout
-        assert "docs/reference/deleted.html#" in shown.partition('id="found"')[2].partition("</ol>")[0], shown[:2000]
+        for words, page in SEARCHES.items():
+            address = f"file://{out}/index.html?q={words}"
+            shown = subprocess.run([*command, address], capture_output=True, text=True, timeout=60, check=True).stdout
+            results = re.findall(r'href="\./([^"#]*)', shown.partition('id="found"')[2].partition("</ol>")[0])
+            assert page in results[:3], f"{words}: {results}"
