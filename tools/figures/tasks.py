@@ -15,7 +15,7 @@ from testkit import TOP, Cluster, Processes, environment, find_program
 from testkit.chromium import launch_chromium
 
 PASSWORD = "four words of a person"
-WIDTH, HEIGHT_MAX = 1100, 520
+WIDTH, HEIGHT_MAX = 1100, 700
 BYTES_MAX = 60_000
 
 
@@ -62,6 +62,7 @@ def fill(cluster: Cluster, password_file: Path) -> None:
     password_file.write_text(PASSWORD)
     as_ana = ["--user=ana", f"--user-password-file={password_file}"]
     cluster.run("group", "request", "payroll", "--reason=I close the quarter", *as_ana)
+    cluster.run("import", "-", "--update", typed=f"login_name,totp_seed\nana,{'QUORID23' * 4}\n")
 
 
 def take(page: Any, address: str, name: str) -> None:

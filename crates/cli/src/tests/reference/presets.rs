@@ -146,7 +146,13 @@ fn provisioning(preset: &ScimPreset) -> Section {
     } else {
         "login name"
     };
-    let mut facts = vec![format!("- A person's user name there is the {user_name}.")];
+    let mut facts = vec![
+        format!(
+            "- If you have no such app, first run `quorid service create {name}`. It gets all persons until you \
+                 [restrict it to groups](../../reference/access.md#everybody-or-groups)."
+        ),
+        format!("- A person's user name there is the {user_name}."),
+    ];
     if !preset.lacks.is_empty() {
         facts.push(format!("- Quorid does [without these parts of SCIM](../../reference/scim-receivers.md#fallbacks): {}.", code_list(preset.lacks)));
     }
