@@ -127,9 +127,16 @@ impl<'s> ServiceTestClient<'s> {
     /// Begins to change all accounts, and drops the request when `is_reached` accepts the result of [`read`](Self::read).
     async fn interrupt(&self, added: bool, is_reached: impl Fn((Revision, usize)) -> bool) {
         let mut request = pin!(self.change_all(added));
-        while !is_reached(self.read().await) {
-            let result = (&mut request).now_or_never();
-            assert!(result.is_none(), "the request has ended: {result:?}");
+        loop {
+            let (revision, count) = self.read().await;
+            if is_reached((revision, count)) {
+                return;
+            }
+            // A read can yield, and the leader can finish the change meanwhile.
+            if self.service.cluster().status().expect("a status").applied <= revision.0 {
+                let result = (&mut request).now_or_never();
+                assert!(result.is_none(), "the request has ended: {result:?}");
+            }
             tokio::task::yield_now().await;
         }
     }
@@ -227,7 +234,8 @@ async fn wait_for_leader(is_done: impl AsyncFn() -> bool) {
     }
 }
 
-#[tokio::test(flavor = "multi_thread")]
+/// Consensus shares the thread of this test. Otherwise one poll of a request could pass several of its commands.
+#[tokio::test]
 async fn an_interrupted_change_is_discarded_before_its_commit_and_completed_after_it() {
     let server = TestServer::start(AccessMode::Closed).await;
     let mut operator = filled(&server).await;
