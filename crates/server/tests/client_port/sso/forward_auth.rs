@@ -1,20 +1,19 @@
 //! Forward authentication, with the questions that reverse proxies send. `make sso-test` runs real proxies.
 
-use std::{
-    collections::BTreeMap,
-    time::{Duration, Instant},
-};
+use std::collections::BTreeMap;
 
 use base64::{Engine as _, prelude::BASE64_URL_SAFE_NO_PAD};
 use http::{Response, header};
-use quorid_api::proto::{ListTokensRequest, tokens_client::TokensClient};
+use quorid_directory::{LoginName, ObjectSelector};
+use quorid_service::ReadConsistency;
 use ring::digest::{SHA256, digest};
 
 use super::{
+    access::world::wait_until,
     browser::{SsoTestBrowser, TestBrowserRedirectEnd},
     testbed::{ISSUER, SsoTestbed},
 };
-use crate::support::revision;
+use crate::support::operator_caller;
 
 pub(super) const PAGE: &str = "https://wiki.example.org/page?a=b";
 pub(super) const CALLBACK: &str = "https://wiki.example.org/.quorid/callback";
@@ -246,23 +245,20 @@ async fn the_cookie_of_version_0_2_is_found_among_large_and_foreign_ones() {
 async fn requests_keep_the_session_alive() {
     let (bed, mut ana) = start().await;
     ana.log_in(PAGE).await;
-    let current = async || {
-        let request = ListTokensRequest {
-            account: "accounts/login:ana".to_owned(),
-            ..ListTokensRequest::default()
-        };
-        let listed = TokensClient::new(bed.operator.clone())
-            .list_tokens(request)
-            .await;
-        revision(listed.expect("listed").metadata())
-    };
+    let (service, operator) = (bed.servers[0].server.service(), operator_caller());
+    let named = ObjectSelector::LoginName(LoginName::parse("ana").expect("valid"));
+    let found = service.get(&operator, &named, false, ReadConsistency::Stale);
+    let id = found.await.expect("found").value.shown.object.id;
     for _ in 0..3 {
-        let (before, deadline) = (current().await, Instant::now() + Duration::from_secs(60));
+        let before = service.time();
         bed.pass_s(40 * 60);
         assert!(ana.passes(PAGE).await);
-        while current().await == before {
-            assert!(Instant::now() < deadline, "the use is not stored");
-        }
+        // A new revision is no proof, because the use of the grant is a command of its own.
+        wait_until("the use of the session is stored", async || {
+            let sessions = service.sessions_of(&operator, &id).await.expect("listed");
+            sessions[0].used > Some(before)
+        })
+        .await;
     }
     bed.pass_s(70 * 60);
     assert!(!ana.passes(PAGE).await);
