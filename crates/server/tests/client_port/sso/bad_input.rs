@@ -218,6 +218,7 @@ async fn a_refused_token_request_leaves_the_code_as_it_was() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_code_can_be_redeemed_again_for_seconds_and_a_later_attempt_ends_the_access() {
     let testbed = SsoTestbed::start().await;
+    testbed.servers[0].clock.stop();
     let (gitea, http) = (&testbed.gitea, testbed.http());
     let mut browser = testbed.browser_of_ana().await;
     let code = browser.open(&gitea.authorization(&[])).await.code();
