@@ -487,6 +487,11 @@ fn client_keys() -> [Vec<u8>; 2] {
 mod tests {
     use super::*;
 
+    #[test]
+    fn the_corpus_passes() {
+        quorid_corpus::replay("sso_requests", check, seeds);
+    }
+
     /// A seed that is refused would leave the checks of its decoder unreached.
     #[test]
     fn the_seeds_for_apis_are_accepted() {

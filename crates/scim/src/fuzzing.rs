@@ -145,17 +145,7 @@ pub fn seeds() -> Vec<Vec<u8>> {
         .collect()
 }
 
-#[cfg(test)]
-mod tests {
-    #[test]
-    fn initial_inputs_pass_the_check() {
-        for seed in super::seeds() {
-            super::check(&seed);
-        }
-    }
-}
-
 #[test]
-fn the_seeds_pass() {
-    seeds().iter().for_each(|seed| check(seed));
+fn the_corpus_passes() {
+    quorid_corpus::replay("scim_requests", check, seeds);
 }

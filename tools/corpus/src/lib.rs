@@ -81,7 +81,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_corpus_is_replayed() {
+    fn the_corpus_of_each_target_is_replayed() {
         let (mut source, mut paths) = (String::new(), vec![corpus().join("../../crates")]);
         while let Some(path) = paths.pop() {
             if let Ok(entries) = fs::read_dir(&path) {
@@ -90,9 +90,9 @@ mod tests {
                 source += &fs::read_to_string(path).unwrap();
             }
         }
-        for entry in fs::read_dir(corpus()).unwrap() {
+        for entry in fs::read_dir(corpus().join("../fuzz_targets")).unwrap() {
             let name = entry.unwrap().file_name().into_string().unwrap();
-            let call = format!("quorid_corpus::replay({:?}", name.trim_end_matches(ARCHIVE));
+            let call = format!("quorid_corpus::replay({:?}", name.trim_end_matches(".rs"));
             assert!(source.contains(&call), "no test has {call}");
         }
     }

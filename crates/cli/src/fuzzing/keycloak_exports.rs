@@ -192,6 +192,6 @@ fn credentials() -> Value {
 }
 
 #[test]
-fn the_seeds_pass() {
-    seeds().iter().for_each(|seed| check(seed));
+fn the_corpus_passes() {
+    quorid_corpus::replay("keycloak_exports", check, seeds);
 }

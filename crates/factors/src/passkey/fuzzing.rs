@@ -204,6 +204,11 @@ pub fn seeds() -> Vec<Vec<u8>> {
 mod tests {
     use super::*;
 
+    #[test]
+    fn the_corpus_passes() {
+        quorid_corpus::replay("passkey_responses", check, seeds);
+    }
+
     /// A simple fuzzer for ordinary test runs: cuts each seed off at each position, and changes each byte. libFuzzer is
     /// more thorough, but only `make fuzz` runs it.
     #[test]

@@ -25,9 +25,13 @@ fn texts(mut seed: u64) -> impl Iterator<Item = String> {
 }
 
 #[test]
-fn seeds_and_random_texts_pass_the_check() {
-    let texts = texts(1).take(500).map(String::into_bytes);
-    seeds().into_iter().chain(texts).for_each(|it| check(&it));
+fn the_corpus_passes() {
+    quorid_corpus::replay("saml_messages", check, seeds);
+}
+
+#[test]
+fn random_texts_pass_the_check() {
+    texts(1).take(500).for_each(|it| check(it.as_bytes()));
     for forbidden in ["\0", "\u{b}", "\u{1f}", "\u{fffe}", "\u{ffff}"] {
         assert_eq!(response(forbidden), None);
     }

@@ -97,6 +97,11 @@ pub mod fuzzing {
         let kind = "multipart/form-data; boundary=b0";
         [form, kind].map(|it| it.as_bytes().to_vec()).into()
     }
+
+    #[test]
+    fn the_corpus_passes() {
+        quorid_corpus::replay("console_uploads", check, seeds);
+    }
 }
 
 #[cfg(test)]

@@ -211,6 +211,11 @@ pub mod fuzzing {
         let elements = "for=\"[2001:db8::7]:4711\";proto=http;by=_x, for=198.51.100.1";
         [list, elements].map(|it| it.as_bytes().to_vec()).into()
     }
+
+    #[test]
+    fn the_corpus_passes() {
+        quorid_corpus::replay("forwarded_headers", check, seeds);
+    }
 }
 
 #[cfg(test)]
