@@ -22,7 +22,9 @@ use quorid_runtime::access::AccessMode;
 use tokio::{task::JoinSet, time::sleep};
 use tonic::{Code, Request, metadata::MetadataValue, transport::Channel};
 
-use crate::support::{TestServer, accounts, cluster, metadata, refusal, revision, with_login};
+use crate::support::{
+    TestServer, accounts, change_setting, cluster, metadata, refusal, revision, with_login,
+};
 
 const NAME: &str = "accounts/login:ana";
 
@@ -282,7 +284,10 @@ async fn a_client_that_finds_the_leader_itself_is_told_its_address() {
 #[tokio::test(flavor = "multi_thread")]
 async fn wrong_passwords_at_different_servers_are_counted_together() {
     let [leader, one, other] = TestServer::start_three(AccessMode::Closed).await;
-    let mut operator = accounts(&one.connect_as_operator().await);
+    let channel = one.connect_as_operator().await;
+    // The lock lasts for minutes. The first delay alone can end between two requests on a busy machine.
+    change_setting(&channel, "lockout_failures", Some(3)).await;
+    let mut operator = accounts(&channel);
     operator
         .create_account(creation("ana"))
         .await

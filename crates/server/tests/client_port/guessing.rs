@@ -8,7 +8,7 @@ use quorid_api::proto::{
 use quorid_runtime::access::AccessMode;
 use tonic::{Code, transport::Channel};
 
-use crate::support::{TestServer, accounts, refusal, with_login};
+use crate::support::{TestServer, accounts, change_setting, refusal, with_login};
 
 const GUESSES: [&str; 4] = ["123456", "password", "qwerty", "letmein"];
 
@@ -46,7 +46,10 @@ fn check(login_name: &str, password: &str) -> CheckPasswordRequest {
 #[tokio::test(flavor = "multi_thread")]
 async fn guessers_get_the_same_answers_whether_an_account_exists_or_not() {
     let server = TestServer::start(AccessMode::Closed).await;
-    let mut operator = accounts(&server.connect_as_operator().await);
+    let channel = server.connect_as_operator().await;
+    // The lock lasts for minutes. The first delay alone can end between two requests on a busy machine.
+    change_setting(&channel, "lockout_failures", Some(3)).await;
+    let mut operator = accounts(&channel);
     create(&mut operator, "ana", &[]).await;
     create(&mut operator, "dora", &[("disabled", "true")]).await;
     let mut stranger = accounts(&server.connect_without_certificate().await);

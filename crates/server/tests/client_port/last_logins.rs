@@ -8,7 +8,7 @@ use crate::{
     console::log_in_as,
     ldap::client::LdapTestClient,
     rights::fill,
-    support::{LDAP_BASE, TestServer, accounts, with_login},
+    support::{LDAP_BASE, TestServer, accounts, wait_until, with_login},
 };
 
 /// The login names of the accounts that a caller finds with a last login.
@@ -29,6 +29,12 @@ async fn logged_in(channel: &Channel, login: &str) -> String {
         .collect();
     names.sort();
     names.join(" ")
+}
+
+/// Waits until the reader rita finds a last login for exactly these accounts. A slow server stores it after its answer.
+pub(crate) async fn wait_for_logins(channel: &Channel, names: &str) {
+    let are_stored = async || logged_in(channel, "rita:secret").await == names;
+    wait_until(&format!("the logins of {names} are stored"), are_stored).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -53,10 +59,7 @@ async fn logins_at_a_follower_are_stored_and_shown_to_staff_and_to_the_account_i
         .await
         .expect("right");
 
-    assert_eq!(
-        logged_in(&channel, "rita:secret").await,
-        "hedy mona otto rita"
-    );
+    wait_for_logins(&channel, "hedy mona otto rita").await;
     assert_eq!(logged_in(&channel, "xena:secret").await, "");
     for (login, is_shown) in [
         ("rita:secret", true),

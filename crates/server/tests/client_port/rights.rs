@@ -16,7 +16,10 @@ use quorid_runtime::access::AccessMode;
 use tonic::{Code, Status, transport::Channel};
 
 use self::asking::{AuthorizationTestGrpcClient, TestGrpcCallMode};
-use crate::support::{TestServer, accounts, refusal, revision, with_login};
+use crate::{
+    last_logins::wait_for_logins,
+    support::{TestServer, accounts, refusal, revision, with_login},
+};
 
 /// Types of callers in the tests of authorization: the letter in the tables, and the login if there
 /// is one.
@@ -364,26 +367,25 @@ async fn only_callers_with_the_right_to_change_groups_learn_that_a_group_is_miss
     let server = TestServer::start(AccessMode::Closed).await;
     fill(&server.connect_as_operator().await).await;
     let stranger = server.connect_without_certificate().await;
-    let mut groups = GroupsClient::new(stranger);
+    let mut groups = GroupsClient::new(stranger.clone());
     let nowhere = || join("nowhere", "otto");
     let by_manager = groups
         .change_members(with_login("mona:secret", nowhere()))
         .await;
     let (code, reason) = refusal(by_manager);
     assert_eq!((code, reason.as_str()), (Code::NotFound, "GROUP_NOT_FOUND"));
-    let revision = |status: Status| revision(status.metadata());
-    let first = groups
-        .change_members(with_login("xena:secret", nowhere()))
-        .await;
-    let first = first.expect_err("refused");
-    assert_eq!(first.code(), Code::PermissionDenied);
-    let second = groups
-        .change_members(with_login("xena:secret", nowhere()))
-        .await;
-    let second = second.expect_err("refused");
+    let mut refusal_revision = async || {
+        let request = with_login("xena:secret", nowhere());
+        let status = groups.change_members(request).await.expect_err("refused");
+        assert_eq!(status.code(), Code::PermissionDenied);
+        revision(status.metadata())
+    };
+    // An account's first login of the day is a change too.
+    refusal_revision().await;
+    wait_for_logins(&stranger, "mona rita xena").await;
     // Equal revisions before and after show that the refused requests were not proposed to the
     // cluster.
-    assert_eq!(revision(first), revision(second));
+    assert_eq!(refusal_revision().await, refusal_revision().await);
 }
 
 #[tokio::test(flavor = "multi_thread")]

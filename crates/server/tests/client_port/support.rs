@@ -16,9 +16,10 @@ use futures_util::future::join_all;
 use hyper::client::conn::http2;
 use hyper_util::rt::{TokioExecutor, TokioIo};
 use quorid_api::proto::{
-    DeleteAccountRequest, ExchangeRequest, ExchangeResponse, accounts_client::AccountsClient,
-    cluster_client::ClusterClient, exchange_request::Request as Asked,
-    exchange_response::Answer as Answered, requests_client::RequestsClient,
+    ChangeSettingsRequest, DeleteAccountRequest, ExchangeRequest, ExchangeResponse, SettingChange,
+    accounts_client::AccountsClient, cluster_client::ClusterClient,
+    exchange_request::Request as Asked, exchange_response::Answer as Answered,
+    requests_client::RequestsClient,
 };
 use quorid_directory::{ClientAddress, CommonName, FeatureLevel, RequestId, Revision, Time};
 use quorid_net::{
@@ -49,6 +50,7 @@ use serde_json::Value;
 use tokio::{
     io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _},
     net::TcpStream,
+    time::interval,
 };
 use tokio_rustls::{TlsConnector, client::TlsStream};
 use tonic::{
@@ -634,4 +636,26 @@ pub(crate) fn operator_caller() -> Caller {
     let mut caller = Caller::new(ClientAddress::parse("192.0.2.1:40000").expect("valid"));
     caller.operator = Some(CommonName::of_certificate("olga"));
     caller
+}
+
+/// Changes a setting of the directory. `None` restores its default.
+pub(crate) async fn change_setting(operator: &Channel, name: &str, value: Option<u64>) {
+    let name = name.to_owned();
+    let request = ChangeSettingsRequest {
+        changes: vec![SettingChange { name, value }],
+        ..ChangeSettingsRequest::default()
+    };
+    cluster(operator)
+        .change_settings(request)
+        .await
+        .expect("changed");
+}
+
+pub(crate) async fn wait_until(what: &str, condition: impl AsyncFn() -> bool) {
+    let deadline = Instant::now() + Duration::from_secs(120);
+    let mut polls = interval(Duration::from_millis(25));
+    while !condition().await {
+        assert!(Instant::now() < deadline, "timed out before {what}");
+        polls.tick().await;
+    }
 }

@@ -7,7 +7,7 @@ mod model;
 mod notices;
 mod reports;
 mod steps;
-pub(super) mod world;
+mod world;
 
 use self::{doors::Doors, reports::Reports, world::World};
 

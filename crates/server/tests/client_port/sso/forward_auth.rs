@@ -9,11 +9,10 @@ use quorid_service::ReadConsistency;
 use ring::digest::{SHA256, digest};
 
 use super::{
-    access::world::wait_until,
     browser::{SsoTestBrowser, TestBrowserRedirectEnd},
     testbed::{ISSUER, SsoTestbed},
 };
-use crate::support::operator_caller;
+use crate::support::{operator_caller, wait_until};
 
 pub(super) const PAGE: &str = "https://wiki.example.org/page?a=b";
 pub(super) const CALLBACK: &str = "https://wiki.example.org/.quorid/callback";

@@ -5,19 +5,16 @@
 use std::collections::BTreeMap;
 
 use ldap3_proto::proto::LdapResultCode;
-use quorid_api::proto::{
-    ChangeSettingsRequest, Consistency, GetAccountRequest, ReadOptions, SettingChange,
-};
+use quorid_api::proto::{Consistency, GetAccountRequest, ReadOptions};
 
 use super::{
-    access::world::wait_until,
     apis::{Apis, BILLING, text},
     forward_auth::{CALLBACK, Visitor},
     testbed::{SsoTestbed, encoded},
 };
 use crate::{
     ldap::client::LdapTestClient,
-    support::{LDAP_BASE, TestServer, accounts, basic, cluster},
+    support::{LDAP_BASE, TestServer, accounts, basic, change_setting, wait_until},
 };
 
 const PAGE: &str = "https://wiki.example.org/";
@@ -77,18 +74,7 @@ async fn start() -> (Apis, Visitor) {
 }
 
 async fn set_lease_ms(site: &SsoTestbed, value: Option<u64>) {
-    let changes = vec![SettingChange {
-        name: "read_lease".to_owned(),
-        value,
-    }];
-    let request = ChangeSettingsRequest {
-        changes,
-        request_id: String::new(),
-    };
-    cluster(&site.operator)
-        .change_settings(request)
-        .await
-        .expect("changed");
+    change_setting(&site.operator, "read_lease", value).await;
     let follows = |server| status(server).holds_read_lease == value.is_some();
     wait_until("all leases follow the setting", async || {
         site.servers.iter().all(follows)

@@ -5,9 +5,12 @@ use tokio::net::TcpListener;
 
 use super::{
     model::Key,
-    world::{AGENT_ALIAS, World, wait_until},
+    world::{AGENT_ALIAS, World},
 };
-use crate::sso::back_channel::{pending, receive};
+use crate::{
+    sso::back_channel::{pending, receive},
+    support::wait_until,
+};
 
 /// An app's own session, with the claims of its ID token.
 #[derive(Debug, Clone)]

@@ -1,6 +1,6 @@
 //! A real server and the model, which take each step together.
 
-use std::{cell::Cell, collections::BTreeMap, time::Duration};
+use std::{cell::Cell, collections::BTreeMap};
 
 use prost_types::Timestamp;
 use quorid_api::proto::{
@@ -12,7 +12,6 @@ use quorid_api::proto::{
     reports_client::ReportsClient, sso_client::SsoClient, validate_request::Request as Change,
 };
 use serde_json::{Value, json};
-use tokio::time::{Instant, interval};
 use tonic::{Response, Status};
 
 use super::{
@@ -32,7 +31,7 @@ use crate::{
             verified,
         },
     },
-    support::{accounts, revision},
+    support::{accounts, revision, wait_until},
 };
 
 /// The alias that makes `agent` an agent.
@@ -409,15 +408,6 @@ impl World {
 
 pub(super) fn address(api: Key) -> String {
     format!("https://{api}.example.org")
-}
-
-pub(crate) async fn wait_until(what: &str, condition: impl AsyncFn() -> bool) {
-    let deadline = Instant::now() + Duration::from_secs(120);
-    let mut polls = interval(Duration::from_millis(25));
-    while !condition().await {
-        assert!(Instant::now() < deadline, "timed out before {what}");
-        polls.tick().await;
-    }
 }
 
 /// Ben's claims at the provider.

@@ -1,25 +1,14 @@
 //! Tokens that fit the app: roles, lifetimes, mapped claims, and several APIs in one login.
 
-use quorid_api::proto::{ChangeSettingsRequest, SettingChange};
 use serde_json::{Value, json};
 
 use super::{Apis, BILLING, ORDERS, refresh, text};
-use crate::support::cluster;
+use crate::support::change_setting;
 
 const BOTH: [(&str, &str); 2] = [("resource", BILLING), ("resource", ORDERS)];
 
 async fn set_limit(apis: &Apis, name: &str, minutes: u64) {
-    let request = ChangeSettingsRequest {
-        changes: vec![SettingChange {
-            name: name.to_owned(),
-            value: Some(minutes * 60_000),
-        }],
-        ..ChangeSettingsRequest::default()
-    };
-    cluster(&apis.operator)
-        .change_settings(request)
-        .await
-        .expect("changed");
+    change_setting(&apis.operator, name, Some(minutes * 60_000)).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
