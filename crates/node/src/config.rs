@@ -27,7 +27,7 @@ impl Timing {
     /// longest one, unless these are as long.
     pub(super) fn advice(self, round_trip_ms: u64) -> Option<RaftTimingPreset> {
         use RaftTimingPreset::{Busy, Lan, Wan};
-        // The Raft engine ignores the answer to a heartbeat once the next one is due.
+        // A heartbeat is not sent until the previous one is answered.
         let suits = |it: Self| 4 * round_trip_ms <= 3 * it.heartbeat_ms;
         let preset = [Lan, Busy].into_iter().find(|it| suits(it.timing()));
         let preset = preset.unwrap_or(Wan);
@@ -165,14 +165,17 @@ impl ClusterNodeConfig {
             max_in_snapshot_log_to_keep: self.log_keep_entries,
             purge_batch_size: (self.log_keep_entries / 8).max(1),
             enable_pre_vote: Some(true),
-            // A leader that restarts after a crash has to be elected again: until it has applied
-            // its log, its state may lack changes that the server acknowledged.
+            // A restarted leader would campaign without a pre-vote, and disturb its successor.
             enable_leader_restore: Some(false),
             // A leader that has lost its majority pauses its heartbeats for this long, so that
             // followers which still hear it can elect another leader. `openraft` requires at least
             // the lease plus an election time-out.
             quorum_loss_probe_interval: Some(2 * election_max_ms + 2 * heartbeat_ms),
-            backoff: format!("{0}ms {0}ms {0}ms ..{1}ms", heartbeat_ms, 4 * heartbeat_ms),
+            backoff: Some(format!(
+                "{0}ms {0}ms {0}ms ..{1}ms",
+                heartbeat_ms,
+                4 * heartbeat_ms
+            )),
             ..openraft::Config::default()
         }
     }

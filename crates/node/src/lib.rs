@@ -10,8 +10,7 @@
 //!   (encoding).
 //! - Storage interface of `openraft`: `log_store`, `state_machine`, `checkpoints`, `snapshot`. `log_scrub` removes
 //!   damaged files of the log.
-//! - Elections: `leader_death`, `leader_silence`, `succession`, `send_heartbeats`, `receive_heartbeats`,
-//!   `standing_channels`, `engine_ticks`, `stall`.
+//! - Elections: `leader_death`, `leader_silence`, `succession`, `send_heartbeats`, `standing_channels`, `stall`.
 //! - Linearizable reads: `read_barrier`, `ask_voters`, `last_vote`. Reads without a message: `read_lease`.
 //! - Requests that reach a follower: `leader_operations`, `leader_channel`, `answer_followers`.
 //! - Members: `membership`, `joint_consensus`, `member_registry`, `greetings`, `divergence`.
@@ -33,7 +32,6 @@ mod config;
 mod dialer;
 mod disk_space;
 mod divergence;
-mod engine_ticks;
 mod fetch_state;
 #[cfg(any(test, feature = "fuzzing"))]
 pub mod fuzzing;
@@ -60,7 +58,6 @@ mod peer_service;
 mod peer_status;
 mod read_barrier;
 mod read_lease;
-mod receive_heartbeats;
 mod receive_snapshot;
 mod revision_waiters;
 mod round_trips;

@@ -14,7 +14,7 @@ use std::{
     time::Duration,
 };
 
-use futures_util::{Stream, StreamExt as _, future, stream};
+use futures_util::{Stream, StreamExt as _, stream};
 use openraft::{
     OptionalSend,
     base::{BoxFuture, BoxStream},
@@ -26,8 +26,8 @@ use openraft::{
         RPCOption, RPCTypes, RaftNetworkFactory, stream_append_sequential, v2::RaftNetworkV2,
     },
     raft::{
-        AppendEntriesResponse, SnapshotResponse, TransferLeaderError, TransferLeaderRequest,
-        TransferLeaderResponse, VoteRequest, VoteResponse,
+        SnapshotResponse, TransferLeaderError, TransferLeaderRequest, TransferLeaderResponse,
+        VoteRequest, VoteResponse,
     },
 };
 use prost::Message as _;
@@ -302,7 +302,7 @@ impl RaftPeerClient {
         let message = proto::VoteRequest {
             vote: Some(wire::vote_message(&request.vote)),
             last_log_id: request.last_log_id.as_ref().map(wire::log_id_message),
-            leadership_transfer: request.leadership_transfer,
+            leadership_transfer: request.leadership_transfer_from.is_some(),
         };
         let mut client = self
             .peers
@@ -330,15 +330,6 @@ impl RaftPeerClient {
         let last = response.last_log_id.map(wire::log_id_from);
         Ok(VoteResponse::new(vote, last, response.vote_granted))
     }
-}
-
-/// Returns true if the first entry of an append request does not follow the previous entry that the
-/// request names. This happens if the beginning of the log was removed before the Raft engine
-/// resumed replication. The request would leave a gap in the follower's log.
-fn has_gap(request: &RaftAppendRequest) -> bool {
-    let next = request.prev_log_id.map_or(0, |prev| prev.index + 1);
-    let first = request.entries.first();
-    first.is_some_and(|first| first.log_id.index != next)
 }
 
 /// Converts the gRPC error of a call to another server into an error of the Raft engine. The engine
@@ -369,25 +360,19 @@ impl RaftNetworkV2<TypeConfig> for RaftPeerClient {
     async fn append_entries(
         &mut self,
         rpc: RaftAppendRequest,
-        option: RPCOption,
-    ) -> Result<AppendEntriesResponse<TypeConfig>, RaftRpcError> {
+        _option: RPCOption,
+    ) -> Result<RaftStreamAppendResult, RaftRpcError> {
         let Some(heartbeats) = &mut self.heartbeats else {
             let what = "entries are sent as a stream, over a connection of their own";
             return Err(RPCError::Network(NetworkError::from_string(what)));
         };
         self.peers.told.note(&rpc);
-        // The heartbeat's time-out is that of the Raft engine, which would not wait longer for the
-        // answer.
-        let patience = option.hard_ttl();
-        match timeout(patience, heartbeats.ask(&rpc)).await {
-            Ok(outcome) => Ok(outcome?.into()),
-            Err(_) => Err(self.timed_out(RPCTypes::AppendEntries, patience)),
-        }
+        heartbeats.ask(&rpc).await
     }
 
     fn stream_append<'s, S>(
         &'s mut self,
-        mut input: S,
+        input: S,
         option: RPCOption,
     ) -> BoxFuture<
         's,
@@ -400,27 +385,14 @@ impl RaftNetworkV2<TypeConfig> for RaftPeerClient {
             return stream_append_sequential(self, input, option);
         }
         Box::pin(async move {
-            // The first append request is awaited before connecting. The Raft engine delays it
-            // after a failed connection, so connecting first would retry without a pause.
-            let Some(first) = input.next().await else {
-                return Ok(stream::empty().boxed());
-            };
-            if has_gap(&first) {
-                let why = "the entries to be sent are no longer in the log";
-                return Err(RPCError::Network(NetworkError::from_string(why)));
-            }
             let sent = Arc::new(SentAppendRequestCount::default());
             let (counter, end) = (Arc::clone(&sent), Arc::clone(&sent));
             let told = self.peers.told.clone();
-            let requests = stream::once(future::ready(first))
-                .chain(input)
+            let requests = input
                 .inspect(move |request| {
                     told.note(request);
                     counter.requests.fetch_add(1, Ordering::Relaxed);
                 })
-                // An append request that would leave a gap in the follower's log is counted but not
-                // sent. Its missing answer then ends the stream with an error.
-                .take_while(|request| future::ready(!has_gap(request)))
                 .map(wire::append_message)
                 .chain(stream::poll_fn(move |_| {
                     end.all.store(true, Ordering::Relaxed);

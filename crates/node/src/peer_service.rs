@@ -33,7 +33,7 @@ use super::{
     metrics::Pick as _,
     network::{INTRODUCTION_HEADER, MESSAGE_BYTES_MAX},
     own_identity::OwnServerIdentityStore,
-    peer_logins, peer_status, receive_heartbeats, receive_snapshot,
+    peer_logins, peer_status, receive_snapshot,
     send_snapshot::{snapshot_head, snapshot_parts, stalled},
     share_secrets,
     state_machine::position,
@@ -409,16 +409,19 @@ impl Peer for PeerService {
         let (running, from) = self.engine(&request)?;
         let raft = running.raft.clone();
         let (leader, divergence) = (Arc::clone(&self.inner.leader), running.divergence.clone());
-        let answers = receive_heartbeats::answers(request.into_inner(), move |request| {
-            let checked = check_vote(&raft, from, &request.vote)
-                .and_then(|()| divergence.check_append(&request));
-            if checked.is_ok() {
+        let answers = request.into_inner().then(move |message| {
+            let checked = message.and_then(|message| {
+                let request = wire::heartbeat_from(&message)?;
+                check_vote(&raft, from, &request.vote)?;
+                divergence.check_append(&request)?;
                 leader.record_message(&raft, &request.vote);
-            }
+                Ok((message.id, request))
+            });
             let raft = raft.clone();
             async move {
-                checked?;
-                raft.append_entries(request).await.or_unavailable()
+                let (id, request) = checked?;
+                let outcome = raft.append_entries(request).await.or_unavailable()?;
+                Ok(wire::heartbeat_outcome_message(id, outcome))
             }
         });
         Ok(Response::new(answers.boxed()))
@@ -465,9 +468,16 @@ impl Peer for PeerService {
         request: Request<proto::VoteRequest>,
     ) -> Result<Response<proto::VoteResponse>, Status> {
         let (RunningRaftEngine { raft, .. }, from) = self.engine(&request)?;
-        let request = vote_request(request.into_inner())?;
+        let message = request.into_inner();
+        let mut request = vote_request(message)?;
         check_vote(raft, from, &request.vote)?;
-        if request.leadership_transfer {
+        if message.leadership_transfer {
+            // A term has one leader, so the handover comes from that of the previous term. It must
+            // not override the lease of any other leader.
+            let followed = raft.server_metrics().pick(|now| now.vote);
+            if followed.leader_id.term + 1 == request.vote.leader_id.term {
+                request.leadership_transfer_from = Some(followed);
+            }
             self.inner.leader.hear_handing_over();
         }
         let response = raft.vote(request).await;
@@ -708,9 +718,7 @@ async fn snapshot_for(
 
 pub(super) fn vote_request(message: proto::VoteRequest) -> Result<VoteRequest<TypeConfig>, Status> {
     let last = message.last_log_id.map(wire::log_id_from);
-    let mut request = VoteRequest::new(wire::vote_from(message.vote)?, last);
-    request.leadership_transfer = message.leadership_transfer;
-    Ok(request)
+    Ok(VoteRequest::new(wire::vote_from(message.vote)?, last))
 }
 
 fn vote_response(response: &openraft::raft::VoteResponse<TypeConfig>) -> proto::VoteResponse {

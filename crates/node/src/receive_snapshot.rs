@@ -1,8 +1,8 @@
-//! Receives snapshots from the leader, and skips snapshots that the server does not need any more.
+//! Receives snapshots from the leader.
 
 use std::{sync::Arc, time::Duration};
 
-use openraft::raft::{AppendEntriesResponse, SnapshotResponse};
+use openraft::raft::SnapshotResponse;
 use quorid_directory::FeatureLevel;
 use quorid_runtime::seams::Executor;
 use quorid_state::DirectoryStore;
@@ -13,7 +13,7 @@ use tracing::info;
 use super::{
     peer_service::IntoGrpcStatus as _,
     snapshot::SnapshotReceiver,
-    types::{RaftAppendRequest, RaftEngine, RaftSnapshot, RaftVote, TypeConfig},
+    types::{RaftEngine, RaftSnapshot, RaftVote, TypeConfig},
     wire::proto::{self, snapshot_part::Part},
 };
 
@@ -39,7 +39,10 @@ pub(super) async fn receive(
     // Once the installation of a snapshot has started, it is completed even if the leader cancels
     // the call. The next snapshot waits for it.
     let install = tokio::spawn(async move {
-        let response = install(&raft, vote, snapshot).await;
+        let response = raft
+            .install_full_snapshot(vote, snapshot)
+            .await
+            .or_unavailable();
         drop(one);
         response
     });
@@ -86,43 +89,6 @@ pub(super) async fn load(
     };
     let finish = move || receiver.finish(tail);
     threads.run_in_pool(finish).await.or_internal()?
-}
-
-/// Installs a snapshot, unless the log already has all entries up to its end.
-///
-/// A delayed snapshot may arrive when the log is already past it. The Raft engine would install the
-/// snapshot and reset its record of written log entries to the snapshot's end (openraft
-/// 0.10.0-alpha.37), so that later entries would be applied late. But the snapshot only has
-/// committed entries, and the engine can learn from an append request without entries that they are
-/// committed. If another append request arrives between the two calls, the engine already knows
-/// what is committed, and skips the snapshot by itself.
-pub(super) async fn install(
-    raft: &RaftEngine,
-    vote: RaftVote,
-    snapshot: RaftSnapshot,
-) -> Result<SnapshotResponse<TypeConfig>, Status> {
-    let last = snapshot.meta.last_log_id;
-    let committed = RaftAppendRequest {
-        vote,
-        prev_log_id: last,
-        entries: Vec::new(),
-        leader_commit: last,
-    };
-    match raft.append_entries(committed).await.or_unavailable()? {
-        AppendEntriesResponse::Success => {
-            let revision = last.map_or(0, |last| last.index);
-            info!(
-                event = "snapshot_skipped",
-                revision, "snapshot not needed: the log has all up to revision {revision} by now"
-            );
-            Ok(SnapshotResponse::new(vote))
-        }
-        AppendEntriesResponse::HigherVote(vote) => Ok(SnapshotResponse::new(vote)),
-        AppendEntriesResponse::Conflict | AppendEntriesResponse::PartialSuccess(_) => raft
-            .install_full_snapshot(vote, snapshot)
-            .await
-            .or_unavailable(),
-    }
 }
 
 async fn next_part(parts: &mut Streaming<proto::SnapshotPart>) -> Result<Option<Part>, Status> {

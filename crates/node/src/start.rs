@@ -27,7 +27,7 @@ use super::{
     compare_clocks::{self, LatestClockSkewStatus},
     compare_sums,
     dialer::PeerDialer,
-    disk_space, engine_ticks, fetch_state, greetings, joint_consensus,
+    disk_space, fetch_state, greetings, joint_consensus,
     last_vote::LastRaftVoteToPersist,
     leader_channel::RequestToLeaderForwarder,
     leader_death, leader_silence, log_scrub,
@@ -426,11 +426,6 @@ impl RaftNode {
             Arc::clone(gate.succession()),
             Arc::clone(&own_clock),
             Arc::clone(&round_trips),
-        ));
-        tasks.spawn(engine_ticks::run_when_needed(
-            raft.clone(),
-            Arc::clone(gate.leader()),
-            config.timing,
         ));
         tasks.spawn(leader_death::watch_for_deaths(
             raft.clone(),

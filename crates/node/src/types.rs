@@ -33,7 +33,7 @@ pub(crate) type StoredMembership = StoredMembershipOf<TypeConfig>;
 pub(crate) type RaftSnapshotMetadata = SnapshotMetaOf<TypeConfig>;
 pub(crate) type RaftSnapshot = SnapshotOf<TypeConfig, RaftSnapshotData>;
 pub(crate) type RaftAppendRequest = openraft::raft::AppendEntriesRequest<TypeConfig>;
-pub(crate) type RaftStreamAppendResult = openraft::raft::StreamAppendResult<TypeConfig>;
+pub(crate) type RaftStreamAppendResult = openraft::raft::AppendResult<TypeConfig>;
 
 /// The latest membership in this server's Raft log, committed or not.
 pub(super) fn current_members(raft: &RaftEngine) -> Arc<StoredMembership> {

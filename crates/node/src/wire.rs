@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
-use openraft::{EntryPayload, entry::RaftEntry as _, impls::leader_id_std};
+use openraft::{EntryPayload, entry::RaftEntry as _, impls::leader_id_std, raft::AppendError};
 use prost::Message as _;
 use quorid_directory::FeatureLevel;
 use quorid_net::named_server::NamedServer;
@@ -319,14 +319,13 @@ fn entry_from(message: state::Entry) -> Result<RaftEntry, MalformedPeerMessage> 
 }
 
 pub(crate) fn append_result_message(result: RaftStreamAppendResult) -> proto::AppendResponse {
-    use openraft::raft::StreamAppendError;
     use proto::append_response::Result as Kind;
     let kind = match result {
         Ok(last) => Kind::Flushed(proto::Flushed {
             last: last.as_ref().map(log_id_message),
         }),
-        Err(StreamAppendError::Conflict(id)) => Kind::Conflict(log_id_message(&id)),
-        Err(StreamAppendError::HigherVote(vote)) => Kind::HigherVote(vote_message(&vote)),
+        Err(AppendError::Conflict { log_id, .. }) => Kind::Conflict(log_id_message(&log_id)),
+        Err(AppendError::HigherVote(vote)) => Kind::HigherVote(vote_message(&vote)),
     };
     proto::AppendResponse { result: Some(kind) }
 }
@@ -334,7 +333,6 @@ pub(crate) fn append_result_message(result: RaftStreamAppendResult) -> proto::Ap
 pub(crate) fn append_result_from(
     message: proto::AppendResponse,
 ) -> Result<RaftStreamAppendResult, MalformedPeerMessage> {
-    use openraft::raft::StreamAppendError;
     use proto::append_response::Result as Kind;
     Ok(
         match message
@@ -342,8 +340,11 @@ pub(crate) fn append_result_from(
             .ok_or(MalformedPeerMessage("append response"))?
         {
             Kind::Flushed(flushed) => Ok(flushed.last.map(log_id_from)),
-            Kind::Conflict(id) => Err(StreamAppendError::Conflict(log_id_from(id))),
-            Kind::HigherVote(vote) => Err(StreamAppendError::HigherVote(vote_from(Some(vote))?)),
+            Kind::Conflict(id) => Err(AppendError::Conflict {
+                log_id: log_id_from(id),
+                hint: None,
+            }),
+            Kind::HigherVote(vote) => Err(AppendError::HigherVote(vote_from(Some(vote))?)),
         },
     )
 }

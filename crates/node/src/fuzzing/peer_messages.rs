@@ -4,7 +4,7 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use bytes::Bytes;
-use openraft::{EntryPayload, entry::RaftEntry as _, raft::StreamAppendError};
+use openraft::{EntryPayload, entry::RaftEntry as _, raft::AppendError};
 use prost::{DecodeError, Message as _};
 use quorid_corpus::seed;
 use quorid_directory::{
@@ -52,7 +52,6 @@ fn decode(kind: u8, bytes: &[u8]) -> Result<(), DecodeError> {
             let message = proto::VoteRequest::decode(bytes)?;
             if let Ok(request) = peer_service::vote_request(message) {
                 assert_eq!(Some(wire::vote_message(&request.vote)), message.vote);
-                assert_eq!(request.leadership_transfer, message.leadership_transfer);
                 assert_eq!(
                     request.last_log_id.as_ref().map(wire::log_id_message),
                     message.last_log_id
@@ -258,8 +257,11 @@ pub fn seeds() -> Vec<Vec<u8>> {
     vec![
         seed(0, &wire::append_message(request)),
         result(Ok(Some(log_id(9)))),
-        result(Err(StreamAppendError::Conflict(log_id(4)))),
-        result(Err(StreamAppendError::HigherVote(vote))),
+        result(Err(AppendError::Conflict {
+            log_id: log_id(4),
+            hint: None,
+        })),
+        result(Err(AppendError::HigherVote(vote))),
         seed(
             2,
             &proto::VoteRequest {

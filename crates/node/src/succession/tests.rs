@@ -37,6 +37,7 @@ fn metrics(id: u64) -> RaftServerMetrics<TypeConfig> {
         }),
         state: ServerState::Follower,
         current_leader: Some(2),
+        last_leader_contact: None,
         membership_config: Arc::clone(&members),
         committed_membership_config: members,
     }

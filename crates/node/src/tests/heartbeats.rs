@@ -5,7 +5,7 @@ use std::{sync::Arc, time::Duration};
 use openraft::{
     errors::RPCError,
     network::{RPCOption, RaftNetworkFactory as _, v2::RaftNetworkV2 as _},
-    raft::AppendEntriesResponse,
+    raft::AppendError,
 };
 use quorid_storage::StoredRaftVote;
 use tokio::time::{Instant, sleep};
@@ -14,7 +14,7 @@ use super::harness::{DEADLINE, TestCluster};
 use crate::{
     member_registry::{ClusterMemberRegistry, DurableProgress, OwnClusterMemberIdentity},
     network::{PeerClientFactory, RaftPeerClient, RaftRpcError},
-    types::{RaftAppendRequest, RaftMember},
+    types::{RaftAppendRequest, RaftMember, RaftStreamAppendResult},
     wire,
 };
 
@@ -49,7 +49,7 @@ fn id(number: usize) -> u64 {
 async fn ask(
     connection: &mut RaftPeerClient,
     candidate: u64,
-) -> Result<AppendEntriesResponse<crate::types::TypeConfig>, RaftRpcError> {
+) -> Result<RaftStreamAppendResult, RaftRpcError> {
     let request = RaftAppendRequest {
         vote: wire::vote(StoredRaftVote {
             term: 0,
@@ -71,7 +71,7 @@ async fn a_stream_of_heartbeats_survives_refusals_and_is_reopened_after_an_error
     let mut connection = heartbeats(&cluster, leader, network).await;
     for _ in 0..10 {
         let outcome = ask(&mut connection, id(other)).await.expect("an answer");
-        assert!(matches!(outcome, AppendEntriesResponse::HigherVote(_)));
+        assert!(matches!(outcome, Err(AppendError::HigherVote(_))));
     }
 
     let name = &cluster.servers[leader].name;

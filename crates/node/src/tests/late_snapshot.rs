@@ -12,7 +12,6 @@ use tempfile::TempDir;
 
 use super::{network, open};
 use crate::{
-    receive_snapshot,
     snapshot::RaftSnapshotData,
     state_machine::position,
     types::{
@@ -99,7 +98,7 @@ async fn install(raft: &RaftEngine, folder: &TempDir, last: u64) -> RaftVote {
         },
         snapshot: RaftSnapshotData::Outgoing(Box::new(reader)),
     };
-    let response = receive_snapshot::install(raft, vote(), snapshot).await;
+    let response = raft.install_full_snapshot(vote(), snapshot).await;
     response.expect("an answer").vote
 }
 
@@ -127,14 +126,14 @@ async fn a_snapshot_older_than_the_log_delays_nothing() {
     let folder = TempDir::new().expect("a folder");
     let raft = follower(&folder).await;
     let sent = raft.append_entries(append(None, 5, 2)).await;
-    sent.expect("appended");
+    sent.expect("running").expect("appended");
     assert_eq!(install(&raft, &folder, 3).await, vote());
     applies(&raft, 3).await;
     let sent = raft.append_entries(append(Some(5), 5, 5)).await;
-    sent.expect("heard");
+    sent.expect("running").expect("heard");
     applies(&raft, 5).await;
     let sent = raft.append_entries(append(Some(5), 8, 8)).await;
-    sent.expect("appended");
+    sent.expect("running").expect("appended");
     applies(&raft, 8).await;
     raft.shutdown().await.expect("stopped");
 }
@@ -144,11 +143,11 @@ async fn a_snapshot_newer_than_the_log_is_installed() {
     let folder = TempDir::new().expect("a folder");
     let raft = follower(&folder).await;
     let sent = raft.append_entries(append(None, 5, 2)).await;
-    sent.expect("appended");
+    sent.expect("running").expect("appended");
     assert_eq!(install(&raft, &folder, 9).await, vote());
     applies(&raft, 9).await;
     let sent = raft.append_entries(append(Some(9), 10, 10)).await;
-    sent.expect("appended");
+    sent.expect("running").expect("appended");
     applies(&raft, 10).await;
     raft.shutdown().await.expect("stopped");
 }
@@ -166,7 +165,10 @@ async fn a_snapshot_of_a_leader_that_was_replaced_changes_nothing() {
         vote: later,
         ..append(None, 5, 2)
     };
-    raft.append_entries(newer).await.expect("appended");
+    raft.append_entries(newer)
+        .await
+        .expect("running")
+        .expect("appended");
     assert_eq!(install(&raft, &folder, 9).await, later);
     applies(&raft, 2).await;
     raft.shutdown().await.expect("stopped");

@@ -22,16 +22,13 @@ use quorid_runtime::{
 };
 use quorid_storage::{LogPayload, RaftLogPosition, StoredRaftVote};
 use rustls::{RootCertStore, crypto::ring};
-use tokio::{
-    sync::watch,
-    time::{Instant, timeout},
-};
+use tokio::{sync::watch, time::timeout};
 
 use crate::{
     RaftTimingPreset,
     dialer::PeerDialer,
     member_registry::ClusterMemberRegistry,
-    network::{PeerClientFactory, RaftPeerClient},
+    network::PeerClientFactory,
     standing_channels::Lane,
     succession::Succession,
     types::{RaftAppendRequest, RaftMember},
@@ -110,10 +107,6 @@ fn member() -> RaftMember {
     }
 }
 
-async fn connection(network: &Arc<RefusingTestNetwork>) -> RaftPeerClient {
-    peers(network).new_client(2, &member()).await
-}
-
 /// Creates an append request with one blank entry at index `first`. The request names `prev` as the
 /// index of the previous entry.
 fn request(prev: u64, first: u64) -> RaftAppendRequest {
@@ -128,32 +121,6 @@ fn request(prev: u64, first: u64) -> RaftAppendRequest {
         entries: vec![wire::entry(at(first), LogPayload::Blank).expect("an entry")],
         leader_commit: None,
     }
-}
-
-// After a failure, the Raft engine delays its next request to a follower. If connections were
-// opened before there is a request, failed connection attempts would repeat without that delay.
-#[tokio::test(start_paused = true)]
-async fn no_connection_is_opened_before_there_is_a_request() {
-    let network = Arc::new(RefusingTestNetwork::default());
-    let mut connection = connection(&network).await;
-    let append = connection.stream_append(stream::pending(), RPCOption::new(OPTION));
-    assert!(timeout(100 * OPTION, append).await.is_err(), "it waits");
-    assert_eq!(network.0.load(Ordering::Relaxed), 0);
-}
-
-#[tokio::test(start_paused = true)]
-async fn entries_that_would_leave_a_hole_in_a_followers_log_are_not_sent() {
-    let network = Arc::new(RefusingTestNetwork::default());
-    let mut connection = connection(&network).await;
-    let hole = stream::iter([request(5, 9)]);
-    let append = connection.stream_append(hole, RPCOption::new(OPTION)).await;
-    assert!(matches!(append.err(), Some(RPCError::Network(_))));
-    assert_eq!(network.0.load(Ordering::Relaxed), 0);
-
-    let fits = stream::iter([request(5, 6)]);
-    let append = connection.stream_append(fits, RPCOption::new(OPTION)).await;
-    assert!(matches!(append.err(), Some(RPCError::Unreachable(_))));
-    assert_eq!(network.0.load(Ordering::Relaxed), 1);
 }
 
 /// Creates an append request without entries, as a heartbeat.
@@ -177,25 +144,13 @@ async fn each_heartbeat_tries_once_to_reach_a_server() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_heartbeat_waits_no_longer_than_the_engine() {
-    let network = Arc::new(UnresponsiveTestNetwork::default());
-    let mut connection = peers(&network).new_heartbeat_client(2, &member()).await;
-    let began = Instant::now();
-    let option = RPCOption::new(OPTION / 2);
-    let outcome = connection.append_entries(heartbeat(), option).await;
-    assert!(matches!(outcome, Err(RPCError::Timeout(_))));
-    assert!(began.elapsed() < OPTION, "{:?}", began.elapsed());
-    assert_eq!(network.0.load(Ordering::Relaxed), 1);
-}
-
-#[tokio::test(start_paused = true)]
 async fn a_connection_attempt_continues_after_the_time_out_of_a_vote() {
     let network = Arc::new(UnresponsiveTestNetwork::default());
     let mut connection = peers(&network).new_client(2, &member()).await;
     let request = VoteRequest {
         vote: heartbeat().vote,
         last_log_id: None,
-        leadership_transfer: false,
+        leadership_transfer_from: None,
     };
     for _ in 0..3 {
         let option = RPCOption::new(OPTION / 4);
@@ -223,7 +178,7 @@ async fn a_new_leader_uses_the_standing_connections_and_opens_no_other() {
     let vote = VoteRequest {
         vote: heartbeat().vote,
         last_log_id: None,
-        leadership_transfer: false,
+        leadership_transfer_from: None,
     };
     let _silence = timeout(moment, entries.vote(vote, option.clone())).await;
     let _silence = timeout(
