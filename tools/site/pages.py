@@ -7,7 +7,7 @@ from urllib.parse import unquote
 
 TOP = Path(__file__).resolve().parents[2]
 # Not ours, or made by a build.
-LEFT_OUT = ("target/", "fuzz/target/", "vendor/base2histogram/")
+LEFT_OUT = ("target/", "fuzz/target/")
 
 FENCED = re.compile(r"^ *```.*?^ *```[^\n]*$", re.M | re.S)
 COMMENT = re.compile(r"<!--.*?-->", re.S)
