@@ -10,9 +10,10 @@ use std::{
     sync::Arc,
 };
 
+use bytes::Bytes;
 use futures_util::{Stream, TryStreamExt as _, stream};
 use openraft::{
-    OptionalSend, RaftLogReader,
+    EntryPayload, OptionalSend, RaftLogReader,
     storage::{IOFlushed, LogState, RaftLogStorage},
 };
 use quorid_runtime::seams::Executor;
@@ -34,6 +35,9 @@ const UNSYNCED_BYTES_MAX: usize = 8 << 20;
 /// Size of the entries that are read at once for a message to a follower or for the state, in bytes. A larger entry is
 /// read alone.
 const READ_BYTES_MAX: u64 = 1 << 20;
+
+/// Size in bytes from which a committed command stays on disk until it is applied.
+const UNLOADED_BYTES_MIN: usize = 4 << 10;
 
 /// The Raft log. The Raft engine writes to the log, and the engine's replication tasks read from
 /// it.
@@ -79,6 +83,16 @@ impl RaftLogStore {
         &self.flushed
     }
 
+    /// Reads the command of an entry that `entries_stream` has returned without it.
+    pub(super) async fn load_command(&self, entry: RaftEntry) -> io::Result<RaftEntry> {
+        if !matches!(&entry.payload, EntryPayload::Normal(command) if command.0.is_empty()) {
+            return Ok(entry);
+        }
+        let index = entry.log_id.index;
+        let loaded = self.read(index..index + 1).await?.pop();
+        loaded.ok_or_else(|| io::Error::other(format!("entry {index} is missing from the log")))
+    }
+
     async fn read(&self, indexes: Range<u64>) -> io::Result<Vec<RaftEntry>> {
         let entries = match self.log.begin_read(indexes.start, indexes.end)? {
             LogRead::Cached(entries) => entries,
@@ -96,6 +110,18 @@ impl RaftLogStore {
         self.read(start..self.log.end_index_within(start, end, READ_BYTES_MAX))
             .await
     }
+}
+
+fn unload_large_command(mut entry: RaftEntry) -> RaftEntry {
+    if let EntryPayload::Normal(command) = &mut entry.payload {
+        command.0 = if command.0.len() >= UNLOADED_BYTES_MIN {
+            Bytes::new()
+        } else {
+            // A slice would keep the buffer alive that it shares with large commands.
+            Bytes::copy_from_slice(&command.0)
+        };
+    }
+    entry
 }
 
 fn indexes_of(range: &impl RangeBounds<u64>) -> Range<u64> {
@@ -141,8 +167,11 @@ impl RaftLogReader<TypeConfig> for RaftLogStore {
         self.read_limited(start..end).await
     }
 
-    /// Reads committed entries for the state piece by piece, because a backlog may not fit into memory. The engine purges
-    /// none of them meanwhile: a checkpoint covers only applied entries, and a received snapshot is installed after these.
+    /// Reads committed entries for the state machine. The engine collects them all in memory, and a
+    /// backlog of large commands may not fit, so those are left for [`Self::load_command`].
+    ///
+    /// The engine purges none of them meanwhile: a checkpoint covers only applied entries, and a
+    /// received snapshot is installed after these.
     async fn entries_stream<RB: RangeBounds<u64> + Clone + Debug + OptionalSend>(
         &mut self,
         range: RB,
@@ -156,7 +185,7 @@ impl RaftLogReader<TypeConfig> for RaftLogStore {
                 Vec::new()
             };
             let after = piece.last().map(|last| last.log_id.index + 1);
-            let piece = stream::iter(piece.into_iter().map(Ok));
+            let piece = stream::iter(piece.into_iter().map(unload_large_command).map(Ok));
             Ok::<_, io::Error>(after.map(|after| (piece, after)))
         });
         pieces.try_flatten()

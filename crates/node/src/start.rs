@@ -253,8 +253,14 @@ impl StartingClusterNode {
         let (state, threads) = (Arc::clone(&store), Arc::clone(&outside.threads));
         let leases = Leases::new(Arc::clone(&outside.clock));
         leases.opened(&store)?;
-        let state_machine =
-            DirectoryRaftStateMachine::new(state, threads, flushed, supports, Arc::clone(&leases));
+        let state_machine = DirectoryRaftStateMachine::new(
+            log_store.clone(),
+            state,
+            threads,
+            flushed,
+            supports,
+            Arc::clone(&leases),
+        );
         let checkpoints = state_machine.checkpoints().clone();
         let raft = RaftEngine::new(
             identity.server_id,

@@ -23,7 +23,7 @@ use tracing::info;
 
 use super::{
     checkpoints::{CheckpointWriter, LastSyncedRaftLogIndex},
-    log_store::tell_entries,
+    log_store::{RaftLogStore, tell_entries},
     read_lease::Leases,
     snapshot::RaftSnapshotData,
     types::{
@@ -45,6 +45,7 @@ const LARGE_COMMAND_BYTES: usize = 4 << 10;
 
 /// Applies committed log entries to the directory's state, in batches.
 pub(crate) struct DirectoryRaftStateMachine {
+    log: RaftLogStore,
     store: Arc<DirectoryStore>,
     threads: Arc<dyn Executor>,
     checkpoints: CheckpointWriter,
@@ -57,6 +58,7 @@ impl DirectoryRaftStateMachine {
     /// `flushed` is the index up to which the log is synced to disk. Checkpoints do not go beyond
     /// it.
     pub(crate) fn new(
+        log: RaftLogStore,
         store: Arc<DirectoryStore>,
         threads: Arc<dyn Executor>,
         flushed: LastSyncedRaftLogIndex,
@@ -65,6 +67,7 @@ impl DirectoryRaftStateMachine {
     ) -> Self {
         let checkpoints = CheckpointWriter::new(Arc::clone(&store), Arc::clone(&threads), flushed);
         Self {
+            log,
             store,
             threads,
             checkpoints,
@@ -241,9 +244,10 @@ impl RaftStateMachine<TypeConfig> for DirectoryRaftStateMachine {
         Strm: Stream<Item = Result<EntryResponder<TypeConfig>, io::Error>> + Unpin + OptionalSend,
     {
         let (mut waiting, mut bytes) = (VecDeque::new(), 0);
-        while let Some(entry) = entries.try_next().await? {
-            bytes += command_bytes(&entry.0);
-            waiting.push_back(entry);
+        while let Some((entry, responder)) = entries.try_next().await? {
+            let entry = self.log.load_command(entry).await?;
+            bytes += command_bytes(&entry);
+            waiting.push_back((entry, responder));
             if waiting.len() == BATCH_ENTRIES_MAX || bytes >= BATCH_BYTES {
                 self.apply_in_batches(std::mem::take(&mut waiting)).await?;
                 bytes = 0;

@@ -68,14 +68,16 @@ fn open(folder: &TempDir) -> (RaftLogStore, DirectoryRaftStateMachine) {
     // The conformance suite applies entries that it never appended to the log, so the whole log
     // counts as synced.
     flushed.note(Some(u64::MAX));
+    let log = RaftLogStore::new(
+        log,
+        Arc::default(),
+        Arc::new(CallerThreadExecutor),
+        Default::default(),
+    );
     (
-        RaftLogStore::new(
-            log,
-            Arc::default(),
-            Arc::new(CallerThreadExecutor),
-            Default::default(),
-        ),
+        log.clone(),
         DirectoryRaftStateMachine::new(
+            log,
             Arc::new(store),
             Arc::new(CallerThreadExecutor),
             flushed,

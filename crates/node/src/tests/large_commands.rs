@@ -68,7 +68,7 @@ async fn entries_are_read_in_pieces_of_limited_size() {
         payload: EntryPayload::Normal(EncodedLogCommand(vec![0; size << 10].into())),
     });
     let entries: Vec<_> = entries.collect();
-    let appended = log.append(entries, IOFlushed::noop()).await;
+    let appended = log.append(entries.clone(), IOFlushed::noop()).await;
     appended.expect("appended");
     let indexes =
         |entries: Vec<RaftEntry>| Vec::from_iter(entries.iter().map(|it| it.log_id.index));
@@ -78,7 +78,14 @@ async fn entries_are_read_in_pieces_of_limited_size() {
         assert_eq!(indexes(piece), expected);
     }
     let all = log.entries_stream(1..5).await.try_collect().await;
-    assert_eq!(indexes(all.expect("read")), [1, 2, 3, 4]);
+    let backlog: Vec<_> = all.expect("read");
+    let sizes = backlog
+        .iter()
+        .map(|entry| wire::payload(entry.clone()).1.bytes().len());
+    assert_eq!(Vec::from_iter(sizes), [0, 0, 0, 1 << 10]);
+    for (entry, expected) in backlog.into_iter().zip(&entries[1..]) {
+        assert_eq!(log.load_command(entry).await.expect("read"), *expected);
+    }
 }
 
 #[tokio::test]
@@ -94,7 +101,9 @@ async fn small_commands_that_change_many_rows_are_applied_in_several_batches() {
     written.expect("written");
     let threads = Arc::new(CountedBatches::default());
     let level = FeatureLevel::SUPPORTED;
+    let log_folder = TempDir::new().expect("a temporary folder");
     let mut machine = DirectoryRaftStateMachine::new(
+        super::open(&log_folder).0,
         Arc::clone(&store),
         threads.clone(),
         Default::default(),
