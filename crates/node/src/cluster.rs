@@ -13,6 +13,7 @@ use tokio::{
 use tracing::{info, warn};
 
 use super::{
+    lag::followers::FollowerLags,
     leader_contact::LastLeaderContact,
     metrics::Pick as _,
     types::{RaftEngine, TypeConfig},
@@ -148,6 +149,7 @@ pub(super) struct LossTimeouts {
 pub(super) async fn watch_cluster(
     raft: RaftEngine,
     contact: Arc<LastLeaderContact>,
+    followers: Arc<FollowerLags>,
     cluster_id: String,
     lease: LossTimeouts,
     state: watch::Sender<Arc<ObservedCluster>>,
@@ -181,6 +183,10 @@ pub(super) async fn watch_cluster(
             new.leader = None;
         } else {
             pause = lease.silence.saturating_sub(contact.silence());
+        }
+        if new.leads() {
+            contact.tracker().record_majority();
+            followers.set_voters(now.membership_config.voter_ids().collect());
         }
         let before = Arc::clone(&state.borrow());
         tell_role(&before, &new, role, new_role, || contact.handed_over());

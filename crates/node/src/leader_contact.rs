@@ -2,7 +2,10 @@
 //! leader hands over leadership.
 
 use std::{
-    sync::atomic::{AtomicBool, Ordering},
+    sync::{
+        Arc,
+        atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering},
+    },
     time::Duration,
 };
 
@@ -10,8 +13,9 @@ use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use super::{
+    lag::LagTracker,
     metrics::Pick as _,
-    types::{RaftEngine, RaftVote},
+    types::{RaftAppendRequest, RaftEngine},
 };
 
 /// Contact of this server with leaders: the time of the last message, and whether a leader is
@@ -21,14 +25,43 @@ pub(super) struct LastLeaderContact {
     heard: Mutex<Instant>,
     /// True if the leader has announced that it hands over leadership.
     handing_over: AtomicBool,
+    /// The last term that a leader has offered to this server in a handover.
+    offered_term: AtomicU64,
+    /// The delay of bulk writes in the leader's last heartbeat.
+    write_delay_ms: AtomicU32,
+    lag: Arc<LagTracker>,
 }
 
 impl LastLeaderContact {
-    pub(super) fn new() -> Self {
+    pub(super) fn new(lag: Arc<LagTracker>) -> Self {
         Self {
             heard: Mutex::new(Instant::now()),
             handing_over: AtomicBool::new(false),
+            offered_term: AtomicU64::new(0),
+            write_delay_ms: AtomicU32::new(0),
+            lag,
         }
+    }
+
+    pub(super) fn tracker(&self) -> &Arc<LagTracker> {
+        &self.lag
+    }
+
+    pub(super) fn write_delay(&self) -> Duration {
+        Duration::from_millis(self.write_delay_ms.load(Ordering::Relaxed).into())
+    }
+
+    pub(super) fn set_write_delay(&self, delay_ms: u32) {
+        self.write_delay_ms.store(delay_ms, Ordering::Relaxed);
+    }
+
+    pub(super) fn record_offer(&self, term: u64) {
+        self.offered_term.store(term, Ordering::Relaxed);
+    }
+
+    /// Whether the previous leader chose this server to lead in this term.
+    pub(super) fn was_offered(&self, term: u64) -> bool {
+        self.offered_term.load(Ordering::Relaxed) == term
     }
 
     /// Time since this server received the last message from a Raft leader.
@@ -38,12 +71,14 @@ impl LastLeaderContact {
     }
 
     /// Records that a leader sent a message. Messages of leaders from earlier terms are ignored.
-    pub(super) fn record_message(&self, raft: &RaftEngine, leader: &RaftVote) {
+    pub(super) fn record_message(&self, raft: &RaftEngine, request: &RaftAppendRequest) {
         let term = raft.server_metrics().pick(|now| now.vote.leader_id.term);
-        if leader.leader_id.term < term {
+        if request.vote.leader_id.term < term {
             return;
         }
         *self.heard.lock() = Instant::now();
+        self.lag.record_leader_message();
+        self.lag.record_commit(&request.vote, request.leader_commit);
     }
 
     /// Records that the leader has announced to hand over leadership.

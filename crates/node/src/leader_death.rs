@@ -37,6 +37,7 @@ use tracing::{debug, info};
 
 use super::{
     compare_clocks::LatestClockSkewStatus,
+    lag::LagTracker,
     metrics::Pick as _,
     round_trips::RoundTrips,
     succession::{FollowedLeader, Succession, election_delay},
@@ -106,6 +107,7 @@ impl Disconnects {
 pub(super) async fn watch_for_deaths(
     raft: RaftEngine,
     deaths: Arc<LeaderDeathDetector>,
+    tracker: Arc<LagTracker>,
     network: Arc<dyn Network>,
     succession: Arc<Succession>,
     own_clock: Arc<LatestClockSkewStatus>,
@@ -143,7 +145,7 @@ pub(super) async fn watch_for_deaths(
         // before it died.
         let turn = election_delay(&round_trips, leader.id);
         if succession
-            .run_elections(&raft, &leader, &own_clock, turn)
+            .run_elections(&raft, &leader, &own_clock, tracker.lag(), turn)
             .await
             .is_err()
         {

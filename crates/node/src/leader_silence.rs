@@ -40,7 +40,7 @@ pub(super) async fn watch_for_silence(
         if let Some(leader) = leader
             && let turn = election_delay(&round_trips, leader.id).max(heartbeat / 4)
             && succession
-                .run_elections(&raft, &leader, &own_clock, turn)
+                .run_elections(&raft, &leader, &own_clock, contact.tracker().lag(), turn)
                 .await
                 .is_err()
         {

@@ -11,6 +11,7 @@
 //! - Storage interface of `openraft`: `log_store`, `state_machine`, `checkpoints`, `snapshot`. `log_scrub` removes
 //!   damaged files of the log.
 //! - Elections: `leader_death`, `leader_silence`, `succession`, `send_heartbeats`, `standing_channels`, `stall`.
+//! - Whether a server is current: `lag`, which `readiness` and `handover` use.
 //! - Linearizable reads: `read_barrier`, `ask_voters`, `last_vote`. Reads without a message: `read_lease`.
 //! - Requests that reach a follower: `leader_operations`, `leader_channel`, `answer_followers`.
 //! - Members: `membership`, `joint_consensus`, `member_registry`, `greetings`, `divergence`.
@@ -36,7 +37,9 @@ mod fetch_state;
 #[cfg(any(test, feature = "fuzzing"))]
 pub mod fuzzing;
 mod greetings;
+mod handover;
 mod joint_consensus;
+mod lag;
 mod last_vote;
 mod leader_channel;
 mod leader_contact;
@@ -58,6 +61,7 @@ mod peer_service;
 mod peer_status;
 mod read_barrier;
 mod read_lease;
+mod readiness;
 mod receive_snapshot;
 mod revision_waiters;
 mod round_trips;
@@ -92,7 +96,7 @@ use std::{
 
 use bytes::Bytes;
 use openraft::{
-    Instant as _, RaftMetrics,
+    RaftMetrics,
     async_runtime::watch::WatchReceiver as _,
     errors::{ClientWriteError, RaftError},
     type_config::alias::WatchReceiverOf,
@@ -119,6 +123,7 @@ use self::{
     dialer::PeerDialer,
     disk_space::FreeDiskSpaceMonitor,
     leader_channel::RequestToLeaderForwarder,
+    leader_contact::LastLeaderContact,
     leader_death::LeaderDeathDetector,
     member_registry::ClusterMemberRegistry,
     metrics::Pick as _,
@@ -145,6 +150,7 @@ pub use self::{
     peer_service::{PeerCertificateName, PeerService},
     peer_status::{ServerStatusCallback, ServerStatusForPeers},
     read_lease::Freshness,
+    readiness::NotReady,
     start::{ServerStartError, StartingClusterNode},
     start_refusal::StartRefusal,
     tasks::is_panic,
@@ -172,6 +178,12 @@ pub struct ServerStatus {
     pub committed: u64,
     /// The server's revision: the log index of the last applied entry.
     pub applied: u64,
+    /// Time for which the oldest committed entry has been waiting to be applied.
+    pub apply_lag: Duration,
+    /// Time by which each bulk write is delayed because all followers are behind.
+    pub write_delay: Duration,
+    /// Whether the server can serve requests promptly.
+    pub is_ready: bool,
     /// Index of the last log entry that the server's last checkpoint includes.
     pub checkpoint: u64,
     /// Index of the last entry that was removed from the beginning of the Raft log.
@@ -260,6 +272,7 @@ struct RunningRaftNodeInner {
     shortage: watch::Receiver<Option<Arc<VotersShortOfDiskSpace>>>,
     secrets: Arc<ClusterSecretStore>,
     deaths: Arc<LeaderDeathDetector>,
+    contact: Arc<LastLeaderContact>,
     barrier: ReadBarrier,
     leases: Arc<Leases>,
     leader: RequestToLeaderForwarder,
@@ -500,6 +513,9 @@ impl RaftNode {
             last_log: metrics.last_log_index.unwrap_or(0),
             committed: index(metrics.local_committed),
             applied: index(metrics.last_applied),
+            apply_lag: self.inner.contact.tracker().lag().time,
+            write_delay: self.write_delay(),
+            is_ready: self.check_ready().is_ok(),
             checkpoint: self.inner.store.durable().applied.map_or(0, |at| at.index),
             purged: index(metrics.purged),
             accounts,
@@ -596,26 +612,6 @@ impl RaftNode {
 
     fn dialer(&self) -> &PeerDialer {
         &self.inner.dialer
-    }
-
-    /// The voter with the longest log, apart from this server. Only voters that recently answered a heartbeat are
-    /// considered.
-    fn successor(&self) -> Option<ClusterMember> {
-        let state = self.state();
-        let metrics = self.inner.raft.metrics().pick(Clone::clone);
-        let replication = metrics.replication.as_ref()?;
-        let heartbeats = metrics.heartbeat.as_ref()?;
-        let lately = Duration::from_millis(self.inner.config.timing.election_max_ms);
-        let answered = |id: u64| {
-            let last = heartbeats.get(&id).copied().flatten();
-            last.is_some_and(|at| at.elapsed() < lately)
-        };
-        state
-            .servers
-            .iter()
-            .filter(|member| member.voter && member.id != state.this && answered(member.id))
-            .max_by_key(|member| replication.get(&member.id).copied().flatten())
-            .cloned()
     }
 
     fn not_leader(&self, leader: Option<u64>) -> ServerUnavailable {

@@ -25,6 +25,7 @@ use tokio::{
 
 use super::{
     checkpoints::LastSyncedRaftLogIndex,
+    lag::LagTracker,
     last_vote::LastRaftVoteToPersist,
     types::{RaftEntry, RaftLogId, RaftVote, TypeConfig},
     wire,
@@ -45,6 +46,7 @@ const UNLOADED_BYTES_MIN: usize = 4 << 10;
 pub(crate) struct RaftLogStore {
     log: Arc<dyn DurableRaftLog>,
     given: Arc<LastRaftVoteToPersist>,
+    lag: Arc<LagTracker>,
     flushed: LastSyncedRaftLogIndex,
     /// One permit for each byte of entries that may wait for the disk.
     unsynced_bytes: Arc<Semaphore>,
@@ -59,6 +61,7 @@ impl RaftLogStore {
     pub(super) fn new(
         log: Arc<dyn DurableRaftLog>,
         given: Arc<LastRaftVoteToPersist>,
+        lag: Arc<LagTracker>,
         threads: Arc<dyn Executor>,
         fault: watch::Sender<Option<Fault>>,
     ) -> Self {
@@ -71,6 +74,7 @@ impl RaftLogStore {
         Self {
             log,
             given,
+            lag,
             flushed,
             unsynced_bytes: Arc::new(Semaphore::new(UNSYNCED_BYTES_MAX)),
             threads,
@@ -81,6 +85,11 @@ impl RaftLogStore {
     /// The index up to which the Raft log is synced to disk.
     pub(super) fn flushed(&self) -> &LastSyncedRaftLogIndex {
         &self.flushed
+    }
+
+    /// Records that the state has all entries up to this one.
+    pub(super) fn record_applied(&self, index: u64) {
+        self.lag.record_applied(index);
     }
 
     /// Reads the command of an entry that `entries_stream` has returned without it.
@@ -221,6 +230,9 @@ impl RaftLogStorage<TypeConfig> for RaftLogStore {
     }
 
     async fn save_committed(&mut self, committed: Option<RaftLogId>) -> Result<(), io::Error> {
+        if let Some(leader) = self.given.get() {
+            self.lag.record_commit(&leader, committed);
+        }
         match committed {
             Some(committed) => self.log.save_committed(wire::log_pos(&committed)),
             None => Ok(()),

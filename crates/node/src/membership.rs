@@ -17,11 +17,8 @@ use openraft::{
 use quorid_directory::{Command, CommandOutcome, FeatureLevel};
 use quorid_net::{named_server::NamedServer, tls::lacks_host};
 use quorid_storage::Fault;
-use tokio::{
-    sync::MutexGuard,
-    time::{sleep, timeout},
-};
-use tracing::{info, warn};
+use tokio::{sync::MutexGuard, time::timeout};
+use tracing::warn;
 
 use super::{
     RaftNode,
@@ -42,9 +39,6 @@ const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(30);
 /// Time-out for committing a change of the cluster's membership. The outcome of the change is
 /// unknown after that.
 pub(super) const CHANGE_TIMEOUT: Duration = Duration::from_secs(20);
-
-/// Time-out for handing leadership to another server.
-const TRANSFER_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Reason why the members of the cluster were not changed.
 #[derive(Debug, Clone, thiserror::Error)]
@@ -265,8 +259,7 @@ impl RaftNode {
         .await
     }
 
-    /// Hands leadership to the member with this name, or without a name to the voter with the
-    /// longest log.
+    /// Hands leadership to the member with this name, or without a name to the most current voter.
     pub async fn transfer_leadership(&self, to: Option<&str>) -> Result<(), MembershipError> {
         let target = match to {
             Some(name) => self.member(name)?,
@@ -346,41 +339,6 @@ impl RaftNode {
             ));
         }
         Ok(bootstrap::level(hello.level))
-    }
-
-    /// Hands leadership of the cluster to another server. Repeats the request until another server
-    /// leads, or a time-out is over. Returns true if another server leads.
-    pub(super) async fn hand_over(&self, target: &ClusterMember) -> bool {
-        info!(
-            event = "handing_over",
-            to = target.server.name,
-            "handing leadership to {}",
-            target.server.name
-        );
-        let mut cluster = self.cluster();
-        let this = self.state().this;
-        let gone = cluster.wait_for(|state| state.leader.is_some_and(|leader| leader != this));
-        let said = async {
-            // If the disk of the next leader is slow, its first election may time out. So the request to take over
-            // leadership is repeated.
-            let again = Duration::from_millis(self.config().timing.election_min_ms);
-            while self
-                .raft()
-                .trigger()
-                .transfer_leader(target.id)
-                .await
-                .is_ok()
-            {
-                sleep(again).await;
-            }
-        };
-        let handed_over = async {
-            tokio::select! {
-                gone = gone => gone.is_ok(),
-                () = said => false,
-            }
-        };
-        timeout(TRANSFER_TIMEOUT, handed_over).await == Ok(true)
     }
 
     /// Sends a greeting message to a server at these addresses. Checks that the addresses are those

@@ -44,6 +44,7 @@ use tonic::{
 use self::answers::{AppendResponses, SentAppendRequestCount};
 use super::{
     dialer::PeerDialer,
+    lag::followers::FollowerLags,
     member_registry::ClusterMemberRegistry,
     send_heartbeats::HeartbeatSender,
     send_snapshot::{SNAPSHOT_STEP_TIMEOUT, snapshot_head, snapshot_parts, stalled},
@@ -92,6 +93,7 @@ pub(crate) struct PeerClientFactory {
     roll: Arc<ClusterMemberRegistry>,
     patience: Duration,
     told: AnnouncedCommit,
+    followers: Arc<FollowerLags>,
     succession: Arc<Succession>,
 }
 
@@ -130,6 +132,7 @@ impl PeerClientFactory {
             roll,
             patience,
             told: AnnouncedCommit::default(),
+            followers: Arc::new(FollowerLags::new(patience)),
             succession,
         }
     }
@@ -143,6 +146,10 @@ impl PeerClientFactory {
     /// The highest commit index that this server has sent to any follower.
     pub(super) fn sent_commit_index(&self) -> &AnnouncedCommit {
         &self.told
+    }
+
+    pub(super) fn followers(&self) -> &Arc<FollowerLags> {
+        &self.followers
     }
 
     /// The connections to other voters that are kept open for a failover.
@@ -367,7 +374,11 @@ impl RaftNetworkV2<TypeConfig> for RaftPeerClient {
             return Err(RPCError::Network(NetworkError::from_string(what)));
         };
         self.peers.told.note(&rpc);
-        heartbeats.ask(&rpc).await
+        let followers = &self.peers.followers;
+        let response = heartbeats.ask(&rpc, followers.write_delay()).await;
+        let (outcome, lag) = response.inspect_err(|_| followers.forget(self.target))?;
+        followers.record(self.target, lag);
+        Ok(outcome)
     }
 
     fn stream_append<'s, S>(

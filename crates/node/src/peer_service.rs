@@ -26,6 +26,7 @@ use super::{
     compare_sums,
     disk_space::FreeDiskSpaceMonitor,
     divergence::DivergenceDetector,
+    lag::LagTracker,
     last_vote::LastRaftVoteToPersist,
     leader_contact::LastLeaderContact,
     leader_death::LeaderDeathDetector,
@@ -116,7 +117,9 @@ impl PeerService {
             )),
             succession: Arc::new(Succession::new(config.timing, Arc::clone(&given))),
             given,
-            leader: Arc::new(LastLeaderContact::new()),
+            leader: Arc::new(LastLeaderContact::new(Arc::new(LagTracker::new(
+                config.timing,
+            )))),
             deaths: Arc::default(),
             clock: Arc::clone(&outside.clock),
             room: Arc::new(FreeDiskSpaceMonitor::new(Arc::clone(&outside.disk), config)),
@@ -389,7 +392,7 @@ impl Peer for PeerService {
             let request = request.filter(|it| check_vote(&engine, from, &it.vote).is_ok());
             let request = request.filter(|it| divergence.check_append(it).is_ok());
             if let Some(request) = &request {
-                leader.record_message(&engine, &request.vote);
+                leader.record_message(&engine, request);
             }
             std::future::ready(request)
         });
@@ -414,14 +417,19 @@ impl Peer for PeerService {
                 let request = wire::heartbeat_from(&message)?;
                 check_vote(&raft, from, &request.vote)?;
                 divergence.check_append(&request)?;
-                leader.record_message(&raft, &request.vote);
+                leader.record_message(&raft, &request);
+                leader.set_write_delay(message.write_delay_ms);
                 Ok((message.id, request))
             });
             let raft = raft.clone();
+            let tracker = Arc::clone(leader.tracker());
             async move {
                 let (id, request) = checked?;
                 let outcome = raft.append_entries(request).await.or_unavailable()?;
-                Ok(wire::heartbeat_outcome_message(id, outcome))
+                Ok(proto::HeartbeatResponse {
+                    lag: Some(wire::lag_message(tracker.lag())),
+                    ..wire::heartbeat_outcome_message(id, outcome)
+                })
             }
         });
         Ok(Response::new(answers.boxed()))
@@ -494,6 +502,9 @@ impl Peer for PeerService {
         check_vote(raft, from, &leader)?;
         let last = message.last_log_id.map(wire::log_id_from);
         let request = TransferLeaderRequest::new(leader, message.to, last);
+        if message.to == self.inner.roll.id() {
+            self.inner.leader.record_offer(leader.leader_id.term + 1);
+        }
         self.inner.leader.hear_handing_over();
         let response = raft
             .handle_transfer_leader(request)

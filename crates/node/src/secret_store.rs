@@ -19,6 +19,8 @@ pub(super) struct ClusterSecretStore {
     current: watch::Receiver<Option<[u8; 16]>>,
     /// The cluster secrets on this server's disk, the newest first.
     stored: RwLock<Vec<Arc<ClusterSecret>>>,
+    /// Fingerprint of a secret that no reachable member has.
+    lost: Mutex<Option<[u8; 16]>>,
     /// Lock that is held while the secrets on disk are changed.
     changing: Mutex<()>,
     /// Channel for reporting a disk error, which stops the server.
@@ -55,9 +57,21 @@ impl ClusterSecretStore {
             threads,
             current,
             stored: RwLock::new(stored),
+            lost: Mutex::default(),
             changing: Mutex::new(()),
             fault,
         }
+    }
+
+    /// Whether the current secret is missing, but may still arrive from another member.
+    pub(super) fn is_fetching(&self) -> bool {
+        let current = *self.current.borrow();
+        current.is_some_and(|current| self.get(current).is_none()) && current != *self.lost.lock()
+    }
+
+    /// Stops [`is_fetching`](Self::is_fetching) for a secret. The directory works without it.
+    pub(super) fn mark_lost(&self, fingerprint: [u8; 16]) {
+        *self.lost.lock() = Some(fingerprint);
     }
 
     /// Fingerprint of the current cluster secret, according to the replicated state. The receiver

@@ -4,6 +4,8 @@
 //! A follower whose responses are lost therefore gets no more heartbeats, and stops renewing the
 //! lease of a leader that cannot commit with it.
 
+use std::time::Duration;
+
 use openraft::{
     errors::{NetworkError, RPCError, Unreachable},
     raft::AppendError,
@@ -12,6 +14,7 @@ use tokio::sync::watch;
 use tonic::Streaming;
 
 use super::{
+    lag::Lag,
     network::{PeerGrpcClient, RaftRpcError, rpc_error},
     newest::newest,
     types::{RaftAppendRequest, RaftStreamAppendResult},
@@ -45,13 +48,17 @@ impl HeartbeatSender {
     pub(super) async fn ask(
         &mut self,
         request: &RaftAppendRequest,
-    ) -> Result<RaftStreamAppendResult, RaftRpcError> {
+        write_delay: Duration,
+    ) -> Result<(RaftStreamAppendResult, Option<Lag>), RaftRpcError> {
         if !request.entries.is_empty() {
             let what = "a heartbeat has no entries";
             return Err(RPCError::Network(NetworkError::from_string(what)));
         }
         self.last_id += 1;
-        let message = wire::heartbeat_message(self.last_id, request);
+        let message = proto::HeartbeatRequest {
+            write_delay_ms: write_delay.as_millis() as u32,
+            ..wire::heartbeat_message(self.last_id, request)
+        };
         let mut stream = self.send(message).await?;
         let response = stream.responses.message().await;
         let response = response
@@ -59,7 +66,7 @@ impl HeartbeatSender {
             .ok_or_else(|| Unreachable::from_string("the server ended the stream of heartbeats"))?;
         let outcome = outcome(&message, response)?;
         self.stream = Some(stream);
-        Ok(outcome)
+        Ok((outcome, response.lag.map(wire::lag_from)))
     }
 
     async fn send(

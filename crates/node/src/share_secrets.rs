@@ -142,6 +142,12 @@ pub(super) async fn fetch_current(
             Err(_) => return,
         }
         rounds += 1;
+        let is_alone = current_members(&raft)
+            .nodes()
+            .all(|(id, _)| *id == peers.this());
+        if is_alone || rounds == WARNING_ROUND {
+            secrets.mark_lost(missing);
+        }
         if rounds == WARNING_ROUND {
             warn!(
                 event = "secret_missing",

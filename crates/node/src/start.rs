@@ -27,7 +27,7 @@ use super::{
     compare_clocks::{self, LatestClockSkewStatus},
     compare_sums,
     dialer::PeerDialer,
-    disk_space, fetch_state, greetings, joint_consensus,
+    disk_space, fetch_state, greetings, handover, joint_consensus,
     last_vote::LastRaftVoteToPersist,
     leader_channel::RequestToLeaderForwarder,
     leader_death, leader_silence, log_scrub,
@@ -246,6 +246,7 @@ impl StartingClusterNode {
         let log_store = RaftLogStore::new(
             Arc::clone(&log),
             Arc::clone(gate.given()),
+            Arc::clone(gate.leader().tracker()),
             Arc::clone(&outside.threads),
             fault.clone(),
         );
@@ -421,6 +422,7 @@ impl RaftNode {
         tasks.spawn(watch_cluster(
             raft.clone(),
             Arc::clone(gate.leader()),
+            Arc::clone(peers.followers()),
             cluster_id.to_owned(),
             lease,
             state,
@@ -436,6 +438,7 @@ impl RaftNode {
         tasks.spawn(leader_death::watch_for_deaths(
             raft.clone(),
             Arc::clone(gate.deaths()),
+            Arc::clone(gate.leader().tracker()),
             Arc::clone(dialer.network()),
             Arc::clone(gate.succession()),
             Arc::clone(&own_clock),
@@ -540,6 +543,10 @@ impl RaftNode {
         tasks.spawn_on(rounds, &threads.connection_runtime());
         let inner = Arc::new_cyclic(|node| {
             tasks.spawn(stall::watch(WeakRaftNodeHandle(node.clone())));
+            tasks.spawn(handover::yield_if_behind(
+                WeakRaftNodeHandle(node.clone()),
+                cluster.clone(),
+            ));
             tasks.spawn(read_lease::renew(
                 WeakRaftNodeHandle(node.clone()),
                 Arc::clone(&leases),
@@ -564,6 +571,7 @@ impl RaftNode {
                 shortage: shortages,
                 secrets,
                 deaths: Arc::clone(gate.deaths()),
+                contact: Arc::clone(gate.leader()),
                 barrier,
                 leases,
                 leader,

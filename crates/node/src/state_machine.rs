@@ -104,6 +104,9 @@ impl DirectoryRaftStateMachine {
             // The engine must end by a panic too, because only then the server may restart.
             let (answers, rest) = applied.expect("applying commands does not panic")?;
             waiting = rest;
+            if let Some((index, _)) = self.store.last_sum() {
+                self.log.record_applied(index);
+            }
             for (responder, reply, impact) in answers {
                 responder.send(AppliedLogEntryResult {
                     reply,
@@ -236,6 +239,8 @@ impl RaftStateMachine<TypeConfig> for DirectoryRaftStateMachine {
 
     async fn applied_state(&mut self) -> Result<(Option<RaftLogId>, StoredMembership), io::Error> {
         let durable = self.read(|store| store.read()?.position()).await?;
+        self.log
+            .record_applied(durable.applied.map_or(0, |at| at.index));
         Ok(position(&durable)?)
     }
 
@@ -299,6 +304,7 @@ impl RaftStateMachine<TypeConfig> for DirectoryRaftStateMachine {
         };
         let durable = self.threads.run_in_pool(install).await??;
         let revision = durable.applied.map_or(0, |at| at.index);
+        self.log.record_applied(revision);
         info!(
             event = "snapshot_installed",
             revision, "snapshot installed at revision {revision}"

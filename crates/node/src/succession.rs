@@ -13,8 +13,8 @@
 //! - A voter that has granted a pre-vote skips its turns for a while.
 //! - A voter that has voted asks for no pre-vote until the candidate has had time for its fsyncs.
 //!
-//! A new leader answers nobody until it has applied its log. So a voter that is far behind with that, as after a restart,
-//! lets the others go first.
+//! A new leader answers nobody until it has applied its log. So a voter that is not current, as after a restart,
+//! lets the others go first. If it wins anyway because its log is the longest, see `handover`.
 //!
 //! Safety does not depend on this order, because votes follow the rules of Raft.
 
@@ -30,6 +30,7 @@ use tokio::{
 use super::{
     Timing,
     compare_clocks::LatestClockSkewStatus,
+    lag::Lag,
     last_vote::LastRaftVoteToPersist,
     metrics::Pick as _,
     round_trips::RoundTrips,
@@ -40,9 +41,7 @@ use super::{
 /// between servers in one data center.
 const ELECTION_DELAY_MIN: Duration = Duration::from_millis(15);
 
-/// Number of entries that a voter may have left to apply and still take its usual turn: about a tenth of a second of work.
-const BACKLOG_MAX: u64 = 1_000;
-/// Time that a voter with a larger backlog leaves to the others.
+/// Time that a voter which is not current leaves to the others.
 const BACKLOG_DELAY: Duration = Duration::from_millis(100);
 
 /// Delay between the elections of two followers. The first one's pre-vote and its request for votes must arrive within
@@ -126,18 +125,15 @@ impl Succession {
         raft: &RaftEngine,
         leader: &FollowedLeader,
         own_clock: &LatestClockSkewStatus,
+        lag: Lag,
         turn: Duration,
     ) -> Result<(), Fatal<TypeConfig>> {
         if own_clock.is_wrong() {
             return Ok(());
         }
-        let backlog = raft.data_metrics().pick(|now| {
-            let [logged, applied] =
-                [now.last_log, now.last_applied].map(|id| id.map_or(0, |id| id.index));
-            logged.saturating_sub(applied)
-        });
         let end = Instant::now() + Duration::from_millis(self.timing.election_max_ms);
-        let mut pause = self.claim(end, backlog, turn * leader.successors) + turn * leader.position;
+        let mut pause =
+            self.claim(end, lag.is_current(), turn * leader.successors) + turn * leader.position;
         loop {
             let _elapsed = timeout(pause, self.outranked.notified()).await;
             let vote = raft.server_metrics().pick(|now| now.vote);
@@ -154,11 +150,11 @@ impl Succession {
 
     /// Begins to seek the succession until `end`. Returns the delay of this server's turns. `round` is the time in which all
     /// voters have had a turn.
-    fn claim(&self, end: Instant, backlog: u64, round: Duration) -> Duration {
-        let delay = if backlog > BACKLOG_MAX {
-            BACKLOG_DELAY.max(round)
-        } else {
+    fn claim(&self, end: Instant, is_current: bool, round: Duration) -> Duration {
+        let delay = if is_current {
             Duration::ZERO
+        } else {
+            BACKLOG_DELAY.max(round)
         };
         let mut turns = self.turns.lock();
         turns.claims_until = Some(end);

@@ -10,6 +10,7 @@ mod flaky_network;
 mod hand_over;
 mod harness;
 mod heartbeats;
+mod lag;
 mod large_commands;
 mod late_snapshot;
 mod leader_death;
@@ -38,7 +39,9 @@ use quorid_storage::{DataDirectory, Disk, LogOptions, StateStoreOptions, StoredR
 use tempfile::TempDir;
 
 use super::{
+    RaftTimingPreset,
     checkpoints::LastSyncedRaftLogIndex,
+    lag::LagTracker,
     log_store::RaftLogStore,
     state_machine::DirectoryRaftStateMachine,
     types::{RaftVote, TypeConfig},
@@ -71,6 +74,7 @@ fn open(folder: &TempDir) -> (RaftLogStore, DirectoryRaftStateMachine) {
     let log = RaftLogStore::new(
         log,
         Arc::default(),
+        Arc::new(LagTracker::new(RaftTimingPreset::Lan.timing())),
         Arc::new(CallerThreadExecutor),
         Default::default(),
     );

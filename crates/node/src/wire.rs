@@ -1,7 +1,10 @@
 //! Conversion between the types of the Raft engine and protobuf messages. The messages are sent to
 //! other servers. Log positions and memberships are also stored on disk in this form.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 use bytes::Bytes;
 use openraft::{EntryPayload, entry::RaftEntry as _, impls::leader_id_std, raft::AppendError};
@@ -11,6 +14,7 @@ use quorid_net::named_server::NamedServer;
 use quorid_state::{first_level, proto as state};
 use quorid_storage::{Fault, LogPayload, RaftLogPosition, StoredRaftVote};
 
+use super::lag::Lag;
 use super::types::{
     EncodedLogCommand, RaftAppendRequest, RaftEntry, RaftLogId, RaftMember, RaftMembership,
     RaftSnapshotMetadata, RaftStreamAppendResult, RaftVote, StoredMembership,
@@ -277,6 +281,7 @@ pub(crate) fn heartbeat_message(id: u64, request: &RaftAppendRequest) -> proto::
         vote: Some(vote_message(&request.vote)),
         prev_log_id: request.prev_log_id.as_ref().map(log_id_message),
         leader_commit: request.leader_commit.as_ref().map(log_id_message),
+        write_delay_ms: 0,
     }
 }
 
@@ -356,6 +361,25 @@ pub(crate) fn heartbeat_outcome_message(
     proto::HeartbeatResponse {
         id,
         outcome: Some(append_result_message(outcome)),
+        lag: None,
+    }
+}
+
+pub(crate) fn lag_message(lag: Lag) -> proto::Lag {
+    proto::Lag {
+        applied: lag.applied,
+        entries: lag.entries,
+        time_ms: lag.time.as_millis() as u64,
+        has_caught_up: lag.has_caught_up,
+    }
+}
+
+pub(crate) fn lag_from(message: proto::Lag) -> Lag {
+    Lag {
+        applied: message.applied,
+        entries: message.entries,
+        time: Duration::from_millis(message.time_ms),
+        has_caught_up: message.has_caught_up,
     }
 }
 

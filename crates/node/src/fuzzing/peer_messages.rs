@@ -139,7 +139,11 @@ fn heartbeat(message: &proto::HeartbeatRequest) {
     match wire::heartbeat_from(message) {
         Ok(request) => {
             assert!(request.entries.is_empty(), "entries come elsewhere");
-            assert_eq!(wire::heartbeat_message(message.id, &request), *message);
+            let expected = proto::HeartbeatRequest {
+                write_delay_ms: 0,
+                ..*message
+            };
+            assert_eq!(wire::heartbeat_message(message.id, &request), expected);
         }
         Err(_) => assert_eq!(message.vote, None),
     }

@@ -114,11 +114,11 @@ async fn a_voter_with_a_backlog_lets_later_ones_with_the_same_log_go_first() {
     let round = Duration::from_millis(30);
     let end = || Instant::now() + Duration::from_millis(350);
     let ready = succession();
-    assert_eq!(ready.claim(end(), BACKLOG_MAX, round), Duration::ZERO);
+    assert_eq!(ready.claim(end(), true, round), Duration::ZERO);
     assert!(!grants(&ready, true, 10));
 
     let behind = succession();
-    assert_eq!(behind.claim(end(), BACKLOG_MAX + 1, round), BACKLOG_DELAY);
+    assert_eq!(behind.claim(end(), false, round), BACKLOG_DELAY);
     assert!(grants(&behind, true, 10));
     assert!(!grants(&behind, true, 9), "a shorter log cannot win");
     advance(BACKLOG_DELAY).await;

@@ -1,0 +1,73 @@
+//! The lag of the followers as the leader knows it, and the back-pressure that results from it.
+
+use std::{collections::BTreeMap, time::Duration};
+
+use parking_lot::Mutex;
+use tokio::time::Instant;
+
+use super::{CURRENT_MAX, Lag};
+
+/// Longest delay of one bulk write. Writes are slowed rather than stopped, because after a
+/// failover the only other voter may need seconds to catch up.
+const DELAY_MAX: Duration = Duration::from_millis(250);
+/// Ratio of the excess lag to the delay. A few milliseconds let an equally fast follower gain.
+const LAG_PER_DELAY: u32 = 16;
+
+/// The followers' latest heartbeat responses.
+pub(crate) struct FollowerLags {
+    /// Age at which a response no longer counts.
+    lease: Duration,
+    state: Mutex<State>,
+}
+
+#[derive(Default)]
+struct State {
+    voters: Vec<u64>,
+    /// Servers before 0.5 report no lag.
+    responses: BTreeMap<u64, (Instant, Option<Lag>)>,
+}
+
+impl FollowerLags {
+    pub(crate) fn new(lease: Duration) -> Self {
+        Self {
+            lease,
+            state: Mutex::default(),
+        }
+    }
+
+    pub(crate) fn set_voters(&self, voters: Vec<u64>) {
+        self.state.lock().voters = voters;
+    }
+
+    pub(crate) fn record(&self, follower: u64, lag: Option<Lag>) {
+        self.state
+            .lock()
+            .responses
+            .insert(follower, (Instant::now(), lag));
+    }
+
+    /// Drops the response of a follower that has become unreachable.
+    pub(crate) fn forget(&self, follower: u64) {
+        self.state.lock().responses.remove(&follower);
+    }
+
+    /// The other voters that respond, with their lag if they report it.
+    pub(crate) fn voters(&self) -> Vec<(u64, Option<Lag>)> {
+        let state = self.state.lock();
+        let recent = |id: &u64| {
+            let (time, lag) = state.responses.get(id)?;
+            (time.elapsed() < self.lease).then_some((*id, *lag))
+        };
+        state.voters.iter().filter_map(recent).collect()
+    }
+
+    /// The delay of a bulk write. It follows the best voter, so one slow follower slows nobody.
+    pub(crate) fn write_delay(&self) -> Duration {
+        let times = self
+            .voters()
+            .into_iter()
+            .map(|(_, lag)| lag.unwrap_or_default().time);
+        let excess = times.min().unwrap_or_default().saturating_sub(CURRENT_MAX);
+        (excess / LAG_PER_DELAY).min(DELAY_MAX)
+    }
+}
