@@ -155,6 +155,9 @@ pub struct Metrics {
     checkpoint: IntGauge,
     purged: IntGauge,
     lag: IntGauge,
+    lag_ms: IntGauge,
+    write_delay_ms: IntGauge,
+    ready: IntGauge,
     accounts: IntGauge,
     groups: IntGauge,
     disk_bytes: IntGauge,
@@ -377,6 +380,18 @@ impl Metrics {
                 "Last entry that is no longer in the log",
             ),
             lag: gauge("quorid_apply_lag", "Entries committed, but not applied yet"),
+            lag_ms: gauge(
+                "quorid_apply_lag_milliseconds",
+                "Time for which the oldest committed entry has been waiting to be applied",
+            ),
+            write_delay_ms: gauge(
+                "quorid_write_delay_milliseconds",
+                "Delay of each bulk write while all followers are behind",
+            ),
+            ready: gauge(
+                "quorid_ready",
+                "1 if this server has a leader and keeps up with it",
+            ),
             accounts: gauge("quorid_accounts", "Accounts in the directory"),
             groups: gauge("quorid_groups", "Groups in the directory"),
             deleted: gauge(
@@ -566,6 +581,9 @@ impl Metrics {
         set(&self.checkpoint, status.checkpoint);
         set(&self.purged, status.purged);
         set(&self.lag, status.committed.saturating_sub(status.applied));
+        set(&self.lag_ms, status.apply_lag.as_millis() as u64);
+        set(&self.write_delay_ms, status.write_delay.as_millis() as u64);
+        set(&self.ready, status.is_ready.into());
         set(&self.accounts, status.accounts);
         set(&self.groups, status.groups);
         set(&self.deleted, status.deleted);

@@ -1,10 +1,10 @@
-//! Standard health service `grpc.health.v1.Health`. Its status is "serving" while this server knows the Raft leader and
-//! is not shutting down.
+//! Standard health service `grpc.health.v1.Health`. Its status follows `/readyz`.
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 use quorid_frontend::{Frontend, methods::API_SERVICES};
 use quorid_net::ports::ShutdownPhase;
+use tokio::time::sleep;
 use tonic_health::{
     ServingStatus,
     pb::health_server::{Health, HealthServer},
@@ -13,6 +13,8 @@ use tonic_health::{
 
 /// Service name that stands for the whole server in health checks.
 const WHOLE_SERVER: &str = "";
+/// Interval at which a ready server checks that it still is.
+const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Creates the gRPC health service and starts a task that updates its status.
 pub(super) fn service(frontend: &Arc<Frontend>) -> HealthServer<impl Health> {
@@ -22,12 +24,12 @@ pub(super) fn service(frontend: &Arc<Frontend>) -> HealthServer<impl Health> {
 }
 
 async fn follow(frontend: Arc<Frontend>, reporter: HealthReporter) {
-    let mut cluster = frontend.service.cluster().watch();
+    let cluster = frontend.service.cluster();
     let mut phase = frontend.phase.clone();
     loop {
-        let knows_leader = cluster.borrow_and_update().leader_member().is_some();
+        let is_ready = cluster.check_ready().is_ok();
         let serves = *phase.borrow_and_update() == ShutdownPhase::Serving;
-        let status = if knows_leader && serves {
+        let status = if is_ready && serves {
             ServingStatus::Serving
         } else {
             ServingStatus::NotServing
@@ -36,12 +38,13 @@ async fn follow(frontend: Arc<Frontend>, reporter: HealthReporter) {
         for name in services.chain([WHOLE_SERVER]) {
             reporter.set_service_status(name, status).await;
         }
-        let ended = tokio::select! {
-            changed = cluster.changed() => changed.is_err(),
-            changed = phase.changed() => changed.is_err(),
-        };
-        if ended {
+        if !serves {
             return;
+        }
+        tokio::select! {
+            () = cluster.wait_ready(), if !is_ready => {}
+            () = sleep(CHECK_INTERVAL) => {}
+            changed = phase.changed() => if changed.is_err() { return },
         }
     }
 }

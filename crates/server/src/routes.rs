@@ -113,15 +113,10 @@ fn probes() -> [(&'static str, MethodRouter<Arc<Web>>); 4] {
 
 /// Handles `/readyz`, which succeeds if this server can process requests. Anybody may ask, so it reads nothing of the state.
 async fn ready(State(web): State<Arc<Web>>) -> Response {
-    let cluster = web.service.cluster();
     let reason = if web.phase() != ShutdownPhase::Serving {
-        "not ready: the server is shutting down\n"
-    } else if cluster.watch().borrow().leader.is_none() {
-        "not ready: no leader is known; are a majority of the servers up and connected?\n"
-    } else if cluster.is_stalled() {
-        "not ready: the server applies no changes; does its disk answer?\n"
-    } else if cluster.applied().0 == 0 {
-        "not ready: the server has not applied any log entries yet\n"
+        "not ready: the server is shutting down\n".to_owned()
+    } else if let Err(reason) = web.service.cluster().check_ready() {
+        format!("not ready: {reason}\n")
     } else {
         return serves(&web.service).into_response();
     };

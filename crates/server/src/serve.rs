@@ -17,14 +17,15 @@ use std::{
 
 use anyhow::Context as _;
 use quorid_net::tls::ServerTls;
-use quorid_node::{ObservedCluster, ServerStartError, is_panic};
+use quorid_node::{ServerStartError, is_panic};
 use quorid_runtime::seams::{Seams, SystemClock, SystemThreadExecutor, TcpNetwork, ThreadRandom};
+use quorid_service::DirectoryService;
 use quorid_storage::{DataDirError, DataDirectory, Disk, FULL_DISK_ADVICE, Fault};
 use rustix::{
     fs::Mode,
     process::{Resource, getrlimit, setrlimit},
 };
-use tokio::{signal::unix::SignalKind, sync::watch, time::timeout};
+use tokio::{signal::unix::SignalKind, time::timeout};
 use tracing::{error, info, warn};
 
 pub use self::server::RunningServer;
@@ -248,7 +249,10 @@ async fn serve(
     tokio::spawn(service_manager::keep_alive(move || {
         service.cluster().is_stalled()
     }));
-    tokio::spawn(tell_ready(server.config().clone(), server.cluster()));
+    tokio::spawn(tell_ready(
+        server.config().clone(),
+        Arc::clone(server.service()),
+    ));
     tokio::spawn(service_manager::follow(server.cluster()));
     let ended = tokio::select! {
         signal = signals.next() => {
@@ -285,10 +289,9 @@ async fn serve(
 
 /// Prints one line to standard output when the cluster has a leader and this server can answer
 /// requests.
-async fn tell_ready(
-    config: ValidatedServerConfig,
-    mut cluster: watch::Receiver<Arc<ObservedCluster>>,
-) {
+async fn tell_ready(config: ValidatedServerConfig, service: Arc<DirectoryService>) {
+    service.cluster().wait_ready().await;
+    let mut cluster = service.cluster().watch();
     let Ok(state) = cluster
         .wait_for(|state| state.leader_member().is_some())
         .await

@@ -109,6 +109,16 @@ impl Cluster<'_> {
         self.service.node.shortage()
     }
 
+    /// Succeeds if this server can serve requests promptly.
+    pub fn check_ready(self) -> Result<(), crate::NotReady> {
+        self.service.node.check_ready()
+    }
+
+    /// Waits until this server can serve requests promptly.
+    pub async fn wait_ready(self) {
+        self.service.node.wait_ready().await;
+    }
+
     /// Whether this server has stopped applying changes, as when its disk hangs.
     pub fn is_stalled(self) -> bool {
         self.service.node.is_stalled()

@@ -64,7 +64,7 @@ use parking_lot::Mutex;
 use quorid_directory::Time;
 use quorid_node::RaftNode;
 pub use quorid_node::{
-    ClusterMember, Freshness, IfNotLeader, MembershipError, ObservedCluster, RaftRole,
+    ClusterMember, Freshness, IfNotLeader, MembershipError, NotReady, ObservedCluster, RaftRole,
     ServerStatus, ServerStatusForPeers, ServerUnavailable, StateBackupReader, Timing,
     VotersShortOfDiskSpace,
 };

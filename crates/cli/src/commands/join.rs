@@ -53,7 +53,7 @@ const ASK_EVERY: Duration = Duration::from_millis(200);
 /// command is assumed to have exited. Longer than it needs to find a new leader.
 const MISSING_MAX: Duration = Duration::from_secs(5);
 
-/// Time for a member that is started again to find its leader.
+/// Time for a member to find its leader and catch up. It keeps trying after the command fails.
 const READY_WITHIN: Duration = Duration::from_secs(60);
 
 #[derive(Args, Debug)]
@@ -219,7 +219,7 @@ async fn become_member(
     }
     let started = installed.start()?;
     let refused = match guest.ask(&settled).await {
-        Ok(Some(_)) => return Ok(Some(started)),
+        Ok(Some(_)) => return wait_ready(installed).await.map(|()| Some(started)),
         // The inviting command's answer was lost, for example in a leader failure. The new server
         // is ready, so it has joined the cluster anyway.
         Ok(None) if is_ready(&installed.config()).await => return Ok(Some(started)),
@@ -242,17 +242,23 @@ async fn resume(
         return Ok(None);
     }
     let started = installed.start()?;
+    wait_ready(installed).await?;
+    Ok(Some(started))
+}
+
+/// Waits until the server can serve logins.
+async fn wait_ready(installed: &LocalServerInstallation) -> Result<(), CommandFailure> {
     let until = Instant::now() + READY_WITHIN;
     while !is_ready(&installed.config()).await {
         if Instant::now() >= until {
             let why = "the server is a member of the cluster and was started, but is not ready yet";
-            return Err(
-                CommandFailure::unavailable(Cause::Unavailable, why).hint(installed.log_command())
-            );
+            return Err(CommandFailure::unavailable(Cause::Unavailable, why)
+                .hint(installed.log_command())
+                .hint("run the same command again to keep waiting"));
         }
         sleep(ASK_EVERY).await;
     }
-    Ok(Some(started))
+    Ok(())
 }
 
 async fn join_as_operator(

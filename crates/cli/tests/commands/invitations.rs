@@ -326,6 +326,11 @@ async fn a_join_that_is_killed_after_any_step_goes_on_when_it_is_repeated() {
         let joined = told(&join().wait_with_output().expect("ended")).expect("joined");
         assert!(joined.contains(r#""member":true"#), "{joined}");
     }
+    let health = quorid(&machine.dir)
+        .args(["health", "--config"])
+        .arg(machine.config())
+        .output();
+    told(&health.expect("ended")).expect("ready when join returns");
     assert!(inviting.end().contains("s2"));
     directory.succeed(&["create", "ana", "Ana Lima"]);
     directory.succeed(&["cluster", "verify"]);

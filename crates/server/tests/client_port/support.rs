@@ -418,6 +418,7 @@ pub(crate) async fn start_servers<const N: usize>(
         let mut cluster = server.cluster();
         let led = cluster.wait_for(|state| state.leader_member().is_some());
         led.await.expect("a leader");
+        server.service().cluster().wait_ready().await;
     }
     let servers = servers.into_iter().zip(others).zip(threads);
     let servers = servers.map(|((server, (ldap, http)), threads)| TestServer {
