@@ -11,7 +11,7 @@ use crate::definition::Definition;
 use crate::delegation;
 use crate::deleted::Tombstone;
 use crate::delivery::{ControlRequest, Question, Report, Tick};
-use crate::edit::AttributeEdit;
+use crate::edit::{AttributeEdit, EditAction};
 use crate::factor::{FirstPasskey, Import, NewSecondFactor, SecondFactorLogin};
 use crate::grant::SweepCursor;
 use crate::id::{ObjectId, RequestId};
@@ -22,7 +22,7 @@ use crate::object::{DirectoryObject, ObjectKind, UniqueValueKey};
 use crate::provider;
 use crate::rejection::Rejection;
 use crate::revocation::HolderRevocation;
-use crate::schema::GROUP_NAME;
+use crate::schema::{DISABLED, EXPIRES, GROUP_NAME, ROLE, SSH_PUBLIC_KEY};
 use crate::settings::SettingChange;
 use crate::spelling::aliases;
 use crate::sso::SsoConfiguration;
@@ -284,6 +284,29 @@ pub struct GroupMemberEditOperation<'a> {
 }
 
 impl Operation {
+    /// Whether back-pressure may delay the operation. That excludes logins, and every change that
+    /// may revoke access directly.
+    pub fn is_deferrable(&self) -> bool {
+        let Self::Change {
+            edits,
+            verifier,
+            members,
+            ..
+        } = self
+        else {
+            return matches!(self, Self::Create { .. });
+        };
+        let may_revoke = |edit: &AttributeEdit| {
+            matches!(edit.action, EditAction::Remove(_) | EditAction::Clear)
+                || [DISABLED, EXPIRES, ROLE, SSH_PUBLIC_KEY].contains(&edit.attribute)
+        };
+        matches!(verifier, HashChange::Keep)
+            && members
+                .as_ref()
+                .is_none_or(|members| members.remove.is_empty())
+            && !edits.iter().any(may_revoke)
+    }
+
     /// Returns the change of members if the operation changes nothing but the members of a group.
     pub fn as_members_only(&self) -> Option<GroupMemberEditOperation<'_>> {
         let Self::Change {

@@ -10,6 +10,7 @@ use quorid_runtime::{
     source::SourceAddress,
 };
 use quorid_storage::Fault;
+use tokio::time::sleep;
 
 use crate::{
     AtRevision, Caller, DirectoryService, Interface, ServiceError, VisibleObject, audit,
@@ -139,6 +140,11 @@ impl DirectoryService {
         );
         if !is_of_object || is_of_login || caller.interface == Interface::Web {
             return Ok(None);
+        }
+        // The delay comes before the permit, so that revocations do not queue behind it.
+        let delay = self.node.write_delay();
+        if !delay.is_zero() && operation.is_deferrable() {
+            sleep(delay).await;
         }
         let class = match caller.operator {
             Some(_) => Class::Operator,

@@ -2,8 +2,8 @@
 
 use crate::support::{
     CommandExecutingTestDirectory, START, account_id, by_login, change, change_verifier, command,
-    create, create_with, create_with_password, delete, logged_in, names, number, operator, rename,
-    request_at, request_seen, request_timed, set, set_real_name, value, verifier,
+    create, create_with, create_with_password, delete, logged_in, members, names, number, operator,
+    rename, request_at, request_seen, request_timed, set, set_real_name, value, verifier,
 };
 use quorid_directory::{
     AttributeEdit, ClientAddress, Command, EditAction, HashChange, ObjectId, ObjectSelector,
@@ -447,4 +447,28 @@ fn clock_is_set_with_retries_and_rejections_too() {
             now: Time(START + 9)
         }]
     );
+}
+
+#[test]
+fn back_pressure_never_delays_a_revocation() {
+    let ana = || by_login("ana");
+    let clear_phone = AttributeEdit {
+        attribute: number("phone"),
+        action: EditAction::Clear,
+    };
+    for (operation, is_deferrable) in [
+        (create(1, "ana"), true),
+        (set_real_name(ana(), None, "Ana"), true),
+        (members("staff", vec![ana()], vec![]), true),
+        (members("staff", vec![], vec![ana()]), false),
+        (change(ana(), vec![set("disabled", "true")]), false),
+        (change(ana(), vec![clear_phone]), false),
+        (
+            change_verifier(ana(), HashChange::Set(verifier("new"))),
+            false,
+        ),
+        (delete(ana()), false),
+    ] {
+        assert_eq!(operation.is_deferrable(), is_deferrable, "{operation:?}");
+    }
 }
