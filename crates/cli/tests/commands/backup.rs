@@ -503,3 +503,33 @@ async fn a_server_makes_backups_by_itself_and_removes_only_its_own() {
     let own = own.expect("its own").to_string_lossy().into_owned();
     directory.succeed(&["backup", "verify", &own]);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_backup_of_a_server_that_was_down_has_what_it_missed() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let path = folder.path().to_string_lossy().into_owned();
+    let cluster = testbed().setting("backup.directory", path).start().await;
+    let mut directory = CliTestCluster {
+        cluster: cluster.expect("a cluster"),
+    };
+    let leader = directory.cluster.leader(PATIENCE).await.expect("a leader");
+    let late = (leader + 1) % 3;
+    directory.cluster.stop(late).await.expect("stopped");
+    directory.succeed(&["create", "ana", "Ana Lima"]);
+    let cluster = &mut directory.cluster;
+    cluster.kill9_all().await.expect("killed");
+    for backup in backups(folder.path()) {
+        fs::remove_file(backup).expect("removed");
+    }
+
+    let since = SystemTime::now();
+    cluster.start_all().await.expect("started");
+
+    let made = cluster.wait_event(since, PATIENCE, |event| {
+        event.server == late && event.is("backup_made")
+    });
+    let made = made.await.expect("a backup");
+    let file = made.text("file").expect("its path");
+    let verified = directory.succeed(&["backup", "verify", file, "--output", "json"]);
+    assert_eq!(json(&verified)["accounts"], 1);
+}

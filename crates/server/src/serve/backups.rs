@@ -18,7 +18,9 @@ use quorid_frontend::{
     backups::{LACKS_SECRET, PlaceKind},
 };
 use quorid_grpc::backup::parts;
-use quorid_node::{BackupError, RaftNode, secrets::ADVICE};
+use quorid_node::{
+    BackupError, Freshness, IfNotLeader, RaftNode, ServerUnavailable, secrets::ADVICE,
+};
 use quorid_runtime::atomic_file::AtomicFileError;
 use quorid_storage::Fault;
 use tokio::time::{Instant, sleep};
@@ -102,16 +104,7 @@ type Result<T> = std::result::Result<T, ScheduledBackupFailure>;
 impl ScheduledBackupTask {
     /// Makes scheduled backups until the server stops.
     pub(super) async fn run(self) {
-        // The first backup waits until the server has joined a cluster with a leader, because the
-        // state may be empty before that.
-        let mut cluster = self.node.cluster();
-        if cluster
-            .wait_for(|state| state.leader_member().is_some())
-            .await
-            .is_err()
-        {
-            return;
-        }
+        self.node.wait_ready().await;
         let directory = async {
             if let Some(own) = &self.own {
                 self.follow(PlaceKind::Directory, own.directory.clone())
@@ -135,24 +128,34 @@ impl ScheduledBackupTask {
         let mut known = None;
         let mut progress = Progress::default();
         while let Some(frontend) = self.frontend.upgrade() {
-            let job = self.job(kind, &frontend);
+            let mut job = self.job(kind, &frontend);
+            let is_time = progress.next_look.is_none_or(|next| next <= Instant::now());
+            let mut barrier = None;
+            if job.is_some() && (is_time || job != known) {
+                // A backup must be as recent as its date, and so must the keys that encrypt it.
+                let passed = self
+                    .node
+                    .read_barrier_anywhere(IfNotLeader::Forward, Freshness::Committed);
+                barrier = Some(passed.await);
+                job = self.job(kind, &frontend);
+            }
             if job != known {
                 progress = Progress::default();
                 known = job;
             }
-            match &known {
-                Some(job) if progress.next_look.is_none_or(|next| next <= Instant::now()) => {
+            match (&known, barrier) {
+                (Some(job), Some(barrier)) => {
                     let place = Place {
                         node: &self.node,
                         frontend: &frontend,
                         folder: &folder,
                         job,
                     };
-                    Box::pin(place.look(&mut progress)).await;
+                    Box::pin(place.look(&mut progress, barrier.err())).await;
                     frontend.note_backups(kind, Some(place.report(&progress)));
                 }
-                Some(_) => {}
-                None => frontend.note_backups(kind, None),
+                (Some(_), None) => {}
+                (None, _) => frontend.note_backups(kind, None),
             }
             drop(frontend);
             sleep(TICK).await;
@@ -207,8 +210,8 @@ struct Place<'a> {
 }
 
 impl Place<'_> {
-    /// Makes a backup if one is due.
-    async fn look(&self, progress: &mut Progress) {
+    /// Makes a backup if one is due. `stale` is the error of the read barrier, if it failed.
+    async fn look(&self, progress: &mut Progress, stale: Option<ServerUnavailable>) {
         let now = self.frontend.clock.now();
         let since = |time: Time| Duration::from_millis(now.0.saturating_sub(time.0));
         match self.list().await {
@@ -222,6 +225,17 @@ impl Place<'_> {
             .last_try
             .is_none_or(|at| since(at) >= AGAIN.min(self.every()));
         if progress.last.as_ref().is_none_or(is_due) && may_try {
+            if let Some(why) = stale {
+                let error = format!("postponed, because this server may be out of date: {why}");
+                if progress.error.is_empty() {
+                    warn!(
+                        event = "backup_postponed",
+                        "the scheduled backup is {error}"
+                    );
+                }
+                progress.error = error;
+                return;
+            }
             progress.last_try = Some(now);
             self.make_one(now, progress).await;
         }
