@@ -546,25 +546,32 @@ impl RaftNode {
         })
     }
 
-    /// Stops this node of the cluster. A leader first hands leadership to another server. The last step writes a
-    /// checkpoint.
+    /// Gives up what other servers would have to wait for: leadership and the read lease. The node
+    /// keeps serving requests as a follower.
+    pub fn resign(&self) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            if !self.state().leads() {
+                return;
+            }
+            // Writing a checkpoint before the handover makes the one at shutdown small, so that no large write delays
+            // the first commits of the new leader.
+            if let Err(fault) = self.inner.checkpoints.write().await {
+                warn!("could not write a checkpoint before handing over leadership: {fault}");
+            }
+            if let Some(successor) = self.successor()
+                && !self.hand_over(&successor).await
+            {
+                warn!(
+                    "{} did not take over in time; the others will elect a leader",
+                    successor.server.name
+                );
+            }
+        })
+    }
+
+    /// Stops this node, and writes a checkpoint. Call [`resign`](Self::resign) first.
     pub fn shutdown(&self) -> BoxFuture<'_, Result<(), Fault>> {
         Box::pin(async move {
-            if self.state().leads() {
-                // Writing a checkpoint before the handover makes the one at shutdown small, so that no large write delays
-                // the first commits of the new leader.
-                if let Err(fault) = self.inner.checkpoints.write().await {
-                    warn!("could not write a checkpoint before handing over leadership: {fault}");
-                }
-                if let Some(successor) = self.successor()
-                    && !self.hand_over(&successor).await
-                {
-                    warn!(
-                        "{} did not take over in time; the others will elect a leader",
-                        successor.server.name
-                    );
-                }
-            }
             self.inner.supervisor.abort();
             if self.inner.raft.shutdown().await.is_err() {
                 warn!("the consensus engine had already stopped");

@@ -125,6 +125,7 @@ pub struct ValidatedServerConfig {
     /// Language for people who ask for none that has a catalogue.
     pub language: Language,
     pub timing: Timing,
+    pub shutdown_delay_ms: u64,
     pub checkpoint_interval_ms: u64,
     pub checkpoint_bytes: u64,
     pub log_keep_entries: u64,
@@ -300,6 +301,7 @@ impl ValidatedServerConfig {
             console_address: console_address(settings.console_address, default_console)?,
             url,
             timing,
+            shutdown_delay_ms: bounded!(shutdown_delay_ms, 0, 0..=60_000),
             checkpoint_interval_ms: bounded!(checkpoint_interval_ms, 1000, 10..=60_000),
             checkpoint_bytes: bounded!(checkpoint_bytes, 16 * MEBIBYTE, MEBIBYTE / 16..=GIBIBYTE),
             log_keep_entries: bounded!(log_keep_entries, 200_000, 0..=1_000_000_000),

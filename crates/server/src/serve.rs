@@ -274,9 +274,10 @@ async fn serve(
     saving.abort();
     // The leader hands over meanwhile, also if the disk is slow.
     let save = async move { logins.save().await };
+    let limit = SHUTDOWN_TIMEOUT + Duration::from_millis(server.config().shutdown_delay_ms);
     let stop = async { tokio::join!(biased; save, server.stop()).1 };
     tokio::select! {
-        done = timeout(SHUTDOWN_TIMEOUT, stop) => {
+        done = timeout(limit, stop) => {
             done.context("the shutdown took too long; acknowledged changes are safe in the log")?
                 .map_err(|error| DiskFullError::explained(error, &*disk, &data_dir))?;
             ended

@@ -97,6 +97,7 @@ impl ClusterTestScriptRunner {
             ["kill", name] => self.cluster.kill(self.of(name)),
             ["shut", "down", name] => {
                 let node = self.node(name);
+                node.resign().await;
                 node.shutdown().await.expect("shut down");
                 self.cluster.kill(self.of(name));
             }

@@ -43,6 +43,7 @@ impl fmt::Display for ValidatedServerConfig {
             writeln!(f, "metrics_from = {}", list(networks))?;
         }
         lines!(f, self.timing => heartbeat_ms, election_min_ms, election_max_ms);
+        lines!(f, self => shutdown_delay_ms);
         lines!(f, self => checkpoint_interval_ms, checkpoint_bytes);
         lines!(f, self => log_keep_entries, snapshot_after_entries);
         lines!(f, self => disk_reserve_bytes, connections_max);

@@ -184,6 +184,7 @@ mod tests {
             heartbeat_ms = 1
             election_min_ms = 2
             election_max_ms = 3
+            shutdown_delay_ms = 3
             checkpoint_interval_ms = 4
             checkpoint_bytes = 5
             log_keep_entries = 6

@@ -189,6 +189,9 @@ settings! {
         /// Longest election time-out, ms [default: by --timing]
         #[arg(long, with_env(), value_name = "MS")]
         pub election_max_ms: Option<u64>,
+        /// Time after SIGTERM in which /readyz fails but clients are still served, ms [default: 0]
+        #[arg(long, with_env(), value_name = "MS")]
+        pub shutdown_delay_ms: Option<u64>,
         /// Maximum time between two checkpoints while there are changes, ms [default: 1000]
         #[arg(long, with_env(), value_name = "MS")]
         pub checkpoint_interval_ms: Option<u64>,

@@ -1,6 +1,6 @@
 //! A running server: starts its parts, opens its ports, and stops them in order.
 
-use std::{sync::Arc, time::Duration};
+use std::{pin::pin, sync::Arc, time::Duration};
 
 use anyhow::Context as _;
 use quorid_directory::Revision;
@@ -31,7 +31,7 @@ use quorid_web::Web;
 use tokio::{
     sync::watch,
     task::JoinHandle,
-    time::{Instant, timeout},
+    time::{Instant, sleep, timeout},
 };
 use tracing::info;
 
@@ -46,6 +46,8 @@ use crate::{
 
 /// Time that open client connections get during a server's shutdown to end by themselves.
 const CLOSING_TIMEOUT: Duration = Duration::from_secs(1);
+/// Time that they get after that, to receive the errors of requests that were still running.
+const FAILING_TIMEOUT: Duration = Duration::from_millis(200);
 /// Time-out for committing a write. After that, the client is told that the outcome is unknown, and
 /// may retry.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(5);
@@ -65,6 +67,8 @@ pub struct RunningServer {
     /// Tasks that serve the LDAP ports and the port for reverse proxies.
     other_ports: Vec<JoinHandle<()>>,
     peers: JoinHandle<()>,
+    /// The peer port closes last, because running requests need the other servers.
+    peer_phase: watch::Sender<ShutdownPhase>,
     /// Task that makes the scheduled backups.
     backups: JoinHandle<()>,
     deliveries: JoinHandle<()>,
@@ -149,9 +153,6 @@ impl RunningServer {
             revoked: tls.revoked().clone(),
             protocol: peer_port::protocol(&starting.peer_service()),
             threads: Arc::new(CallerThreadExecutor),
-            // The port for other servers stays open until the last phase of the shutdown, because
-            // the next leader must be able to connect to this server during the handover of
-            // leadership.
             until: ShutdownPhase::Closing,
             places: Arc::new(ConnectionSlotPool::new(
                 connections_max.div_ceil(PEERS_SHARE),
@@ -160,7 +161,8 @@ impl RunningServer {
             connections: None,
             refused: None,
         };
-        let peers = tokio::spawn(ports::serve(peers, phases.clone()));
+        let (peer_phase, peer_phases) = watch::channel(ShutdownPhase::Serving);
+        let peers = tokio::spawn(ports::serve(peers, peer_phases));
         let ports = ClientPortOpener {
             network: Arc::clone(&network),
             threads: Arc::clone(&threads),
@@ -316,6 +318,7 @@ impl RunningServer {
             clients,
             other_ports,
             peers,
+            peer_phase,
             backups,
             deliveries,
             audit,
@@ -364,25 +367,32 @@ impl RunningServer {
     /// and then closes the connections. So clients are still connected when the new leader is
     /// announced to them.
     pub async fn stop(mut self) -> anyhow::Result<()> {
+        if self.config.shutdown_delay_ms > 0 {
+            self.phase.send_replace(ShutdownPhase::Announced);
+            let delay = sleep(Duration::from_millis(self.config.shutdown_delay_ms));
+            // A balancer that follows `/leader` needs the next leader now.
+            tokio::join!(self.node.resign(), delay);
+        }
         self.phase.send_replace(ShutdownPhase::Draining);
         // Aborting the backup task also deletes the partial file of a running backup.
         self.backups.abort();
         self.deliveries.abort();
-        let stopped = self.node.shutdown().await;
+        self.node.resign().await;
         self.phase.send_replace(ShutdownPhase::Closing);
-        // This server has stopped as a cluster member, so connections from other servers have no
-        // use any more.
-        self.peers.abort();
-        // The port for other servers is free once its task has ended.
-        drop((&mut self.peers).await);
-        let ended = async {
+        let mut ended = pin!(async {
             for port in self.other_ports.iter_mut().chain([&mut self.clients]) {
                 // An error means that the task of a port has failed. That port has no open
                 // connections either.
                 drop(port.await);
             }
-        };
-        if timeout(CLOSING_TIMEOUT, ended).await.is_err() {
+        });
+        let has_ended = timeout(CLOSING_TIMEOUT, &mut ended).await.is_ok();
+        let stopped = self.node.shutdown().await;
+        self.peer_phase.send_replace(ShutdownPhase::Closing);
+        self.peers.abort();
+        // The port for other servers is free once its task has ended.
+        drop((&mut self.peers).await);
+        if !has_ended && timeout(FAILING_TIMEOUT, ended).await.is_err() {
             info!(
                 event = "stopping",
                 "some connections did not end by themselves; closing them"

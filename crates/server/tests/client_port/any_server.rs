@@ -21,6 +21,9 @@ use quorid_api::{
 use quorid_runtime::access::AccessMode;
 use tokio::{task::JoinSet, time::sleep};
 use tonic::{Code, Request, metadata::MetadataValue, transport::Channel};
+use tonic_health::pb::{
+    HealthCheckRequest, health_check_response::ServingStatus, health_client::HealthClient,
+};
 
 use crate::support::{
     TestServer, accounts, change_setting, cluster, metadata, refusal, revision, with_login,
@@ -417,4 +420,34 @@ async fn a_follower_shows_the_configuration_of_single_sign_on() {
         .insert(IF_NOT_LEADER_HEADER, refuse);
     let refused = operator.get_sso(for_leader).await.expect_err("refused");
     assert_eq!(refused.code(), Code::Unavailable);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_server_fails_health_checks_but_serves_clients_during_its_shutdown_delay() {
+    let servers = TestServer::start_three_changed(AccessMode::Closed, |settings| {
+        settings.shutdown_delay_ms = Some(60_000);
+    });
+    let [leader, _one, _other] = servers.await;
+    let channel = leader.connect_as_operator().await;
+    let mut view = leader.server.cluster();
+
+    let requests = async {
+        let handed_over = view.wait_for(|state| state.leader.is_some() && !state.leads());
+        drop(handed_over.await.expect("it runs"));
+        let mut health = HealthClient::new(channel.clone());
+        let health = health.check(HealthCheckRequest::default()).await;
+        assert_eq!(
+            health.expect("a status").get_ref().status(),
+            ServingStatus::NotServing
+        );
+        accounts(&channel)
+            .create_account(creation("ana"))
+            .await
+            .expect("created");
+    };
+
+    tokio::select! {
+        stopped = leader.server.stop() => panic!("it has stopped early: {stopped:?}"),
+        () = requests => {}
+    }
 }
