@@ -23,6 +23,7 @@ use super::{
     metrics::Pick as _,
     peer_service::IntoGrpcStatus as _,
     read_barrier::Witness,
+    read_lease::Renewal,
     wire::{self, proto},
 };
 
@@ -107,12 +108,17 @@ pub(super) async fn read_index(
 pub(super) async fn read_lease(
     node: &RaftNode,
     from: u64,
+    starts: u64,
     request: proto::ReadLeaseRequest,
 ) -> Result<proto::ReadLeaseResponse, Status> {
     let member = node.state().member(from).cloned();
     let member = member.ok_or_else(|| Status::failed_precondition("only members get a lease"))?;
     let granted = node.grant_lease(
-        Some((member, Revision(request.floor))),
+        Some(Renewal {
+            member,
+            starts,
+            floor: Revision(request.floor),
+        }),
         witness(from, request.vote),
     );
     let lease = granted.await.map_err(refused)?;

@@ -227,6 +227,20 @@ impl RequestToLeaderForwarder {
         })
     }
 
+    /// Returns this server's read lease. If that fails, as at a leader before 0.5, it expires.
+    pub(super) async fn return_lease(
+        &self,
+        node: &RaftNode,
+        leader: &ClusterMember,
+        until: Instant,
+    ) {
+        let mut client = self.client(leader);
+        let call = client.return_lease(proto::ReturnLeaseRequest {});
+        if let Err(status) = self.answer(node, leader, until, call).await {
+            debug!("cannot return the read lease: {}", status_text(&status));
+        }
+    }
+
     /// Reports a password attempt to the leader. Returns `None` if the leader does not answer.
     pub(super) async fn count_guess(
         &self,

@@ -550,6 +550,7 @@ impl RaftNode {
     /// keeps serving requests as a follower.
     pub fn resign(&self) -> BoxFuture<'_, ()> {
         Box::pin(async move {
+            self.return_lease().await;
             if !self.state().leads() {
                 return;
             }

@@ -648,10 +648,22 @@ impl Peer for PeerService {
         request: Request<proto::ReadLeaseRequest>,
     ) -> Result<Response<proto::ReadLeaseResponse>, Status> {
         let node = self.node_for(&request)?;
-        let from = introduction(request.metadata())?.from;
-        answer_followers::read_lease(&node, from, request.into_inner())
+        let caller = introduction(request.metadata())?;
+        let starts = caller.own.unwrap_or_default().starts;
+        answer_followers::read_lease(&node, caller.from, starts, request.into_inner())
             .await
             .map(Response::new)
+    }
+
+    async fn return_lease(
+        &self,
+        request: Request<proto::ReturnLeaseRequest>,
+    ) -> Result<Response<proto::ReturnLeaseResponse>, Status> {
+        let node = self.node_for(&request)?;
+        let caller = introduction(request.metadata())?;
+        let starts = caller.own.unwrap_or_default().starts;
+        node.inner.leases.release(caller.from, starts);
+        Ok(Response::new(proto::ReturnLeaseResponse {}))
     }
 
     async fn raise_floor(

@@ -4,11 +4,12 @@
 //! holder's *floor*: it answers only from a state that has it. The leader acknowledges a change once each holder has raised its
 //! floor to it, or that lease has run out. `docs/decisions/consensus.md` has the argument.
 //!
-//! `holder` and `leader` are the two ends. `ledger` decides what the leader waits for.
+//! `holder` and `leader` are the two ends. `ledger` decides what the leader waits for, and `suspensions` who gets no lease.
 
 mod holder;
 mod leader;
 mod ledger;
+mod suspensions;
 
 use std::{sync::Arc, time::Duration};
 
@@ -20,7 +21,8 @@ use quorid_storage::{Fault, RaftLogPosition};
 use tokio::sync::Notify;
 
 pub(super) use self::holder::renew;
-use self::{holder::Held, ledger::Ledger};
+use self::{holder::Held, ledger::Ledger, suspensions::Suspensions};
+use crate::ClusterMember;
 
 /// The changes that a read must see.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -34,10 +36,19 @@ pub enum Freshness {
     Settled,
 }
 
+/// Another member's request for a lease.
+pub(super) struct Renewal {
+    pub(super) member: ClusterMember,
+    /// Number of times that the member has started, which identifies its process.
+    pub(super) starts: u64,
+    /// The floor of its present lease.
+    pub(super) floor: Revision,
+}
+
 /// The leader's answer to a holder.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Lease {
-    /// Zero if leases are off.
+    /// Zero if leases are off, or suspended for this holder.
     pub(super) length: Duration,
     pub(super) floor: Revision,
 }
@@ -46,6 +57,7 @@ pub(super) struct Lease {
 pub(crate) struct Leases {
     clock: Arc<dyn Clock>,
     ledger: Mutex<Ledger>,
+    suspensions: Mutex<Suspensions>,
     held: Mutex<Held>,
     /// Wakes the task that renews.
     switched_on: Notify,
@@ -56,6 +68,7 @@ impl Leases {
         Arc::new(Self {
             ledger: Mutex::new(Ledger::new(clock.monotonic())),
             clock,
+            suspensions: Mutex::default(),
             held: Mutex::default(),
             switched_on: Notify::new(),
         })
@@ -93,10 +106,21 @@ impl Leases {
         self.ledger.lock().settle(revision);
     }
 
+    /// Stops waiting for a process that has returned its lease.
+    pub(super) fn release(&self, server: u64, starts: u64) {
+        self.ledger.lock().release(server, starts);
+    }
+
     /// The time that a new leader waits for the leases of earlier ones.
     pub(super) fn failover_wait(&self) -> Duration {
         let length = self.length();
         length + margin(length)
+    }
+
+    /// Whether a change with this revision would wait for a server.
+    #[cfg(test)]
+    pub(super) fn awaits(&self, server: u64, revision: Revision) -> bool {
+        self.ledger.lock().lacks(server, revision)
     }
 
     /// The setting `read_lease`.

@@ -24,6 +24,8 @@ pub(super) struct Held {
     /// one can be set back.
     end: Option<(Instant, Time)>,
     floor: Revision,
+    /// Whether this process has given up leases for good.
+    is_returned: bool,
 }
 
 impl Held {
@@ -35,7 +37,7 @@ impl Held {
     }
 
     fn is_valid(&self, now: (Instant, Time)) -> bool {
-        self.end.is_some_and(|end| now.0 < end.0 && now.1 < end.1)
+        !self.is_returned && self.end.is_some_and(|end| now.0 < end.0 && now.1 < end.1)
     }
 }
 
@@ -57,7 +59,7 @@ pub(crate) async fn renew(
     leases: Arc<Leases>,
     mut cluster: watch::Receiver<Arc<ObservedCluster>>,
 ) {
-    loop {
+    while !leases.held.lock().is_returned {
         let length = leases.length();
         if length.is_zero() {
             leases.switched_on.notified().await;
@@ -99,6 +101,20 @@ impl RaftNode {
         end.is_some_and(|(end, _)| leases.clock.monotonic() < end + REQUEST_TIME)
     }
 
+    /// Stops using leases, and tells the leader, so that no change waits for this server.
+    pub(crate) async fn return_lease(&self) {
+        let leases = &self.inner.leases;
+        leases.held.lock().is_returned = true;
+        let state = self.state();
+        if let Some(leader) = state.leader_member()
+            && !state.leads()
+            && !leases.length().is_zero()
+        {
+            let until = Instant::now() + leases.length() / 2;
+            self.inner.leader.return_lease(self, leader, until).await;
+        }
+    }
+
     async fn ask_for_lease(&self, state: &ObservedCluster) -> Option<Lease> {
         if state.leads() {
             return self.grant_lease(None, None).await.ok();
@@ -122,8 +138,8 @@ mod tests {
         let at =
             |monotonic_ms, wall_ms| (start + Duration::from_millis(monotonic_ms), Time(wall_ms));
         let mut held = Held {
-            end: None,
             floor: Revision(9),
+            ..Held::default()
         };
         assert!(!held.is_valid(at(0, 0)));
 

@@ -5,8 +5,9 @@ use std::time::Duration;
 use futures_util::{FutureExt as _, future::join_all};
 use quorid_directory::{PlantedBug, Revision, is_planted};
 use tokio::time::{Instant, sleep};
+use tracing::warn;
 
-use super::{Lease, ledger::Holder};
+use super::{Lease, Renewal, ledger::Holder};
 use crate::{
     ClusterMember, Freshness, IfNotLeader, RaftNode, ServerUnavailable, read_barrier::Witness,
     standing_channels::Lane, wire::proto,
@@ -16,24 +17,27 @@ use crate::{
 const PAUSE: Duration = Duration::from_millis(25);
 
 impl RaftNode {
-    /// Gives a lease to another member, which states its present floor, or else to this server.
+    /// Gives a lease to another member, or else to this server.
     pub(crate) async fn grant_lease(
         &self,
-        holder: Option<(ClusterMember, Revision)>,
+        renewal: Option<Renewal>,
         witness: Option<Witness>,
     ) -> Result<Lease, ServerUnavailable> {
         self.read_barrier_with(witness).await?;
         let leases = &self.inner.leases;
         let written = self.written();
         let mut ledger = leases.ledger.lock();
-        if let Some((member, floor)) = &holder {
+        let now = leases.clock.monotonic();
+        if let Some(Renewal { member, floor, .. }) = &renewal {
             ledger.confirm(member.id, *floor);
+            if leases.suspensions.lock().is_suspended(member.id, now) {
+                return Ok(Lease {
+                    length: Duration::ZERO,
+                    floor: written,
+                });
+            }
         }
-        Ok(ledger.grant(
-            leases.clock.monotonic(),
-            holder.map(|(member, _)| member),
-            written,
-        ))
+        Ok(ledger.grant(now, renewal, written))
     }
 
     /// Waits until no lease lacks a change that this server has applied as the leader. That takes at most the length of a lease
@@ -83,6 +87,7 @@ impl RaftNode {
         }
         let ledger = &self.inner.leases.ledger;
         let ClusterMember { id, server, .. } = &holder.member;
+        let began = self.inner.leases.clock.monotonic();
         let lacks = || ledger.lock().lacks(*id, revision);
         let tell = async {
             let _line = holder.line.lock().await;
@@ -105,6 +110,30 @@ impl RaftNode {
             biased;
             () = self.wait_while(holder.end, lacks) => {}
             () = tell => {}
+        }
+        self.suspend_if_late(&holder.member, began);
+    }
+
+    /// Judges a holder for which a change has waited since `began`.
+    fn suspend_if_late(&self, holder: &ClusterMember, began: Instant) {
+        let leases = &self.inner.leases;
+        let now = leases.clock.monotonic();
+        let length = leases.length();
+        // A lease should last five round trips, so a distant holder is not a late one.
+        if length.is_zero() || now - began <= length / 4 {
+            return;
+        }
+        let suspension = leases
+            .suspensions
+            .lock()
+            .record_delay(holder.id, began, now, length);
+        if let Some(suspension) = suspension {
+            let server = &holder.server.name;
+            warn!(
+                event = "read_lease_suspended",
+                server,
+                "{server} keeps delaying changes, so it gets no read lease for {suspension:?}"
+            );
         }
     }
 

@@ -9,7 +9,7 @@ use quorid_directory::{DirectorySetting, Impact, PlantedBug, Revision, is_plante
 use quorid_storage::RaftLogPosition;
 use tokio::time::Instant;
 
-use super::{Lease, margin};
+use super::{Lease, Renewal, margin};
 use crate::ClusterMember;
 
 const LENGTH_MAX: Duration = Duration::from_millis(DirectorySetting::ReadLease.max_value());
@@ -36,8 +36,17 @@ pub(super) struct Holder {
     pub(super) member: ClusterMember,
     pub(super) end: Instant,
     floor: Revision,
+    /// The latest process that was given a lease.
+    starts: u64,
+    is_returned: bool,
     /// Lock for messages to the holder, so that the changes which wait share the next message.
     pub(super) line: Arc<tokio::sync::Mutex<()>>,
+}
+
+impl Holder {
+    fn lacks(&self, revision: Revision) -> bool {
+        !self.is_returned && self.floor < revision
+    }
 }
 
 /// The leases that an acknowledgement waits for.
@@ -104,25 +113,31 @@ impl Ledger {
         }
     }
 
-    /// Gives a lease, behind a read barrier. The leader's own has no `member`, because it applies what it acknowledges.
+    /// Gives a lease, behind a read barrier. The leader's own has no `renewal`, because it applies what it acknowledges.
     pub(super) fn grant(
         &mut self,
         now: Instant,
-        member: Option<ClusterMember>,
+        renewal: Option<Renewal>,
         applied: Revision,
     ) -> Lease {
         let floor = applied.max(self.last_change);
         let end = now + self.length + margin(self.length);
         self.holders.retain(|_, holder| now < holder.end);
-        if let Some(member) = member {
+        if let Some(Renewal { member, starts, .. }) = renewal {
             // The answer may be lost, so the floor of a running lease stays.
             let holder = self.holders.entry(member.id).or_insert_with(|| Holder {
                 member,
                 end,
                 floor,
+                starts,
+                is_returned: false,
                 line: Arc::default(),
             });
             holder.end = holder.end.max(end);
+            if starts > holder.starts {
+                holder.starts = starts;
+                holder.is_returned = false;
+            }
         }
         Lease {
             length: self.length,
@@ -137,10 +152,18 @@ impl Ledger {
         }
     }
 
+    /// Records that a process has returned its lease. A delayed message must not end the lease of
+    /// the server's next process.
+    pub(super) fn release(&mut self, server: u64, starts: u64) {
+        if let Some(holder) = self.holders.get_mut(&server) {
+            holder.is_returned |= holder.starts == starts;
+        }
+    }
+
     pub(super) fn lacks(&self, server: u64, revision: Revision) -> bool {
         self.holders
             .get(&server)
-            .is_some_and(|holder| holder.floor < revision)
+            .is_some_and(|holder| holder.lacks(revision))
     }
 
     /// Records that all leases have the changes up to this revision.
@@ -159,7 +182,7 @@ impl Ledger {
         let lacking = self
             .holders
             .values()
-            .filter(|holder| holder.floor < self.last_change);
+            .filter(|holder| holder.lacks(self.last_change));
         let holders: Vec<_> = lacking
             .map(|holder| Holder {
                 end: holder.end.min(self.last_change_end),
@@ -186,17 +209,22 @@ mod tests {
         Entry(u64, Impact, u64),
         Grant,
         Confirm,
+        /// A restart of the holder.
+        Restart,
+        /// The return of the lease by the holder's first process.
+        Return,
         /// A start with this setting.
         Open(u64),
     }
     use Impact::{Answer, Change, Login};
-    use Step::{Confirm, Entry, Grant, Open};
+    use Step::{Confirm, Entry, Grant, Open, Restart, Return};
 
     /// The time until which an acknowledgement waits after the steps, if the holder is silent. Leases of 1 s are on at first.
     fn waits_until_ms(steps: &[(u64, Step)]) -> Option<u128> {
         let start = Instant::now();
         let mut now = start;
         let mut ledger = Ledger::new(start);
+        let mut starts = 1;
         let member = ClusterMember {
             id: 2,
             server: Default::default(),
@@ -211,7 +239,16 @@ mod tests {
                     impact,
                     Duration::from_millis(ms),
                 ),
-                Grant => drop(ledger.grant(now, Some(member.clone()), Revision(0))),
+                Grant => {
+                    let renewal = Renewal {
+                        member: member.clone(),
+                        starts,
+                        floor: Revision(0),
+                    };
+                    ledger.grant(now, Some(renewal), Revision(0));
+                }
+                Restart => starts += 1,
+                Return => ledger.release(member.id, 1),
                 Confirm => ledger.confirm(member.id, ledger.last_change()),
                 Open(ms) => ledger.opened(now, Revision(index), Duration::from_millis(ms)),
             }
@@ -228,10 +265,14 @@ mod tests {
     #[test]
     #[rustfmt::skip]
     fn an_acknowledgement_waits_for_each_lease_that_may_lack_the_last_change() {
-        let cases: [(&str, &[_], _); 12] = [
+        let cases: [(&str, &[_], _); 16] = [
             ("switched on", &[], None),
             ("silent holder", &[(100, Grant), (200, Entry(1, Change, 1000))], Some(1200)),
             ("confirmed", &[(100, Grant), (200, Entry(1, Change, 1000)), (210, Confirm)], None),
+            ("returned", &[(100, Grant), (150, Return), (200, Entry(1, Change, 1000))], None),
+            ("late renewal", &[(100, Grant), (150, Return), (160, Grant), (200, Entry(1, Change, 1000))], None),
+            ("next process", &[(50, Grant), (60, Return), (70, Restart), (100, Grant), (200, Entry(1, Change, 1000))], Some(1200)),
+            ("late return", &[(50, Grant), (70, Restart), (100, Grant), (150, Return), (200, Entry(1, Change, 1000))], Some(1200)),
             ("run out", &[(100, Grant), (1200, Entry(1, Change, 1000))], None),
             ("lost renewal", &[(100, Grant), (200, Entry(1, Change, 1000)), (900, Grant)], Some(1300)),
             ("login", &[(100, Grant), (200, Entry(1, Login, 1000))], None),

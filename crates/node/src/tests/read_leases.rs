@@ -2,11 +2,11 @@
 
 use futures_util::FutureExt as _;
 use quorid_directory::{
-    Command, CommonName, DirectorySetting, Operation, Principal, SettingChange,
+    Command, CommonName, DirectorySetting, Operation, Principal, Revision, SettingChange,
 };
 
 use super::harness::{TestCluster, create, wait};
-use crate::{Freshness, IfNotLeader, RaftNode, RaftTimingPreset};
+use crate::{Freshness, IfNotLeader, RaftNode, RaftTimingPreset, read_lease::Renewal};
 
 /// Returns three servers, and the number and the node of a follower that holds a lease.
 async fn with_holder() -> (TestCluster, usize, RaftNode) {
@@ -71,4 +71,49 @@ async fn a_read_that_finds_a_change_made_waits_for_a_silent_holder_like_the_chan
     };
 
     assert_eq!(tokio::join!(write, read, seen), (true, true, true));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 4)]
+async fn a_holder_that_shuts_down_returns_its_lease() {
+    let (cluster, _, holder) = with_holder().await;
+    let (_, leader) = cluster.leader().await;
+    let is_awaited = || {
+        leader
+            .inner
+            .leases
+            .awaits(holder.state().this, Revision(u64::MAX))
+    };
+    wait("the grant", || is_awaited().then_some(())).await;
+
+    holder.resign().await;
+
+    assert_eq!(holder.lease_floor(), None);
+    assert!(!is_awaited());
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 4)]
+async fn a_holder_that_keeps_delaying_changes_is_denied_its_lease() {
+    let (mut cluster, number, holder) = with_holder().await;
+    let (_, leader) = cluster.leader().await;
+    let member = leader.member(&holder.config().own.name).expect("a member");
+    cluster.kill(number);
+
+    // The test renews in the holder's name, and nobody confirms the changes.
+    for stalls in 0..10 {
+        let renewal = Renewal {
+            member: member.clone(),
+            starts: 1,
+            floor: Revision(0),
+        };
+        let lease = leader
+            .grant_lease(Some(renewal), None)
+            .await
+            .expect("it leads");
+        if lease.length.is_zero() {
+            assert!(stalls >= 2, "a single stall is tolerated");
+            return;
+        }
+        cluster.write(stalls..stalls + 1).await;
+    }
+    panic!("the lease was never suspended");
 }
