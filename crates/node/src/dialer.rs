@@ -30,7 +30,7 @@ const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Time without data after which a connection to another server gets a ping, and time-out of the
 /// ping. A connection whose ping fails is closed.
-const KEEP_ALIVE: Duration = Duration::from_secs(1);
+pub(super) const KEEP_ALIVE: Duration = Duration::from_secs(1);
 
 /// Opens TLS connections to the peer ports of other servers.
 #[derive(Clone)]
@@ -75,7 +75,7 @@ impl PeerDialer {
     /// an error. The certificate at the peer address must have the server's name.
     pub(crate) fn channel(&self, server: &NamedServer) -> Channel {
         let address = server.peer_address.clone();
-        self.channel_where(&server.name, move || address.clone())
+        self.channel_where(&server.name, KEEP_ALIVE, move || address.clone())
     }
 
     /// A gRPC channel to a server whose address may change. The function `address` returns the current address for each
@@ -83,6 +83,7 @@ impl PeerDialer {
     pub(super) fn channel_where(
         &self,
         name: &str,
+        ping_timeout: Duration,
         address: impl Fn() -> String + Send + Sync + 'static,
     ) -> Channel {
         let dialer = self.clone();
@@ -93,7 +94,7 @@ impl PeerDialer {
         });
         Endpoint::from_static("http://peer")
             .http2_keep_alive_interval(KEEP_ALIVE)
-            .keep_alive_timeout(KEEP_ALIVE)
+            .keep_alive_timeout(ping_timeout)
             .keep_alive_while_idle(true)
             .initial_connection_window_size(8 << 20)
             .initial_stream_window_size(4 << 20)

@@ -20,6 +20,7 @@ use super::{
     log_store::write_durably,
     network::PeerClientFactory,
     receive_snapshot,
+    send_snapshot::SNAPSHOT_PING_TIMEOUT,
     snapshot::RaftSnapshotData,
     start::ServerStartError,
     wire::proto,
@@ -172,7 +173,7 @@ async fn fetch(
     if let Some(heard) = hello.roll {
         peers.roll().update_from_peer(heard);
     }
-    let mut client = peers.client(hello.server_id, from);
+    let mut client = peers.bulk_client(hello.server_id, from, SNAPSHOT_PING_TIMEOUT);
     let request = proto::FetchSnapshotRequest {};
     let parts = client.fetch_snapshot(request).await?.into_inner();
     let (threads, supports): (_, FeatureLevel) = (peers.threads(), config.supports);

@@ -55,6 +55,7 @@ mod network;
 mod new_cluster;
 mod newest;
 mod own_identity;
+mod patience;
 mod peer_logins;
 pub mod peer_port;
 mod peer_service;
@@ -128,6 +129,7 @@ use self::{
     member_registry::ClusterMemberRegistry,
     metrics::Pick as _,
     network::PeerClientFactory,
+    patience::Patience,
     peer_logins::LoginsCallback,
     read_barrier::{ReadBarrier, Witness},
     read_lease::Leases,
@@ -273,6 +275,8 @@ struct RunningRaftNodeInner {
     secrets: Arc<ClusterSecretStore>,
     deaths: Arc<LeaderDeathDetector>,
     contact: Arc<LastLeaderContact>,
+    /// A retry appends its command again, so it would be just as late with a fixed timeout.
+    write_patience: Patience,
     barrier: ReadBarrier,
     leases: Arc<Leases>,
     leader: RequestToLeaderForwarder,
@@ -318,7 +322,7 @@ impl RaftNode {
         self.check_leader()?;
         let write = self.inner.raft.client_write(EncodedLogCommand(command));
         let write = self.while_leader_known(write, || ServerUnavailable::OutcomeUnknown);
-        match timeout(self.inner.config.write_timeout, write).await {
+        match self.inner.write_patience.wait(write).await {
             Ok(Err(lost)) => Err(lost),
             Ok(Ok(Ok(response))) => Ok(response.data),
             Ok(Ok(Err(error))) => Err(self.write_refused(error)),

@@ -33,7 +33,7 @@ use openraft::{
 use prost::Message as _;
 use quorid_net::named_server::NamedServer;
 use quorid_runtime::seams::Executor;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 use tonic::{
     Code, Request, Status,
     metadata::MetadataValue,
@@ -43,11 +43,15 @@ use tonic::{
 
 use self::answers::{AppendResponses, SentAppendRequestCount};
 use super::{
-    dialer::PeerDialer,
+    bootstrap::status_text,
+    dialer::{KEEP_ALIVE, PeerDialer},
     lag::followers::FollowerLags,
     member_registry::ClusterMemberRegistry,
+    patience::lengthen,
     send_heartbeats::HeartbeatSender,
-    send_snapshot::{SNAPSHOT_STEP_TIMEOUT, snapshot_head, snapshot_parts, stalled},
+    send_snapshot::{
+        SNAPSHOT_PING_TIMEOUT, SNAPSHOT_STEP_TIMEOUT, snapshot_head, snapshot_parts, stalled,
+    },
     snapshot::RaftSnapshotData,
     standing_channels::{Lane, StandingChannels},
     succession::Succession,
@@ -172,7 +176,21 @@ impl PeerClientFactory {
     /// Creates a client for calls to another server. It uses a separate connection, which is opened
     /// at the first call.
     pub(super) fn client(&self, target: u64, server: &NamedServer) -> PeerGrpcClient {
-        self.client_over(self.standing.new_channel(target, server), target)
+        self.bulk_client(target, server, KEEP_ALIVE)
+    }
+
+    /// Like [`client`](Self::client), for transfers that may fill a slow link. A ping then waits
+    /// behind the data, so it needs a longer timeout.
+    pub(super) fn bulk_client(
+        &self,
+        target: u64,
+        server: &NamedServer,
+        ping_timeout: Duration,
+    ) -> PeerGrpcClient {
+        self.client_over(
+            self.standing.new_channel(target, server, ping_timeout),
+            target,
+        )
     }
 
     /// Creates a client that uses a connection which is kept open.
@@ -222,6 +240,7 @@ impl PeerClientFactory {
         RaftPeerClient {
             client,
             heartbeats: None,
+            retry_timeout: None,
             server: server.clone(),
             target,
             peers: self.clone(),
@@ -243,10 +262,6 @@ impl RaftNetworkFactory<TypeConfig> for PeerClientFactory {
         connection.heartbeats = Some(HeartbeatSender::over(connection.client.clone()));
         connection
     }
-
-    async fn new_snapshot_client(&mut self, target: u64, member: &RaftMember) -> RaftPeerClient {
-        self.connection(self.client(target, &member.server), target, &member.server)
-    }
 }
 
 /// The Raft engine's client for calls to one other server.
@@ -254,6 +269,8 @@ pub(crate) struct RaftPeerClient {
     client: PeerGrpcClient,
     /// Stream of heartbeats to the follower, if the Raft engine uses this client for heartbeats.
     heartbeats: Option<HeartbeatSender>,
+    /// Timeout of responses and pings after a transfer that was too slow for the usual ones.
+    retry_timeout: Option<Duration>,
     server: NamedServer,
     target: u64,
     peers: PeerClientFactory,
@@ -319,8 +336,13 @@ impl RaftPeerClient {
             self.call(RPCTypes::Vote, patience, client.pre_vote(message))
                 .await
         } else {
-            self.call(RPCTypes::Vote, patience, client.vote(message))
-                .await
+            // The voter syncs its vote first, and a late one counts until the next election begins.
+            self.call(
+                RPCTypes::Vote,
+                patience + 4 * self.peers.patience,
+                client.vote(message),
+            )
+            .await
         };
         match &answer {
             Ok(_) => self.peers.standing.record_answer(&self.server()),
@@ -409,28 +431,40 @@ impl RaftNetworkV2<TypeConfig> for RaftPeerClient {
                     end.all.store(true, Ordering::Relaxed);
                     Poll::Ready(None)
                 }));
-            let mut client = self.client.clone();
+            let mut client = match self.retry_timeout {
+                Some(limit) => {
+                    self.peers
+                        .bulk_client(self.target, &self.server, limit.max(KEEP_ALIVE))
+                }
+                None => self.client.clone(),
+            };
+            let patience = self
+                .peers
+                .patience
+                .max(self.retry_timeout.unwrap_or_default());
+            let opens_within = patience + self.peers.standing.dialer().connects_within();
+            let open = client.append_stream(requests);
             let responses = self
-                .call(
-                    RPCTypes::AppendEntries,
-                    self.peers.patience,
-                    client.append_stream(requests),
-                )
+                .call(RPCTypes::AppendEntries, opens_within, open)
                 .await?;
             let step = AppendResponses {
                 responses,
                 sent,
                 received: 0,
-                patience: self.peers.patience,
+                patience,
             };
-            let (this, target) = (self.peers.this(), self.target);
-            let answers = stream::unfold(Some(step), move |step| async move {
-                let mut step = step?;
-                let answer = step.next(this, target).await?;
+            let opened = Instant::now();
+            let answers = stream::unfold(Some((self, step)), move |state| async move {
+                let (this, mut step) = state?;
+                let began = Instant::now();
+                let answer = step.next(this.peers.this(), this.target).await?;
+                if answer.is_err() {
+                    this.retry_timeout = step.retry_timeout(began.elapsed(), opened.elapsed());
+                }
                 // After an error or a refused request, the Raft engine opens a new stream of append
                 // requests.
                 let go_on = matches!(answer, Ok(Ok(_)));
-                Some((answer, go_on.then_some(step)))
+                Some((answer, go_on.then_some((this, step))))
             });
             Ok(answers.boxed())
         })
@@ -474,7 +508,11 @@ impl RaftNetworkV2<TypeConfig> for RaftPeerClient {
             Arc::clone(&self.peers.threads),
             Arc::clone(&progress),
         );
-        let mut client = self.client.clone();
+        let ping_timeout = self.retry_timeout.unwrap_or(SNAPSHOT_PING_TIMEOUT);
+        let mut client = self
+            .peers
+            .bulk_client(self.target, &self.server, ping_timeout);
+        let began = Instant::now();
         let send = client.install_snapshot(parts);
         tokio::select! {
             sent = send => match sent {
@@ -483,7 +521,19 @@ impl RaftNetworkV2<TypeConfig> for RaftPeerClient {
                         .map_err(NetworkError::from_string)?;
                     Ok(SnapshotResponse::new(vote))
                 }
-                Err(status) => Err(StreamingError::Unreachable(Unreachable::from_string(status))),
+                Err(status) => {
+                    // The quick failures of a server that is down would flood the log.
+                    if began.elapsed() >= ping_timeout {
+                        self.retry_timeout = Some(lengthen(ping_timeout));
+                        tracing::warn!(
+                            event = "snapshot_failed",
+                            "sending a snapshot to {} failed: {}",
+                            self.server.name,
+                            status_text(&status)
+                        );
+                    }
+                    Err(StreamingError::Unreachable(Unreachable::from_string(status)))
+                }
             },
             closed = cancel => Err(StreamingError::Closed(closed)),
             () = stalled(progress) => Err(StreamingError::Timeout(RpcTimeout {

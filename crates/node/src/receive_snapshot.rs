@@ -17,8 +17,8 @@ use super::{
     wire::proto::{self, snapshot_part::Part},
 };
 
-/// Time-out for receiving the next part of a snapshot. The transfer fails after that.
-const SNAPSHOT_PART_TIMEOUT: Duration = Duration::from_secs(10);
+/// Timeout for the next part of a snapshot. A part of 256 KiB needs this long at 70 kbit/s.
+const SNAPSHOT_PART_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Receives a snapshot and installs it, if `check` accepts it and the leader's vote. Only one snapshot is
 /// received at a time; further ones wait.

@@ -19,8 +19,12 @@ use super::{
     wire::{self, proto},
 };
 
-/// Time-out for sending one chunk of a snapshot. The transfer fails after that.
-pub(super) const SNAPSHOT_STEP_TIMEOUT: Duration = Duration::from_secs(10);
+/// Time without progress after which a sender releases its view of the state. Flow control admits
+/// megabytes at once, so progress comes in large steps on a slow link.
+pub(super) const SNAPSHOT_STEP_TIMEOUT: Duration = Duration::from_secs(5 * 60);
+
+/// Timeout of pings during the first attempt of a transfer.
+pub(super) const SNAPSHOT_PING_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Value of a transfer's progress counter after the last message.
 const ALL_SENT: u64 = u64::MAX;

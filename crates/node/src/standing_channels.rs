@@ -4,6 +4,7 @@
 use std::{
     collections::{BTreeMap, btree_map::Entry},
     sync::Arc,
+    time::Duration,
 };
 
 use parking_lot::Mutex;
@@ -11,7 +12,10 @@ use quorid_net::named_server::NamedServer;
 use tokio::time::Instant;
 use tonic::transport::Channel;
 
-use super::{dialer::PeerDialer, member_registry::ClusterMemberRegistry};
+use super::{
+    dialer::{KEEP_ALIVE, PeerDialer},
+    member_registry::ClusterMemberRegistry,
+};
 
 /// The kind of messages that a connection carries.
 #[derive(Debug, Clone, Copy)]
@@ -54,11 +58,18 @@ impl StandingChannels {
     }
 
     /// Creates a channel that follows a member to a new address.
-    pub(super) fn new_channel(&self, id: u64, server: &NamedServer) -> Channel {
+    pub(super) fn new_channel(
+        &self,
+        id: u64,
+        server: &NamedServer,
+        ping_timeout: Duration,
+    ) -> Channel {
         let registry = Arc::clone(&self.registry);
         let known = server.clone();
         self.dialer
-            .channel_where(&server.name, move || registry.address_of(id, &known))
+            .channel_where(&server.name, ping_timeout, move || {
+                registry.address_of(id, &known)
+            })
     }
 
     /// Returns a channel to a member. It connects at its first use.
@@ -66,8 +77,8 @@ impl StandingChannels {
         let create = || Channels {
             id,
             votes: self.dialer.channel(server),
-            heartbeats: self.new_channel(id, server),
-            entries: self.new_channel(id, server),
+            heartbeats: self.new_channel(id, server, KEEP_ALIVE),
+            entries: self.new_channel(id, server, KEEP_ALIVE),
             heard: Instant::now(),
         };
         let mut open = self.open.lock();

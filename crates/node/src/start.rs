@@ -36,6 +36,7 @@ use super::{
     metrics::Pick as _,
     network::PeerClientFactory,
     own_identity::OwnServerIdentityStore,
+    patience::Patience,
     peer_service::PeerService,
     read_barrier::ReadBarrier,
     read_lease::{self, Leases},
@@ -554,6 +555,7 @@ impl RaftNode {
             ));
             let supervisor = tokio::spawn(tasks::supervise(tasks, fault)).abort_handle();
             RunningRaftNodeInner {
+                write_patience: Patience::new(config.write_timeout),
                 config,
                 raft,
                 store,

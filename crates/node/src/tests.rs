@@ -21,6 +21,7 @@ mod network;
 mod read_barrier;
 mod read_leases;
 mod secrets;
+mod slow_link;
 mod start;
 mod stories;
 mod strangers;

@@ -10,6 +10,7 @@ use std::{
         atomic::{AtomicBool, Ordering},
     },
     task::{Context, Poll},
+    time::Duration,
 };
 
 use futures_util::task::AtomicWaker;
@@ -17,7 +18,7 @@ use parking_lot::Mutex;
 use quorid_runtime::seams::{
     AcceptedSocket, BoxFuture, BoxedIo, ConnectionListener, Network, TcpNetwork,
 };
-use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _, ReadBuf};
 
 /// The simulated network of one server. Clones share the same state.
 #[derive(Clone, Default)]
@@ -29,6 +30,8 @@ pub(super) struct FlakyTestNetwork {
     refusing: Arc<Mutex<BTreeSet<String>>>,
     /// True if all bytes that this server sends are dropped.
     mute: Arc<AtomicBool>,
+    /// True if this server receives about 1 Mbit/s on each connection that it accepts.
+    slow: Arc<AtomicBool>,
 }
 
 /// A connection that this server has opened, with the other server's address.
@@ -61,6 +64,11 @@ impl FlakyTestNetwork {
     /// Drops all bytes that this server sends from now on. The server still receives messages.
     pub(super) fn fall_mute(&self) {
         self.mute.store(true, Ordering::SeqCst);
+    }
+
+    /// Limits the connections that this server accepts from now on to about 1 Mbit/s each.
+    pub(super) fn slow_down(&self) {
+        self.slow.store(true, Ordering::SeqCst);
     }
 
     /// Sets whether connections from this server to `address` are refused.
@@ -100,6 +108,7 @@ impl Network for FlakyTestNetwork {
             let listener = FlakyTestListener {
                 listener: TcpNetwork.bind(address).await?,
                 accepted: Arc::clone(&self.accepted),
+                slow: Arc::clone(&self.slow),
                 mute: Arc::clone(&self.mute),
             };
             Ok(Box::new(listener) as Box<dyn ConnectionListener>)
@@ -109,6 +118,7 @@ impl Network for FlakyTestNetwork {
 
 struct FlakyTestListener {
     listener: Box<dyn ConnectionListener>,
+    slow: Arc<AtomicBool>,
     accepted: Arc<Mutex<Vec<Arc<TestConnectionResetFlag>>>>,
     mute: Arc<AtomicBool>,
 }
@@ -121,8 +131,13 @@ impl ConnectionListener for FlakyTestListener {
             let mut accepted = self.accepted.lock();
             accepted.push(Arc::clone(&reset));
             let mute = Arc::clone(&self.mute);
+            let is_slow = self.slow.load(Ordering::SeqCst);
             let open = move || {
-                let io = opens()?;
+                let io = if is_slow {
+                    slow_link(opens()?)
+                } else {
+                    opens()?
+                };
                 Ok(Box::new(FlakyTestStream { io, reset, mute }) as BoxedIo)
             };
             Ok((Box::new(open) as AcceptedSocket, from))
@@ -132,6 +147,28 @@ impl ConnectionListener for FlakyTestListener {
     fn local_addr(&self) -> io::Result<SocketAddr> {
         self.listener.local_addr()
     }
+}
+
+/// Delays incoming bytes. The kernel's buffers are the queue of the link.
+fn slow_link(io: BoxedIo) -> BoxedIo {
+    let (near, far) = tokio::io::duplex(4096);
+    let (mut from_peer, mut to_peer) = tokio::io::split(io);
+    let (mut from_server, mut to_server) = tokio::io::split(far);
+    let incoming = async move {
+        let mut buffer = [0; 4096];
+        while let count @ 1.. = from_peer.read(&mut buffer).await? {
+            tokio::time::sleep(Duration::from_micros(8 * count as u64)).await;
+            to_server.write_all(&buffer[..count]).await?;
+        }
+        io::Result::Ok(())
+    };
+    tokio::spawn(async move {
+        tokio::select! {
+            _ = incoming => {}
+            _ = tokio::io::copy(&mut from_server, &mut to_peer) => {}
+        }
+    });
+    Box::new(near)
 }
 
 /// Shows whether the test has reset a connection.

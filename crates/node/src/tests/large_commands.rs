@@ -31,6 +31,18 @@ use crate::{
     wire,
 };
 
+/// A command that is rejected, but only after it was replicated.
+pub(super) fn command_of_size(bytes: usize) -> Command {
+    let mut command = create(0);
+    if let Operation::Create { edits, .. } = &mut command.operation {
+        edits.push(AttributeEdit {
+            attribute: REAL_NAME,
+            action: EditAction::Replace(vec![AttributeValue::Text("x".repeat(bytes))]),
+        });
+    }
+    command
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn a_follower_catches_up_with_more_bytes_than_fit_into_one_message() {
     const COMMAND_BYTES: usize = 1 << 20;
@@ -39,16 +51,13 @@ async fn a_follower_catches_up_with_more_bytes_than_fit_into_one_message() {
     let absent = (cluster.leader().await.0 + 1) % 3;
     cluster.kill(absent);
     let mut last = None;
-    for number in 0..=MESSAGE_BYTES_MAX / COMMAND_BYTES {
-        // The command is rejected, but only after it was replicated.
-        let mut command = create(number as u64);
-        if let Operation::Create { edits, .. } = &mut command.operation {
-            edits.push(AttributeEdit {
-                attribute: REAL_NAME,
-                action: EditAction::Replace(vec![AttributeValue::Text("x".repeat(COMMAND_BYTES))]),
-            });
-        }
-        last = Some(cluster.propose(command).await.revision);
+    for _ in 0..=MESSAGE_BYTES_MAX / COMMAND_BYTES {
+        last = Some(
+            cluster
+                .propose(command_of_size(COMMAND_BYTES))
+                .await
+                .revision,
+        );
     }
 
     cluster.start(&[absent]).await;

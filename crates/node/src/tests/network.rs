@@ -154,7 +154,7 @@ async fn a_connection_attempt_continues_after_the_time_out_of_a_vote() {
     };
     for _ in 0..3 {
         let option = RPCOption::new(OPTION / 4);
-        let outcome = connection.vote(request.clone(), option).await;
+        let outcome = connection.pre_vote(request.clone(), option).await;
         assert!(matches!(outcome, Err(RPCError::Timeout(_))));
         assert_eq!(network.0.load(Ordering::Relaxed), 1);
     }
