@@ -65,13 +65,6 @@ def commands(heading):
     return "\n".join(line[4:] for line in part.splitlines() if line.startswith("    "))
 
 
-def later_variables():
-    """Returns the variables that the documentation page gives for a server which joins an existing cluster."""
-    import yaml  # noqa: PLC0415
-
-    return yaml.safe_load(re.search(r"```yaml\n(.*?)```", PAGE.read_text(), re.S)[1])
-
-
 class Pod:
     """Runs the container of a pod as a process on the test machine, with the pod's files and environment."""
 
@@ -166,8 +159,6 @@ def attempt(there, found):
 
     lost = pods[1]
     lost.lose_disk()
-    del lost.environment["QUORID_INITIAL_SERVERS"]
-    lost.set(later_variables())
     lost.serve()
     soon(
         f"{lost.name} is replaced by one with an empty disk",

@@ -4,6 +4,9 @@
 //! list, the first server of the list creates the cluster id and enlists the others. Each of them
 //! writes its cluster id and server id to disk before it answers. Only then does the first server
 //! start the log. After a crash in between, the servers continue from what is on their disks.
+//!
+//! **Invariant:** an empty server that finds the cluster formed waits to be added, and gets a new
+//! id. Under its old one it could undo votes and changes that it acknowledged.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -19,7 +22,7 @@ use super::{
     ClusterNodeConfig,
     dialer::PeerDialer,
     network::PeerClientFactory,
-    own_identity::OwnServerIdentityStore,
+    own_identity::{FormedCluster, OwnServerIdentityStore},
     start_refusal::StartRefusal,
     types::RaftMember,
     wire::{
@@ -75,11 +78,7 @@ pub(super) async fn find_cluster(
         return form(own, config, dialer, identity).await;
     }
     if config.join {
-        info!(
-            "waiting to be taken in; run: quorid cluster add {} --client-address {} \
-             --peer-address {} (or: quorid cluster replace)",
-            config.own.name, config.own.client_address, config.own.peer_address
-        );
+        log_how_to_add(&config.own);
         return Ok(Enlistment {
             identity: own.enlisted().await,
             initial_members: None,
@@ -106,8 +105,11 @@ pub(super) async fn find_cluster(
         biased;
         identity = own.enlisted() => Ok(Enlistment { identity, initial_members: None }),
         agreed = agree(config, dialer) => {
-            agreed?;
-            if !config.is_first() {
+            if let Some(formed) = agreed? {
+                log_formed(&config.own, &formed);
+                own.note_formed(formed);
+            }
+            if own.has_found_formed() || !config.is_first() {
                 return Ok(Enlistment { identity: own.enlisted().await, initial_members: None });
             }
             let cluster_id = new_cluster_id(entropy);
@@ -115,6 +117,33 @@ pub(super) async fn find_cluster(
             let identity = own.enlisted().await;
             form(own, config, dialer, identity).await
         }
+    }
+}
+
+fn log_how_to_add(own: &NamedServer) {
+    info!(
+        "waiting to be taken in; run: quorid cluster add {} --client-address {} \
+         --peer-address {} (or: quorid cluster replace)",
+        own.name, own.client_address, own.peer_address
+    );
+}
+
+fn log_formed(own: &NamedServer, formed: &FormedCluster) {
+    let cluster_id = &formed.cluster_id;
+    let name = &own.name;
+    if let Some(server_id) = formed.former_id {
+        warn!(
+            event = "cluster_exists",
+            "the data directory is empty, but cluster {cluster_id} knows this server, {name}, as \
+             member {server_id}; waiting to be added under a new id; check that the disk is \
+             mounted, and if the data is lost, run: quorid cluster replace {name}"
+        );
+    } else {
+        warn!(
+            event = "cluster_exists",
+            "cluster {cluster_id} already exists, and does not know this server"
+        );
+        log_how_to_add(own);
     }
 }
 
@@ -163,19 +192,25 @@ pub fn new_cluster_id(entropy: &dyn RandomByteSource) -> String {
 }
 
 /// Contacts all other initial servers until each one answers, has no data and has the same list of
-/// initial servers.
-async fn agree(config: &ClusterNodeConfig, dialer: &PeerDialer) -> Result<(), StartRefusal> {
+/// initial servers. Returns early if one of them belongs to a cluster.
+async fn agree(
+    config: &ClusterNodeConfig,
+    dialer: &PeerDialer,
+) -> Result<Option<FormedCluster>, StartRefusal> {
     let mut reported = Instant::now();
     let mut first = true;
     loop {
         let mut missing = Vec::new();
+        // A disagreement does not matter if a later server has the cluster.
+        let mut refusal = None;
         for other in config.others() {
             match hello(config, dialer, other).await {
-                Ok(answer) => {
-                    if let Some(why) = check(config, other, &answer)? {
-                        missing.push(format!("{} ({why})", other.name));
-                    }
-                }
+                Ok(answer) => match check(config, other, &answer) {
+                    Ok(PeerState::Empty) => {}
+                    Ok(PeerState::Pending(why)) => missing.push(format!("{} ({why})", other.name)),
+                    Ok(PeerState::Member(formed)) => return Ok(Some(formed)),
+                    Err(why) => refusal = refusal.or(Some(why)),
+                },
                 Err(status) => missing.push(format!(
                     "{} at {} ({})",
                     other.name,
@@ -184,8 +219,11 @@ async fn agree(config: &ClusterNodeConfig, dialer: &PeerDialer) -> Result<(), St
                 )),
             }
         }
+        if let Some(refusal) = refusal {
+            return Err(refusal);
+        }
         if missing.is_empty() {
-            return Ok(());
+            return Ok(None);
         }
         if first || reported.elapsed() >= REPORT {
             info!("waiting for {}", missing.join(", "));
@@ -195,13 +233,21 @@ async fn agree(config: &ClusterNodeConfig, dialer: &PeerDialer) -> Result<(), St
     }
 }
 
-/// Checks the answer of another initial server. Returns `None` if that server is ready to form a
-/// cluster with this one, or the reason why it is not ready yet.
+/// The state of another initial server, as an empty one sees it.
+pub(super) enum PeerState {
+    /// Ready to form a cluster with this server.
+    Empty,
+    /// To be asked again, for this reason.
+    Pending(&'static str),
+    Member(FormedCluster),
+}
+
+/// Checks the answer of another initial server.
 pub(super) fn check(
     config: &ClusterNodeConfig,
     other: &NamedServer,
     answer: &proto::HelloResponse,
-) -> Result<Option<&'static str>, StartRefusal> {
+) -> Result<PeerState, StartRefusal> {
     let other = other.name.clone();
     let cluster_id = answer.cluster_id.clone();
     if !ROW_FORMATS.read(answer.format_version) {
@@ -212,22 +258,23 @@ pub(super) fn check(
         });
     }
     if answer.formed {
-        if answer.asker_id != 0 {
-            let (name, server_id) = (config.own.name.clone(), answer.asker_id);
-            return Err(StartRefusal::Emptied {
-                cluster_id,
-                name,
-                server_id,
-            });
-        }
+        let former_id = (answer.asker_id != 0).then_some(answer.asker_id);
         // A member that knows no leader may have just started, with an outdated list of members, so
         // it is asked again later.
-        if answer.leader_id == 0 {
-            return Ok(Some(
+        if former_id.is_none() && answer.leader_id == 0 {
+            return Ok(PeerState::Pending(
                 "it is a member of a cluster, and looks for the others",
             ));
         }
-        return Err(StartRefusal::Foreign { other, cluster_id });
+        return Ok(PeerState::Member(FormedCluster {
+            cluster_id,
+            former_id,
+        }));
+    }
+    if answer.found_formed {
+        return Ok(PeerState::Pending(
+            "it waits to be added to an existing cluster",
+        ));
     }
     if answer.initial_servers != config.initial_messages() {
         let theirs = if answer.initial_servers.is_empty() {
@@ -243,12 +290,14 @@ pub(super) fn check(
         });
     }
     if cluster_id.is_empty() {
-        return Ok(None);
+        return Ok(PeerState::Empty);
     }
     if config.is_first() {
         return Err(StartRefusal::HalfFormed { other, cluster_id });
     }
-    Ok(Some("the first server is about to form the cluster"))
+    Ok(PeerState::Pending(
+        "the first server is about to form the cluster",
+    ))
 }
 
 /// Tells all other initial servers their server ids, and returns them as the initial members of the

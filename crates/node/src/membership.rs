@@ -384,7 +384,7 @@ impl RaftNode {
         let hello = self.greet(new).await?;
         if !hello.initial_servers.is_empty() && hello.cluster_id.is_empty() {
             return Err(not_ready(
-                "it was told to form a cluster of its own; start it with --join".to_owned(),
+                "it has not found this cluster among its initial servers; try again, or start it with --join".to_owned(),
             ));
         }
         let supports = bootstrap::level(hello.level);

@@ -1,7 +1,7 @@
 //! Identity of this server: its cluster id and server id. The server gets them once and keeps them
 //! on disk.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use parking_lot::Mutex;
 use quorid_storage::{
@@ -13,11 +13,20 @@ use tracing::info;
 
 use super::start_refusal::StartRefusal;
 
+/// A cluster that an initial server without data has found to exist already.
+#[derive(Debug, Clone)]
+pub(super) struct FormedCluster {
+    pub(super) cluster_id: String,
+    /// The id of the member that has this server's name.
+    pub(super) former_id: Option<u64>,
+}
+
 /// The cluster id and server id of this server, in memory and on disk.
 pub(super) struct OwnServerIdentityStore {
     name: String,
     disk: Arc<dyn Disk>,
     known: watch::Sender<Option<ServerIdentity>>,
+    formed: OnceLock<FormedCluster>,
     /// Locked while this server's identity is changed.
     changing: Mutex<()>,
 }
@@ -29,6 +38,7 @@ impl OwnServerIdentityStore {
             name,
             disk,
             known: watch::Sender::new(known),
+            formed: OnceLock::new(),
             changing: Mutex::new(()),
         }
     }
@@ -36,6 +46,15 @@ impl OwnServerIdentityStore {
     /// The cluster id and server id of this server, or `None` if it belongs to no cluster yet.
     pub(super) fn known(&self) -> watch::Ref<'_, Option<ServerIdentity>> {
         self.known.borrow()
+    }
+
+    /// Lets any leader add this server from now on, but not under its former id.
+    pub(super) fn note_formed(&self, cluster: FormedCluster) {
+        self.formed.get_or_init(|| cluster);
+    }
+
+    pub(super) fn has_found_formed(&self) -> bool {
+        self.formed.get().is_some()
     }
 
     /// Waits until this server belongs to a cluster, and returns the server's identity.
@@ -64,6 +83,15 @@ impl OwnServerIdentityStore {
                 "{} already belongs to cluster {} as server {}; \
                  try: move its data directory aside",
                 known.name, known.cluster_id, known.server_id
+            ));
+        }
+        if let Some(formed) = self.formed.get()
+            && formed.cluster_id == cluster_id
+            && formed.former_id == Some(server_id)
+        {
+            return Err(format!(
+                "{} has lost its data, and cannot be server {server_id} again",
+                self.name
             ));
         }
         let identity = ServerIdentity {

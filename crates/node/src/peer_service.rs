@@ -202,6 +202,15 @@ impl PeerService {
         self.node_for(request)
     }
 
+    /// The servers with which this one would form a cluster; none while it waits to be added.
+    fn initial_servers(&self) -> &[proto::InitialServer] {
+        if self.inner.identity.has_found_formed() {
+            &[]
+        } else {
+            &self.inner.initial_servers
+        }
+    }
+
     /// The cluster id and server id of this server.
     pub(super) fn identity(&self) -> &Arc<OwnServerIdentityStore> {
         &self.inner.identity
@@ -333,7 +342,8 @@ impl Peer for PeerService {
             cluster_id,
             server_id,
             format_version: ROW_FORMATS.newest,
-            initial_servers: self.inner.initial_servers.clone(),
+            initial_servers: self.initial_servers().to_vec(),
+            found_formed: self.inner.identity.has_found_formed(),
             formed,
             asker_id,
             leader_id,
@@ -351,7 +361,7 @@ impl Peer for PeerService {
         let peer = request.extensions().get::<PeerCertificateName>().cloned();
         let order = request.into_inner();
         if let (Some(PeerCertificateName(peer)), Some(first)) =
-            (peer, self.inner.initial_servers.first())
+            (peer, self.initial_servers().first())
             && peer != first.name
         {
             return Err(Status::failed_precondition(format!(

@@ -1,7 +1,7 @@
 //! Reasons why a server refuses to start, with hints for its operator.
 //!
-//! **Invariant:** a server does not start if its data directory is empty while the cluster knows its name as a member,
-//! or if it has an identity but no log. Under its old id it could undo votes and changes that it acknowledged.
+//! **Invariant:** a server does not start if it has an identity but no log. Under its old id it could undo votes and
+//! changes that it acknowledged.
 
 use quorid_storage::{
     FormatVersionRange, LogCoverage, RaftLogSummary, ServerIdentity, StatePosition,
@@ -11,20 +11,6 @@ use quorid_storage::{
 /// Reason why a server refuses to start, or to continue as a member of its cluster.
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum StartRefusal {
-    /// The data directory is empty, but the cluster knows this server as a member.
-    #[error(
-        "the data directory is empty, but cluster {cluster_id} knows this server, {name}, as \
-         member {server_id}: it may have lost votes and changes that it acknowledged, and \
-         must not come back under its old id"
-    )]
-    Emptied {
-        /// UUID of the cluster that knows this server as a member.
-        cluster_id: String,
-        /// Name of the server whose data directory is empty.
-        name: String,
-        /// Server id that the server had before its data directory was emptied.
-        server_id: u64,
-    },
     /// The data directory has a server identity but no Raft log.
     #[error(
         "the data directory says that this is server {server_id}, {name}, of cluster \
@@ -127,14 +113,6 @@ pub enum StartRefusal {
         ours: String,
         /// The list of initial servers that the other server was started with.
         theirs: String,
-    },
-    /// One of the initial servers belongs to a cluster that does not know this server.
-    #[error("{other} belongs to cluster {cluster_id}, which does not know this server")]
-    Foreign {
-        /// Name of the initial server that belongs to another cluster.
-        other: String,
-        /// UUID of the cluster to which the other initial server belongs.
-        cluster_id: String,
     },
     /// One of the initial servers belongs to a new cluster that was never completed.
     #[error("{other} was enlisted in cluster {cluster_id}, which was never formed")]
@@ -259,11 +237,6 @@ impl StartRefusal {
     #[must_use]
     pub fn hint(&self) -> Option<String> {
         Some(match self {
-            Self::Emptied { name, .. } => format!(
-                "point it at its data directory, if that is only in another place (never at \
-                 an older copy); if it is lost, start this server with --join, and then run: \
-                 quorid cluster replace {name}"
-            ),
             Self::Forgot { name, .. } => format!(
                 "if another server runs with a copy of this data directory, stop that one for good; then move this \
                  data directory aside, start this server with --join, and run: quorid cluster replace {name}"
@@ -290,11 +263,6 @@ impl StartRefusal {
             Self::IdentityGone => damage_advice(false).to_owned(),
             Self::ListsDiffer { .. } => {
                 "give all servers the same list, in the same order".to_owned()
-            }
-            Self::Foreign { .. } => {
-                "start this server with --join and run: quorid cluster add; or correct the \
-                 list of initial servers"
-                    .to_owned()
             }
             Self::HalfFormed { .. } | Self::NotEnlisted { .. } => {
                 "if this is meant to be a new cluster, move the data directories of all servers aside, and start \

@@ -183,11 +183,12 @@ fn assert_sound(membership: &RaftMembership) {
 fn hello(answer: &proto::HelloResponse) {
     let config = config();
     match bootstrap::check(&config, &config.initial_servers[1], answer) {
-        Ok(None) => {
+        Ok(bootstrap::PeerState::Empty) => {
             assert_eq!(answer.initial_servers, config.initial_messages());
             assert!(!answer.formed && answer.cluster_id.is_empty());
         }
-        Ok(Some(why)) => assert_ne!(why, ""),
+        Ok(bootstrap::PeerState::Pending(why)) => assert_ne!(why, ""),
+        Ok(bootstrap::PeerState::Member(_)) => assert!(answer.formed),
         Err(refused) => assert!(refused.hint().is_some()),
     }
 }

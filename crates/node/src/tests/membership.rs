@@ -16,8 +16,8 @@ use tokio::{
 
 use super::harness::{DEADLINE, KillableTestRuntime, TestCluster, applies, free_address, wait};
 use crate::{
-    ClusterNodeConfig, MembershipError, RaftNode, ServerStartError, joint_consensus::is_joint,
-    types::current_members,
+    ClusterNodeConfig, MembershipError, RaftNode, ServerStartError, bootstrap,
+    joint_consensus::is_joint, types::current_members,
 };
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
@@ -127,6 +127,40 @@ async fn a_server_that_lost_its_disk_is_replaced_under_its_name_by_a_new_id() {
     assert_eq!(ids.len(), 3);
     assert!(ids.contains(&4), "{ids:?}");
     assert_eq!(digest(&node), digest(&leader));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 4)]
+async fn an_emptied_initial_server_waits_for_a_new_id_and_rejects_its_old_one() {
+    // The first server is the one that would form a new cluster.
+    for lost in [0, 2] {
+        let mut cluster = TestCluster::new(3).await;
+        cluster.start(&[0, 1, 2]).await;
+        cluster.all_at(cluster.write(0..5).await).await;
+        let old = cluster.servers[lost].clone();
+        let old_id = lost as u64 + 1;
+        cluster.kill(lost);
+        cluster.empty_disk(lost).await;
+        let (_, leader) = cluster.leader().await;
+
+        let (_runtime, start) = cluster.starting(cluster.config(lost)).await;
+
+        let hello = || bootstrap::hello(leader.config(), leader.dialer(), &old);
+        let waits = async { while !hello().await.is_ok_and(|hello| hello.found_formed) {} };
+        timeout(DEADLINE, waits)
+            .await
+            .expect("it finds the cluster");
+        let cluster_id = &leader.state().cluster_id;
+        let enlisted = bootstrap::enlist(leader.dialer(), &old, cluster_id, old_id).await;
+        let refusal = enlisted.expect_err("its old id");
+        assert!(refusal.message().contains("lost its data"), "{refusal}");
+        assert!(!start.is_finished());
+
+        eventually(|| leader.replace_server(&old.name, old.clone())).await;
+        let node = started(start).await;
+        applies(&node, cluster.write(5..10).await).await;
+        assert_eq!(node.state().this, 4);
+        assert_eq!(leader.state().member(old_id), None);
+    }
 }
 
 /// Starts three voters and the learner `s4`. The learner runs until the returned runtime is dropped.

@@ -7,7 +7,7 @@ use futures_util::FutureExt as _;
 use quorid_directory::{Command, CommandOutcome, Revision};
 use tokio::time::timeout;
 
-use super::harness::{DEADLINE, TestCluster, create, wait};
+use super::harness::{TestCluster, create, wait};
 use crate::{RaftNode, ServerUnavailable};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
@@ -18,11 +18,6 @@ async fn three_servers_elect_replicate_and_survive_the_loss_of_the_leader() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn a_follower_that_was_away_for_longer_than_the_log_comes_back_by_snapshot() {
     tell(include_str!("stories/follower_away.txt")).await;
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 4)]
-async fn a_server_whose_data_directory_was_emptied_is_refused() {
-    tell(include_str!("stories/disk_emptied.txt")).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
@@ -78,14 +73,14 @@ struct ClusterTestScriptRunner {
 impl ClusterTestScriptRunner {
     async fn step(&mut self, line: &str) {
         let words: Vec<&str> = line.split_whitespace().collect();
-        let known = self.about_servers(line, &words).await
+        let known = self.about_servers(&words).await
             || self.about_the_state(&words).await
             || self.about_answers(&words).await;
         assert!(known, "there is no such step");
     }
 
     /// Executes a test step that starts, stops or names a server. Returns false for any other step.
-    async fn about_servers(&mut self, line: &str, words: &[&str]) -> bool {
+    async fn about_servers(&mut self, words: &[&str]) -> bool {
         match words[..] {
             // This step sets how many Raft log entries before the last checkpoint the servers keep.
             ["keep", entries] => self.cluster.keep = entries.parse().expect("a number"),
@@ -114,21 +109,6 @@ impl ClusterTestScriptRunner {
                 self.roles.insert(name.to_owned(), follower);
             }
             [one, "is", "not", other] => assert_ne!(self.of(one), self.of(other)),
-            ["empty", "the", "disk", "of", name] => {
-                self.cluster.empty_disk(self.of(name)).await;
-            }
-            // This step expects that a server refuses to start and that the hint in the error has this text. NAME in
-            // the text stands for the server's name.
-            ["start", "of", name, "is", "refused", "with", ..] => {
-                let number = self.of(name);
-                let (_, text) = line.split_once(" with ").expect("a text");
-                let wanted = text.replace("NAME", &self.cluster.servers[number].name);
-                let (_runtime, start) = self.cluster.starting(self.cluster.config(number)).await;
-                let started = timeout(DEADLINE, start).await.expect("in time");
-                let error = started.expect("no panic").err().expect("refused");
-                let hint = error.hint().expect("a hint");
-                assert!(hint.contains(&wanted), "{error}; {hint}");
-            }
             _ => return false,
         }
         true
