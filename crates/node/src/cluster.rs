@@ -2,9 +2,7 @@
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
-use openraft::{
-    Instant as _, ServerState, async_runtime::watch::WatchReceiver as _, metrics::RaftServerMetrics,
-};
+use openraft::{Instant as _, ServerState, metrics::RaftServerMetrics};
 use quorid_net::named_server::NamedServer;
 use tokio::{
     sync::watch,
@@ -15,7 +13,7 @@ use tracing::{info, warn};
 use super::{
     lag::followers::FollowerLags,
     leader_contact::LastLeaderContact,
-    metrics::Pick as _,
+    metrics::{Pick as _, RoleWatch},
     types::{RaftEngine, TypeConfig},
 };
 
@@ -154,7 +152,7 @@ pub(super) async fn watch_cluster(
     lease: LossTimeouts,
     state: watch::Sender<Arc<ObservedCluster>>,
 ) {
-    let mut metrics = raft.server_metrics();
+    let mut metrics = RoleWatch::new(&raft);
     let mut role = None;
     // Raft term and time of the last election that this server won.
     let mut elected: Option<(u64, Instant)> = None;

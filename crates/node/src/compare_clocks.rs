@@ -12,14 +12,14 @@ use std::{
 };
 
 use futures_util::{StreamExt as _, stream::FuturesUnordered};
-use openraft::{ServerState, async_runtime::watch::WatchReceiver as _};
+use openraft::ServerState;
 use parking_lot::Mutex;
 use quorid_runtime::seams::Clock;
 use tokio::time::{Instant, timeout};
 use tracing::{error, info};
 
 use super::{
-    metrics::Pick as _,
+    metrics::RoleWatch,
     network::PeerClientFactory,
     types::{RaftEngine, RaftMembership},
     wire::proto,
@@ -74,7 +74,7 @@ pub(super) async fn compare(
     peers: PeerClientFactory,
     own: Arc<LatestClockSkewStatus>,
 ) {
-    let mut metrics = raft.server_metrics();
+    let mut metrics = RoleWatch::new(&raft);
     // Index of the next server that is asked to take over leadership. The servers with right clocks are asked in turn,
     // because one of them may have an old log.
     let mut turn: usize = 0;

@@ -6,14 +6,14 @@
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
-use openraft::{ChangeMembers, ServerState, async_runtime::watch::WatchReceiver as _};
+use openraft::{ChangeMembers, ServerState};
 use quorid_directory::{PlantedBug, is_planted};
 use tokio::{sync::Mutex, time::timeout};
 use tracing::{debug, info};
 
 use super::{
     membership::CHANGE_TIMEOUT,
-    metrics::Pick as _,
+    metrics::RoleWatch,
     types::{RaftEngine, current_members},
 };
 
@@ -28,7 +28,7 @@ pub(super) fn is_joint(raft: &RaftEngine) -> bool {
 /// Ends joint consensus whenever this server leads and no request is about to end it. A request that changes the
 /// members holds the lock `changing`.
 pub(super) async fn complete_changes(raft: RaftEngine, changing: Arc<Mutex<()>>) {
-    let mut metrics = raft.server_metrics();
+    let mut metrics = RoleWatch::new(&raft);
     loop {
         let leads = metrics.pick(|now| now.state) == ServerState::Leader;
         if !leads || !is_joint(&raft) || is_planted(PlantedBug::JointConsensusLeft) {

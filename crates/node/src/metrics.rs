@@ -3,9 +3,13 @@
 //! **Invariant:** no lock is taken while metrics are borrowed. The engine waits for each borrower before it publishes, and
 //! the owner of that lock may wait for the metrics.
 
-use openraft::{async_runtime::watch::WatchReceiver as _, type_config::alias::WatchReceiverOf};
+use openraft::{
+    async_runtime::watch::{RecvError, WatchReceiver as _},
+    metrics::RaftServerMetrics,
+    type_config::alias::WatchReceiverOf,
+};
 
-use super::types::TypeConfig;
+use super::types::{RaftEngine, TypeConfig};
 
 /// The only way to read a channel of metrics.
 pub(crate) trait Pick<M> {
@@ -17,5 +21,39 @@ impl<M: Send + Sync> Pick<M> for WatchReceiverOf<TypeConfig, M> {
     #[expect(clippy::disallowed_methods, reason = "this is the one borrow")]
     fn pick<T>(&self, part: fn(&M) -> T) -> T {
         part(&self.borrow_watched())
+    }
+}
+
+type ServerMetrics = RaftServerMetrics<TypeConfig>;
+
+/// Follows this server's vote, role and members. The engine's own channel for them also changes
+/// with every message from the leader.
+pub(crate) struct RoleWatch {
+    metrics: WatchReceiverOf<TypeConfig, ServerMetrics>,
+    seen: ServerMetrics,
+}
+
+impl RoleWatch {
+    pub(crate) fn new(raft: &RaftEngine) -> Self {
+        let metrics = raft.server_metrics();
+        let seen = metrics.pick(Clone::clone);
+        Self { metrics, seen }
+    }
+
+    /// Waits for the next change. Fails once the engine has stopped.
+    pub(crate) async fn changed(&mut self) -> Result<(), RecvError> {
+        loop {
+            self.metrics.changed().await?;
+            let now = self.metrics.pick(Clone::clone);
+            self.seen.last_leader_contact = now.last_leader_contact;
+            if self.seen != now {
+                self.seen = now;
+                return Ok(());
+            }
+        }
+    }
+
+    pub(crate) fn pick<T>(&self, part: fn(&ServerMetrics) -> T) -> T {
+        self.metrics.pick(part)
     }
 }

@@ -20,7 +20,7 @@ use tracing::{debug, error, info, warn};
 use super::{
     checkpoints::CheckpointWriter,
     member_registry::ClusterMemberRegistry,
-    metrics::Pick as _,
+    metrics::{Pick as _, RoleWatch},
     own_identity::OwnServerIdentityStore,
     types::{RaftEngine, RaftMember, TypeConfig},
 };
@@ -99,7 +99,7 @@ pub(super) async fn note_members(
             return;
         }
     }
-    let mut metrics = raft.server_metrics();
+    let mut metrics = RoleWatch::new(&raft);
     let mut known = None::<NamedServer>;
     loop {
         let (effective, committed) = metrics.pick(|metrics| {
@@ -138,7 +138,7 @@ pub(super) async fn note_members(
 /// Writes new addresses of members to the log once this server leads. An operator has set the
 /// addresses while all servers were stopped.
 pub(super) async fn note_moves(raft: RaftEngine, roll: Arc<ClusterMemberRegistry>) {
-    let mut metrics = raft.server_metrics();
+    let mut metrics = RoleWatch::new(&raft);
     loop {
         let moved = roll.moved();
         if moved.is_empty() {
