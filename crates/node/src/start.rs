@@ -256,7 +256,7 @@ impl StartingClusterNode {
         let leases = Leases::new(Arc::clone(&outside.clock));
         leases.opened(&store)?;
         let state_machine = DirectoryRaftStateMachine::new(
-            log_store.clone(),
+            Some(log_store.clone()),
             state,
             threads,
             flushed,

@@ -45,7 +45,8 @@ const LARGE_COMMAND_BYTES: usize = 4 << 10;
 
 /// Applies committed log entries to the directory's state, in batches.
 pub(crate) struct DirectoryRaftStateMachine {
-    log: RaftLogStore,
+    /// `None` if the caller passes whole entries, and no engine runs.
+    log: Option<RaftLogStore>,
     store: Arc<DirectoryStore>,
     threads: Arc<dyn Executor>,
     checkpoints: CheckpointWriter,
@@ -58,7 +59,7 @@ impl DirectoryRaftStateMachine {
     /// `flushed` is the index up to which the log is synced to disk. Checkpoints do not go beyond
     /// it.
     pub(crate) fn new(
-        log: RaftLogStore,
+        log: Option<RaftLogStore>,
         store: Arc<DirectoryStore>,
         threads: Arc<dyn Executor>,
         flushed: LastSyncedRaftLogIndex,
@@ -105,7 +106,7 @@ impl DirectoryRaftStateMachine {
             let (answers, rest) = applied.expect("applying commands does not panic")?;
             waiting = rest;
             if let Some((index, _)) = self.store.last_sum() {
-                self.log.record_applied(index);
+                self.record_applied(index);
             }
             for (responder, reply, impact) in answers {
                 responder.send(AppliedLogEntryResult {
@@ -118,6 +119,12 @@ impl DirectoryRaftStateMachine {
             yield_now().await;
         }
         Ok(())
+    }
+
+    fn record_applied(&self, index: u64) {
+        if let Some(log) = &self.log {
+            log.record_applied(index);
+        }
     }
 
     async fn read<T: Send + 'static>(
@@ -239,8 +246,7 @@ impl RaftStateMachine<TypeConfig> for DirectoryRaftStateMachine {
 
     async fn applied_state(&mut self) -> Result<(Option<RaftLogId>, StoredMembership), io::Error> {
         let durable = self.read(|store| store.read()?.position()).await?;
-        self.log
-            .record_applied(durable.applied.map_or(0, |at| at.index));
+        self.record_applied(durable.applied.map_or(0, |at| at.index));
         Ok(position(&durable)?)
     }
 
@@ -250,7 +256,10 @@ impl RaftStateMachine<TypeConfig> for DirectoryRaftStateMachine {
     {
         let (mut waiting, mut bytes) = (VecDeque::new(), 0);
         while let Some((entry, responder)) = entries.try_next().await? {
-            let entry = self.log.load_command(entry).await?;
+            let entry = match &self.log {
+                Some(log) => log.load_command(entry).await?,
+                None => entry,
+            };
             bytes += command_bytes(&entry);
             waiting.push_back((entry, responder));
             if waiting.len() == BATCH_ENTRIES_MAX || bytes >= BATCH_BYTES {
@@ -304,7 +313,7 @@ impl RaftStateMachine<TypeConfig> for DirectoryRaftStateMachine {
         };
         let durable = self.threads.run_in_pool(install).await??;
         let revision = durable.applied.map_or(0, |at| at.index);
-        self.log.record_applied(revision);
+        self.record_applied(revision);
         info!(
             event = "snapshot_installed",
             revision, "snapshot installed at revision {revision}"

@@ -82,7 +82,7 @@ fn open(folder: &TempDir) -> (RaftLogStore, DirectoryRaftStateMachine) {
     (
         log.clone(),
         DirectoryRaftStateMachine::new(
-            log,
+            Some(log),
             Arc::new(store),
             Arc::new(CallerThreadExecutor),
             flushed,

@@ -156,6 +156,7 @@ fn install(store: &Arc<DirectoryStore>, snapshot: RaftSnapshot) {
     flushed.note(Some(u64::MAX));
     let threads = Arc::new(CallerThreadExecutor);
     let mut state = DirectoryRaftStateMachine::new(
+        None,
         Arc::clone(store),
         threads,
         flushed,

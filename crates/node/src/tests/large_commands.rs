@@ -110,9 +110,8 @@ async fn small_commands_that_change_many_rows_are_applied_in_several_batches() {
     written.expect("written");
     let threads = Arc::new(CountedBatches::default());
     let level = FeatureLevel::SUPPORTED;
-    let log_folder = TempDir::new().expect("a temporary folder");
     let mut machine = DirectoryRaftStateMachine::new(
-        super::open(&log_folder).0,
+        None,
         Arc::clone(&store),
         threads.clone(),
         Default::default(),
