@@ -111,8 +111,9 @@ async fn an_older_copy_with_an_entry_of_a_later_term_stays_when_the_only_copy_re
         let (id, older) = (restored as u64 + 1, cluster.folder.path().join("older"));
         cluster.kill_and_wait(restored).await;
         copy(&directory(&cluster, restored), &older);
+        // If this server learned of the next start, it would recognise the older copy.
+        cluster.kill_and_wait(absent).await;
         cluster.start(&[restored]).await;
-        cluster.kill(absent);
         let lost = cluster.write(20..40).await;
         wait("the only copy to store what both have", || {
             let text = fs::read(directory(&cluster, only).join("identity.json")).ok()?;
