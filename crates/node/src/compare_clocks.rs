@@ -83,8 +83,12 @@ pub(super) async fn compare(
             let leads = now.state == ServerState::Leader;
             (leads, Arc::clone(&now.membership_config))
         });
-        let verdict = ask_others(members.membership(), &*clock, &peers).await;
+        let mut verdict = ask_others(members.membership(), &*clock, &peers).await;
         let was_wrong = own.is_wrong();
+        if was_wrong && verdict.right.is_empty() {
+            // One lost or late response must not let a server with a wrong clock lead.
+            verdict = ask_others(members.membership(), &*clock, &peers).await;
+        }
         own.note(&verdict);
         // A server with a wrong clock must not start elections, so those of the Raft engine are
         // turned off. Other modules that start elections check the clock's status themselves.
