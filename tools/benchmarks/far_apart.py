@@ -200,7 +200,7 @@ class FarCluster(Cluster):
             "QUORID_CERT": str(certificates / "admin.crt"),
             "QUORID_KEY": str(certificates / "admin.key"),
         }
-        for process in [self._start(name) for name in SERVERS]:
+        for process in [self.launch(name) for name in SERVERS]:
             self._wait_until_ready(process)
 
     def __enter__(self) -> FarCluster:
@@ -228,11 +228,11 @@ class FarCluster(Cluster):
         """Returns how often the servers have logged an event."""
         return sum((self.directory / f"{name}.log").read_text().count(f'"event":"{event}"') for name in SERVERS)
 
-    def _start(self, server: str) -> Process:
+    def launch(self, server: str) -> Process:
         with self.network.on(SERVERS.index(server)):
-            return super()._start(server)
+            return super().launch(server)
 
-    def _kill(self, server: str) -> None:
+    def kill(self, server: str) -> None:
         os.kill(self.pids[server], signal.SIGKILL)
 
     def _wait_until_ready(self, server: Process) -> None:

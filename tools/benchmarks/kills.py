@@ -1,10 +1,11 @@
 #!/usr/bin/env python3
 """How long writes stand still when the leader is killed on an overloaded machine, and how many terms that takes.
 
-    kills.py PROGRAM... [--kills 20] [--burners 2]
+    kills.py PROGRAM... [--kills 20] [--burners 2] [--accounts 0] [--behind]
 
 Each program has three servers as `quorid demo` starts them, and the programs take turns. 64 clients of the last program
 create accounts, while other processes keep the cores busy. A kill waits until the last victim has caught up.
+With --behind, the victim restarts as the load begins, and the next kill follows 2 s later.
 """
 
 from __future__ import annotations
@@ -18,19 +19,21 @@ import tempfile
 import time
 from contextlib import ExitStack
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 from statistics import median
 
 from testkit import Cluster, Processes, wait_for
 
-BEFORE_KILL_S = 1.5
-LOAD = ["bench", "create", "--clients", "64", "--connections", "4", "--seconds", "4", "--output", "json"]
+BEFORE_KILL_S = 2
+LOAD = ["bench", "create", "--clients", "64", "--connections", "4", "--seconds", "5", "--output", "json"]
 
 
 @dataclass
 class Kill:
     gap_ms: float
     terms: int
+    victim: str
 
 
 def main() -> None:
@@ -38,6 +41,8 @@ def main() -> None:
     parser.add_argument("programs", type=Path, nargs="+", metavar="PROGRAM", help="a release build of quorid")
     parser.add_argument("--kills", type=int, default=20, help="kills for each program (20)")
     parser.add_argument("--burners", type=int, default=2, help="processes that only compute (2)")
+    parser.add_argument("--accounts", type=int, default=0, help="accounts before the first kill (0)")
+    parser.add_argument("--behind", action="store_true", help="do not wait for the last victim")
     arguments = parser.parse_args()
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
     programs: list[Path] = [program.resolve() for program in arguments.programs]
@@ -45,9 +50,16 @@ def main() -> None:
     with ExitStack() as stack:
         for program in programs:
             processes = stack.enter_context(Processes(Path(stack.enter_context(tempfile.TemporaryDirectory()))))
-            kills[stack.enter_context(Cluster(program, processes))] = []
+            cluster = stack.enter_context(Cluster(program, processes))
+            if arguments.accounts:
+                cluster.run("bench", "create", "--count", str(arguments.accounts))
+            kills[cluster] = []
         for _ in range(arguments.kills):
             for cluster, results in kills.items():
+                if results:
+                    cluster.launch(results[-1].victim)
+                if not arguments.behind:
+                    wait_for(partial(is_in_sync, cluster), "the killed server to catch up")
                 results.append(kill_leader(cluster, programs[-1], arguments.burners))
     print("| program | without writes, ms: median | worst | kills with more than one term | each kill: ms (terms) |")
     print("| --- | ---: | ---: | ---: | --- |")
@@ -64,14 +76,13 @@ def kill_leader(cluster: Cluster, client: Path, burners: int) -> Kill:
     burning = [cluster.processes.start("burner", ["sh", "-c", "while :; do :; done"]) for _ in range(burners)]
     with subprocess.Popen([client, *LOAD], env=cluster.environment, stdout=subprocess.PIPE) as load:
         time.sleep(BEFORE_KILL_S)
-        with cluster.killed_leader(leader):
-            measured = json.loads(load.communicate()[0])
-            for burner in burning:
-                burner.popen.kill()
-            cluster.leader()
-            terms = cluster.run_json("cluster", "leader")["term"] - term
-    wait_for(lambda: is_in_sync(cluster), "the killed server to catch up")
-    return Kill(measured["longest_gap_ms"], terms)
+        cluster.kill(leader)
+        measured = json.loads(load.communicate()[0])
+    for burner in burning:
+        burner.popen.kill()
+    cluster.leader()
+    terms = cluster.run_json("cluster", "leader")["term"] - term
+    return Kill(measured["longest_gap_ms"], terms, leader)
 
 
 def is_in_sync(cluster: Cluster) -> bool:

@@ -3,6 +3,7 @@
 
     leases.py PROGRAM speed [--rounds 5]
     leases.py PROGRAM failover [--rounds 5]
+    leases.py PROGRAM stall [--rounds 5]
     sudo leases.py PROGRAM revocation [--rounds 100] [--lease 500ms]
 
 PROGRAM is an optimised build.
@@ -10,6 +11,7 @@ PROGRAM is an optimised build.
     speed        forward authentication on one connection (`wrk`), beside 20 logins to an app a second: at a single
                  server, and at a follower without and with leases, in turns
     failover     the time from `kill -9` of the leader to the end of a whole login, without and with leases, in turns
+    stall        the time of a create while a follower stalls for 1.5 s, without and with leases, in turns
     revocation   each round stops a holder, and cuts one off, while a person is disabled. The run fails if the holder
                  accepts her token after the acknowledgement
 """
@@ -44,6 +46,7 @@ from testkit.oidc_client import PASSWORD, LoginClient, Provider, set_up
 
 LOGINS_PER_S = 20
 TURN_S = 3
+STALL_S = 1.5
 # Time in which a holder that is cut off would have answered by its lease.
 ANSWER_S = 0.1
 # Name and host of the server that fails.
@@ -53,7 +56,7 @@ numbers = itertools.count()
 
 
 def main() -> None:
-    measurements = {"speed": speed, "failover": failover, "revocation": revocation}
+    measurements = {"speed": speed, "failover": failover, "stall": stall, "revocation": revocation}
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("program", type=Path, metavar="PROGRAM", help="an optimised build of quorid")
     parser.add_argument("measurement", choices=measurements)
@@ -111,6 +114,21 @@ def failover(program: Path, processes: Processes, lease: str, rounds: int) -> No
             client.log_in(person)
             times[f"read_lease={length}"].append((time.perf_counter() - began) * 1000)
             cluster.start(leader)
+    print_table("ms", times)
+
+
+def stall(program: Path, processes: Processes, lease: str, rounds: int) -> None:
+    times = defaultdict(list)
+    with Cluster(program, processes) as without, Cluster(program, processes) as leased, ThreadPoolExecutor() as threads:
+        set_lease(leased, lease)
+        for _, (length, cluster) in itertools.product(range(rounds), [("0s", without), (lease, leased)]):
+            leader = cluster.leader()
+            follower = next(name for name in cluster.names if name != leader)
+            cluster.environment["QUORID_SERVERS"] = f"127.0.0.1:{cluster.ports[leader]}"
+            with stopped(cluster.pids[follower]):
+                create = threads.submit(elapsed_ms, partial(cluster.run, "create", f"user{next(numbers)}", "User"))
+                time.sleep(STALL_S)
+            times[f"read_lease={length}"].append(create.result())
     print_table("ms", times)
 
 

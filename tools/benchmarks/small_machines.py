@@ -87,12 +87,12 @@ class LimitedCluster(Cluster):
         super().__init__(program, processes)
         self.groups = iter(groups)
 
-    def _start(self, server: str) -> Process:
+    def launch(self, server: str) -> Process:
         # A server reads its limit when it starts, so it must inherit the group from this process.
         group = next(self.groups)
         (group / "cgroup.procs").write_text(str(os.getpid()))
         try:
-            return super()._start(server)
+            return super().launch(server)
         finally:
             (group.parent / "cgroup.procs").write_text(str(os.getpid()))
 

@@ -115,7 +115,7 @@ class Cluster:
         """Kills the leader. The `with` block begins at once, without waiting for the next one. At its end, the server
         starts again. If the leader's name is `known`, no time passes before the kill."""
         server = known or self.leader()
-        self._kill(server)
+        self.kill(server)
         try:
             yield
         finally:
@@ -123,17 +123,17 @@ class Cluster:
 
     def start(self, server: str) -> None:
         """Starts a server that was killed."""
-        self._wait_until_ready(self._start(server))
+        self._wait_until_ready(self.launch(server))
 
     def stop(self) -> None:
         """Kills all servers."""
         for server in self.ports:
-            self._kill(server)
+            self.kill(server)
 
     def restart(self) -> None:
         """Restarts all servers."""
         self.stop()
-        for process in [self._start(server) for server in self.ports]:
+        for process in [self.launch(server) for server in self.ports]:
             self._wait_until_ready(process)
 
     def restart_with(self, setting: str, value: int) -> None:
@@ -143,12 +143,12 @@ class Cluster:
             config.write_text(f"{setting} = {value}\n{config.read_text()}")
         self.restart()
 
-    def _kill(self, server: str) -> None:
+    def kill(self, server: str) -> None:
         os.kill(self.pids[server], signal.SIGKILL)
         # For a few milliseconds, the system still accepts connections to it.
         wait_for(lambda: not is_open(self.ports[server]), f"the end of {server}")
 
-    def _start(self, server: str) -> Process:
+    def launch(self, server: str) -> Process:
         config = self.directory / f"{server}.toml"
         process = self.processes.start(server, [self.program, "serve", "--config", config])
         self.restarted.append(process)
