@@ -13,8 +13,10 @@
 //! change either, and a power cut during a write cannot damage them. Blocks that were written after the last sync may
 //! differ from their checksums after a power cut. The database writes these blocks again before it reads them.
 //!
-//! **Invariant:** every block that is read from the state file is compared with its checksum, and every synced commit
-//! of `redb` has two phases. See docs/decisions/storage.md.
+//! **Invariant:** every block that is read from the state file is compared with its checksum.
+//!
+//! **Invariant:** new content of the first block is written only after all earlier blocks and their
+//! checksums are on disk, whichever way `redb` commits. See docs/decisions/storage.md.
 
 use std::{collections::BTreeSet, io};
 
@@ -46,10 +48,27 @@ const MAGIC: [u8; 16] = *b"quorid state   1";
 pub(crate) struct ChecksummedFile {
     file: Box<dyn RandomAccessStateFile>,
     damage: DamageReporter,
-    head: Mutex<ChecksummedFileFirstBlock>,
+    head: Mutex<Head>,
     sums: RwLock<FileBlockChecksums>,
     /// Whether one version of the first content block is unreadable, so that the other version may be outdated.
     is_doubtful: bool,
+}
+
+/// The first content block on its way to the file.
+#[derive(Debug)]
+struct Head {
+    /// The block as of the last call of `sync_data`. Only this version is ever written.
+    committed: ChecksummedFileFirstBlock,
+    /// Content that was written since that call.
+    uncommitted: Option<[u8; HEAD_BYTES]>,
+    is_coalescing: bool,
+    is_sync_pending: bool,
+}
+
+impl Head {
+    fn content(&self) -> [u8; HEAD_BYTES] {
+        self.uncommitted.unwrap_or(self.committed.content)
+    }
 }
 
 /// The first content block of a file with checksums, and the metadata that is stored with it.
@@ -105,7 +124,12 @@ impl ChecksummedFile {
         Ok(Self {
             file,
             damage,
-            head: Mutex::new(head),
+            head: Mutex::new(Head {
+                committed: head,
+                uncommitted: None,
+                is_coalescing: false,
+                is_sync_pending: false,
+            }),
             sums: RwLock::new(sums),
             is_doubtful,
         })
@@ -118,6 +142,33 @@ impl ChecksummedFile {
     /// the caller must check the whole database.
     pub(crate) fn may_be_outdated(&self) -> bool {
         self.is_doubtful
+    }
+
+    /// Runs `work`, and merges syncs between which only the first block changes. They are complete
+    /// when this returns. A two-phase commit then takes two syncs of the disk instead of three.
+    pub(crate) fn coalesce_syncs<T>(&self, work: impl FnOnce() -> T) -> io::Result<T> {
+        self.head.lock().is_coalescing = true;
+        let result = work();
+        let mut head = self.head.lock();
+        head.is_coalescing = false;
+        self.finish_sync(&mut head)?;
+        Ok(result)
+    }
+
+    /// Performs the pending sync, if there is one.
+    fn finish_sync(&self, head: &mut Head) -> io::Result<()> {
+        if !std::mem::take(&mut head.is_sync_pending) {
+            return Ok(());
+        }
+        let has_new_blocks = self.write_checksums()?;
+        if has_new_blocks
+            && head.committed.changed
+            && !is_planted(PlantedStorageBug::HeadOvertakesBlocks)
+        {
+            self.file.sync_data()?;
+        }
+        self.write_head(&mut head.committed)?;
+        self.file.sync_data()
     }
 
     /// Reads consecutive whole blocks, whose checksums are stored in the same block, and verifies
@@ -167,13 +218,18 @@ impl ChecksummedFile {
         Ok(())
     }
 
-    /// Writes to the file all checksums that have changed, and the first block if it has changed.
-    fn write_changed(&self, head: &mut ChecksummedFileFirstBlock) -> io::Result<()> {
+    /// Writes all checksums that have changed, and returns whether there were any.
+    fn write_checksums(&self) -> io::Result<bool> {
         let groups = std::mem::take(&mut self.sums.write().changed);
-        for group in groups {
+        for &group in &groups {
             let bytes = self.sums.read().bytes_of(group);
             self.file.write(checksums_offset(group), &bytes)?;
         }
+        Ok(!groups.is_empty())
+    }
+
+    /// Writes the first block if it has changed.
+    fn write_head(&self, head: &mut ChecksummedFileFirstBlock) -> io::Result<()> {
         if head.changed {
             head.changed = false;
             head.version += 1;
@@ -191,16 +247,16 @@ impl ChecksummedFile {
 
 impl RandomAccessStateFile for ChecksummedFile {
     fn size(&self) -> io::Result<u64> {
-        Ok(self.head.lock().blocks * BLOCK as u64)
+        Ok(self.head.lock().committed.blocks * BLOCK as u64)
     }
 
     fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
         for FileBlockIoRange { block, skip, range } in stretches(offset, out.len()) {
             let out = &mut out[range];
             if block == 0 {
-                let head = self.head.lock();
+                let content = self.head.lock().content();
                 for (at, byte) in (skip..).zip(out) {
-                    *byte = head.content.get(at).copied().unwrap_or(0);
+                    *byte = content.get(at).copied().unwrap_or(0);
                 }
             } else if out.len().is_multiple_of(BLOCK) {
                 self.read_blocks(block, out)?;
@@ -221,11 +277,15 @@ impl RandomAccessStateFile for ChecksummedFile {
         }
         let blocks = size / BLOCK as u64;
         let mut head = self.head.lock();
+        self.finish_sync(&mut head)?;
+        let head = &mut head.committed;
         let shrinks = blocks < head.blocks;
         if blocks > head.blocks {
             // Extend the file on disk before the first block contains the new size. Otherwise a power cut could leave a
             // file that is shorter than its first block states.
             self.file.set_size(size_of_blocks(blocks))?;
+            // With the checksums in this sync, the next one can write the first block at once.
+            self.write_checksums()?;
             self.file.sync_data()?;
         }
         if blocks != head.blocks {
@@ -242,7 +302,8 @@ impl RandomAccessStateFile for ChecksummedFile {
             sums.changed.retain(|group| *group < last);
             sums.changed.extend((blocks > 1).then_some(last));
             drop(sums);
-            self.write_changed(&mut head)?;
+            self.write_checksums()?;
+            self.write_head(head)?;
             self.file.sync_data()?;
             self.file.set_size(size_of_blocks(blocks))?;
         }
@@ -251,24 +312,33 @@ impl RandomAccessStateFile for ChecksummedFile {
 
     fn sync_data(&self) -> io::Result<()> {
         let mut head = self.head.lock();
-        self.write_changed(&mut head)?;
-        self.file.sync_data()
+        if let Some(content) = head.uncommitted.take() {
+            head.committed.content = content;
+            head.committed.changed = true;
+        }
+        head.is_sync_pending = true;
+        if head.is_coalescing {
+            return Ok(());
+        }
+        self.finish_sync(&mut head)
     }
 
     fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
+        let mut head = self.head.lock();
         for FileBlockIoRange { block, skip, range } in stretches(offset, data.len()) {
             let data = &data[range];
             if block == 0 {
-                let mut head = self.head.lock();
-                let place = head
-                    .content
-                    .get_mut(skip..skip + data.len())
-                    .ok_or_else(|| {
-                        io::Error::other(format!("the first block takes {HEAD_BYTES} bytes"))
-                    })?;
+                let mut content = head.content();
+                let place = content.get_mut(skip..skip + data.len()).ok_or_else(|| {
+                    io::Error::other(format!("the first block takes {HEAD_BYTES} bytes"))
+                })?;
                 place.copy_from_slice(data);
-                head.changed = true;
-            } else if data.len().is_multiple_of(BLOCK) {
+                head.uncommitted = Some(content);
+                continue;
+            }
+            // This write may reuse a block that only the pending sync frees.
+            self.finish_sync(&mut head)?;
+            if data.len().is_multiple_of(BLOCK) {
                 self.write_blocks(block, data)?;
             } else {
                 let mut whole = [0; BLOCK];

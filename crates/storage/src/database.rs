@@ -19,6 +19,7 @@ use super::{
 /// that there was an earlier error: see <https://github.com/cberner/redb/pull/836>.
 pub(super) struct StateDatabase {
     database: Database,
+    checked: Arc<ChecksummedFile>,
     /// The file below the checksums.
     pub(super) file: WriteBehindFile,
     /// The deferred rows of the last commit. They are missing here while a transaction has open batches.
@@ -63,6 +64,7 @@ impl StateDatabase {
             .or_fault("opening the state")?;
         let is_doubtful = checked.may_be_outdated();
         let backend = RedbFileBackend::new(checked);
+        let checked = Arc::clone(&backend.file);
         let disk_error = backend.disk_error.clone();
         let database = Builder::new()
             .set_cache_size(options.cache_bytes)
@@ -73,12 +75,19 @@ impl StateDatabase {
         let deferred = DeferredRows::load(&database.begin_read().or_fault("opening the state")?)?;
         Ok(Self {
             database,
+            checked,
             file,
             deferred: Mutex::new(deferred),
             filters: Mutex::default(),
             disk_error,
             damage,
         })
+    }
+
+    /// Runs a synced commit in memory. It is durable once [`file`](Self::file) is drained.
+    pub(super) fn defer<T>(&self, commit: impl FnOnce() -> Result<T, Fault>) -> Result<T, Fault> {
+        let queued = self.file.defer(|| self.checked.coalesce_syncs(commit));
+        queued.or_fault("writing a checkpoint")?
     }
 
     /// Returns unused space of the database to the disk. This takes about a second for each 10 MB of remaining data,
@@ -121,8 +130,7 @@ fn create_tables(database: &Database, tables: StateTableDefinitions) -> Result<(
     }
     drop(reading);
     let mut transaction = database.begin_write().or_fault("making the tables")?;
-    // Every synced commit needs `set_quick_repair`. Without it, `redb` would read pages after a
-    // power cut that may not have been written.
+    // Without quick repair, a start after a crash would read all tables.
     transaction.set_quick_repair(true);
     for table in tables {
         drop(open_to_write(&transaction, table)?);
@@ -133,14 +141,17 @@ fn create_tables(database: &Database, tables: StateTableDefinitions) -> Result<(
 /// Adapter from a state file to the storage interface of `redb`, which takes ownership of its backend.
 #[derive(Debug)]
 pub(super) struct RedbFileBackend<F> {
-    file: F,
+    file: Arc<F>,
     disk_error: LastDiskError,
 }
 
 impl<F> RedbFileBackend<F> {
     pub(super) fn new(file: F) -> Self {
         let disk_error = LastDiskError::default();
-        Self { file, disk_error }
+        Self {
+            file: Arc::new(file),
+            disk_error,
+        }
     }
 }
 
@@ -180,7 +191,10 @@ mod tests {
     use redb::{TableDefinition, backends::InMemoryBackend};
 
     use super::*;
-    use crate::checked_file::tests::{FIRST_BLOCKS, InMemoryTestStateFile, damage_last_pair};
+    use crate::checked_file::{
+        BLOCK,
+        tests::{FIRST_BLOCKS, InMemoryTestStateFile, damage_last_pair},
+    };
 
     /// An in-memory file whose disk is full once the test sets the flag.
     #[derive(Debug)]
@@ -245,25 +259,77 @@ mod tests {
         assert_eq!(told.to_string(), "reading: it is damaged");
     }
 
+    fn open(memory: InMemoryTestStateFile) -> Result<StateDatabase, Fault> {
+        let options = StateStoreOptions::default();
+        StateDatabase::open(Box::new(memory), &[], &options, DamageReporter::default())
+    }
+
+    /// Sets 1,000 rows to `value` in one synced commit.
+    fn commit(state: &StateDatabase, value: u64, two_phases: bool) -> Result<(), Fault> {
+        let mut transaction = state.begin_write().expect("begun");
+        transaction.set_quick_repair(two_phases);
+        let mut table = transaction.open_table(TABLE).expect("a table");
+        for key in 0..1000 {
+            table.insert(key, value).expect("inserted");
+        }
+        drop(table);
+        transaction.commit().or_fault("committing")
+    }
+
+    #[test]
+    fn every_kind_of_commit_survives_a_power_cut_that_keeps_only_head_and_checksums() {
+        let memory = InMemoryTestStateFile::default();
+        let mut state = open(memory.clone()).expect("opened");
+        commit(&state, 0, true).expect("committed");
+        let first = memory.synced().len() - 1;
+        commit(&state, 1, false).expect("committed");
+        commit(&state, 2, true).expect("committed");
+        let commits = || (3..=6).try_for_each(|value| commit(&state, value, value == 5));
+        state.defer(commits).expect("queued");
+        state.file.drain().expect("drained");
+        state.compact().expect("compacted");
+
+        let mut values = Vec::new();
+        for synced in memory.synced()[first..].windows(2) {
+            let mut image = synced[0].clone();
+            let kept = ..FIRST_BLOCKS + BLOCK;
+            image[kept].copy_from_slice(&synced[1][kept]);
+            let reopened = open(InMemoryTestStateFile::of(image)).expect("not damaged");
+            let reading = reopened.begin_read().expect("a view");
+            let table = reading.open_table(TABLE).expect("a table");
+            let row = redb::ReadableTable::get(&table, 999).expect("read");
+            values.push(row.expect("a row").value());
+        }
+        values.dedup();
+        assert_eq!(values, [0, 1, 2, 3, 4, 5, 6]);
+    }
+
+    #[test]
+    fn a_checkpoint_takes_two_syncs_unless_it_resizes_the_file() {
+        let memory = InMemoryTestStateFile::default();
+        let state = open(memory.clone()).expect("opened");
+        let mut counts = Vec::new();
+        for value in 0..12 {
+            let size = memory.size().expect("a size");
+            let earlier = memory.synced().len();
+            state.defer(|| commit(&state, value, true)).expect("queued");
+            state.file.drain().expect("drained");
+            if memory.size().expect("a size") == size {
+                counts.push(memory.synced().len() - earlier);
+            }
+        }
+        counts.dedup();
+        assert_eq!(counts, [2]);
+    }
+
     /// Simulates a power cut that interrupts a commit, and later damage to both newer copies of the first block. The
     /// older copies then refer to blocks that were overwritten, with correct checksums.
     #[test]
     fn a_state_with_only_older_first_blocks_is_refused_or_whole() {
-        let open = |memory: InMemoryTestStateFile| {
-            let options = StateStoreOptions::default();
-            StateDatabase::open(Box::new(memory), &[], &options, DamageReporter::default())
-        };
         let memory = InMemoryTestStateFile::default();
         let state = open(memory.clone()).expect("opened");
         for value in 1..=12 {
-            let mut transaction = state.begin_write().expect("begun");
-            transaction.set_quick_repair(true);
-            let mut table = transaction.open_table(TABLE).expect("a table");
-            for key in 0..1000 {
-                table.insert(key, value).expect("inserted");
-            }
-            drop(table);
-            transaction.commit().expect("committed");
+            commit(&state, value, true).expect("committed");
         }
         let (mut refused, mut whole) = (0, 0);
         for synced in memory.synced().windows(2) {

@@ -22,6 +22,8 @@ pub enum PlantedStorageBug {
     PageCacheTrusted,
     /// Deliberate bug: the end of the log is not compared with its sync mark.
     SyncMarkIgnored,
+    /// Deliberate bug: the state's first block shares a sync with the blocks that it refers to.
+    HeadOvertakesBlocks,
 }
 
 #[cfg(feature = "planted-bugs")]

@@ -354,7 +354,7 @@ impl StateStore {
         self.view()?;
         self.write(|batch| batch.prepare_checkpoint())?;
         let database = self.database();
-        let committed = database.file.defer(|| self.commit_checkpoint(&database));
+        let committed = database.defer(|| self.commit_checkpoint(&database));
         if committed.is_err() {
             self.drain(&database)?;
         }
