@@ -71,10 +71,12 @@ pub(crate) enum SimInjectedBug {
     WriteOvertakesCheckpoint,
     PageCacheTrusted,
     SyncMarkIgnored,
+    HeadOvertakesBlocks,
+    RenamedBeforeSync,
 }
 
 /// Bugs that can also be planted when only the storage of one server is simulated.
-pub(crate) const OF_STORAGE: [SimInjectedBug; 10] = [
+pub(crate) const OF_STORAGE: [SimInjectedBug; 12] = [
     SimInjectedBug::AckBeforeSync,
     SimInjectedBug::VoteNotSaved,
     SimInjectedBug::StateNotSynced,
@@ -85,6 +87,8 @@ pub(crate) const OF_STORAGE: [SimInjectedBug; 10] = [
     SimInjectedBug::WriteOvertakesCheckpoint,
     SimInjectedBug::PageCacheTrusted,
     SimInjectedBug::SyncMarkIgnored,
+    SimInjectedBug::HeadOvertakesBlocks,
+    SimInjectedBug::RenamedBeforeSync,
 ];
 
 static MUTANT: OnceLock<Option<SimInjectedBug>> = OnceLock::new();
@@ -123,6 +127,8 @@ impl SimInjectedBug {
             | Self::WriteOvertakesCheckpoint
             | Self::PageCacheTrusted
             | Self::SyncMarkIgnored
+            | Self::HeadOvertakesBlocks
+            | Self::RenamedBeforeSync
             | Self::ReadUnsettled => None,
             Self::RenameSkipsUniqueness => Some(PlantedBug::RenameSkipsUniqueness),
             Self::NameNotNormalised => Some(PlantedBug::NameNotNormalised),
@@ -174,6 +180,8 @@ impl SimInjectedBug {
             Self::WriteOvertakesCheckpoint => Some(PlantedStorageBug::WriteOvertakesCheckpoint),
             Self::PageCacheTrusted => Some(PlantedStorageBug::PageCacheTrusted),
             Self::SyncMarkIgnored => Some(PlantedStorageBug::SyncMarkIgnored),
+            Self::HeadOvertakesBlocks => Some(PlantedStorageBug::HeadOvertakesBlocks),
+            Self::RenamedBeforeSync => Some(PlantedStorageBug::RenamedBeforeSync),
             Self::AckBeforeSync
             | Self::VoteNotSaved
             | Self::StateNotSynced

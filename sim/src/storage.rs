@@ -4,6 +4,8 @@
 mod app_logins;
 mod assertions;
 mod commands;
+mod crash_images;
+mod every_sync;
 mod log_folder;
 mod machine;
 mod model;
@@ -37,6 +39,8 @@ use crate::{
 const CUTS_A_SEED: u64 = 5;
 /// Number of power cuts from which a simulation fails unless each counted kind of command and fault has occurred.
 const CUTS_WITH_ALL_COUNTED_COMMANDS: u64 = 200;
+/// One in this many seeds also runs [`every_sync`], beginning with the first.
+const EVERY_SYNC_STEP: usize = 200;
 
 /// Simulates at least `cuts` power cuts, from the seed `first` on, and prints a table of the results.
 pub(crate) fn storage(
@@ -54,7 +58,8 @@ pub(crate) fn storage(
         );
     }
     let begun = uptime_s()?;
-    let seeds = SimulationSeedRange::new(first, first + cuts.div_ceil(CUTS_A_SEED).max(1) - 1);
+    let last = first + cuts.div_ceil(CUTS_A_SEED).max(1) - 1;
+    let seeds = SimulationSeedRange::new(first, last);
     let sum = Mutex::new(TestRunReport::default());
     for_each(seeds, jobs, |seed| {
         let cuts = CUTS_A_SEED.min(cuts - (seed - first) * CUTS_A_SEED);
@@ -69,6 +74,17 @@ pub(crate) fn storage(
         Ok(true)
     })?;
     let mut sum = sum.into_inner().unwrap_or_else(PoisonError::into_inner);
+    for seed in (first..=last).step_by(EVERY_SYNC_STEP) {
+        if !sum.violations.is_empty() {
+            break;
+        }
+        if let Err(error) = every_sync::run(seed, &mut sum) {
+            let violation = format!("{error:#}");
+            println!("VIOLATION seed {seed}: {}", shortened(&violation));
+            println!("to repeat it: {}", command_line(seed, 1, mutant));
+            sum.violations.push(violation);
+        }
+    }
     if mutant.is_none() && cuts >= CUTS_WITH_ALL_COUNTED_COMMANDS {
         let of_logins = second_factors::FIGURES
             .into_iter()

@@ -365,6 +365,8 @@ pub(crate) fn mutants(
         SimInjectedBug::WriteOvertakesCheckpoint,
         SimInjectedBug::PageCacheTrusted,
         SimInjectedBug::SyncMarkIgnored,
+        SimInjectedBug::HeadOvertakesBlocks,
+        SimInjectedBug::RenamedBeforeSync,
         SimInjectedBug::SuspendedMembershipCounts,
     ];
     let found_here = |mutant: &SimInjectedBug| !elsewhere.contains(mutant);

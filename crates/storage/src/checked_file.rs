@@ -147,7 +147,7 @@ impl ChecksummedFile {
     /// Runs `work`, and merges syncs between which only the first block changes. They are complete
     /// when this returns. A two-phase commit then takes two syncs of the disk instead of three.
     pub(crate) fn coalesce_syncs<T>(&self, work: impl FnOnce() -> T) -> io::Result<T> {
-        self.head.lock().is_coalescing = true;
+        self.head.lock().is_coalescing = !is_planted(PlantedStorageBug::HeadOvertakesBlocks);
         let result = work();
         let mut head = self.head.lock();
         head.is_coalescing = false;

@@ -21,8 +21,11 @@ use super::{
     advice::remedy,
     cluster_secrets::{self, CLUSTER_SECRETS},
     format::DIRECTORY_FORMATS,
+    fsync,
     log::{DurableRaftLog, LogOptions},
-    page_cache, replacement,
+    page_cache,
+    planted::{PlantedStorageBug, is_planted},
+    replacement,
     state_file::{OnDiskStateFile, RandomAccessStateFile},
     store::{DAMAGED_STATE, DIFFERING_STATE, STATE},
     wal::FileBackedRaftLog,
@@ -300,10 +303,7 @@ impl DataDirectory {
     /// Opens and locks a data directory. Creates it if it does not exist. The directory gets the mode 0700.
     pub fn open(path: &Path) -> Result<Self, DataDirError> {
         let lock = make_and_lock(path)?;
-        DirBuilder::new()
-            .recursive(true)
-            .mode(0o700)
-            .create(path.join(LOG))
+        create_directory(&path.join(LOG))
             .map_err(inaccessible(path, "make the folder of the log"))?;
         let directory = Self {
             path: path.to_owned(),
@@ -326,7 +326,7 @@ impl DataDirectory {
             .open(self.path.join(name))?;
         let written = file
             .write_all(&[0x51; 1 << 20])
-            .and_then(|()| file.sync_data());
+            .and_then(|()| fsync::sync_data(&file));
         let free = self.free_bytes();
         drop(file);
         self.remove(name)?;
@@ -346,7 +346,25 @@ impl DataDirectory {
 
 /// Syncs the names of the files in a directory.
 pub(super) fn sync(directory: &Path) -> io::Result<()> {
-    File::open(directory)?.sync_all()
+    fsync::sync_all(&File::open(directory)?)
+}
+
+/// Creates a directory and its missing parents with mode 0700, and syncs their names.
+pub(super) fn create_directory(path: &Path) -> io::Result<()> {
+    let path = std::path::absolute(path)?;
+    let missing = path.ancestors().take_while(|path| !path.exists()).count();
+    DirBuilder::new()
+        .recursive(true)
+        .mode(0o700)
+        .create(&path)?;
+    for parent in path.ancestors().skip(1).take(missing) {
+        match sync(parent) {
+            // A parent may be writable without being readable.
+            Err(error) if error.kind() == io::ErrorKind::PermissionDenied => {}
+            synced => synced?,
+        }
+    }
+    Ok(())
 }
 
 /// Removes a file if it exists.
@@ -365,11 +383,7 @@ fn inaccessible(path: &Path, action: &'static str) -> impl FnOnce(io::Error) -> 
 /// Creates a data directory if it does not exist, and locks it. If an earlier process was interrupted while it replaced
 /// the directory's content, finishes the replacement.
 pub(super) fn make_and_lock(path: &Path) -> Result<File, DataDirError> {
-    DirBuilder::new()
-        .recursive(true)
-        .mode(0o700)
-        .create(path)
-        .map_err(inaccessible(path, "make it"))?;
+    create_directory(path).map_err(inaccessible(path, "make it"))?;
     fs::set_permissions(path, Permissions::from_mode(0o700))
         .map_err(inaccessible(path, "set its mode to 0700"))?;
     let lock = private().create(true).truncate(false).open(path.join(LOCK));
@@ -513,7 +527,9 @@ pub(super) fn write_file(directory: &Path, name: &str, content: &[u8]) -> io::Re
     if geteuid().is_root() {
         replacement::give_to_owner_of(directory, &new)?;
     }
-    file.sync_all()?;
+    if !is_planted(PlantedStorageBug::RenamedBeforeSync) {
+        fsync::sync_all(&file)?;
+    }
     fs::rename(&new, directory.join(name))?;
     sync(directory)
 }

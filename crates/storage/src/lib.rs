@@ -16,6 +16,7 @@ mod disk;
 mod fault;
 mod format;
 mod format_one;
+mod fsync;
 #[cfg(feature = "fuzzing")]
 pub mod fuzzing;
 mod inspect;
@@ -52,6 +53,9 @@ pub use disk::{
 pub use fault::{Fault, IntoStorageFault};
 pub use format::{DIRECTORY_FORMATS, FormatVersionRange, ROW_FORMATS};
 pub use format_one::FormatV1DataDirectory;
+#[cfg(feature = "planted-bugs")]
+#[doc(hidden)]
+pub use fsync::observe_syncs;
 pub use inspect::ReadOnlyDataDirectory;
 pub use log::{
     DurableRaftLog, LogDamage, LogOptions, LogPayload, LogRead, RaftLogFlushCallback,

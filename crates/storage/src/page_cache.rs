@@ -5,10 +5,12 @@
 
 use std::{fs::File, io, num::NonZeroU64, path::Path};
 
+use crate::fsync;
+
 /// Syncs a file and evicts it from the cache. Everything that is read from it afterwards is on disk.
 pub(crate) fn sync_and_evict(path: &Path) -> io::Result<()> {
     let file = File::open(path)?;
-    file.sync_data()?;
+    fsync::sync_data(&file)?;
     evict(&file, None)
 }
 

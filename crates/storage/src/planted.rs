@@ -22,8 +22,10 @@ pub enum PlantedStorageBug {
     PageCacheTrusted,
     /// Deliberate bug: the end of the log is not compared with its sync mark.
     SyncMarkIgnored,
-    /// Deliberate bug: the state's first block shares a sync with the blocks that it refers to.
+    /// Deliberate bug: only `redb` orders the state's first block after the blocks it refers to.
     HeadOvertakesBlocks,
+    /// Deliberate bug: the identity and the cluster secrets are replaced by unsynced files.
+    RenamedBeforeSync,
 }
 
 #[cfg(feature = "planted-bugs")]

@@ -5,9 +5,9 @@
 //! valid, and the next process that opens the directory finishes moving the files.
 
 use std::{
-    fs::{self, DirBuilder, File},
+    fs::{self, File},
     io,
-    os::unix::fs::{DirBuilderExt as _, MetadataExt as _, lchown},
+    os::unix::fs::{MetadataExt as _, lchown},
     path::{Path, PathBuf},
     sync::Arc,
 };
@@ -56,7 +56,7 @@ impl DataDirectoryReplacement {
             let remedy = "move that folder elsewhere, or remove it if nobody needs it";
             return Err(DataDirError::io(path, "replace its content", error, remedy));
         }
-        make_folder(&begun.partial()).map_err(|error| {
+        disk::create_directory(&begun.partial()).map_err(|error| {
             let remedy = "check that the directory belongs to this user and that its disk has room";
             DataDirError::io(path, "make a folder for its new content", error, remedy)
         })?;
@@ -184,7 +184,7 @@ impl ReplacementStep {
         match self {
             Self::SetAside(name) => {
                 if !replaced.exists() {
-                    make_folder(&replaced)?;
+                    disk::create_directory(&replaced)?;
                     give_to_owner_of(path, &replaced)?;
                 }
                 fs::rename(path.join(name), replaced.join(name))?;
@@ -214,10 +214,6 @@ pub(super) fn give_to_owner_of(directory: &Path, path: &Path) -> io::Result<()> 
         }
     }
     Ok(())
-}
-
-fn make_folder(path: &Path) -> io::Result<()> {
-    DirBuilder::new().mode(0o700).create(path)
 }
 
 #[cfg(test)]

@@ -1,8 +1,14 @@
 //! The file interface that the state's database uses. A simulation implements it differently.
 
-use std::{fmt, fs::File, io};
+use std::{
+    fmt,
+    fs::{File, Metadata},
+    io,
+};
 
 use redb::{StorageBackend as _, backends::FileBackend};
+
+use crate::fsync;
 
 /// A file that can be read, written and synced at any offset.
 pub trait RandomAccessStateFile: fmt::Debug + Send + Sync + 'static {
@@ -24,36 +30,44 @@ pub trait RandomAccessStateFile: fmt::Debug + Send + Sync + 'static {
 
 /// A file in a data directory on a real disk.
 #[derive(Debug)]
-pub(crate) struct OnDiskStateFile(FileBackend);
+pub(crate) struct OnDiskStateFile {
+    backend: FileBackend,
+    /// Identifies the file, which `backend` does not expose.
+    metadata: Metadata,
+}
 
 impl OnDiskStateFile {
     pub(crate) fn new(file: File) -> io::Result<Self> {
-        FileBackend::new(file).map(Self).map_err(io::Error::other)
+        Ok(Self {
+            metadata: file.metadata()?,
+            backend: FileBackend::new(file).map_err(io::Error::other)?,
+        })
     }
 }
 
 impl RandomAccessStateFile for OnDiskStateFile {
     fn size(&self) -> io::Result<u64> {
-        self.0.len()
+        self.backend.len()
     }
 
     fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
-        self.0.read(offset, out)
+        self.backend.read(offset, out)
     }
 
     fn set_size(&self, size: u64) -> io::Result<()> {
-        self.0.set_len(size)
+        self.backend.set_len(size)
     }
 
     fn sync_data(&self) -> io::Result<()> {
-        self.0.sync_data()
+        fsync::announce(|| Ok(self.metadata.clone()));
+        self.backend.sync_data()
     }
 
     fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
-        self.0.write(offset, data)
+        self.backend.write(offset, data)
     }
 
     fn close(&self) -> io::Result<()> {
-        self.0.close()
+        self.backend.close()
     }
 }

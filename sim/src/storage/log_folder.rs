@@ -79,13 +79,18 @@ pub(super) struct SimRaftLogDataLossCounts {
     pub(super) files_back: u64,
 }
 
+/// Creates a temporary directory, in memory if possible.
+pub(super) fn scratch_directory() -> io::Result<TempDir> {
+    if Path::new(MEMORY).is_dir() {
+        TempDir::new_in(MEMORY)
+    } else {
+        TempDir::new()
+    }
+}
+
 impl PowerCutSimulatingLogFolder {
     pub(super) fn new(chance: SeededRandomGenerator) -> io::Result<Self> {
-        let root = if Path::new(MEMORY).is_dir() {
-            TempDir::new_in(MEMORY)?
-        } else {
-            TempDir::new()?
-        };
+        let root = scratch_directory()?;
         let folder = Self {
             root,
             chance,

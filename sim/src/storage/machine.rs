@@ -13,6 +13,7 @@ use quorid_storage::{
     DataDirectory, DurableRaftLog, LogOptions, LogPayload, RaftLogPosition, StateStoreOptions,
 };
 
+pub(super) use self::life::apply;
 use self::log_writes::PendingSimRaftLogFlush;
 use super::{
     commands::RandomRaftLogEntryGenerator,
@@ -111,6 +112,8 @@ impl StorageSimulationHarness {
         // With a small cache, pages are written between checkpoints too.
         let state_options = StateStoreOptions {
             cache_bytes: *chance.choose(&[16 << 10, 1 << 20]),
+            // A quarter of the servers compact at every start.
+            compact_below_free_bytes: *chance.choose(&[0, 0, 0, u64::MAX]),
             ..StateStoreOptions::default()
         };
         Ok(Self {

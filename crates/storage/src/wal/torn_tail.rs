@@ -18,7 +18,7 @@ use super::{
     reader::LogFileContent,
     record::{HEAD_BYTES_MAX, LogRecord, TYPE_BYTES, UnreadableLogRecord},
 };
-use crate::{disk, log::LogOptions};
+use crate::{disk, fsync, log::LogOptions};
 
 /// Size of a disk sector in bytes. A disk writes a sector completely or not at all.
 const SECTOR_BYTES: usize = 512;
@@ -127,7 +127,7 @@ impl LogFileContent {
         }
         let file = OpenOptions::new().write(true).open(&self.path)?;
         file.set_len(valid_bytes as u64)?;
-        file.sync_all()
+        fsync::sync_all(&file)
     }
 
     /// Copies the written bytes from this offset on to another file in `folder`, and reports that they are cut off.

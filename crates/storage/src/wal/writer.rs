@@ -21,7 +21,7 @@ use super::{
     sync_mark::{self, SyncMark},
 };
 use crate::{
-    disk,
+    disk, fsync,
     log::{RaftLogFlushCallback, RaftLogSummary},
 };
 
@@ -169,7 +169,7 @@ fn run(
     // The mark is also synced when the queue is closed.
     let next = || {
         flushes.recv_timeout(IDLE).or_else(|_| {
-            progress.attempt("syncing the log's mark", || mark_file.sync_data());
+            progress.attempt("syncing the log's mark", || fsync::sync_data(mark_file));
             flushes.recv()
         })
     };
@@ -233,7 +233,7 @@ impl LastLogFile {
                 Err(error) if error.kind() == io::ErrorKind::StorageFull => {}
                 done => done?,
             }
-            self.file.handle()?.sync_data()?;
+            fsync::sync_data(self.file.handle()?)?;
         }
         Ok(self.file.start + self.length)
     }
@@ -254,6 +254,6 @@ impl LastLogFile {
     fn close(&self) -> io::Result<()> {
         let handle = self.file.handle()?;
         handle.set_len(self.length)?;
-        handle.sync_all()
+        fsync::sync_all(handle)
     }
 }

@@ -358,7 +358,7 @@ impl StorageSimulationHarness {
 }
 
 /// Applies log entries in one batch, which succeeds or fails as a whole, as in a real server.
-fn apply(
+pub(in crate::storage) fn apply(
     store: &DirectoryStore,
     entries: &[(RaftLogPosition, LogPayload)],
 ) -> Result<Vec<Option<CommandReply>>, Fault> {

@@ -52,7 +52,10 @@ impl StorageSimulationHarness {
         let powered = self.disk.power_on();
         let in_state = self.chance.percent(50);
         if in_state {
-            self.disk.schedule_power_cut(self.chance.in_range(0..=12));
+            let compacts = self.state_options.compact_below_free_bytes > 0;
+            let operations = if compacts { 150 } else { 12 };
+            self.disk
+                .schedule_power_cut(self.chance.in_range(0..=operations));
         }
         let directory = DataDirectory::open(&self.folder.data_directory());
         let directory =
