@@ -17,7 +17,7 @@ use crate::{
 pub struct Backup {
     server: Arc<ServerConnectionPool>,
     parts: Streaming<BackupPart>,
-    /// Time without data from the server after which the backup fails.
+    /// Time limit for each part. Pings detect a dead server earlier.
     patience: Duration,
 }
 
@@ -54,10 +54,29 @@ impl Client {
         let addresses = members.chain(given.iter().map(String::as_str));
         let (begun, mut trail) = (Instant::now(), FailedCallTries::default());
         let mut lacking = None;
-        for endpoint in addresses.filter_map(|address| address.parse::<Endpoint>().ok()) {
-            let server = self.inner.caller.finder.server_at(&endpoint);
+        let mut endpoints: Vec<Endpoint> = Vec::new();
+        for endpoint in addresses.flat_map(str::parse) {
+            if !endpoints.contains(&endpoint) {
+                endpoints.push(endpoint);
+            }
+        }
+        let mut timeout = self.inner.attempt_timeout.min(self.deadline);
+        for (turn, endpoint) in endpoints.iter().cycle().enumerate() {
+            if turn >= endpoints.len() {
+                // Every server gets a second turn. Additional ones are for servers that were too slow.
+                let is_slow = lacking.is_none() && trail.has_silent_server();
+                if is_slow && turn.is_multiple_of(endpoints.len()) {
+                    timeout = timeout.saturating_mul(2);
+                }
+                timeout = timeout.min(self.deadline.saturating_sub(begun.elapsed()));
+                if timeout.is_zero() || (!is_slow && turn >= 2 * endpoints.len()) {
+                    break;
+                }
+            }
+            let server = self.inner.caller.finder.server_at(endpoint);
             let plan = CallRoutingAndRetryPolicy {
-                deadline: self.inner.attempt_timeout.min(self.deadline),
+                attempt_timeout: timeout,
+                deadline: timeout,
                 ..self.plan(CallTargetServers::One(server.clone()), false)
             };
             let request = BackupRequest {
@@ -66,7 +85,7 @@ impl Client {
             };
             match self.call(&plan, request, &mut trail).await {
                 Ok(parts) => {
-                    let patience = self.inner.attempt_timeout;
+                    let patience = self.deadline.max(self.inner.attempt_timeout);
                     return Ok(Backup {
                         server,
                         parts,

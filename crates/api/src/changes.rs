@@ -1,6 +1,6 @@
 //! Calls that read, revert and stream changes of the directory.
 
-use std::{fmt, sync::Arc, time::Duration};
+use std::{fmt, sync::Arc};
 
 use futures_util::{Stream, stream};
 use tokio::time::{self, Instant};
@@ -9,6 +9,7 @@ use uuid::Uuid;
 
 use crate::{
     AccountName, Client, Error, GroupName, Read,
+    attempt_limits::AttemptLimits,
     backoff::RetryBackoff,
     failure::CallTryFailure,
     proto::{
@@ -173,8 +174,16 @@ impl ClientChangeStreamState {
         let start = Instant::now();
         let (mut tried, mut trail) = (Vec::new(), FailedCallTries::default());
         let mut backoff = RetryBackoff::default();
+        let mut limits = AttemptLimits::new(self.client.inner.attempt_timeout);
         loop {
-            let failure = match self.receive(&mut tried).await {
+            // Once the stream has begun, the deadline applies to each attempt separately.
+            let mut left = self.client.deadline;
+            if !self.has_answered {
+                left = left.saturating_sub(start.elapsed());
+            }
+            // An attempt that is cut short would hide the server's last answer.
+            let deadline = Instant::now() + left.max(self.client.inner.attempt_timeout);
+            let failure = match self.receive(&mut tried, &limits, deadline).await {
                 Some(Ok(batch)) => {
                     self.since = Since::Revision(batch.revision);
                     self.has_answered = true;
@@ -197,6 +206,7 @@ impl ClientChangeStreamState {
                 }
             };
             if let Some(server) = tried.last() {
+                limits.record(&server.endpoint, &failure);
                 trail.note("watch_changes", server, &failure);
             }
             if !self.has_answered && start.elapsed() >= self.client.deadline {
@@ -210,12 +220,15 @@ impl ClientChangeStreamState {
     async fn receive(
         &mut self,
         tried: &mut Vec<Arc<ServerConnectionPool>>,
+        limits: &AttemptLimits,
+        deadline: Instant,
     ) -> Option<Result<ChangesBatch, CallTryFailure>> {
         if self.source.is_none() {
             let finder = &self.client.inner.caller.finder;
             let server = finder.for_any(tried)?;
             tried.push(server.clone());
-            match self.open(&server).await {
+            let until = limits.next(&server.endpoint, deadline).until;
+            match self.open(&server, until).await {
                 Ok(stream) => self.source = Some((server, stream)),
                 Err(failure) => return Some(Err(failure)),
             }
@@ -241,6 +254,7 @@ impl ClientChangeStreamState {
     async fn open(
         &self,
         server: &Arc<ServerConnectionPool>,
+        until: Instant,
     ) -> Result<Streaming<WatchChangesResponse>, CallTryFailure> {
         let request = self.since.request();
         let opening = async {
@@ -249,8 +263,7 @@ impl ClientChangeStreamState {
             let answer = changes.watch_changes(request).await?;
             Ok(answer.into_inner())
         };
-        let patience: Duration = self.client.inner.attempt_timeout;
-        match time::timeout(patience, opening).await {
+        match time::timeout_at(until, opening).await {
             Ok(opened) => opened,
             Err(_) => Err(CallTryFailure::timed_out(false)),
         }

@@ -36,7 +36,8 @@ impl Client {
         let plan = self.plan(CallTargetServers::Any, false);
         let mut trail = FailedCallTries::default();
         let first = self.call(&plan, GetClusterRequest {}, &mut trail).await?;
-        if finder.accept(first.clone()) && is_from_leader(&first) {
+        let is_member = finder.accept(first.clone()) && !first.servers.is_empty();
+        if is_member && is_from_leader(&first) {
             return Ok(first);
         }
         let mut asked: Vec<Arc<ServerConnectionPool>> = Vec::new();
@@ -67,7 +68,8 @@ impl Client {
         let newest = views
             .into_iter()
             .max_by_key(|view| (view.term, view.leader_id != 0));
-        newest.ok_or_else(|| {
+        // Slow servers may all miss the shorter time limit.
+        newest.or(is_member.then_some(first)).ok_or_else(|| {
             Error::Unavailable(Unavailable {
                 obstacle: Obstacle::Silent,
                 tries,

@@ -18,7 +18,8 @@ pub struct ClientConfig {
     pub tls: Option<ClientTls>,
     /// Time limit for a call with all its retries. Default: 30 s.
     pub deadline: Duration,
-    /// Time limit for one try at one server, including the connection. Default: 2 s.
+    /// Time limit for the first try at each server, including the connection. It doubles after each
+    /// timeout or lost connection there, up to the `deadline`. Default: 2 s.
     pub attempt_timeout: Duration,
     /// Time for which a call waits for a connection to one server, including TLS and HTTP/2. A slow handshake continues
     /// for later tries. Default: 1 s.
@@ -26,7 +27,7 @@ pub struct ClientConfig {
     /// Interval between pings on an HTTP/2 connection. Default: 2 s.
     pub keep_alive_interval: Duration,
     /// Time limit for the answer to an HTTP/2 ping. After that time, the connection counts as
-    /// broken. Default: 1 s.
+    /// broken, unless data is still arriving. Default: 1 s.
     pub keep_alive_timeout: Duration,
     /// Number of HTTP/2 connections to each server. Default: 1. More connections help only at tens
     /// of thousands of calls per second.

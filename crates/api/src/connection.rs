@@ -25,15 +25,16 @@ use hyper_util::rt::{TokioExecutor, TokioIo};
 use rustls_pki_types::ServerName;
 use tokio::{
     io::{AsyncRead, AsyncReadExt, AsyncWrite, ReadBuf},
-    time::timeout,
+    time::{Instant, sleep, timeout},
 };
 use tokio_rustls::{TlsConnector, client::TlsStream};
+use tokio_util::io::InspectReader;
 use tonic::body::Body;
 
 use crate::{
     BoxedIo, ClientTls, Connector, Endpoint, IF_NOT_LEADER_HEADER, TlsError,
     error_details::{TrailerSanitizingResponseBody, without_malformed_details},
-    ping_timer::PingTimer,
+    ping_timer::{PingSuspension, PingTimer},
     request_stream::ClientRequestStream,
     tls,
 };
@@ -46,6 +47,9 @@ const CONNECTION_WINDOW_BYTES: u32 = 4 << 20;
 /// Time for which a handshake continues, as at the server. Calls stop waiting for it earlier. If the handshake ended with
 /// them, an overloaded server would begin ever new ones and finish none.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
+/// Time for which the name lookup and the TCP handshake continue in the same way. Resolvers usually
+/// wait 5 s for each name server that is down.
+const DIAL_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// Opens connections to servers, with the same settings for all of them.
 pub(crate) struct ServerDialer {
@@ -112,6 +116,7 @@ pub(crate) struct Http2Connection {
 
 struct Http2ConnectionSettings {
     server: Endpoint,
+    pings: PingTimer,
     scheme: Scheme,
     authority: Authority,
     refuse_if_not_leader: bool,
@@ -136,6 +141,10 @@ struct ObservedTlsDataAndAlert {
 }
 
 impl Http2Connection {
+    pub(crate) fn suspend_pings(&self, alive_since: Instant) -> PingSuspension {
+        self.fixed.pings.suspend(alive_since)
+    }
+
     /// Whether the connection is closed, so that every request on it will fail.
     pub(crate) fn is_closed(&self) -> bool {
         self.requests.is_closed()
@@ -167,20 +176,39 @@ impl Http2Connection {
 }
 
 impl ServerDialer {
-    /// Opens a connection to a server, which must accept it within `connect_timeout`. The handshakes may take longer.
-    /// `closed` is called when the connection ends.
+    /// Opens a connection to a server. This may take longer than `connect_timeout`. `closed` is
+    /// called when the connection ends.
     pub(crate) async fn connect(
         self: &Arc<Self>,
         server: &Endpoint,
         closed: impl FnOnce() + Send + 'static,
     ) -> Result<Http2Connection, ServerConnectError> {
-        let accepted = timeout(self.connect_timeout, self.connector.connect(server)).await;
+        let accepted = timeout(self.connect_timeout.max(DIAL_TIMEOUT), self.dial(server)).await;
         let raw = accepted
             .map_err(|_| self.timed_out())?
             .map_err(ServerConnectError::network)?;
         let patience = self.connect_timeout.max(HANDSHAKE_TIMEOUT);
         let opened = timeout(patience, self.open(server, raw, closed)).await;
         opened.map_err(|_| self.timed_out())?
+    }
+
+    /// Opens a byte stream. The first attempt continues, in case it is only slow. Short ones run
+    /// beside it, in case its packets were lost.
+    async fn dial(&self, server: &Endpoint) -> io::Result<BoxedIo> {
+        let retries = async {
+            sleep(self.connect_timeout).await;
+            loop {
+                let retry = timeout(self.connect_timeout, self.connector.connect(server));
+                if let Ok(result) = retry.await {
+                    return result;
+                }
+            }
+        };
+        tokio::select! {
+            biased;
+            result = self.connector.connect(server) => result,
+            result = retries => result,
+        }
     }
 
     /// The error for a connection that is not open after `connect_timeout`.
@@ -194,6 +222,10 @@ impl ServerDialer {
         raw: BoxedIo,
         closed: impl FnOnce() + Send + 'static,
     ) -> Result<Http2Connection, ServerConnectError> {
+        let grace = self.keep_alive_timeout.min(self.keep_alive_interval);
+        let pings = self.pings.for_connection(grace);
+        let timer = pings.clone();
+        let raw: BoxedIo = Box::new(InspectReader::new(raw, move |_| timer.record_read()));
         let (io, tls): (BoxedIo, _) = match &self.tls {
             None => (raw, None),
             Some(settings) => {
@@ -207,7 +239,7 @@ impl ServerDialer {
             }
         };
         let (requests, driver) = Builder::new(TokioExecutor::new())
-            .timer(self.pings.clone())
+            .timer(pings.clone())
             .initial_stream_window_size(STREAM_WINDOW_BYTES)
             .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
             .keep_alive_interval(self.keep_alive_interval)
@@ -230,6 +262,7 @@ impl ServerDialer {
             requests,
             fixed: Arc::new(Http2ConnectionSettings {
                 server: server.clone(),
+                pings,
                 scheme: match self.tls {
                     Some(_) => Scheme::HTTPS,
                     None => Scheme::HTTP,

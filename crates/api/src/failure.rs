@@ -35,9 +35,24 @@ pub(crate) struct InconclusiveCallFailure {
     pub(crate) obstacle: Obstacle,
     pub(crate) problem: String,
     pub(crate) tls: Option<TlsError>,
+    interruption: Option<Interruption>,
+}
+
+/// What ended an attempt that may still have been making progress.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Interruption {
+    Timeout,
+    Disconnect,
 }
 
 impl CallTryFailure {
+    pub(crate) fn interruption(&self) -> Option<Interruption> {
+        match self {
+            Self::Final(_) | Self::Busy(..) | Self::NotLeader(_) => None,
+            Self::Undecided(lost) => lost.interruption,
+        }
+    }
+
     /// Description of the failed try for users, without the server's address.
     pub(crate) fn problem(&self) -> &str {
         match self {
@@ -85,6 +100,7 @@ impl CallTryFailure {
             obstacle,
             problem: problem.into(),
             tls: None,
+            interruption: None,
         })
     }
 
@@ -95,7 +111,13 @@ impl CallTryFailure {
         } else {
             Obstacle::Unreachable
         };
-        Self::undecided(maybe_executed, obstacle, "no answer in time")
+        Self::Undecided(InconclusiveCallFailure {
+            maybe_executed,
+            obstacle,
+            problem: "no answer in time".to_owned(),
+            tls: None,
+            interruption: Some(Interruption::Timeout),
+        })
     }
 
     /// The try was abandoned because another server became the leader.
@@ -112,6 +134,7 @@ impl From<ServerConnectError> for CallTryFailure {
             obstacle: Obstacle::Unreachable,
             problem: error.to_string(),
             tls: error.tls,
+            interruption: None,
         })
     }
 }
@@ -133,6 +156,7 @@ impl From<Status> for CallTryFailure {
                     None => format!("the connection broke: {}", chain(source)),
                 },
                 tls: failed.and_then(|failed| failed.tls.clone()),
+                interruption: Some(Interruption::Disconnect),
             });
         }
         let rejected = rejected(&status);

@@ -40,6 +40,7 @@
 
 mod account;
 mod account_invitation;
+mod attempt_limits;
 mod backoff;
 mod backup;
 mod changes;

@@ -3,6 +3,9 @@
 //! `hyper` checks the time limit of a ping before it reads from the socket. In a program whose threads are behind, it
 //! would close connections whose answers have long arrived. And a ping costs a server about as much as a lookup, so a
 //! client that is asked to stay away sends none.
+//!
+//! On a slow link, a ping or its answer is queued behind other data. So no sleep ends while bytes
+//! arrive, and a call can suspend the pings for its upload.
 
 use std::{
     pin::Pin,
@@ -18,16 +21,73 @@ use tokio::time::{Instant, sleep_until};
 #[derive(Clone, Default)]
 pub(crate) struct PingTimer {
     paused_until: Arc<Mutex<Option<Instant>>>,
+    /// Time for which received bytes prove that the connection works.
+    grace: Duration,
+    activity: Arc<Mutex<Activity>>,
+}
+
+/// Reasons to keep one connection open without an answer to its pings.
+#[derive(Default)]
+struct Activity {
+    last_read: Option<Instant>,
+    suspensions: usize,
+    /// Suspensions apply only after a read at this time or later.
+    alive_since: Option<Instant>,
+}
+
+/// Suspends the pings of a connection until it is dropped.
+pub(crate) struct PingSuspension(PingTimer);
+
+impl Drop for PingSuspension {
+    fn drop(&mut self) {
+        self.0.activity().suspensions -= 1;
+    }
 }
 
 struct LateSleep {
-    /// Source of the pause; `None` after the sleep's first end. A server that stays busy must not hide a dead one.
-    timer: Option<PingTimer>,
+    timer: PingTimer,
+    /// False after the sleep's first end. A server that stays busy must not hide a dead one.
+    may_pause: bool,
     sleep: Pin<Box<tokio::time::Sleep>>,
     is_over: bool,
 }
 
 impl PingTimer {
+    /// Returns a timer for a new connection, which shares only the pause with this one.
+    pub(crate) fn for_connection(&self, grace: Duration) -> Self {
+        Self {
+            paused_until: Arc::clone(&self.paused_until),
+            grace,
+            activity: Arc::default(),
+        }
+    }
+
+    pub(crate) fn record_read(&self) {
+        self.activity().last_read = Some(Instant::now());
+    }
+
+    /// Suspends the pings, provided that the server has sent anything since `alive_since`.
+    pub(crate) fn suspend(&self, alive_since: Instant) -> PingSuspension {
+        let mut activity = self.activity();
+        if activity.suspensions == 0 {
+            activity.alive_since = Some(alive_since);
+        }
+        activity.suspensions += 1;
+        PingSuspension(self.clone())
+    }
+
+    fn active_until(&self) -> Option<Instant> {
+        let activity = self.activity();
+        if activity.suspensions > 0 && activity.last_read >= activity.alive_since {
+            return Some(Instant::now() + self.grace);
+        }
+        Some(activity.last_read? + self.grace)
+    }
+
+    fn activity(&self) -> MutexGuard<'_, Activity> {
+        self.activity.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
     /// Prolongs the sleeps that would end within this time, each of them once.
     pub(crate) fn pause(&self, time: Duration) {
         let mut until = self.paused_until();
@@ -46,7 +106,8 @@ impl Timer for PingTimer {
 
     fn sleep_until(&self, deadline: time::Instant) -> Pin<Box<dyn Sleep>> {
         Box::pin(LateSleep {
-            timer: Some(self.clone()),
+            timer: self.clone(),
+            may_pause: true,
             sleep: Box::pin(sleep_until(deadline.into())),
             is_over: false,
         })
@@ -66,8 +127,11 @@ impl Future for LateSleep {
         }
         loop {
             ready!(self.sleep.as_mut().poll(context));
-            let paused_until = self.timer.take().and_then(|it| *it.paused_until());
-            match paused_until.filter(|it| *it > Instant::now()) {
+            let mut until = self.timer.active_until();
+            if std::mem::take(&mut self.may_pause) {
+                until = until.max(*self.timer.paused_until());
+            }
+            match until.filter(|until| *until > Instant::now()) {
                 Some(later) => self.sleep.as_mut().reset(later),
                 None => break,
             }

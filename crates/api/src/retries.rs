@@ -18,6 +18,7 @@ use tokio::{
 
 use crate::{
     Error, FailedTry, Obstacle, Reason, Rejected, TlsError, Unavailable,
+    attempt_limits::{Attempt, AttemptLimits},
     backoff::RetryBackoff,
     config::OnDelay,
     failure::{CallTryFailure, leader_in},
@@ -58,7 +59,7 @@ pub(crate) struct CallRoutingAndRetryPolicy {
     pub(crate) write: bool,
     /// Whether the call may be repeated when its outcome is unknown.
     pub(crate) repeatable: bool,
-    /// Time limit for one try of the call at one server.
+    /// Time limit for the first try of the call at each server.
     pub(crate) attempt_timeout: Duration,
     /// Time limit for the call with all its retries.
     pub(crate) deadline: Duration,
@@ -111,6 +112,7 @@ impl RetryingRpcSender {
         let mut news = self.finder.leadership();
         let mut round = ServersTriedInRound::default();
         let mut backoff = RetryBackoff::default();
+        let mut limits = AttemptLimits::new(plan.attempt_timeout);
         // `hinted` is the server to try next; `busy` is a server to try again after a pause.
         let mut hinted: Option<Arc<ServerConnectionPool>> = None;
         let mut busy: Option<Arc<ServerConnectionPool>> = None;
@@ -118,7 +120,7 @@ impl RetryingRpcSender {
         loop {
             let known = news.borrow_and_update().clone();
             if known.term > round.term {
-                round.restart_for(&known);
+                round.restart_for(&known, &limits);
             }
             let chosen = match &busy {
                 Some(_) => None,
@@ -147,14 +149,15 @@ impl RetryingRpcSender {
                 continue;
             };
 
-            let until = deadline.min(Instant::now() + plan.attempt_timeout);
-            let attempt = self.try_server(plan, &server, &known, &mut news, until, message);
-            let failure = match attempt.await {
+            let attempt = limits.next(&server.endpoint, deadline);
+            let response = self.try_server(plan, &server, &known, &mut news, attempt, message);
+            let failure = match response.await {
                 Ok(answer) => return Ok(answer),
                 Err(failure) => failure,
             };
+            limits.record(&server.endpoint, &failure);
             // The call's deadline may leave its last try too little time. That must not hide what the server said before.
-            let is_cut_short = until == deadline && failure.obstacle() == Obstacle::Silent;
+            let is_cut_short = attempt.until >= deadline && failure.obstacle() == Obstacle::Silent;
             if !(is_cut_short && trail.has_answer_of(&server)) {
                 trail.note(message.name(), &server, &failure);
             }
@@ -214,7 +217,10 @@ impl RetryingRpcSender {
         server: &Arc<ServerConnectionPool>,
         known: &LastKnownLeaderAndTerm,
         news: &mut watch::Receiver<LastKnownLeaderAndTerm>,
-        until: Instant,
+        Attempt {
+            until,
+            disconnected_at,
+        }: Attempt,
         message: &dyn AnyRequest,
     ) -> Result<AnyAnswer, CallTryFailure> {
         let sent = AtomicBool::new(false);
@@ -230,6 +236,7 @@ impl RetryingRpcSender {
                     return Err(CallTryFailure::Undecided(lost));
                 }
             }
+            let _suspension = disconnected_at.map(|at| connection.suspend_pings(at));
             sent.store(true, Ordering::Relaxed);
             let answered = message.send(connection, until).await;
             plan.session.note(answered.revision);
@@ -355,6 +362,13 @@ impl FailedCallTries {
         }
     }
 
+    /// Whether a server was reached, but has not answered its last try.
+    pub(crate) fn has_silent_server(&self) -> bool {
+        self.failures
+            .iter()
+            .any(|failure| failure.obstacle == Obstacle::Silent)
+    }
+
     fn has_answer_of(&self, server: &ServerConnectionPool) -> bool {
         let mut ends = self.failures.iter();
         ends.any(|end| end.server.is(server) && end.obstacle > Obstacle::Silent)
@@ -434,9 +448,16 @@ impl ServersTriedInRound {
 
     /// Starts a new round of tries after an election. Servers that failed recently and were not
     /// elected are skipped until the next pause.
-    fn restart_for(&mut self, known: &LastKnownLeaderAndTerm) {
-        self.tried
-            .retain(|server| server.failed_recently() && !known.is_led_by(server));
+    fn restart_for(&mut self, known: &LastKnownLeaderAndTerm, limits: &AttemptLimits) {
+        self.tried.retain(|server| {
+            if limits.is_extended(&server.endpoint) {
+                // A longer try waits until the other servers have had their turn. The first term
+                // that a client learns is no election.
+                self.term == 0 || !known.is_led_by(server)
+            } else {
+                server.failed_recently() && !known.is_led_by(server)
+            }
+        });
         self.term = known.term;
     }
 }

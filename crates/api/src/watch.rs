@@ -20,24 +20,34 @@ const LEAVE_LEADER_AFTER: Duration = Duration::from_secs(1);
 /// Time after which the client, if it still watches for elections at the leader, tries again to
 /// change to a follower. This applies if no other server could be reached before.
 const LEAVE_LEADER_AGAIN_AFTER: Duration = Duration::from_secs(10);
+/// Bound for the time limit of the first view, which doubles in each round with a timeout.
+const TIMEOUT_MAX: Duration = Duration::from_secs(60);
 /// A server takes a watch without this header for one of a library before 0.4, and may delay its first view.
 const USER_AGENT: &str = concat!("quorid-rust/", env!("CARGO_PKG_VERSION"));
 
 /// Watches the cluster at one server at a time, and passes the server's views of the cluster to
 /// `finder`. Never returns.
-pub(crate) async fn watch_elections(finder: Arc<LeaderFinder>, timeout: Duration) {
+pub(crate) async fn watch_elections(finder: Arc<LeaderFinder>, initial_timeout: Duration) {
+    let mut timeout = initial_timeout;
+    let mut has_timed_out = false;
     let mut tried = Vec::new();
     let mut backoff = RetryBackoff::default();
     let mut moving = false;
     loop {
         let Some(server) = finder.for_watch(&tried) else {
+            if std::mem::take(&mut has_timed_out) && timeout < TIMEOUT_MAX {
+                timeout = TIMEOUT_MAX.min(timeout * 2);
+            }
             tried.clear();
             time::sleep(backoff.next()).await;
             continue;
         };
         let opened = match time::timeout(timeout, open(&server)).await {
             Ok(opened) => opened,
-            Err(_) => Err(format!("no view of the cluster within {timeout:?}")),
+            Err(_) => {
+                has_timed_out = true;
+                Err(format!("no view of the cluster within {timeout:?}"))
+            }
         };
         match opened {
             Err(error) => {
@@ -51,6 +61,8 @@ pub(crate) async fn watch_elections(finder: Arc<LeaderFinder>, timeout: Duration
                 }
                 tracing::debug!(%server.endpoint, "watching the cluster");
                 backoff = RetryBackoff::default();
+                timeout = initial_timeout;
+                has_timed_out = false;
                 let patience = if moving && finder.is_leader_of_several(&server) {
                     LEAVE_LEADER_AGAIN_AFTER
                 } else {

@@ -5,6 +5,7 @@ use std::{
     io,
     pin::Pin,
     sync::{Arc, Mutex},
+    time::Duration,
 };
 
 use futures_util::{Stream, StreamExt, future::BoxFuture};
@@ -46,6 +47,7 @@ pub(crate) struct FakeServerRecordedCall {
 struct FakeClusterState {
     wires: HashMap<String, FakeServerNetworkLink>,
     black_holes: Vec<String>,
+    delays: HashMap<u64, Duration>,
     mute: bool,
     without_streams: bool,
     outdated: HashMap<u64, ClusterView>,
@@ -147,6 +149,11 @@ impl FakeCluster {
         state.black_holes.push(address(id));
     }
 
+    /// Delays every response of a fake server.
+    pub(crate) fn slow_down(&self, id: u64, delay: Duration) {
+        self.state().delays.insert(id, delay);
+    }
+
     /// Stops all fake servers from answering `WatchCluster`.
     pub(crate) fn mute(&self) {
         self.state().mute = true;
@@ -215,7 +222,7 @@ impl FakeCluster {
 
 /// Fails the test if the future is not ready within two minutes.
 pub(crate) async fn within<F: Future>(waited_for: F) -> F::Output {
-    tokio::time::timeout(std::time::Duration::from_secs(120), waited_for)
+    tokio::time::timeout(Duration::from_secs(120), waited_for)
         .await
         .expect("the event that the test waits for happens within two minutes")
 }
@@ -247,6 +254,13 @@ struct FakeServer {
 }
 
 impl FakeServer {
+    async fn delay(&self) {
+        let delay = self.fake.state().delays.get(&self.id).copied();
+        if let Some(delay) = delay {
+            tokio::time::sleep(delay).await;
+        }
+    }
+
     fn metadata(&self, metadata: &mut MetadataMap) {
         let revision = *self.fake.revision.borrow();
         metadata.insert("quorid-revision", revision.into());
@@ -276,6 +290,7 @@ impl FakeServer {
             headers: headers.collect(),
         };
         self.fake.seen.send_modify(|all| all.push(seen));
+        self.delay().await;
         let next = self
             .fake
             .state()
@@ -543,6 +558,7 @@ impl proto::cluster_server::Cluster for FakeServer {
         &self,
         _: Request<proto::GetClusterRequest>,
     ) -> FakeServerRpcResult<ClusterView> {
+        self.delay().await;
         let view = self.fake.view.borrow().clone();
         let mut response = Response::new(self.view(view));
         self.metadata(response.metadata_mut());
@@ -561,6 +577,7 @@ impl proto::cluster_server::Cluster for FakeServer {
         if mute {
             std::future::pending::<()>().await;
         }
+        self.delay().await;
         self.fake.watched.send_replace(self.id);
         let views = WatchStream::new(self.fake.view.subscribe());
         let views = views.map(move |view| Ok(server.view(view)));
@@ -666,13 +683,18 @@ impl proto::cluster_server::Cluster for FakeServer {
             .await
     }
 
-    type BackupStream = futures_util::stream::Empty<Result<proto::BackupPart, Status>>;
+    type BackupStream = futures_util::stream::BoxStream<'static, Result<proto::BackupPart, Status>>;
 
     async fn backup(
         &self,
         request: Request<proto::BackupRequest>,
     ) -> FakeServerRpcResult<Self::BackupStream> {
-        let parts = futures_util::stream::empty();
+        let server = self.clone();
+        let part = async move {
+            server.delay().await;
+            Ok(proto::BackupPart::default())
+        };
+        let parts = futures_util::stream::once(part).boxed();
         self.handle("backup", &request, "", None, parts).await
     }
 }

@@ -8,4 +8,5 @@ mod leader;
 mod network;
 mod retries;
 mod sessions;
+mod slow;
 mod trust;
