@@ -16,6 +16,8 @@ from quorid.v1.cluster_pb2 import ClusterView, Server
 
 LOST = "LOST"
 """Tells the proxy to make the requested change but to drop the response."""
+TIMED_OUT = "TIMED_OUT"
+"""Tells the proxy to answer as a server does when the time limit of a try has passed."""
 
 
 def details(reason: str, **metadata: str) -> tuple[str, bytes]:
@@ -37,6 +39,10 @@ class Relay(grpc.GenericRpcHandler):
         """The revision that the proxy reports in its view of the cluster."""
         self.request_ids: list[str] = []
         """Request ids of the calls that the proxy received."""
+        self.timeouts: list[float] = []
+        """Time limits of these calls, in seconds."""
+        self.peers: list[str] = []
+        """Source addresses of these calls."""
         self.authorizations: list[str | bytes] = []
         """Values of the header `authorization` in the calls that the proxy received."""
 
@@ -74,6 +80,10 @@ class Relay(grpc.GenericRpcHandler):
         self.request_ids.append(request.request_id)
         self.authorizations += [value for name, value in context.invocation_metadata() or () if name == "authorization"]
         answer = self._answers.pop(0) if self._answers else None
+        self.timeouts.append(context.time_remaining() or 0.0)
+        self.peers.append(context.peer())
+        if answer == TIMED_OUT:
+            await context.abort(grpc.StatusCode.DEADLINE_EXCEEDED, "too slow")
         if answer not in (None, LOST):
             code = grpc.StatusCode.FAILED_PRECONDITION
             await context.abort(code, "refused", (details(answer),))

@@ -4,9 +4,10 @@ import asyncio
 import itertools
 from types import SimpleNamespace
 
+import grpc
 import pytest
 from cluster import Cluster
-from relay import LOST, Relay
+from relay import LOST, TIMED_OUT, Relay
 
 import quorid
 from quorid import _cluster
@@ -21,6 +22,28 @@ async def test_a_change_is_retried_with_the_same_request_id_after_a_lost_respons
     assert account.login_name == "lost"
     assert len(relay.request_ids) == 3
     assert len(set(relay.request_ids)) == 1
+
+
+async def test_a_timed_out_try_is_followed_by_a_longer_one_up_to_the_deadline(cluster: Cluster) -> None:
+    async with Relay(cluster, [TIMED_OUT] * 3) as relay, relay.client(attempt_timeout=100, deadline=1000) as client:
+        await client.create_account("slow", "Slow")
+    assert [round(timeout, -2) for timeout in relay.timeouts] == [100, 200, 400, 1000]
+
+
+async def test_only_the_retry_after_a_lost_connection_gets_a_connection_of_its_own(cluster: Cluster) -> None:
+    async with Relay(cluster, [LOST]) as relay, relay.client(attempt_timeout=30) as client:
+        await client.create_account("retried", "Retried")
+        await client.create_account("unaffected", "Unaffected")
+    first, retry, next_call = relay.peers
+    assert first == next_call != retry
+
+
+async def test_retries_with_similar_limits_share_a_connection() -> None:
+    server = _cluster.Server("s1.test:7400", grpc.ssl_channel_credentials(), ())
+    async with server.connection(9.1) as first, server.connection(9.2) as second:
+        assert first is second
+    async with server.connection(9.1) as later:
+        assert later is not first
 
 
 async def test_the_first_request_id_has_the_present_revision(cluster: Cluster) -> None:

@@ -211,22 +211,25 @@ class Calls:
         while True:
             request = WatchChangesRequest(since_revision=since, from_the_oldest=since == 0)
             server = await tries.next()
+            timeout = tries.timeout(server, self.attempt_timeout)
+            sent = False
             try:
-                await self.cluster.greet(server, self.attempt_timeout)
-                call = server.follow("Changes/WatchChanges", request, WatchChangesResponse)
-                try:
-                    async for told in call:
-                        # After its first message, the stream of changes waits without a deadline while no server can be
-                        # reached.
-                        tries = Tries(self.cluster, math.inf, to_leader=False)
-                        for change in told.changes:
-                            yield change
-                        since = told.revision
-                        self.cluster.note_revision(since)
-                finally:
-                    call.cancel()
+                await self.cluster.greet(server, timeout, is_slow=tries.is_slow(server))
+                sent = True
+                async with server.connection(tries.ping_timeout(server, self.attempt_timeout)) as connection:
+                    call = connection.follow("Changes/WatchChanges", request, WatchChangesResponse)
+                    try:
+                        async for told in call:
+                            # After its first message, the stream waits for a server without a deadline.
+                            tries = Tries(self.cluster, math.inf, to_leader=False)
+                            for change in told.changes:
+                                yield change
+                            since = told.revision
+                            self.cluster.note_revision(since)
+                    finally:
+                        call.cancel()
             except grpc.aio.AioRpcError as error:
-                tries.failed(server, error, sent=False)
+                tries.failed(server, error, sent=sent)
 
     def _tries_of(self, request: WriteRequest, deadline: float) -> Tries:
         return Tries(self.cluster, deadline, to_leader=True, request_id=request.request_id)
@@ -241,13 +244,15 @@ class Calls:
     ) -> Answer:
         while True:
             server = await tries.next()
-            timeout = min(self.attempt_timeout, tries.time_left)
+            timeout = tries.timeout(server, self.attempt_timeout)
             sent = False
             try:
-                await self.cluster.greet(server, timeout)
+                await self.cluster.greet(server, timeout, is_slow=tries.is_slow(server))
                 greeted()
                 sent = True
-                answered = await self.cluster.ask(server, method, request, answer, timeout)
+                timeout = min(timeout, tries.time_left)
+                async with server.connection(tries.ping_timeout(server, self.attempt_timeout)) as connection:
+                    answered = await self.cluster.ask(connection, method, request, answer, timeout)
             except grpc.aio.AioRpcError as error:
                 tries.failed(server, error, sent=sent)
             else:

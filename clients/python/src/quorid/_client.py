@@ -114,7 +114,7 @@ class Client:
         servers: addresses of some servers of the cluster, `host:port`, as a list or separated by commas.
         ca: PEM file with the certificate of the cluster's authority.
         deadline: time limit for a call with all its retries, in seconds.
-        attempt_timeout: time limit for one try at one server, in seconds.
+        attempt_timeout: time limit for the first try at each server, in seconds. It doubles after each timeout.
         any_server: use only `servers`, and send every call to any of them. For servers behind a load balancer.
         """
         cluster = Cluster(

@@ -6,7 +6,9 @@ import logging
 import math
 import random
 import time
-from collections.abc import Collection, Iterable
+from collections import Counter
+from collections.abc import AsyncIterator, Collection, Iterable
+from contextlib import asynccontextmanager
 from functools import cached_property
 from typing import TypeVar
 
@@ -22,6 +24,11 @@ log = logging.getLogger("quorid")
 
 # Time limit for connecting to a server and for its answer about the leader, in seconds.
 CONNECT_TIMEOUT = 1.0
+# Time for which a slow handshake continues for later tries, in seconds. Servers have the same limit.
+HANDSHAKE_TIMEOUT = 5.0
+# Usual and longest time limit for the answer to a ping, in seconds.
+PING_TIMEOUT = 1.0
+PING_TIMEOUT_MAX = 64.0
 # Time after a server's failure during which the client prefers other servers, in seconds.
 AVOID_FOR = 10.0
 # Time after which the client asks a server for the cluster's members again, in seconds. So a program that runs for long
@@ -34,12 +41,11 @@ CHANNEL_OPTIONS = (
     ("grpc.enable_http_proxy", 0),
     # Despite its name, `min_reconnect_backoff_ms` is the time limit for a connection attempt. The two options after it
     # limit the pause between attempts.
-    ("grpc.min_reconnect_backoff_ms", int(CONNECT_TIMEOUT * 1000)),
+    ("grpc.min_reconnect_backoff_ms", int(HANDSHAKE_TIMEOUT * 1000)),
     ("grpc.initial_reconnect_backoff_ms", 100),
     ("grpc.max_reconnect_backoff_ms", 500),
     # Pings detect a disconnected server within three seconds, even while no call is in progress.
     ("grpc.keepalive_time_ms", 2000),
-    ("grpc.http2.ping_timeout_ms", 1000),
     ("grpc.http2.max_pings_without_data", 0),
     ("grpc.keepalive_permit_without_calls", 1),
 )
@@ -48,16 +54,41 @@ CHANNEL_OPTIONS = (
 class Server:
     """A server of the cluster and the client's connection to it."""
 
-    def __init__(self, address: str, credentials: grpc.ChannelCredentials, metadata: Metadata) -> None:
+    def __init__(
+        self, address: str, credentials: grpc.ChannelCredentials, metadata: Metadata, ping_timeout: float = PING_TIMEOUT
+    ) -> None:
         self.address = address
         self._credentials = credentials
         self._metadata = tuple(metadata)
+        self._ping_timeout = ping_timeout
+        # Temporary connections and the numbers of their calls, by ping timeout.
+        self._temporary: dict[float, Server] = {}
+        self._users: Counter[float] = Counter()
         self._failed_at = -math.inf
 
     @cached_property
     def channel(self) -> grpc.aio.Channel:
         """The gRPC channel to the server. Created at its first use, because it belongs to the event loop in use."""
-        return grpc.aio.secure_channel(self.address, self._credentials, options=CHANNEL_OPTIONS)
+        options = (*CHANNEL_OPTIONS, ("grpc.http2.ping_timeout_ms", int(self._ping_timeout * 1000)))
+        return grpc.aio.secure_channel(self.address, self._credentials, options=options)
+
+    @asynccontextmanager
+    async def connection(self, ping_timeout: float | None) -> AsyncIterator[Server]:
+        """Yields the usual connection, or a temporary one whose pings have a longer time limit."""
+        if ping_timeout is None:
+            yield self
+            return
+        # Round up to a power of two, so that calls which failed together share a connection.
+        limit = 2.0 ** math.ceil(math.log2(min(max(ping_timeout, PING_TIMEOUT), PING_TIMEOUT_MAX)))
+        if limit not in self._temporary:
+            self._temporary[limit] = Server(self.address, self._credentials, self._metadata, limit)
+        self._users[limit] += 1
+        try:
+            yield self._temporary[limit]
+        finally:
+            self._users[limit] -= 1
+            if not self._users[limit]:
+                await self._temporary.pop(limit).close()
 
     @property
     def is_connected(self) -> bool:
@@ -74,6 +105,8 @@ class Server:
         self._failed_at = time.monotonic()
 
     async def close(self) -> None:
+        for temporary in list(self._temporary.values()):
+            await temporary.close()
         if "channel" in vars(self):
             await self.channel.close()
 
@@ -128,11 +161,12 @@ class Cluster:
         known = [*self._servers, self.leader] if self.leader else self._servers
         return min((server for server in known if server not in tried), key=rank, default=None)
 
-    async def greet(self, server: Server, timeout: float) -> None:
+    async def greet(self, server: Server, timeout: float, *, is_slow: bool) -> None:
         """Connects to a server and asks it for leader and members, unless it is connected and these are recent."""
         if server.is_connected and time.monotonic() < self._viewed_at + VIEW_HOLDS:
             return
-        timeout = min(timeout, CONNECT_TIMEOUT)
+        if not (is_slow and server.is_connected):
+            timeout = min(timeout, CONNECT_TIMEOUT)
         self.accept(await self.ask(server, "Cluster/GetCluster", GetClusterRequest(), ClusterView, timeout))
 
     async def ask(self, server: Server, method: str, request: Message, answer: type[Answer], timeout: float) -> Answer:

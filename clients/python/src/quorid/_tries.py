@@ -6,6 +6,7 @@ import asyncio
 import random
 import re
 import time
+from collections import Counter
 
 import grpc
 
@@ -19,9 +20,12 @@ FIRST_WAIT = 0.01
 LONGEST_WAIT = 0.5
 # Longest pause that an overloaded server can ask for, in seconds.
 LONGEST_ASKED_WAIT = 10.0
+# Bound for the growth of the time limit of a try. Only calls without a deadline reach it.
+DOUBLINGS_MAX = 8
 
+TIMED_OUT = {grpc.StatusCode.DEADLINE_EXCEEDED, grpc.StatusCode.CANCELLED}
 # gRPC status codes without a decision about the call: another server, or this one later, may succeed.
-UNDECIDED = {grpc.StatusCode.UNAVAILABLE, grpc.StatusCode.DEADLINE_EXCEEDED, grpc.StatusCode.CANCELLED}
+UNDECIDED = {grpc.StatusCode.UNAVAILABLE, *TIMED_OUT}
 # gRPC status codes that come from the network or a proxy, unless the error has a reason of a Quorid server.
 BROKEN = {grpc.StatusCode.UNKNOWN, grpc.StatusCode.INTERNAL}
 # Error reasons after which the server has certainly changed nothing.
@@ -41,6 +45,8 @@ class Tries:
         self._asked_wait = 0.0
         self._term = 0
         self._tried: set[Server] = set()
+        self._interruptions: Counter[Server] = Counter()
+        self._disconnected: set[Server] = set()
         self._problems: dict[str, str] = {}
         self.outcome_unknown = False
         """Whether a server may have made the change, because its response is missing."""
@@ -68,6 +74,22 @@ class Tries:
         self._term = self._cluster.term
         return server
 
+    def is_slow(self, server: Server) -> bool:
+        """Whether a try at this server has timed out or lost its connection."""
+        return server in self._interruptions
+
+    def timeout(self, server: Server, initial: float) -> float:
+        """Returns the time limit of the next try. It grows for each server separately, which keeps failover fast."""
+        limit = initial * (1 << min(self._interruptions[server], DOUBLINGS_MAX))
+        if self.is_slow(server) and 2 * limit >= self.time_left:
+            # The remainder would be too short for a longer try than this one.
+            return self.time_left
+        return min(limit, self.time_left)
+
+    def ping_timeout(self, server: Server, initial: float) -> float | None:
+        """Returns a longer limit for pings after a lost connection: one may have been queued behind this call."""
+        return self.timeout(server, initial) if server in self._disconnected else None
+
     def succeeded(self, server: Server) -> None:
         """Records that a server has decided the call."""
         server.note_answer()
@@ -91,6 +113,11 @@ class Tries:
         elif refused.reason not in NOTHING_DONE:
             server.note_failure()
             self.outcome_unknown |= sent and self.request_id is not None
+            if error.code() in TIMED_OUT and (sent or server.is_connected):
+                self._interruptions[server] += 1
+            elif sent and not refused.reason:
+                self._interruptions[server] += 1
+                self._disconnected.add(server)
 
     def _unavailable(self, what: str) -> Unavailable:
         told = [f"{what} within {time.monotonic() - self._begun:.1f} s"]
