@@ -17,7 +17,7 @@ use url::Url;
 
 use crate::reason;
 
-/// Time limit of one request, which may carry a part.
+/// Time limit of one request. The HTTP client adds time for the upload of a part.
 const TIMEOUT: Duration = Duration::from_secs(120);
 /// Time for which a signature is valid. It allows for clocks that differ.
 const SIGNED_FOR: Duration = Duration::from_secs(15 * 60);

@@ -16,17 +16,17 @@ use std::{
 use futures_util::future::join_all;
 use http::{Request, StatusCode, header};
 use quorid_directory::{LogoutNotice, ObjectId, TokenId};
-use quorid_runtime::http_client::{Client, Error};
+use quorid_runtime::http_client::{AdaptiveTimeout, Client, Error};
 use quorid_service::{DirectoryService, ServiceError, SignedLogoutNotice};
 use tokio::{
     task::{JoinSet, yield_now},
-    time::sleep,
+    time::{Instant, sleep},
 };
 use tracing::{info, warn};
 
 /// Interval at which the leader checks for new logout notices to send to apps.
 const LOOK: Duration = Duration::from_secs(1);
-/// Time-out for an app's response to a logout notice.
+/// Usual time-out for an app's response to a logout notice.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
 /// Delay before the first retry of a logout notice to an app. It doubles with each further failure.
 const FIRST_PAUSE: Duration = Duration::from_secs(2);
@@ -58,6 +58,7 @@ struct Progress {
     cursor: Option<TokenId>,
     /// Number of consecutive rounds with a failure.
     failures: u32,
+    timeout: AdaptiveTimeout,
     is_running: bool,
 }
 
@@ -134,7 +135,10 @@ impl LogoutNoticeSender {
                 break;
             };
             progress.cursor = chunk.last().map(|it| it.session);
-            let (mut done, failure) = self.send_all(&service, chunk).await;
+            let started = Instant::now();
+            let timeout = progress.timeout.limit(ANSWER_TIMEOUT);
+            let (mut done, failure) = self.send_all(&service, chunk, timeout).await;
+            progress.timeout.record(ANSWER_TIMEOUT, started.elapsed());
             let is_down = done.is_empty();
             if let Some((notice, error)) = failure {
                 let failed = if is_down {
@@ -171,6 +175,7 @@ impl LogoutNoticeSender {
         &self,
         service: &DirectoryService,
         notices: &[LogoutNotice],
+        timeout: Duration,
     ) -> (Vec<Key>, Option<(SignedLogoutNotice, Error)>) {
         let issuer = service.sso().current_issuer_of_leader().await.ok();
         let sending = notices.iter().map(|notice| async {
@@ -179,7 +184,7 @@ impl LogoutNoticeSender {
                 .signed_logout_notice(issuer.as_ref()?, notice.clone())
                 .await
                 .ok()?;
-            let sent = self.send(&signed).await;
+            let sent = self.send(&signed, timeout).await;
             Some((signed, sent))
         });
         let (mut done, mut failure) = (Vec::new(), None);
@@ -207,12 +212,12 @@ impl LogoutNoticeSender {
         (done, failure)
     }
 
-    async fn send(&self, notice: &SignedLogoutNotice) -> Result<(), Error> {
+    async fn send(&self, notice: &SignedLogoutNotice, timeout: Duration) -> Result<(), Error> {
         let head = Request::post(&notice.address)
             .header(header::CONTENT_TYPE, "application/x-www-form-urlencoded");
         // A JWT contains only URL-safe characters, so it needs no form encoding.
         let form = format!("logout_token={}", notice.token);
-        let client = self.client.clone().with_timeout(ANSWER_TIMEOUT);
+        let client = self.client.clone().with_timeout(timeout);
         client.send(head, form.into()).await.map(drop)
     }
 }
@@ -286,6 +291,7 @@ mod tests {
                 cursor,
                 failures: 1,
                 is_running,
+                ..Progress::default()
             };
             let rounds = next_rounds(read, &[(dead, progress)].into()).await;
             rounds

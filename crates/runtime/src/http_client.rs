@@ -4,6 +4,7 @@
 //! connects through [`Network`], which `reqwest` would bypass, and with it the simulation.
 
 mod proxy;
+mod timeout;
 
 use std::{io, sync::Arc, time::Duration};
 
@@ -22,10 +23,13 @@ use tokio_rustls::TlsConnector;
 pub use self::proxy::{
     InvalidProxyAddress, InvalidProxyException, Proxy, ProxyAddress, ProxyException, is_local,
 };
+pub use self::timeout::AdaptiveTimeout;
 use crate::seams::{BoxedIo, Network};
 
 /// Default time limit from connecting to the last byte of the response.
 const TIMEOUT: Duration = Duration::from_secs(15);
+/// Slowest supported upload. The time limit grows by a second for this much of a request body.
+const UPLOAD_BYTES_PER_SECOND: u64 = 16 << 10;
 const BODY_BYTES_MAX: usize = 1 << 20;
 /// Time after which an idle connection is not used again. A server that closes it just then would fail the request.
 const IDLE_MAX: Duration = Duration::from_secs(1);
@@ -40,8 +44,10 @@ pub struct Client {
 }
 
 /// Sends requests to one server, one after the other, and keeps the connection between them.
+/// The time limit [adapts](AdaptiveTimeout) to a slow server.
 pub struct Session {
     client: Client,
+    timeout: AdaptiveTimeout,
     idle: Option<(Connection, Instant)>,
 }
 
@@ -124,13 +130,14 @@ impl Client {
     pub fn session(&self) -> Session {
         Session {
             client: self.clone(),
+            timeout: AdaptiveTimeout::default(),
             idle: None,
         }
     }
 
     /// Sends a request with an absolute URL, and waits for the head of the response.
     pub async fn send(&self, head: request::Builder, body: Bytes) -> Result<Response, Error> {
-        let (head, response) = self.exchange(None, head, body).await?;
+        let (head, response) = self.exchange(None, head, body, self.timeout).await?;
         if !head.status.is_success() {
             return Err(Error::Refused(head.status));
         }
@@ -142,7 +149,9 @@ impl Client {
         open: Option<Connection>,
         head: request::Builder,
         body: Bytes,
+        timeout: Duration,
     ) -> Result<(http::response::Parts, Response), Error> {
+        let timeout = timeout + Duration::from_secs(body.len() as u64 / UPLOAD_BYTES_PER_SECOND);
         let url = head.uri_ref().ok_or(Error::Address)?.clone();
         let request: Request<_> = head
             .uri(url.path_and_query().map_or("/", |it| it.as_str()))
@@ -152,7 +161,7 @@ impl Client {
             )
             .body(Full::new(body))
             .map_err(|_| Error::Address)?;
-        let (started, timeout) = (Instant::now(), self.timeout);
+        let started = Instant::now();
         let exchange = async {
             if let Some(mut connection) = open
                 && connection.sender.ready().await.is_ok()
@@ -209,13 +218,26 @@ impl Client {
 impl Session {
     /// Sends a request with an absolute URL, and reads the response. All URLs of a session must have one origin.
     pub async fn send(&mut self, head: request::Builder, body: Bytes) -> Result<Answer, Error> {
+        let started = Instant::now();
+        let timeout = self.timeout.limit(self.client.timeout);
+        let answer = self.exchange(head, body, timeout).await;
+        self.timeout.record(self.client.timeout, started.elapsed());
+        answer
+    }
+
+    async fn exchange(
+        &mut self,
+        head: request::Builder,
+        body: Bytes,
+        timeout: Duration,
+    ) -> Result<Answer, Error> {
         let open = self
             .idle
             .take()
             .filter(|(_, since)| since.elapsed() < IDLE_MAX);
         let (head, mut response) = self
             .client
-            .exchange(open.map(|(it, _)| it), head, body)
+            .exchange(open.map(|(it, _)| it), head, body, timeout)
             .await?;
         let body = response.read().await;
         self.idle = body.is_ok().then(|| (response.connection, Instant::now()));
@@ -250,13 +272,47 @@ impl Response {
 
 #[cfg(test)]
 mod tests {
+    use futures_util::future::BoxFuture;
     use tokio::{
         io::{AsyncReadExt as _, AsyncWriteExt as _},
         net::TcpListener,
     };
 
     use super::*;
-    use crate::seams::TcpNetwork;
+    use crate::seams::{ConnectionListener, TcpNetwork};
+
+    /// A network whose servers answer after 20 s.
+    struct SlowNetwork;
+
+    impl Network for SlowNetwork {
+        fn connect<'a>(&'a self, _: &'a str) -> BoxFuture<'a, io::Result<BoxedIo>> {
+            let (near, mut far) = tokio::io::duplex(1 << 20);
+            tokio::spawn(async move {
+                tokio::time::sleep(Duration::from_secs(20)).await;
+                far.write_all(ok(0, 0).as_bytes()).await?;
+                far.read_to_end(&mut Vec::new()).await
+            });
+            Box::pin(async { Ok(Box::new(near) as BoxedIo) })
+        }
+
+        fn bind<'a>(
+            &'a self,
+            _: &'a str,
+        ) -> BoxFuture<'a, io::Result<Box<dyn ConnectionListener>>> {
+            unreachable!("a client does not listen")
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_retry_and_a_large_upload_get_more_time() {
+        let client = Client::new(Arc::new(SlowNetwork), None);
+        let head = || Request::put("http://app.test/");
+        let mut session = client.session();
+        let first = session.send(head(), Bytes::new()).await;
+        assert!(matches!(first, Err(Error::TimedOut(TIMEOUT))));
+        assert!(session.send(head(), Bytes::new()).await.is_ok());
+        assert!(client.send(head(), vec![0; 128 << 10].into()).await.is_ok());
+    }
 
     /// Gets a page from a server that sends `response` and keeps the connection open.
     async fn get(scheme: &str, response: String, timeout: Duration) -> Result<Vec<u8>, Error> {
