@@ -7,11 +7,12 @@
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
-last=0.3.0
+last=0.4.0
 declare -A commits=(
     [0.1.0]=d7c6f7ed5373a1b84dae2cedaa001d75943195e9
     [0.2.0]=385408f9131c2ee8405769f7934b179215f3e84f
     [0.3.0]=ac7736e06ea4a4cd200a6d07a209e48c3f5068cc
+    [0.4.0]=c52e359bb47affe0cef126dc2f322734785dac8c
 )
 
 main() {
@@ -60,19 +61,33 @@ build() (
     share_dependencies
     cd "$work"
     QUORID_COMMIT=${commit:0:9} CARGO_TARGET_DIR=target cargo build --workspace --example released
+    if ! diff <(openraft_versions source/Cargo.lock) <(openraft_versions Cargo.lock); then
+        echo "error: Cargo did not keep the openraft versions that $version was released with"
+        exit 1
+    fi
     mv target/debug/examples/released "$released/quorid"
 )
+
+openraft_versions() { # args: lock file
+    awk -v RS= '$4 ~ /^"openraft/ { print $4, $7 }' "$1"
+}
 
 # Cargo reuses a compiled dependency only with the same version, features and profile. So this is today's workspace,
 # with one more member whose example is the released program. As in `make build`, an example brings in the features
 # of all dev-dependencies. Today's own crates are not compiled.
+#
+# The exception is openraft: a mixed cluster must run each version's own consensus code. Cargo allows only one 0.10.x in
+# a workspace, so the released version replaces today's.
 make_workspace() {
     ln -s "$PWD"/{crates,sim,tools,vendor} "$work"
     # A lock file cannot have two local packages of one name and version.
     sed -e 's/^members = \[/&"program", /' -e 's/^exclude = \[/&"source", /' -e 's/^version = .*/version = "0.0.0"/' \
+        -e "s|^openraft = .*version.*|$(grep '^openraft = .*version' "$work/source/Cargo.toml")|" \
         Cargo.toml >"$work/Cargo.toml"
     # Dependencies that only the released version has keep the versions of its lock file.
-    awk -v RS= -v ORS='\n\n' 'NR == FNR { today[$4]; print; next } $1 == "[[package]]" && !($4 in today)' \
+    awk -v RS= -v ORS='\n\n' '
+        NR == FNR { if ($4 !~ /^"openraft/) { today[$4]; print }; next }
+        $1 == "[[package]]" && !($4 in today)' \
         Cargo.lock "$work/source/Cargo.lock" >"$work/Cargo.lock"
     mkdir "$work/program"
     cat >"$work/program/Cargo.toml" <<'TOML'

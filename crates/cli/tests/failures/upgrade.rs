@@ -38,6 +38,9 @@ const CLIENTS: usize = 8;
 /// Feature level from which memberships can end.
 const DEADLINES_LEVEL: u32 = 13;
 
+/// Feature level that adds read leases.
+const LEASES_LEVEL: u32 = 14;
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum UpgradeTestProgramVersion {
     Released,
@@ -121,8 +124,13 @@ async fn servers_are_upgraded_and_taken_back_without_an_error_at_any_client() {
             )
         });
     let level = cluster.status(0).await.expect("its status").supported_level;
+    let operator = OperatorCliTestRunner::new(&released, &cluster, PATIENCE);
+    if level >= LEASES_LEVEL {
+        let enable_leases = ["cluster", "settings", "--set", "read_lease=2s"];
+        let output = operator.output(&enable_leases).await;
+        assert!(output.status.success(), "{output:?}");
+    }
     let people = if level >= FeatureLevel::SECOND_FACTORS.0 {
-        let operator = OperatorCliTestRunner::new(&released, &cluster, PATIENCE);
         Some(People::set_up(&cluster, operator, STEPS.len() + 2).await)
     } else {
         println!("nobody logs in: the released version has no single sign-on");
