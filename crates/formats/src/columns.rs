@@ -11,7 +11,7 @@ use super::{
     attributes,
     column_names::{GOOGLE_LOGIN, loosely, may_limit_logins, usual_field},
     is_read_only_attribute, json,
-    late_attributes::{Origin, is_late},
+    late_attributes::{Origin, is_late, is_skipped},
     lines::{
         ACCOUNT_LINE, CsvHeader, ImportLineLengthLimit, ImportLineParser, InvalidImportLine,
         split_cell,
@@ -268,7 +268,7 @@ impl<'s> ImportColumnRules<'s> {
     }
 
     /// Whether a column may provide the attribute whose name it has. With `--ignore-others`, only an export provides a
-    /// late attribute, unless the column is one that this option never skips.
+    /// skipped attribute, unless the column is one that this option never skips.
     pub(super) fn may_provide(
         &self,
         column: &str,
@@ -276,7 +276,7 @@ impl<'s> ImportColumnRules<'s> {
         origin: Origin,
     ) -> bool {
         self.others.is_none()
-            || !is_late(attribute)
+            || !is_skipped(attribute)
             || may_limit_logins(column)
             || origin == Origin::Export && column == attribute.name
     }

@@ -2,12 +2,16 @@
 //!
 //! An attribute is *late* if a released version skipped a column of its name under `--ignore-others`.
 
-use quorid_directory::{AttributeNumber, FORMER_SUBJECT, SchemaAttribute};
+use quorid_directory::{
+    AttributeNumber, CLAIM, FORMER_SUBJECT, MANAGED_BY, SUBJECT, SchemaAttribute, WORKLOAD,
+};
 
 /// Last built-in attribute of version 0.2.0, which introduced `--ignore-others`.
 const LAST_ALWAYS_READ: AttributeNumber = AttributeNumber(38);
 /// Last built-in attribute of version 0.3.0, whose exports fix the positions of columns.
 const LAST_IN_PLACE: AttributeNumber = AttributeNumber(73);
+/// Attributes of version 0.3.0 whose names mean something else in HR and directory exports.
+const COMMON_WORDS: [AttributeNumber; 4] = [CLAIM, MANAGED_BY, SUBJECT, WORKLOAD];
 
 /// Author of an import file, as far as its columns or keys tell.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -34,6 +38,12 @@ impl Origin {
 pub(crate) fn is_late(attribute: &SchemaAttribute) -> bool {
     let number = attribute.number;
     number > LAST_ALWAYS_READ && number != FORMER_SUBJECT && !number.is_site_attribute()
+}
+
+/// Whether `--ignore-others` skips the attribute's column. Scripts for 0.2.0 rely on skipping the
+/// common words, and scripts for 0.3.0 on reading that version's other attributes.
+pub(crate) fn is_skipped(attribute: &SchemaAttribute) -> bool {
+    is_appended(attribute) || COMMON_WORDS.contains(&attribute.number)
 }
 
 /// Whether the attribute's column follows all others in a CSV export, so that these keep their positions.

@@ -11,9 +11,10 @@ use serde_json::{Value, json};
 
 use crate::directory::CliTestCluster;
 
-/// The attributes of version 0.2.0, one that exists for imports, and one whose name may limit logins.
+/// The attributes of version 0.3.0, except for common words.
 fn is_always_read(attribute: &SchemaAttribute) -> bool {
-    attribute.number.0 <= 38 || ["former_subject", "scim_deletes"].contains(&&*attribute.name)
+    attribute.number.0 <= 73
+        && !["claim", "managed_by", "subject", "workload"].contains(&&*attribute.name)
 }
 
 fn rules(maps: &[&str]) -> ImportColumnRules<'static> {
