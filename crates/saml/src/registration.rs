@@ -16,6 +16,8 @@ pub struct Registration<'a> {
     pub indexes: Vec<(&'a str, &'a str)>,
     /// Format of the `NameID` that it gets.
     pub format: NameFormat,
+    /// Whether its subject is configured, which overrides a request for a transient `NameID`.
+    pub has_subject: bool,
     /// Whether a request is refused if it cannot be met. Otherwise the parts that cannot be met are ignored.
     pub is_strict: bool,
     /// The `RelayState` of a login that the app has not asked for; may be empty.
@@ -126,7 +128,7 @@ impl<'a> Registration<'a> {
         }
         Ok(Demands {
             contexts,
-            is_transient: is(NameFormat::Transient),
+            is_transient: is(NameFormat::Transient) && !self.has_subject,
             subject: request.subject.clone(),
         })
     }
@@ -151,6 +153,7 @@ mod tests {
             consumers,
             indexes: Vec::new(),
             format: NameFormat::Persistent,
+            has_subject: false,
             is_strict,
             relay_state: "",
             scope: "",

@@ -62,7 +62,9 @@ def name_format(site: Site, shop: PythonSaml, ana: Browser) -> None:
     # The library's `merge_settings` makes this the format of its requests.
     advertised = OneLogin_Saml2_IdPMetadataParser.parse(site.read(shop.metadata_url))["sp"]["NameIDFormat"]
     expect("an app that takes the format from its metadata URL asks for that one", advertised, mail[1])
+    expect("an explicit subject overrides a transient request", log_in(Names.NAMEID_TRANSIENT), mail)
     site.run("app", "modify", "shop", "--subject", "id")
+    expect("even if it is the ID", log_in(Names.NAMEID_TRANSIENT), (site.ana, Names.NAMEID_PERSISTENT))
     shop.settings["sp"]["NameIDFormat"] = Names.NAMEID_UNSPECIFIED
 
 

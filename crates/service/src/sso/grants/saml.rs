@@ -4,8 +4,8 @@ mod attributes;
 
 use quorid_directory::{
     DirectoryObject, ID_TOKEN_LIFETIME, OauthAppGrant, ObjectSelector, Principal,
-    SAML_CONSUMER_INDEX, SAML_ENTITY, SAML_KEY, SAML_RELAY_STATE, SAML_SCOPE, SAML_STRICT, Subject,
-    is_app,
+    SAML_CONSUMER_INDEX, SAML_ENTITY, SAML_KEY, SAML_RELAY_STATE, SAML_SCOPE, SAML_STRICT, SUBJECT,
+    Subject, is_app,
 };
 use quorid_oidc::{AuthorizationRequest, SamlLogin};
 use quorid_saml::{
@@ -58,6 +58,7 @@ impl SsoApp {
                 Subject::Mail => NameFormat::Mail,
                 Subject::LoginName => NameFormat::Unspecified,
             },
+            has_subject: !app.values(SUBJECT).is_empty(),
             is_strict: app.text(SAML_STRICT) == "true",
             relay_state: app.text(SAML_RELAY_STATE),
             scope: app.text(SAML_SCOPE),
