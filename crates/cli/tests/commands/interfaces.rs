@@ -586,3 +586,32 @@ async fn a_new_app_in_the_console_takes_over_no_service_account() {
         "{page:?}"
     );
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn options_and_files_make_the_same_app_from_saml_metadata() {
+    let metadata = r#"<EntityDescriptor xmlns="urn:oasis:names:tc:SAML:2.0:metadata" entityID="urn:crm">
+        <SPSSODescriptor protocolSupportEnumeration="urn:oasis:names:tc:SAML:2.0:protocol">
+        <AssertionConsumerService index="5" Location="https://crm.example.org/acs"
+            Binding="urn:oasis:names:tc:SAML:2.0:bindings:HTTP-POST"/>
+        </SPSSODescriptor></EntityDescriptor>"#;
+    let entry = "[[app]]\nname = 'crm'\nmetadata = 'crm.xml'\nsubject = 'mail'\neverybody = true";
+    let site = CliTestCluster::start().await;
+    site.succeed(&words("sso init https://id.example.org"));
+    let metadata = site.write_file("crm.xml", metadata);
+    let file = site.write_file("crm.toml", entry);
+    let whole = site.write_file("whole.toml", &format!("whole = 'entries'\n{entry}"));
+    let app_from = |command: &[&str]| {
+        site.succeed(command);
+        let attributes = site.lookup("crm")["attributes"].take();
+        site.erase("crm");
+        attributes
+    };
+
+    let mut add = words("app add crm --subject mail --everybody --metadata");
+    add.push(&metadata);
+    let expected = app_from(&add);
+    assert_eq!(expected["saml_strict"][0], "true");
+    assert_eq!(app_from(&["app", "apply", &file]), expected);
+    assert_eq!(app_from(&["apply", &file]), expected);
+    assert_eq!(app_from(&["apply", &whole]), expected);
+}

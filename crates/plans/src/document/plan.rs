@@ -128,7 +128,7 @@ impl<'a> Plan<'a> {
         let planned = planned(&wanted, &identities, &first, &directory);
         let apps = Batch::new(&document.app, mode(document), planned, client, files).await?;
         for wanted in &mut wanted {
-            wanted.complete(&apps, &absent);
+            wanted.complete(&apps, &absent, &schema);
         }
 
         let mut leftovers = Leftovers::default();
