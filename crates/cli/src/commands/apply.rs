@@ -37,6 +37,8 @@ The file has [settings] and [sso], and lists of attribute, group, service, provi
 `quorid import` or SCIM. With managed_by = \"NAME\" in its first line, the file owns its objects: --prune deletes those that
 it no longer has. With whole = \"entries\" or \"directory\", a line that is removed revokes.";
 
+const FOREIGN: &str = "was exported from another cluster, so applying it keeps whatever it omits; \
+    to remove that too, delete its exported_from line";
 const EQUAL: &str = "the directory equals the file";
 const NEVER_COMPARED: &str =
     "not compared: the persons of groups without `members`, passwords and tokens";
@@ -68,7 +70,16 @@ pub(crate) struct ApplyArgs {
 pub(crate) async fn run(args: ApplyArgs, context: &Context) -> CommandResult {
     let mut document = Document::default();
     for path in &args.file {
-        document = document.merge(document::read(path)?, &format!("`{}`", path.display()))?;
+        let name = format!("`{}`", path.display());
+        let mut part = document::read(path)?;
+        if part.is_foreign(&context.client).await? {
+            context.out.warn(&format!("{name} {FOREIGN}"));
+            // A check removes nothing, and must still find drift after a restore changes the ID.
+            if !args.check {
+                part.keep_omitted();
+            }
+        }
+        document = document.merge(part, &name)?;
     }
     if args.prune && document.managed_by.is_none() {
         return Err(CommandFailure::usage(
@@ -120,7 +131,7 @@ pub(crate) async fn run(args: ApplyArgs, context: &Context) -> CommandResult {
     let dangers = plan
         .dangers(context.login_name().await?.as_deref(), &context.client)
         .await?;
-    if document.whole.is_some() && !args.force && !dangers.is_empty() {
+    if document.declares_whole() && !args.force && !dangers.is_empty() {
         return Err(
             CommandFailure::input(format!("nothing was changed: {}", dangers.join("; ")))
                 .hint("the same command with --force, if that is meant"),

@@ -77,6 +77,15 @@ impl CliTestCluster {
         (directory, file)
     }
 
+    /// The configuration as TOML, without the cluster's ID.
+    pub(crate) fn portable_export(&self) -> String {
+        let export = self.succeed(&["export", "--format", "toml"]);
+        let lines = export.split_inclusive('\n');
+        lines
+            .filter(|line| !line.starts_with("exported_from"))
+            .collect()
+    }
+
     /// Returns the exit code, and the differences that the command prints.
     fn apply(&self, file: &str, options: &[&str]) -> (i32, Vec<Value>) {
         let ended = self.run(&[&["apply", file, "--output", "json"], options].concat());

@@ -249,8 +249,7 @@ async fn options_files_and_forms_make_the_same_apps_apis_and_providers() {
         wrong.extend(others.map(|answer| format!("{}: {answer:?}", case.options)));
     }
     assert!(wrong.is_empty(), "{}", wrong.join("\n\n"));
-    let [options, file, form] =
-        [by_options, by_file, by_form].map(|site| site.succeed(&words("export --format toml")));
+    let [options, file, form] = [by_options, by_file, by_form].map(|site| site.portable_export());
     for name in ["wiki", "board", "old", "billing", "stock", "forge"] {
         assert!(options.contains(&format!("name = \"{name}\"")), "{options}");
     }
@@ -296,8 +295,7 @@ async fn options_files_and_forms_make_the_same_scim_receiver() {
     ];
     browser.press(at, &form, "Add", &fields).await;
 
-    let export = words("export --format toml");
-    let exported = by_options.succeed(&export);
+    let exported = by_options.portable_export();
     for line in [
         r#"user_name = "mail""#,
         r#""groups""#,
@@ -307,8 +305,8 @@ async fn options_files_and_forms_make_the_same_scim_receiver() {
     ] {
         assert!(exported.contains(line), "{line}: {exported}");
     }
-    assert_eq!(by_file.succeed(&export), exported);
-    assert_eq!(by_form.succeed(&export), exported);
+    assert_eq!(by_file.portable_export(), exported);
+    assert_eq!(by_form.portable_export(), exported);
     // The export has `lacks` and `brake_creation` in place of the preset.
     by_file.succeed(&[
         "apply",

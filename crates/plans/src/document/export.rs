@@ -36,6 +36,7 @@ pub async fn export(client: &Client) -> Result<String> {
     let directory = Directory::read(client).await?;
     let mut document = Document {
         whole: Some(Whole::Directory),
+        exported_from: Some(client.cluster().await?.cluster_id),
         ..Document::default()
     };
     let changed = client

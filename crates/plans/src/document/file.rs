@@ -12,7 +12,7 @@ use std::{
     path::PathBuf,
 };
 
-use quorid_api::Password;
+use quorid_api::{Client, Password};
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use toml::Spanned;
@@ -37,6 +37,12 @@ pub struct Document {
     pub managed_by: Option<String>,
     /// The extent to which the file is complete. What it then leaves out is removed, or reported by --check.
     pub whole: Option<Whole>,
+    /// ID of the exported cluster. Applying the file to another one ignores whole = "directory".
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub exported_from: Option<String>,
+    /// Whether [`Self::keep_omitted`] has overridden `whole`.
+    #[serde(skip)]
+    pub(super) was_whole: bool,
     /// Values of managed_by whose objects a whole directory may have besides the file's, such as keycloak:office.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub other_owners: Vec<String>,
@@ -241,6 +247,31 @@ impl<T> Default for Positions<T> {
 }
 
 impl Document {
+    /// Whether this is a whole export of a cluster other than the client's.
+    pub async fn is_foreign(&self, client: &Client) -> Result<bool> {
+        let (Some(source), Some(Whole::Directory)) = (&self.exported_from, self.whole) else {
+            return Ok(false);
+        };
+        Ok(*source != client.cluster().await?.cluster_id)
+    }
+
+    /// Makes a foreign export leave alone what it omits, down to the keys of mail and backups.
+    pub fn keep_omitted(&mut self) {
+        self.was_whole = self.whole.take().is_some();
+        if let Some(mail) = &mut self.mail {
+            mail.value.keeps_omitted = true;
+        }
+        if let Some(backups) = &mut self.backups {
+            backups.value.keeps_omitted = true;
+        }
+    }
+
+    /// Whether the file says `whole`, even if overridden. Such a file may list unknown users, and
+    /// needs `--force` for dangerous changes.
+    pub fn declares_whole(&self) -> bool {
+        self.whole.is_some() || self.was_whole
+    }
+
     /// The files that the entries name.
     pub fn files(&mut self) -> impl Iterator<Item = &mut PathBuf> {
         let of_apps = self.app.iter_mut().flat_map(|app| app.value.files());
@@ -358,6 +389,7 @@ impl Document {
         }
         self.managed_by = self.managed_by.or(other.managed_by);
         self.whole = self.whole.or(other.whole);
+        self.was_whole |= other.was_whole;
         let twice = |place: &str| Err(Error::input("an earlier file has this too").after(place));
         for (setting, entry) in other.settings {
             if self.settings.contains_key(&setting) {

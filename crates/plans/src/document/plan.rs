@@ -280,9 +280,13 @@ impl<'a> Plan<'a> {
         )
     }
 
-    /// The warnings of the apps, and those about a new issuer.
+    /// The warnings of the apps, single sign-on and the settings.
     pub fn warnings(&self) -> impl Iterator<Item = &String> {
-        let of_site = self.first.iter().flat_map(|step| &step.warnings);
+        let of_site = self
+            .first
+            .iter()
+            .chain(&self.settings)
+            .flat_map(|step| &step.warnings);
         of_site.chain(self.apps.iter().flat_map(|app| &app.warnings))
     }
 

@@ -265,7 +265,9 @@ pub(super) async fn settings(document: &Document, client: &Client) -> Result<Opt
             place.clone_from(&entry.place);
         }
     }
+    let mut warnings = Vec::new();
     for setting in omitted_settings(document, &known).filter(|_| is_whole) {
+        warnings.push(omission_warning(&setting.name));
         let [old, new] =
             [setting.value, setting.default_value].map(|value| [settings::shown(setting, value)]);
         shown.push(Change::between(&setting.name, &old, &new));
@@ -277,10 +279,14 @@ pub(super) async fn settings(document: &Document, client: &Client) -> Result<Opt
     let difference = Difference::new("settings", "", false, shown);
     Ok(difference.map(|difference| Step {
         difference,
-        warnings: Vec::new(),
+        warnings,
         place,
         request: Request::Settings(changes),
     }))
+}
+
+fn omission_warning(name: &str) -> String {
+    format!("this resets {name}, because the file omits it and has whole = \"directory\"")
 }
 
 /// The settings that a document leaves out, and that do not have their defaults.

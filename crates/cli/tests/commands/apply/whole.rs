@@ -3,7 +3,7 @@
 use quorid_test_support::browser::PASSWORD;
 
 use super::{FILE, names};
-use crate::directory::CliTestCluster;
+use crate::directory::{CliTestCluster, words};
 
 /// Makes a file whole. It must then say who may call the API.
 fn whole(file: &str) -> String {
@@ -199,4 +199,76 @@ async fn several_files_count_as_one_and_may_not_contradict_each_other() {
         );
     }
     assert_eq!(directory.all_changes(), before);
+}
+
+/// Starts a cluster with single sign-on and an app, and runs these commands.
+async fn site(commands: &[&str]) -> CliTestCluster {
+    let site = CliTestCluster::start().await;
+    let common = [
+        "sso init https://id.example.org",
+        "app add wiki --redirect-uri https://wiki.example.org/callback",
+    ];
+    for command in common.iter().chain(commands) {
+        site.succeed(&words(command));
+    }
+    site
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_export_removes_what_it_omits_only_on_its_own_cluster() {
+    let mail = "mail set --host localhost:1 --tls none --from id@example.org --no-test";
+    let history = "cluster settings --set history=3650d";
+    let staging = site(&[]).await;
+    let production = site(&[
+        history,
+        &format!("{mail} --invitations-per-minute 5"),
+        "backups set --new-key --keep 90 --every-minutes 600",
+        "sso modify --help-contact help@example.org",
+        "app modify wiki --pkce",
+    ])
+    .await;
+    let before = production.portable_export();
+    let without_tables = staging.succeed(&words("export --format toml"));
+    staging.succeed(&words(mail));
+    staging.succeed(&words("backups set --keep 90"));
+    let with_fewer_keys = staging.succeed(&words("export --format toml"));
+
+    for export in [&without_tables, &with_fewer_keys] {
+        let (exit, errors) = production.try_text(export, &[]);
+        assert_eq!(production.portable_export(), before);
+        assert!(
+            exit == Some(0) && errors.contains("another cluster"),
+            "{errors}"
+        );
+        assert_eq!(production.try_text(export, &["--check"]).0, Some(1));
+    }
+
+    staging.succeed(&words(history));
+    let (_, errors) = staging.try_text(&without_tables, &[]);
+    assert_eq!(
+        staging.succeed(&words("export --format toml")),
+        without_tables
+    );
+    for name in ["history", "[mail]", "[backups]"] {
+        assert!(errors.contains(&format!("resets {name}")), "{errors}");
+    }
+
+    // A file that names no cluster is whole everywhere.
+    production.apply_text(&staging.portable_export(), &[]);
+    assert_eq!(production.portable_export(), staging.portable_export());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_foreign_export_skips_unknown_users_but_does_not_remove_the_last_admin() {
+    let admins = "group create admins --set role=operator --member";
+    let staging = site(&["create ana Ana", &format!("{admins} ana")]).await;
+    let production = site(&["create ben Ben", &format!("{admins} ben")]).await;
+    let export = staging.succeed(&words("export --format toml"));
+
+    let (exit, errors) = production.try_text(&export, &[]);
+    assert!(exit == Some(2) && errors.contains("--force"), "{errors}");
+    assert_eq!(
+        production.apply_text(&export, &["--force"]),
+        ["change group admins"]
+    );
 }

@@ -94,6 +94,9 @@ pub struct MailEntry {
     /// The content of `secret_file`.
     #[serde(skip)]
     pub secret: Option<Password>,
+    /// Whether omitted keys keep their stored values instead of getting their defaults.
+    #[serde(skip)]
+    pub keeps_omitted: bool,
 }
 
 /// Scheduled backups, with all their settings.
@@ -125,4 +128,7 @@ pub struct BackupsEntry {
     /// The content of `secret_file`.
     #[serde(skip)]
     pub secret: Option<Password>,
+    /// Whether omitted keys keep their stored values instead of getting their defaults.
+    #[serde(skip)]
+    pub keeps_omitted: bool,
 }

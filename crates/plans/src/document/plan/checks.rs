@@ -132,7 +132,7 @@ pub(super) async fn references(
         match found {
             Ok(_) => Ok(None),
             Err(ApiError::Rejected(why))
-                if why.reason == Reason::AccountNotFound && document.whole.is_some() =>
+                if why.reason == Reason::AccountNotFound && document.declares_whole() =>
             {
                 Ok(Some(name.clone()))
             }

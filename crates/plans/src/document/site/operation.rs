@@ -10,7 +10,7 @@ use quorid_service::secret_fingerprint;
 use serde::Serialize;
 use serde_json::Value;
 
-use super::{Request, Step};
+use super::{Request, Step, omission_warning};
 use crate::{
     Change, Result,
     document::{
@@ -34,14 +34,12 @@ pub(in crate::document) async fn mail_and_backups(
     let mut steps = Vec::new();
     if document.mail.is_some() || is_whole {
         let entry = document.mail.as_ref();
+        let before = stored.mail.unwrap_or_default();
         let wanted = entry
-            .map(|entry| mail_settings(&entry.value))
+            .map(|entry| mail_settings(&entry.value, &before))
             .unwrap_or_default();
         let secret = entry.and_then(|entry| entry.value.secret.as_ref());
-        let mut changes = compare(
-            &mail_entry(stored.mail.unwrap_or_default()),
-            &mail_entry(wanted.clone()),
-        );
+        let mut changes = compare(&mail_entry(before), &mail_entry(wanted.clone()));
         changes.extend(new_secret(secret, &stored.mail_secret_fingerprint));
         let request = ChangeSiteRequest {
             mail: Some(wanted),
@@ -57,11 +55,11 @@ pub(in crate::document) async fn mail_and_backups(
     }
     if document.backups.is_some() || is_whole {
         let entry = document.backups.as_ref();
+        let before = stored.backups.unwrap_or_default();
         let wanted = entry
-            .map(|entry| backup_settings(&entry.value))
+            .map(|entry| backup_settings(&entry.value, &before))
             .unwrap_or_default();
         let secret = entry.and_then(|entry| entry.value.secret.as_ref());
-        let before = stored.backups.unwrap_or_default();
         let drops_keys = wanted.recipients.is_empty() && !before.recipients.is_empty();
         let mut changes = compare(&backups_entry(before), &backups_entry(wanted.clone()));
         changes.extend(new_secret(secret, &stored.bucket_secret_fingerprint));
@@ -106,9 +104,12 @@ fn step(
     changes: Vec<Change>,
     request: ChangeSiteRequest,
 ) -> Option<Step> {
+    let removal = place
+        .is_none()
+        .then(|| omission_warning(&format!("[{kind}]")));
     Some(Step {
         difference: Difference::new(kind, "", false, changes)?,
-        warnings: Vec::new(),
+        warnings: Vec::from_iter(removal),
         place: place.map_or(kind, String::as_str).to_owned(),
         request: Request::Site(Box::new(request)),
     })
@@ -149,16 +150,29 @@ fn non_default<T: Default + PartialEq>(value: T) -> Option<T> {
     (value != T::default()).then_some(value)
 }
 
-fn mail_settings(entry: &MailEntry) -> MailSettings {
+fn mail_settings(entry: &MailEntry, stored: &MailSettings) -> MailSettings {
+    let base = if !entry.keeps_omitted {
+        MailSettings::default()
+    } else if entry.server == stored.server {
+        stored.clone()
+    } else {
+        // The stored credentials are not for this server.
+        MailSettings {
+            invitations_per_minute: stored.invitations_per_minute,
+            ..MailSettings::default()
+        }
+    };
     MailSettings {
         server: entry.server.clone(),
         from: entry.from.clone(),
         tls: entry.tls.clone().unwrap_or_else(|| "starttls".to_owned()),
-        user: entry.user.clone().unwrap_or_default(),
-        token_address: entry.token_address.clone().unwrap_or_default(),
-        client_id: entry.client_id.clone().unwrap_or_default(),
-        scope: entry.scope.clone().unwrap_or_default(),
-        invitations_per_minute: entry.invitations_per_minute.unwrap_or_default(),
+        user: entry.user.clone().unwrap_or(base.user),
+        token_address: entry.token_address.clone().unwrap_or(base.token_address),
+        client_id: entry.client_id.clone().unwrap_or(base.client_id),
+        scope: entry.scope.clone().unwrap_or(base.scope),
+        invitations_per_minute: entry
+            .invitations_per_minute
+            .unwrap_or(base.invitations_per_minute),
     }
 }
 
@@ -176,14 +190,30 @@ fn mail_entry(mail: MailSettings) -> MailEntry {
     }
 }
 
-fn backup_settings(entry: &BackupsEntry) -> BackupSettings {
+fn backup_settings(entry: &BackupsEntry, stored: &BackupSettings) -> BackupSettings {
+    let base = if !entry.keeps_omitted {
+        BackupSettings::default()
+    } else if entry
+        .bucket
+        .as_ref()
+        .is_none_or(|bucket| *bucket == stored.bucket)
+    {
+        stored.clone()
+    } else {
+        // The stored region and credentials are not for this bucket.
+        BackupSettings {
+            region: String::new(),
+            access_key: String::new(),
+            ..stored.clone()
+        }
+    };
     BackupSettings {
-        recipients: entry.recipients.clone(),
-        every_minutes: entry.every_minutes.unwrap_or_default(),
-        keep: entry.keep.unwrap_or_default(),
-        bucket: entry.bucket.clone().unwrap_or_default(),
-        region: entry.region.clone().unwrap_or_default(),
-        access_key: entry.access_key.clone().unwrap_or_default(),
+        recipients: non_default(entry.recipients.clone()).unwrap_or(base.recipients),
+        every_minutes: entry.every_minutes.unwrap_or(base.every_minutes),
+        keep: entry.keep.unwrap_or(base.keep),
+        bucket: entry.bucket.clone().unwrap_or(base.bucket),
+        region: entry.region.clone().unwrap_or(base.region),
+        access_key: entry.access_key.clone().unwrap_or(base.access_key),
     }
 }
 
