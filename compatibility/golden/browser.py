@@ -145,17 +145,21 @@ class Browser:
         return urlsplit(page.next()).query
 
     def as_app(self, app: str, endpoint: str, secret: str = "", **form: str) -> Page:
+        return self.request(f"/oauth2/{endpoint}", form | self.credentials(app, secret), cookies={})
+
+    def credentials(self, app: str, secret: str = "") -> Fields:
         secret = self.cluster.kept["secrets"][secret or app]
-        form |= {"client_id": app} | ({"client_secret": secret} if secret else {})
-        return self.request(f"/oauth2/{endpoint}", form, cookies={})
+        return {"client_id": app} | ({"client_secret": secret} if secret else {})
 
     def redirect_uri(self, app: str) -> str:
         return REDIRECTS[app]
 
-    def open_app(self, app: str, scope: str) -> Json:
+    def open_app(self, app: str, scope: str, *, pushed: bool = False) -> Json:
         challenge = encoded(hashlib.sha256(VERIFIER.encode()).digest())
         query = {"client_id": app, "redirect_uri": self.redirect_uri(app), "response_type": "code", "scope": scope}
         query |= {"nonce": "n", "code_challenge": challenge, "code_challenge_method": "S256"}
+        if pushed:
+            query = {"client_id": app, "request_uri": self.as_app(app, "par", **query).json()["request_uri"]}
         answer = dict(parse_qsl(self.authorize(f"/oauth2/authorize?{urlencode(query)}")))
         if "code" not in answer:
             raise Failed(answer["error"])

@@ -20,6 +20,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import directory
+import governance
 import integrations
 import logins
 from answers import Json, compare
@@ -28,7 +29,7 @@ from cluster import Cluster, Failed
 HERE = Path(__file__).resolve().parent
 DATA = HERE.parent / "data"
 # Parts of the check, by the first word of an archive's name. Each gets its own copy of the data.
-PARTS = {"directory": directory.PARTS, "integrations": integrations.PARTS, "logins": logins.PARTS}
+PARTS = {module.__name__: module.PARTS for module in (directory, governance, integrations, logins)}
 # Parts mostly wait for their servers.
 PARTS_AT_ONCE = 3
 AGE_S = 60
@@ -77,6 +78,8 @@ def answers_of(program: Path, names: list[str], work: Path) -> dict[str, Json]:
             archive.extractall(copy)
             made = max(member.mtime for member in archive)
         with contextlib.closing(Cluster(program, copy)) as cluster:
+            if (recorded := DATA / f"{name}.json").exists():
+                cluster.recorded = json.loads(recorded.read_text())
             cluster.set_clock(clock, made + AGE_S)
             try:
                 part(cluster)

@@ -20,8 +20,8 @@ from testkit import wait_for
 
 # Longer than an election, a start or a snapshot takes on a busy machine.
 TIMEOUT_S = 120
-# An address at which the data was made.
-STORED_ADDRESS = re.compile(r"127\.67\.\d+\.\d+:\d+")
+# A server's address when the data was made. Hosts that end in .9 are peers: see `redirect`.
+STORED_ADDRESS = re.compile(r"127\.67\.\d+\.[1-8]:\d+")
 # X509_V_FLAG_NO_CHECK_TIME of OpenSSL.
 NO_CHECK_TIME = 0x200000
 
@@ -35,6 +35,8 @@ class Cluster:
 
     def __init__(self, program: Path, directory: Path) -> None:
         self.items: dict[str, Json] = {}
+        # The items of the released program; empty while they are being recorded.
+        self.recorded: dict[str, Json] = {}
         self.directory = directory
         kept = directory / "kept.json"
         # Secrets, tokens and cookies that the released program gave out.
@@ -43,6 +45,7 @@ class Cluster:
         self._program = program
         self._reserved: list[socket.socket] = []
         self._shift_s = 0
+        self._ca = directory / "certs/ca.crt"
         ours = {name: value for name, value in os.environ.items() if not name.startswith("QUORID_")}
         self._environment = ours | {
             "HOME": str(directory),
@@ -50,6 +53,7 @@ class Cluster:
             "XDG_CONFIG_HOME": str(directory / "xdg"),
             "QUORID_CONFIG": str(directory / "client.toml"),
             "QUORID_OUTPUT": "json",
+            "SSL_CERT_FILE": str(self._ca),
         }
 
     @property
@@ -66,9 +70,9 @@ class Cluster:
         self._shift_s += seconds
         self._environment["CLOCK_SHIFT_S"] = str(self._shift_s)
 
-    def redirect(self, host: str, port: int) -> None:
+    def redirect(self, host: str, stored_port: int, port: int) -> None:
         """Sends connections for a host in the stored data to a local port, by redirect.c in the clock's library."""
-        self._environment |= {"STORED_HOST": host, "ACTUAL_PORT": str(port)}
+        self._environment |= {"STORED_HOST": host, f"ACTUAL_PORT_{stored_port}": str(port)}
 
     def now(self) -> float:
         """The time on the program's clock."""
@@ -197,6 +201,18 @@ class Cluster:
             self.serve(name)
         self.wait_ready()
 
+    def start_from_backup(self, backup: str, key: str) -> None:
+        """Replaces s1 with a server from `quorid init`, which has a new CA and admin certificate."""
+        ports = {kind: self.reserve_port() for kind in ("client", "peer", "proxy")}
+        options = "--host 127.0.0.1 --timing wan --no-start --dir . --data-dir data --client-dir admin"
+        options += "".join(f" --{kind}-port {port}" for kind, port in ports.items())
+        self.json("init", "--from-backup", backup, "--identity", key, *options.split())
+        self._environment["QUORID_CONFIG"] = str(self.directory / "admin/client.toml")
+        self._ca = self.directory / "admin/ca.crt"
+        (self.directory / "quorid.toml").replace(self.directory / "s1.toml")
+        self.serve("s1", *(f"--{kind}-listen=127.0.0.1:{ports[kind]}" for kind in ("client", "peer")))
+        self.wait_ready()
+
     def serve(self, name: str, *options: str, config: str = "") -> None:
         """Starts one server, and waits until it listens."""
         path = self.directory / (config or f"{name}.toml")
@@ -236,7 +252,7 @@ class Cluster:
 
     def trust(self) -> ssl.SSLContext:
         """Settings of TLS that accept the servers' certificates on any date."""
-        context = ssl.create_default_context(cafile=self.directory / "certs/ca.crt")
+        context = ssl.create_default_context(cafile=self._ca)
         context.verify_flags |= NO_CHECK_TIME
         return context
 

@@ -10,7 +10,6 @@ import shutil
 from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
-from pathlib import Path
 
 from answers import Json, compare, digest
 from authenticators import Passkey
@@ -23,7 +22,6 @@ from peers import Peers
 
 from testkit import totp, wait_for
 
-RECORDED = Path(__file__).resolve().parents[1] / "data/integrations-0.3.0.json"
 CROWD = 2_000
 # Number of persons whose removal from the app `hr` waits for an approval.
 HELD = 14
@@ -239,9 +237,9 @@ def deliveries(cluster: Cluster, peers: Peers, at: str) -> None:
 
 def invitations(cluster: Cluster, peers: Peers, at: str) -> None:
     cluster.note(f"{at}link of ida", lambda: Client(cluster).set_password(cluster.kept["link of ida"]).who())
-    wait_for(lambda: "late" in peers.links, "the deferred mail")
-    cluster.note(f"{at}deferred mail", lambda: Client(cluster).set_password(peers.links["late"]).who())
-    cluster.items[f"{at}mails"] = sorted(peers.links)
+    wait_for(lambda: "late" in peers.links(), "the deferred mail")
+    cluster.note(f"{at}deferred mail", lambda: Client(cluster).set_password(peers.links()["late"]).who())
+    cluster.items[f"{at}mails"] = sorted(peers.links())
     rows = cluster.json("invitation", "list")
     cluster.items[f"{at}open invitations"] = [[row["login_name"], row["state"]] for row in rows]
 
@@ -358,7 +356,7 @@ def wait_for_receivers(cluster: Cluster, **states: str) -> dict[str, Json]:
 
 def note_settled(cluster: Cluster, name: str, read: Callable[..., Json], *arguments: object) -> None:
     """Waits for the recorded value, and notes the last one. A receiver is also `current` while a round is under way."""
-    recorded = json.loads(RECORDED.read_text())
+    recorded = cluster.recorded
 
     def is_recorded() -> bool:
         cluster.note(name, read, *arguments)

@@ -30,9 +30,10 @@ def is_signed(key: dict[str, str], message: bytes, signature: bytes) -> bool:
         return subprocess.run(command, input=message, cwd=directory, capture_output=True, check=False).returncode == 0
 
 
-def signed(key: Path, algorithm: str, claims: object) -> str:
+def signed(key: Path, algorithm: str, claims: object, **header: object) -> str:
     """A token that the private key in this file has signed, by RS256 or ES256."""
-    text = ".".join(encoded(json.dumps(part).encode()) for part in ({"alg": algorithm, "kid": "1"}, claims))
+    header |= {"alg": algorithm, "kid": "1"}
+    text = ".".join(encoded(json.dumps(part).encode()) for part in (header, claims))
     signature = subprocess.check_output(["openssl", "dgst", "-sha256", "-sign", key], input=text.encode())
     if algorithm == "ES256":
         numbers = signature[4 : 4 + signature[3]], signature[6 + signature[3] :]

@@ -8,6 +8,7 @@ import hmac
 import json
 import re
 import socketserver
+import ssl
 import threading
 from email.message import Message
 from functools import partial
@@ -21,9 +22,8 @@ from cluster import Cluster
 from jose import decoded, key_set, signed
 
 # Nobody listens at the addresses in the archive: see `Peers.__enter__`.
-STORED_HOST = "127.67.11.9"
-STORED_URL = f"http://{STORED_HOST}:27967"
-STORED_MAIL_SERVER = f"{STORED_HOST}:27968"
+STORED_WEB_PORT = 27967
+STORED_MAIL_PORT = 27968
 
 # What the changes in the archive concern.
 CHANGED_ATTRIBUTES = ("userName", "title", "active")
@@ -34,14 +34,18 @@ Response = tuple[int, Json]
 class Peers:
     """All of these programs, on free ports. Enter the context before the servers move or start."""
 
+    STORED_HOST = "127.67.11.9"
+
     def __init__(self, cluster: Cluster, *down: str) -> None:
         self.cluster = cluster
         # Each user that a request has changed, by app and id, as it was before.
         self._written: dict[tuple[str, str], Json] = {}
         # Receivers that answer 503, and `mail` while mails are deferred.
         self.down = set(down)
-        # The first link that each recipient has got.
-        self.links: Fields = {}
+        # The text of each email, by the local part of its recipient.
+        self.emails: dict[str, list[str]] = {}
+        # With TLS, the mail server also requires a login.
+        self.mail_tls: ssl.SSLContext | None = None
         # Messages to the webhook `audit`, by revision.
         self.webhooks: dict[int, Json] = {}
         self._apps = cluster.kept["at the apps"]
@@ -50,10 +54,8 @@ class Peers:
         self._mail = Listener(("127.0.0.1", 0), partial(MailHandler, self))
 
     def __enter__(self) -> Self:
-        self.cluster.redirect(STORED_HOST, self._web.server_address[1])
-        for path in self.cluster.directory.glob("s?.toml"):
-            path.write_text(path.read_text().replace(STORED_MAIL_SERVER, f"127.0.0.1:{self._mail.server_address[1]}"))
-        for listener in (self._web, self._mail):
+        for port, listener in ((STORED_WEB_PORT, self._web), (STORED_MAIL_PORT, self._mail)):
+            self.cluster.redirect(self.STORED_HOST, port, listener.server_address[1])
             threading.Thread(target=listener.serve_forever, args=(0.05,), daemon=True).start()
         return self
 
@@ -63,6 +65,14 @@ class Peers:
         for listener in (self._web, self._mail):
             listener.shutdown()
             listener.server_close()
+
+    def links(self) -> Fields:
+        """The first password link that each recipient has received."""
+        return {
+            recipient: link[0]
+            for recipient, texts in list(self.emails.items())
+            if (link := re.search(r"/console/new-password/[\w.-]*\w", "\n".join(texts)))
+        }
 
     def at_app(self, app: str) -> Json:
         """What a SCIM app has: its active users with their titles, the others, and the members of its groups."""
@@ -88,8 +98,9 @@ class Peers:
                 if all(before.get(name) == self._apps[app]["Users"][key].get(name) for name in CHANGED_ATTRIBUTES)
             ]
 
-    def answer(self, method: str, target: str, headers: Message, text: str) -> tuple[int, bytes]:
+    def answer(self, method: str, target: str, headers: Message, body: bytes) -> tuple[int, bytes]:
         """Routes a request for /KIND/NAME/PATH."""
+        text = body.decode()
         url = urlsplit(target)
         _, kind, name, *rest = url.path.split("/")
         path = "/".join(rest)
@@ -148,19 +159,23 @@ class Peers:
 
     def _provider(self, name: str, path: str, headers: Message, form: Fields) -> Response:
         """A code is the claims of its ID token."""
-        issuer = f"{STORED_URL}/provider/{name}"
+        issuer = f"http://{self.STORED_HOST}:{STORED_WEB_PORT}/provider/{name}"
         key = self.cluster.directory / "provider-RS256.pem"
         if path == "jwks":
             return 200, key_set(key)
         if path != "token":
             endpoints = {"authorization_endpoint": "authorize", "token_endpoint": "token", "jwks_uri": "jwks"}
             return 200, {"issuer": issuer} | {field: f"{issuer}/{end}" for field, end in endpoints.items()}
-        basic = base64.b64decode(headers.get("Authorization", "").removeprefix("Basic ")).decode()
-        if secret_of(name) not in (form.get("client_secret"), basic.removeprefix("quorid:")):
+        if not has_client_secret(name, headers, form):
             return 401, {"error": "invalid_client"}
         now = int(self.cluster.now())
         claims = json.loads(decoded(form["code"])) | {"iss": issuer, "aud": "quorid", "iat": now, "exp": now + 300}
         return 200, {"token_type": "Bearer", "access_token": "unused", "id_token": signed(key, "RS256", claims)}
+
+
+def has_client_secret(name: str, headers: Message, form: Fields) -> bool:
+    basic = base64.b64decode(headers.get("Authorization", "").removeprefix("Basic ")).decode()
+    return secret_of(name) in (form.get("client_secret"), basic.removeprefix("quorid:"))
 
 
 def secret_of(name: str) -> str:
@@ -177,17 +192,18 @@ class Handler(socketserver.StreamRequestHandler):
     def __init__(self, peers: Peers, *arguments: Any) -> None:
         self.peers = peers
         # Servers are killed in the middle of requests.
-        with contextlib.suppress(ConnectionError):
+        with contextlib.suppress(ConnectionError, ssl.SSLEOFError):
             super().__init__(*arguments)
 
 
 class WebHandler(Handler, BaseHTTPRequestHandler):
     def answer(self) -> None:
-        text = self.rfile.read(int(self.headers["Content-Length"] or 0)).decode()
-        status, body = self.peers.answer(self.command, self.path, self.headers, text)
+        request = self.rfile.read(int(self.headers["Content-Length"] or 0))
+        status, body = self.peers.answer(self.command, self.path, self.headers, request)
         self.send_response_only(status)
         self.send_header("Content-Type", "application/json")
         self.send_header("Content-Length", str(len(body)))
+        self.send_header("ETag", '"1"')
         self.end_headers()
         self.wfile.write(body)
 
@@ -195,20 +211,33 @@ class WebHandler(Handler, BaseHTTPRequestHandler):
 
 
 class MailHandler(Handler):
+    def setup(self) -> None:
+        if self.peers.mail_tls:
+            self.request = self.peers.mail_tls.wrap_socket(self.request, server_side=True)
+        super().setup()
+
     def handle(self) -> None:
+        is_authorized = not self.peers.mail_tls
         recipient = ""
         self.say("220 ready")
         while line := self.rfile.readline().decode():
             command = line[:4].upper()
-            if command == "RCPT":
+            if command == "EHLO":
+                self.say("250-mail\r\n250 AUTH PLAIN")
+            elif command == "AUTH":
+                is_authorized = base64.b64decode(line.split()[2]).decode() == f"\0id\0{secret_of('mail')}"
+                self.say("235 ok" if is_authorized else "535 5.7.8 wrong password")
+            elif not is_authorized:
+                self.say("530 5.7.0 log in first")
+            elif command == "RCPT":
                 recipient = re.findall("<(.*)@", line)[0]
                 self.say("451 4.3.0 try again later" if "mail" in self.peers.down else "250 ok")
             elif command == "DATA":
                 self.say("354 go on")
                 lines = iter(lambda: self.rfile.readline() or b".\r\n", b".\r\n")
                 body = email.message_from_bytes(b"".join(lines), policy=email.policy.default).get_body(("plain",))
-                if body and (link := re.search(r"/console/new-password/[\w.-]*\w", body.get_content())):
-                    self.peers.links.setdefault(recipient, link[0])
+                if body:
+                    self.peers.emails.setdefault(recipient, []).append(body.get_content())
                 self.say("250 ok")
             else:
                 self.say("221 bye" if command == "QUIT" else "250 ok")
