@@ -5,6 +5,9 @@
 //! executed or refused it, or the deadline has passed. All retries of a change carry the same
 //! request id, so the change is made only once.
 //!
+//! Structs generated from protobuf ([`proto`] and its re-exports) gain fields in new versions. End
+//! their literals with `..Default::default()` and their patterns with `..`.
+//!
 //! ```no_run
 //! use std::path::PathBuf;
 //!
