@@ -51,6 +51,9 @@ PICTURES ?=
 # Released version at which `make upgrade-test` starts, such as 0.1.0. The default is the last one.
 UPGRADE_FROM ?=
 
+# Filters for the test names in `make released-test`, such as `apply:: saml-test`.
+RELEASED_TEST ?=
+
 # Build that `make package-test` packs: dev, or release.
 PACKAGE_PROFILE ?= dev
 
@@ -60,7 +63,7 @@ PAGES ?= $(filter-out $(DOCKER_PAGES),$(shell grep -l '^<!-- page: [^h]' docs/op
 
 .DEFAULT_GOAL := release
 .PHONY: release build demo cluster test hosts-demo hosts-test balancer-test docker-demo docker-test one-machine-test monitor-test ldap-test python-test \
-	scim-test sso-test api-test saml-test shibboleth-test providers-test deliveries-test outgoing-test bucket-test second-month-test console-test console-pages-test factors-test daily-work-test first-day-test languages-test access-test golden-test upgrade-test surface reference sim-build sim sim-runs \
+	scim-test sso-test api-test saml-test shibboleth-test providers-test deliveries-test outgoing-test bucket-test second-month-test console-test console-pages-test factors-test daily-work-test first-day-test languages-test access-test golden-test upgrade-test released-test surface reference sim-build sim sim-runs \
 	planted-bugs torture hosts-torture disk-test flips old-passwords invitations-test restored-test long-tests timing hosts-timing \
 	fuzz proof image check lint fix bench figures \
 	whitepaper video video-short video-check docs deb tarball packages package-test install-test reproducible kubernetes-test clean help
@@ -146,6 +149,9 @@ upgrade-test: build ## Upgrade servers of the last release, or of UPGRADE_FROM, 
 	$(TEST) --test failures --no-run
 	released=$$(compatibility/released.sh $(UPGRADE_FROM)) && QUORID_RELEASED=$$released \
 		$(TEST) --test failures -- --ignored --nocapture upgrade::
+
+released-test: build ## Run the last release's own integration tests against this build (builds them; needs Python 3.11)
+	python3 compatibility/released_tests.py $(TARGET_DIR)/debug/quorid $(RELEASED_TEST)
 
 scim-test: build ## Have three programs from PyPI test SCIM (needs Python 3)
 	QUORID=$(TARGET_DIR)/debug/quorid python3 tools/integrations/scim.py

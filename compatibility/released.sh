@@ -3,6 +3,7 @@
 #
 #   released.sh [VERSION]          builds it, unless it is there; the default is $QUORID_RELEASED, or the last release
 #   released.sh --deb [VERSION]    also makes its Debian package, by that version's own script, and prints that path
+#   released.sh --tests [VERSION]  builds its CLI tests instead, and prints the path of its source
 #   released.sh --can [VERSION]    ends with 77 and the reason if there is nothing to build it from
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
@@ -17,15 +18,15 @@ declare -A commits=(
 
 main() {
     local mode=''
-    case ${1:-} in --deb | --can) mode=$1 && shift ;; esac
-    if [ -n "${QUORID_RELEASED:-}" ] && [ "$mode" != --deb ] && (($# == 0)); then
+    case ${1:-} in --deb | --tests | --can) mode=$1 && shift ;; esac
+    if [ -n "${QUORID_RELEASED:-}" ] && [[ -z $mode || $mode == --can ]] && (($# == 0)); then
         realpath -e -- "$QUORID_RELEASED"
         return
     fi
     version=${1:-$last}
     commit=${commits[$version]:-}
     if [ -z "$commit" ] || (($# > 1)); then
-        echo "Usage: compatibility/released.sh [--deb | --can] [VERSION], with one of: ${!commits[*]}" >&2
+        echo "Usage: compatibility/released.sh [--deb | --tests | --can] [VERSION], with one of: ${!commits[*]}" >&2
         exit 2
     fi
     if ! git cat-file -e "$commit^{commit}" 2>/dev/null; then
@@ -41,6 +42,12 @@ main() {
     # A second caller waits for the first one's build.
     exec 8>"$released/lock"
     flock 8
+    if [ "$mode" = --tests ]; then
+        work=$released/tests
+        [ -x "$work/target/debug/commands" ] || build_tests >&2
+        echo "$work"
+        return
+    fi
     work=$released/work
     rm -rf "$work"
     trap 'rm -rf "$work"' EXIT
@@ -66,6 +73,20 @@ build() (
         exit 1
     fi
     mv target/debug/examples/released "$released/quorid"
+)
+
+# Builds in the released workspace, whose source stays because the tests read it.
+build_tests() (
+    rm -rf "$work"
+    mkdir "$work"
+    share_dependencies
+    # New timestamps keep Cargo from reusing our own crates from before the release.
+    git archive "$commit" | tar x --touch -C "$work"
+    cd "$work"
+    QUORID_COMMIT=${commit:0:9} CARGO_TARGET_DIR=target CARGO_INCREMENTAL=0 \
+        cargo test --locked --workspace --test commands --no-run
+    find target/debug/deps -name 'commands-*' -executable -exec mv {} target/debug/commands \;
+    rm -rf target/debug/{.fingerprint,build,deps,quorid}
 )
 
 openraft_versions() { # args: lock file
