@@ -15,6 +15,8 @@ declare -A commits=(
     [0.3.0]=ac7736e06ea4a4cd200a6d07a209e48c3f5068cc
     [0.4.0]=c52e359bb47affe0cef126dc2f322734785dac8c
 )
+# Matches the names of openraft's crates in a lock file.
+openraft_crates='^"(openraft|quorum-set)'
 
 main() {
     local mode=''
@@ -90,7 +92,7 @@ build_tests() (
 )
 
 openraft_versions() { # args: lock file
-    awk -v RS= '$4 ~ /^"openraft/ { print $4, $7 }' "$1"
+    awk -v RS= -v own="$openraft_crates" '$4 ~ own { print $4, $7 }' "$1"
 }
 
 # Cargo reuses a compiled dependency only with the same version, features and profile. So this is today's workspace,
@@ -106,8 +108,8 @@ make_workspace() {
         -e "s|^openraft = .*version.*|$(grep '^openraft = .*version' "$work/source/Cargo.toml")|" \
         Cargo.toml >"$work/Cargo.toml"
     # Dependencies that only the released version has keep the versions of its lock file.
-    awk -v RS= -v ORS='\n\n' '
-        NR == FNR { if ($4 !~ /^"openraft/) { today[$4]; print }; next }
+    awk -v RS= -v ORS='\n\n' -v own="$openraft_crates" '
+        NR == FNR { if ($4 !~ own) { today[$4]; print }; next }
         $1 == "[[package]]" && !($4 in today)' \
         Cargo.lock "$work/source/Cargo.lock" >"$work/Cargo.lock"
     mkdir "$work/program"
@@ -137,7 +139,7 @@ share_dependencies() (
     flock --shared 7
     cp -a .fingerprint build "$work/target/debug"
     # The compiler replaces a library and never writes into it, so a hard link is as safe as a copy.
-    find deps -name 'lib*' ! -name '*.d' -exec ln -t "$work/target/debug/deps" {} +
+    find deps -maxdepth 1 -name 'lib*' ! -name '*.d' -exec ln -t "$work/target/debug/deps" {} +
 )
 
 main "$@"
