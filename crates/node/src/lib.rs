@@ -578,12 +578,12 @@ impl RaftNode {
     pub fn shutdown(&self) -> BoxFuture<'_, Result<(), Fault>> {
         Box::pin(async move {
             self.inner.supervisor.abort();
-            if self.inner.raft.shutdown().await.is_err() {
-                warn!("the consensus engine had already stopped");
-            }
             // Requests learn of the shutdown from the end of this channel, and an abort only schedules that end.
             let mut cluster = self.cluster();
             while cluster.changed().await.is_ok() {}
+            if self.inner.raft.shutdown().await.is_err() {
+                warn!("the consensus engine had already stopped");
+            }
             let durable = self.inner.checkpoints.write().await?;
             let revision = durable.applied.map_or(0, |at| at.index);
             info!(

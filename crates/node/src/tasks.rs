@@ -295,15 +295,14 @@ pub(super) async fn watch_engine(
     }
     let state = raft.metrics().pick(|now| now.running_state.clone());
     match state {
-        Err(Fatal::Stopped) => {}
+        // A shutdown ends this task first. So `Stopped` means that applying commands has panicked.
+        Ok(()) | Err(Fatal::Stopped) => {
+            let panicked = Fatal::<TypeConfig>::Panicked;
+            fault.send_replace(Some(Fault::new("running the consensus engine", panicked)));
+        }
         Err(fatal) => {
             error!(event = "fault", error = %fatal, "the consensus engine stopped");
             fault.send_replace(Some(Fault::new("running the consensus engine", fatal)));
-        }
-        // The engine records the reason of every end but a panic.
-        Ok(()) => {
-            let panicked = Fatal::<TypeConfig>::Panicked;
-            fault.send_replace(Some(Fault::new("running the consensus engine", panicked)));
         }
     }
 }

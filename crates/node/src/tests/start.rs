@@ -1,4 +1,4 @@
-//! Tests of the start of a server.
+//! Tests of the start and the end of a server.
 
 use std::{path::PathBuf, sync::Arc};
 
@@ -6,8 +6,8 @@ use quorid_runtime::seams::{Executor, Seams, SystemClock, TcpNetwork, ThreadRand
 use quorid_storage::DataDirectory;
 use tokio::{runtime::Handle, sync::mpsc, time::timeout};
 
-use super::harness::{DEADLINE, TestCluster};
-use crate::StartingClusterNode;
+use super::harness::{DEADLINE, TestCluster, create};
+use crate::{StartingClusterNode, is_panic};
 
 /// A thread pool that reports for each work item whether the log had a file before and after it.
 struct LogObservingPool {
@@ -49,4 +49,19 @@ async fn the_log_is_opened_in_the_thread_pool() {
     let started = timeout(DEADLINE, starting.start()).await;
     let _node = started.expect("in time").expect("started");
     assert_eq!(observed.recv().await, Some((false, true)));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_panic_of_the_state_machine_stops_the_server() {
+    let mut cluster = TestCluster::new(1).await;
+    cluster.start(&[0]).await;
+    cluster.write(0..1).await;
+    let (_, node) = cluster.leader().await;
+
+    let panicked = node.raft().with_state_machine::<_, ()>(|_| panic!("a bug"));
+    panicked.await.expect_err("no result");
+    node.propose(create(1)).await.expect_err("not applied");
+
+    let fault = timeout(DEADLINE, node.fatal()).await.expect("it stops");
+    assert!(is_panic(&fault), "{fault}");
 }
