@@ -92,7 +92,9 @@ pub(super) async fn compare(
         own.note(&verdict);
         // A server with a wrong clock must not start elections, so those of the Raft engine are
         // turned off. Other modules that start elections check the clock's status themselves.
-        raft.runtime_config().elect(!own.is_wrong());
+        if own.is_wrong() || was_wrong {
+            raft.runtime_config().elect(!own.is_wrong());
+        }
         match (own.is_wrong(), was_wrong) {
             (true, false) => error!(
                 event = "clock_wrong",

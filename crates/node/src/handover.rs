@@ -35,6 +35,24 @@ pub(super) async fn yield_if_behind(
     }
 }
 
+/// Keeps a leader from campaigning against a slow successor, as the engine would after one
+/// election timeout.
+struct ElectionPause<'a>(&'a RaftNode);
+
+impl<'a> ElectionPause<'a> {
+    fn begin(node: &'a RaftNode) -> Self {
+        node.raft().runtime_config().elect(false);
+        Self(node)
+    }
+}
+
+impl Drop for ElectionPause<'_> {
+    fn drop(&mut self) {
+        let may_lead = !self.0.inner.own_clock.is_wrong();
+        self.0.raft().runtime_config().elect(may_lead);
+    }
+}
+
 impl RaftNode {
     /// The best of the other voters that respond to heartbeats.
     pub(super) fn successor(&self) -> Option<ClusterMember> {
@@ -50,6 +68,7 @@ impl RaftNode {
             "handing leadership to {}",
             target.server.name
         );
+        let _paused = ElectionPause::begin(self);
         let mut cluster = self.cluster();
         let this = self.state().this;
         let gone = cluster.wait_for(|state| state.leader.is_some_and(|leader| leader != this));
