@@ -219,7 +219,7 @@ impl Client {
     }
 
     /// Transfers leadership of the cluster to the server with this name; `None` selects the server
-    /// whose log is most up to date.
+    /// that is most up to date.
     pub async fn transfer_leadership(&self, to: Option<&str>) -> Result<ClusterView, Error> {
         let before = self.cluster().await?;
         let request = TransferLeadershipRequest {

@@ -120,9 +120,8 @@ impl RaftNode {
     /// A handover does not count, so an admin's choice stands and leadership cannot circle.
     fn is_taking_over(&self) -> bool {
         let state = self.state();
-        let applied = self.raft().data_metrics().pick(|now| now.last_applied);
         state.leads()
-            && applied.is_some_and(|last| last.leader_id.term < state.term)
+            && !self.has_applied_term(state.term)
             && !self.inner.contact.was_offered(state.term)
     }
 

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use tokio::time::sleep;
 
-use super::RaftNode;
+use super::{RaftNode, metrics::Pick as _};
 
 /// Readiness also changes as time passes, so there is no event to wait for.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
@@ -30,9 +30,10 @@ impl RaftNode {
     /// Succeeds if this server can serve requests promptly. Reads nothing from disk.
     pub fn check_ready(&self) -> Result<(), NotReady> {
         let tracker = self.inner.contact.tracker();
-        let leads = self.state().leads();
+        let state = self.state();
+        let leads = state.leads();
         // A leader stays ready under any load, so an import cannot empty a load balancer.
-        let keeps_up = tracker.keeps_up() || leads && tracker.lag().has_caught_up;
+        let keeps_up = tracker.keeps_up() || leads && self.has_applied_term(state.term);
         if !leads && !tracker.has_contact() {
             Err(NotReady::NoLeader)
         } else if self.is_stalled() {
@@ -44,6 +45,12 @@ impl RaftNode {
         } else {
             Ok(())
         }
+    }
+
+    /// Whether this server has applied an entry of this term. A leader serves nobody before that.
+    pub(super) fn has_applied_term(&self, term: u64) -> bool {
+        let applied = self.raft().data_metrics().pick(|now| now.last_applied);
+        applied.is_some_and(|last| last.leader_id.term >= term)
     }
 
     /// Waits until [`check_ready`](Self::check_ready) succeeds.

@@ -19,10 +19,10 @@ Examples:
   quorid health --config /etc/quorid/quorid.toml
 
 A health check for containers and service managers. Reads the same settings as `quorid serve` (flags, QUORID_*
-variables, file) and runs the /readyz check at the server's client port. Exit code 0 if the server knows a leader and
-serves clients; otherwise the command prints the reason and exits with 5.";
+variables, file) and runs the /readyz check at the server's client port. Exit code 0 if the server is ready to
+serve clients; otherwise the command prints the reason and exits with 5.";
 
-/// Whether the server with this configuration file is a member of its cluster, knows a leader and serves clients.
+/// Whether the server with this configuration file is ready to serve clients.
 pub(crate) async fn is_ready(config: &Path) -> bool {
     let args = ServeArgs {
         config: Some(config.to_owned()),

@@ -67,6 +67,8 @@ pub(super) struct TestCluster {
     pub(super) store: StateStoreOptions,
     /// Heartbeat interval and election time-outs, which a server uses from its next start on.
     pub(super) timing: Timing,
+    /// Timeout of writes. It also decides when a server counts as stalled.
+    pub(super) write_timeout: Duration,
     /// Whether servers apply commands and serve clients on threads of their own, as real ones do.
     pub(super) has_own_threads: bool,
     /// Simulated network of each server, by the server's name.
@@ -203,6 +205,7 @@ impl TestCluster {
             checkpoint_interval: Duration::from_millis(200),
             store: StateStoreOptions::default(),
             timing: RaftTimingPreset::Busy.timing(),
+            write_timeout: Duration::from_secs(5),
             has_own_threads: false,
             networks,
             clocks,
@@ -229,7 +232,7 @@ impl TestCluster {
             compare_interval: Duration::from_millis(500),
             snapshot_after_entries: self.keep,
             log_keep_entries: self.keep,
-            write_timeout: Duration::from_secs(5),
+            write_timeout: self.write_timeout,
             store: self.store.clone(),
             log: LogOptions::default(),
         }

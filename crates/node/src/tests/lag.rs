@@ -2,12 +2,15 @@
 
 use std::time::Duration;
 
-use super::harness::{TestCluster, applies, create, wait};
-use crate::{NotReady, RaftNode, RaftTimingPreset};
+use super::harness::{DEADLINE, TestCluster, applies, create, wait};
+use crate::{NotReady, RaftNode};
 
 /// Returns three ready servers, and their numbers: the leader, then the followers in ascending order.
 async fn cluster() -> (TestCluster, [usize; 3]) {
-    let cluster = TestCluster::started(3, RaftTimingPreset::Busy.timing()).await;
+    let mut cluster = TestCluster::new(3).await;
+    // Keeps the stall detection out of these tests.
+    cluster.write_timeout = 2 * DEADLINE;
+    cluster.start(&[0, 1, 2]).await;
     let (leader, _) = cluster.leader().await;
     for running in cluster.running.values() {
         becomes(&running.node, Ok(())).await;
@@ -94,9 +97,20 @@ async fn a_server_that_is_elected_for_its_log_passes_leadership_to_a_current_one
     cluster.kill(numbers[0]);
 
     wait("the handover", || current.state().leads().then_some(())).await;
-    assert!(
-        !slow.is_stalled(),
-        "it did not wait for the stall detection"
-    );
     cluster.write(11..12).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 4)]
+async fn leadership_does_not_make_a_slow_server_ready() {
+    let (cluster, numbers) = cluster().await;
+    let [leader, _, slow] = numbers.map(|number| cluster.running[&number].node.clone());
+    let _hanging = slow.inner.store.lock_writer().await;
+    cluster.write(0..1).await;
+    becomes(&slow, Err(NotReady::Behind)).await;
+
+    let transfer = leader.transfer_leadership(Some(&slow.config().own.name));
+    transfer.await.expect("handed over");
+
+    wait("its election", || slow.state().leads().then_some(())).await;
+    assert_eq!(slow.check_ready(), Err(NotReady::Behind));
 }

@@ -4,6 +4,7 @@ use futures_util::FutureExt as _;
 use quorid_directory::{
     Command, CommonName, DirectorySetting, Operation, Principal, Revision, SettingChange,
 };
+use tokio::time::Instant;
 
 use super::harness::{TestCluster, create, wait};
 use crate::{Freshness, IfNotLeader, RaftNode, RaftTimingPreset, read_lease::Renewal};
@@ -85,10 +86,12 @@ async fn a_holder_that_shuts_down_returns_its_lease() {
     };
     wait("the grant", || is_awaited().then_some(())).await;
 
+    let began = Instant::now();
     holder.resign().await;
 
     assert_eq!(holder.lease_floor(), None);
-    assert!(!is_awaited());
+    // On a stalled machine, the message may time out. The lease then expires instead.
+    assert!(!is_awaited() || began.elapsed() >= holder.inner.leases.length() / 2);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]

@@ -104,7 +104,6 @@ type Result<T> = std::result::Result<T, ScheduledBackupFailure>;
 impl ScheduledBackupTask {
     /// Makes scheduled backups until the server stops.
     pub(super) async fn run(self) {
-        self.node.wait_ready().await;
         let directory = async {
             if let Some(own) = &self.own {
                 self.follow(PlaceKind::Directory, own.directory.clone())

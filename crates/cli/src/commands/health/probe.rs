@@ -23,7 +23,7 @@ const PATIENCE: Duration = Duration::from_secs(4);
 /// Maximum size of a server's answer to a health check in bytes. The reasons that a server gives are shorter.
 const ANSWER_MAX: usize = 4096;
 
-/// Asks the server with this configuration on this machine for its health. Succeeds if it knows a leader and serves
+/// Asks the server with this configuration on this machine for its health. Succeeds if it is ready to serve
 /// clients, as `/readyz` reports.
 pub(super) async fn check(config: &ValidatedServerConfig) -> CommandResult {
     let tls = ServerTls::load(&config.tls).and_then(|tls| tls.client_config_own());
