@@ -155,7 +155,8 @@ impl RaftNode {
         until: Instant,
     ) -> Result<CommandReply, ForwardedRequestError> {
         let channel = &self.inner.leader;
-        let reply = channel.propose(self, leader, command, until).await?;
+        let propose = |extended| channel.propose(self, leader, command, until.max(extended));
+        let reply = self.timed_write(propose).await?;
         // The client will read the result of its command from this server's state, so the follower waits until it has
         // applied the command.
         match self.wait_applied(reply.outcome.revision).await {

@@ -55,7 +55,6 @@ mod network;
 mod new_cluster;
 mod newest;
 mod own_identity;
-mod patience;
 mod peer_logins;
 pub mod peer_port;
 mod peer_service;
@@ -109,11 +108,16 @@ use quorid_directory::{
 use quorid_runtime::{
     revoked::Issuance,
     seams::{BoxFuture, Executor, wake_in_batch},
+    timeout::AdaptiveTimeout,
     traces::{self, TwoStageTraceSpan},
 };
 use quorid_state::{DirectoryStore, ReadView, encode_command};
 use quorid_storage::{DurableRaftLog, Fault};
-use tokio::{sync::watch, task::AbortHandle, time::timeout};
+use tokio::{
+    sync::watch,
+    task::AbortHandle,
+    time::{Instant, timeout, timeout_at},
+};
 use tracing::{info, warn};
 
 use self::{
@@ -129,7 +133,6 @@ use self::{
     member_registry::ClusterMemberRegistry,
     metrics::Pick as _,
     network::PeerClientFactory,
-    patience::Patience,
     peer_logins::LoginsCallback,
     read_barrier::{ReadBarrier, Witness},
     read_lease::Leases,
@@ -276,7 +279,7 @@ struct RunningRaftNodeInner {
     deaths: Arc<LeaderDeathDetector>,
     contact: Arc<LastLeaderContact>,
     /// A retry appends its command again, so it would be just as late with a fixed timeout.
-    write_patience: Patience,
+    write_timeout: parking_lot::Mutex<AdaptiveTimeout>,
     barrier: ReadBarrier,
     leases: Arc<Leases>,
     leader: RequestToLeaderForwarder,
@@ -322,12 +325,25 @@ impl RaftNode {
         self.check_leader()?;
         let write = self.inner.raft.client_write(EncodedLogCommand(command));
         let write = self.while_leader_known(write, || ServerUnavailable::OutcomeUnknown);
-        match self.inner.write_patience.wait(write).await {
+        match self.timed_write(|until| timeout_at(until, write)).await {
             Ok(Err(lost)) => Err(lost),
             Ok(Ok(Ok(response))) => Ok(response.data),
             Ok(Ok(Err(error))) => Err(self.write_refused(error)),
             Err(_) => Err(ServerUnavailable::OutcomeUnknown),
         }
+    }
+
+    /// Runs a write with a deadline that grows after slow writes.
+    async fn timed_write<F: Future>(&self, write: impl FnOnce(Instant) -> F) -> F::Output {
+        let usual = self.config().write_timeout;
+        let limit = self.inner.write_timeout.lock().limit(usual);
+        let began = Instant::now();
+        let result = write(began + limit).await;
+        self.inner
+            .write_timeout
+            .lock()
+            .record(usual, began.elapsed());
+        result
     }
 
     /// Returns an error if this server does not lead, or leads without a majority. Callers check

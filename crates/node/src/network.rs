@@ -47,7 +47,6 @@ use super::{
     dialer::{KEEP_ALIVE, PeerDialer},
     lag::followers::FollowerLags,
     member_registry::ClusterMemberRegistry,
-    patience::lengthen,
     send_heartbeats::HeartbeatSender,
     send_snapshot::{
         SNAPSHOT_PING_TIMEOUT, SNAPSHOT_STEP_TIMEOUT, snapshot_head, snapshot_parts, stalled,
@@ -66,6 +65,12 @@ use super::{
 
 /// Maximum size of a message between servers, in bytes. The largest batch of log entries is much smaller.
 pub(crate) const MESSAGE_BYTES_MAX: usize = 32 << 20;
+
+/// The longest timeout of a transfer. It lets a message of 1 MiB cross a link of 70 kbit/s.
+const RETRY_TIMEOUT_MAX: Duration = Duration::from_secs(120);
+
+/// Number of timeouts after which a working stream of entries returns to the usual timeout.
+const PROVEN_AFTER: u32 = 8;
 
 /// Header of each gRPC call between members of the cluster. The header has an encoded
 /// [`Introduction`](proto::Introduction), by which the receiver checks the sender.
@@ -361,6 +366,11 @@ impl RaftPeerClient {
     }
 }
 
+/// The timeout for the retry of a transfer that was too slow for this one.
+fn lengthen(timeout: Duration) -> Duration {
+    (2 * timeout).min(RETRY_TIMEOUT_MAX)
+}
+
 /// Converts the gRPC error of a call to another server into an error of the Raft engine. The engine
 /// pauses before it calls an unreachable server again, and retries at once after other errors.
 pub(super) fn rpc_error(status: &Status) -> RaftRpcError {
@@ -458,8 +468,13 @@ impl RaftNetworkV2<TypeConfig> for RaftPeerClient {
                 let (this, mut step) = state?;
                 let began = Instant::now();
                 let answer = step.next(this.peers.this(), this.target).await?;
-                if answer.is_err() {
-                    this.retry_timeout = step.retry_timeout(began.elapsed(), opened.elapsed());
+                if opened.elapsed() >= PROVEN_AFTER * patience {
+                    this.retry_timeout = None;
+                    step.patience = this.peers.patience;
+                } else if answer.is_err() {
+                    // A young stream that fell silent may have been merely slow.
+                    let was_silent = began.elapsed() >= patience.min(KEEP_ALIVE);
+                    this.retry_timeout = was_silent.then(|| lengthen(patience));
                 }
                 // After an error or a refused request, the Raft engine opens a new stream of append
                 // requests.

@@ -36,7 +36,6 @@ use super::{
     metrics::Pick as _,
     network::PeerClientFactory,
     own_identity::OwnServerIdentityStore,
-    patience::Patience,
     peer_service::PeerService,
     read_barrier::ReadBarrier,
     read_lease::{self, Leases},
@@ -555,7 +554,7 @@ impl RaftNode {
             ));
             let supervisor = tokio::spawn(tasks::supervise(tasks, fault)).abort_handle();
             RunningRaftNodeInner {
-                write_patience: Patience::new(config.write_timeout),
+                write_timeout: Default::default(),
                 config,
                 raft,
                 store,

@@ -16,7 +16,10 @@ use std::{
 use futures_util::future::join_all;
 use http::{Request, StatusCode, header};
 use quorid_directory::{LogoutNotice, ObjectId, TokenId};
-use quorid_runtime::http_client::{AdaptiveTimeout, Client, Error};
+use quorid_runtime::{
+    http_client::{Client, Error},
+    timeout::AdaptiveTimeout,
+};
 use quorid_service::{DirectoryService, ServiceError, SignedLogoutNotice};
 use tokio::{
     task::{JoinSet, yield_now},

@@ -4,7 +4,6 @@
 //! connects through [`Network`], which `reqwest` would bypass, and with it the simulation.
 
 mod proxy;
-mod timeout;
 
 use std::{io, sync::Arc, time::Duration};
 
@@ -23,8 +22,8 @@ use tokio_rustls::TlsConnector;
 pub use self::proxy::{
     InvalidProxyAddress, InvalidProxyException, Proxy, ProxyAddress, ProxyException, is_local,
 };
-pub use self::timeout::AdaptiveTimeout;
 use crate::seams::{BoxedIo, Network};
+use crate::timeout::AdaptiveTimeout;
 
 /// Default time limit from connecting to the last byte of the response.
 const TIMEOUT: Duration = Duration::from_secs(15);

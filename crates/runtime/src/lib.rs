@@ -12,5 +12,6 @@ pub mod http_client;
 pub mod revoked;
 pub mod seams;
 pub mod source;
+pub mod timeout;
 pub mod traces;
 pub mod turns;

@@ -16,8 +16,6 @@ use tokio::time::timeout;
 
 use super::{RaftRpcError, rpc_error};
 use crate::{
-    dialer::KEEP_ALIVE,
-    patience::lengthen,
     types::RaftStreamAppendResult,
     wire::{self, proto},
 };
@@ -38,17 +36,7 @@ pub(super) struct SentAppendRequestCount {
     pub(super) all: AtomicBool,
 }
 
-/// Number of timeouts that a stream must have lasted to prove that its link is fast enough.
-const PROVEN_AFTER: u32 = 8;
-
 impl AppendResponses {
-    /// The longer timeout for the next stream, if this one may have failed only for being slow: it
-    /// fell silent soon after it was opened.
-    pub(super) fn retry_timeout(&self, silence: Duration, age: Duration) -> Option<Duration> {
-        let was_silent = silence >= self.patience.min(KEEP_ALIVE);
-        (was_silent && age < PROVEN_AFTER * self.patience).then(|| lengthen(self.patience))
-    }
-
     pub(super) async fn next(
         &mut self,
         this: u64,
