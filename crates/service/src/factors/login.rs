@@ -228,7 +228,8 @@ impl Factors<'_> {
     ) -> Result<PasskeyPrompt, SecondFactorError> {
         let state = SecondFactorStepState {
             account,
-            revision: self.service.node.applied(),
+            // `applied` may not include a login that this server has already answered.
+            revision: self.service.node.written(),
             data: Zeroizing::new(state),
         };
         let challenge = self.seal_step(step, &state)?;
