@@ -326,8 +326,7 @@ pub(crate) fn shutting_down() -> Status {
 }
 
 /// Text of the response to all requests while the server starts.
-pub const STARTING: &str =
-    "not ready: this server is starting; it waits for the other servers of its cluster\n";
+pub const STARTING: &str = "not ready: this server is starting; it waits for the other servers of its cluster, or to be added to it\n";
 
 /// Creates the gRPC error for calls while the server starts. Clients then use another server.
 pub fn starting() -> Status {

@@ -1,6 +1,6 @@
 //! Tests of the messages that operators see while servers are down.
 
-use std::{io, process::Output};
+use std::{fs, io, process::Output, time::SystemTime};
 
 use quorid_storage::{DataDirectory, Disk as _, LogOptions, LogPayload};
 use tokio::{
@@ -8,7 +8,7 @@ use tokio::{
     time::{Duration, Instant, timeout},
 };
 
-use crate::directory::{CliTestCluster, program};
+use crate::directory::{CliTestCluster, program, testbed};
 
 /// Time limit for every step of the tests. It is long, so that a busy machine does not cause a failure.
 const PATIENCE: Duration = Duration::from_secs(60);
@@ -115,4 +115,26 @@ async fn the_third_start_that_cannot_apply_the_log_warns_with_the_remedy() {
         let has_remedy = warning.map(|it| it.contains("quorid recover"));
         assert_eq!(has_remedy, (start == 3).then_some(true), "{start}: {log}");
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_emptied_server_shows_in_the_status_and_is_replaced_with_its_old_configuration() {
+    let mut cluster = testbed().restored(false).start().await.expect("a cluster");
+    let lost = (cluster.leader(PATIENCE).await.expect("a leader") + 1) % 3;
+    cluster.kill9(lost).await.expect("killed");
+    fs::remove_dir_all(cluster.data_dir(lost).expect("a local server")).expect("removed");
+    let since = SystemTime::now();
+    cluster.start(lost).await.expect("started");
+    let waits = cluster.wait_event(since, PATIENCE, |event| event.is("cluster_exists"));
+    waits.await.expect("it waits");
+    let directory = CliTestCluster { cluster };
+
+    let status = directory.run(&["cluster", "status"]);
+
+    assert!(
+        status.status.success() && !errors(&status).contains("majority"),
+        "{status:?}"
+    );
+    directory.succeed(&["cluster", "replace", directory.cluster.name(lost)]);
+    directory.succeed(&["cluster", "verify"]);
 }

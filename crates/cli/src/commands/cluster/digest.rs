@@ -8,7 +8,7 @@ use std::{
 use quorid_api::ClusterView;
 use serde_json::{Value, json};
 
-use super::status::{ClusterMemberStatus, answers, request_statuses};
+use super::status::{ClusterMemberStatus, StatusQuery, answers, request_statuses};
 use crate::shared::{
     context::Context,
     errors::{Cause, CommandFailure, CommandResult},
@@ -48,7 +48,7 @@ pub(super) async fn compare(
         if attempt > 0 {
             tokio::time::sleep(PAUSE).await;
         }
-        let asked = request_statuses(view, context, Some(revision)).await;
+        let asked = request_statuses(view, context, StatusQuery::Digest(revision)).await;
         if answers(&asked).next().is_none() {
             break;
         }

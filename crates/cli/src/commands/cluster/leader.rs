@@ -7,7 +7,7 @@ use futures_util::StreamExt as _;
 use quorid_api::{ClusterView, Server};
 use serde::Serialize;
 
-use super::status::{explain_missing_leader, request_statuses};
+use super::status::{StatusQuery, explain_missing_leader, request_statuses};
 use crate::shared::{
     context::Context,
     errors::{Cause, CommandFailure, CommandResult},
@@ -34,7 +34,7 @@ pub(super) async fn run(args: ShowLeaderArgs, context: &Context) -> CommandResul
     }
     let view = context.client.cluster().await?;
     let Some(leader) = leader_of(&view) else {
-        let members = request_statuses(&view, context, None).await;
+        let members = request_statuses(&view, context, StatusQuery::Overview).await;
         let leaderless = explain_missing_leader(&view, &members);
         return Err(leaderless.unwrap_or_else(|| {
             let term = view.term;

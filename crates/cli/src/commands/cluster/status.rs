@@ -1,10 +1,10 @@
 //! `quorid cluster status`: shows the status of each server, as the server itself reports it.
 
-use std::{collections::BTreeSet, path::Path};
+use std::{collections::BTreeSet, path::Path, time::Duration};
 
 use clap::Args;
 use futures_util::future::join_all;
-use quorid_api::{ClusterView, Error, Reason, Server, ServerRole, ServerStatus};
+use quorid_api::{ClusterView, Error, Obstacle, Reason, Server, ServerRole, ServerStatus};
 use quorid_lab::table::{TextTable, bytes};
 use quorid_net::certs::CertPaths;
 use serde_json::{Value, json};
@@ -32,6 +32,20 @@ features are enabled: see `quorid cluster raise-level`.";
 /// Round-trip time from which read leases are suggested. They then take a tenth of a second off a login.
 const FAR_APART_MS: u64 = 20;
 
+/// Time after which an overview reports a server as starting. It may be waiting to be replaced.
+const STARTS_WITHIN: Duration = Duration::from_millis(1500);
+
+/// The request that each member gets.
+#[derive(Clone, Copy)]
+pub(super) enum StatusQuery {
+    /// Its status, unless it is still starting.
+    Overview,
+    /// Its status, once it has started.
+    Started,
+    /// Its status and the digest of its directory, once it has applied this revision.
+    Digest(u64),
+}
+
 #[derive(Args, Debug)]
 pub(crate) struct ClusterStatusArgs {
     /// Also compare the servers' copies of the directory, by their digests at one revision; needs an operator's
@@ -52,7 +66,12 @@ pub(crate) struct ClusterMemberStatus {
 
 pub(super) async fn run(args: ClusterStatusArgs, context: &Context) -> CommandResult {
     let view = context.client.cluster().await?;
-    let members = request_statuses(&view, context, None).await;
+    let query = if args.digest {
+        StatusQuery::Started
+    } else {
+        StatusQuery::Overview
+    };
+    let members = request_statuses(&view, context, query).await;
     let digests = if args.digest {
         Some(digest::compare(&view, &members, context).await?)
     } else {
@@ -76,17 +95,15 @@ impl ClusterMemberStatus {
     }
 }
 
-/// Asks every member of the cluster for its status. If a revision is given, each answer also has a digest of the
-/// member's copy of the directory, once the member has applied that revision.
+/// Asks every member of the cluster for its status.
 pub(super) async fn request_statuses(
     view: &ClusterView,
     context: &Context,
-    digest_at: Option<u64>,
+    query: StatusQuery,
 ) -> Vec<ClusterMemberStatus> {
     let asked = view.servers.iter().map(|server| async move {
-        let (address, deadline) = (&server.client_address, context.deadline());
-        let (digest, revision) = (digest_at.is_some(), digest_at.unwrap_or(0));
-        let asked = context.client.server_status(address, digest, revision);
+        let deadline = context.deadline();
+        let asked = request_status(&server.client_address, context, query);
         let answer = tokio::time::timeout(deadline, asked).await;
         ClusterMemberStatus {
             server: server.clone(),
@@ -102,6 +119,30 @@ pub(super) async fn request_statuses(
         }
     });
     join_all(asked).await
+}
+
+async fn request_status(
+    address: &str,
+    context: &Context,
+    query: StatusQuery,
+) -> Result<ServerStatus, Error> {
+    let client = &context.client;
+    match query {
+        StatusQuery::Digest(revision) => client.server_status(address, true, revision).await,
+        StatusQuery::Started => client.server_status(address, false, 0).await,
+        StatusQuery::Overview => {
+            let quick = client.with_deadline(STARTS_WITHIN);
+            match quick.server_status(address, false, 0).await {
+                // A slow server gets the full time.
+                Err(Error::Unavailable(why))
+                    if matches!(why.obstacle, Obstacle::Silent | Obstacle::Busy) =>
+                {
+                    client.server_status(address, false, 0).await
+                }
+                answer => answer,
+            }
+        }
+    }
 }
 
 /// Explains from the members' answers why the cluster has no known leader. None if a leader is known.

@@ -1,6 +1,9 @@
 //! `quorid cluster verify`: has every server check its copy of the directory, and compares the copies.
 
-use super::{digest, status::request_statuses};
+use super::{
+    digest,
+    status::{StatusQuery, request_statuses},
+};
 use crate::shared::{context::Context, errors::CommandResult};
 
 pub(crate) const EXAMPLES: &str = "\
@@ -15,7 +18,7 @@ server.";
 
 pub(super) async fn run(context: &Context) -> CommandResult {
     let view = context.client.cluster().await?;
-    let members = request_statuses(&view, context, None).await;
+    let members = request_statuses(&view, context, StatusQuery::Started).await;
     let digests = digest::compare(&view, &members, context).await?;
     context.out.result(&digests.to_json(), digests.to_text())?;
     digests.check_equal()
