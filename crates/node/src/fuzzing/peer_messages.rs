@@ -50,7 +50,7 @@ fn decode(kind: u8, bytes: &[u8]) -> Result<(), DecodeError> {
         }
         2 => {
             let message = proto::VoteRequest::decode(bytes)?;
-            if let Ok(request) = peer_service::vote_request(message) {
+            if let Ok(request) = peer_service::handlers::vote_request(message) {
                 assert_eq!(Some(wire::vote_message(&request.vote)), message.vote);
                 assert_eq!(
                     request.last_log_id.as_ref().map(wire::log_id_message),
