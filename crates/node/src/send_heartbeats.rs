@@ -64,9 +64,10 @@ impl HeartbeatSender {
         let response = response
             .map_err(Unreachable::from_string)?
             .ok_or_else(|| Unreachable::from_string("the server ended the stream of heartbeats"))?;
+        let lag = response.lag.map(wire::lag_from);
         let outcome = outcome(&message, response)?;
         self.stream = Some(stream);
-        Ok((outcome, response.lag.map(wire::lag_from)))
+        Ok((outcome, lag))
     }
 
     async fn send(
@@ -92,8 +93,9 @@ fn outcome(
     request: &proto::HeartbeatRequest,
     response: proto::HeartbeatResponse,
 ) -> Result<RaftStreamAppendResult, RaftRpcError> {
+    let id = response.id;
     let outcome = wire::heartbeat_outcome_from(response)?;
-    let problem = if response.id != request.id {
+    let problem = if id != request.id {
         "the server answered a heartbeat that was not sent"
     } else if request.prev_log_id.is_none() && matches!(outcome, Err(AppendError::Conflict { .. }))
     {

@@ -7,7 +7,12 @@ use std::{
 };
 
 use bytes::Bytes;
-use openraft::{EntryPayload, entry::RaftEntry as _, impls::leader_id_std, raft::AppendError};
+use openraft::{
+    EntryPayload,
+    entry::RaftEntry as _,
+    impls::leader_id_std,
+    raft::{AppendError, ConflictHint},
+};
 use prost::Message as _;
 use quorid_directory::FeatureLevel;
 use quorid_net::named_server::NamedServer;
@@ -17,7 +22,7 @@ use quorid_storage::{Fault, LogPayload, RaftLogPosition, StoredRaftVote};
 use super::lag::Lag;
 use super::types::{
     EncodedLogCommand, RaftAppendRequest, RaftEntry, RaftLogId, RaftMember, RaftMembership,
-    RaftSnapshotMetadata, RaftStreamAppendResult, RaftVote, StoredMembership,
+    RaftSnapshotMetadata, RaftStreamAppendResult, RaftVote, StoredMembership, TypeConfig,
 };
 
 /// Code that is generated from `proto/peer.proto`.
@@ -325,14 +330,23 @@ fn entry_from(message: state::Entry) -> Result<RaftEntry, MalformedPeerMessage> 
 
 pub(crate) fn append_result_message(result: RaftStreamAppendResult) -> proto::AppendResponse {
     use proto::append_response::Result as Kind;
+    let mut conflict_hint = Vec::new();
     let kind = match result {
         Ok(last) => Kind::Flushed(proto::Flushed {
             last: last.as_ref().map(log_id_message),
         }),
-        Err(AppendError::Conflict { log_id, .. }) => Kind::Conflict(log_id_message(&log_id)),
+        Err(AppendError::Conflict { log_id, hint }) => {
+            if let Some(hint) = hint {
+                conflict_hint = hint.log_ids.iter().map(log_id_message).collect();
+            }
+            Kind::Conflict(log_id_message(&log_id))
+        }
         Err(AppendError::HigherVote(vote)) => Kind::HigherVote(vote_message(&vote)),
     };
-    proto::AppendResponse { result: Some(kind) }
+    proto::AppendResponse {
+        result: Some(kind),
+        conflict_hint,
+    }
 }
 
 pub(crate) fn append_result_from(
@@ -347,11 +361,17 @@ pub(crate) fn append_result_from(
             Kind::Flushed(flushed) => Ok(flushed.last.map(log_id_from)),
             Kind::Conflict(id) => Err(AppendError::Conflict {
                 log_id: log_id_from(id),
-                hint: None,
+                hint: hint_from(message.conflict_hint),
             }),
             Kind::HigherVote(vote) => Err(AppendError::HigherVote(vote_from(Some(vote))?)),
         },
     )
+}
+
+/// Drops an empty hint, which the engine would take for an empty log, and one that would overflow.
+fn hint_from(samples: Vec<state::LogId>) -> Option<ConflictHint<TypeConfig>> {
+    let is_usable = samples.last()?.index < u64::MAX;
+    is_usable.then(|| ConflictHint::new(samples.into_iter().map(log_id_from).collect()))
 }
 
 pub(crate) fn heartbeat_outcome_message(

@@ -86,7 +86,7 @@ fn decode(kind: u8, bytes: &[u8]) -> Result<(), DecodeError> {
         10 => heartbeat(&proto::HeartbeatRequest::decode(bytes)?),
         11 => {
             let message = proto::HeartbeatResponse::decode(bytes)?;
-            if let Ok(outcome) = wire::heartbeat_outcome_from(message) {
+            if let Ok(outcome) = wire::heartbeat_outcome_from(message.clone()) {
                 let again = wire::heartbeat_outcome_message(message.id, outcome.clone());
                 let again = wire::heartbeat_outcome_from(again);
                 assert_eq!(again.expect("an outcome"), outcome);

@@ -13,7 +13,7 @@ use futures_util::stream;
 use openraft::{
     errors::RPCError,
     network::{RPCOption, RaftNetworkFactory as _, v2::RaftNetworkV2 as _},
-    raft::VoteRequest,
+    raft::{AppendError, ConflictHint, VoteRequest},
 };
 use quorid_net::{named_server::NamedServer, tls::PeerTlsClientConfig};
 use quorid_runtime::{
@@ -202,4 +202,18 @@ async fn heartbeats_and_entries_use_separate_connections() {
     let alone = entries.append_entries(heartbeat(), option);
     assert!(matches!(alone.await, Err(RPCError::Network(_))));
     assert_eq!(network.0.load(Ordering::Relaxed), 0);
+}
+
+#[test]
+fn a_conflict_tells_the_leader_where_the_log_of_the_follower_ends() {
+    let log_id = |index| wire::log_id(RaftLogPosition { term: 1, index });
+    let conflict = |last: Option<u64>| AppendError::Conflict {
+        log_id: log_id(900),
+        hint: last.map(|last| ConflictHint::new(vec![log_id(5), log_id(last)])),
+    };
+    for (sent, received) in [(Some(7), Some(7)), (None, None), (Some(u64::MAX), None)] {
+        let message = wire::append_result_message(Err(conflict(sent)));
+        let result = wire::append_result_from(message).expect("a valid response");
+        assert_eq!(result, Err(conflict(received)));
+    }
 }
