@@ -146,13 +146,13 @@ pub(super) struct LossTimeouts {
 /// for each election, step-down, lost majority and change of members.
 pub(super) async fn watch_cluster(
     raft: RaftEngine,
+    mut metrics: RoleWatch,
     contact: Arc<LastLeaderContact>,
     followers: Arc<FollowerLags>,
     cluster_id: String,
     lease: LossTimeouts,
     state: watch::Sender<Arc<ObservedCluster>>,
 ) {
-    let mut metrics = RoleWatch::new(&raft);
     let mut role = None;
     // Raft term and time of the last election that this server won.
     let mut elected: Option<(u64, Instant)> = None;

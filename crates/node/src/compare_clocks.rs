@@ -70,11 +70,11 @@ impl LatestClockSkewStatus {
 pub(super) async fn compare(
     every: Duration,
     raft: RaftEngine,
+    mut metrics: RoleWatch,
     clock: Arc<dyn Clock>,
     peers: PeerClientFactory,
     own: Arc<LatestClockSkewStatus>,
 ) {
-    let mut metrics = RoleWatch::new(&raft);
     // Index of the next server that is asked to take over leadership. The servers with right clocks are asked in turn,
     // because one of them may have an old log.
     let mut turn: usize = 0;

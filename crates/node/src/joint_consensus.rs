@@ -27,8 +27,11 @@ pub(super) fn is_joint(raft: &RaftEngine) -> bool {
 
 /// Ends joint consensus whenever this server leads and no request is about to end it. A request that changes the
 /// members holds the lock `changing`.
-pub(super) async fn complete_changes(raft: RaftEngine, changing: Arc<Mutex<()>>) {
-    let mut metrics = RoleWatch::new(&raft);
+pub(super) async fn complete_changes(
+    raft: RaftEngine,
+    mut metrics: RoleWatch,
+    changing: Arc<Mutex<()>>,
+) {
     loop {
         let leads = metrics.pick(|now| now.state) == ServerState::Leader;
         if !leads || !is_joint(&raft) || is_planted(PlantedBug::JointConsensusLeft) {

@@ -4,10 +4,10 @@
 //! the owner of that lock may wait for the metrics.
 
 use openraft::{
-    async_runtime::watch::{RecvError, WatchReceiver as _},
-    metrics::RaftServerMetrics,
+    async_runtime::watch::WatchReceiver as _, metrics::RaftServerMetrics,
     type_config::alias::WatchReceiverOf,
 };
+use tokio::sync::watch;
 
 use super::types::{RaftEngine, TypeConfig};
 
@@ -27,30 +27,36 @@ impl<M: Send + Sync> Pick<M> for WatchReceiverOf<TypeConfig, M> {
 type ServerMetrics = RaftServerMetrics<TypeConfig>;
 
 /// Follows this server's vote, role and members. The engine's own channel for them also changes
-/// with every message from the leader.
+/// with every message from the leader, so one task filters it for all clones.
+#[derive(Clone)]
 pub(crate) struct RoleWatch {
     metrics: WatchReceiverOf<TypeConfig, ServerMetrics>,
-    seen: ServerMetrics,
+    changes: watch::Receiver<()>,
 }
 
 impl RoleWatch {
-    pub(crate) fn new(raft: &RaftEngine) -> Self {
+    /// Also returns the filter, which must be polled. It completes when the engine stops.
+    pub(crate) fn new(raft: &RaftEngine) -> (Self, impl Future<Output = ()> + use<>) {
+        let (sender, changes) = watch::channel(());
+        let mut metrics = raft.server_metrics();
+        let mut seen = metrics.pick(Clone::clone);
+        let filter = async move {
+            while metrics.changed().await.is_ok() {
+                let now = metrics.pick(Clone::clone);
+                seen.last_leader_contact = now.last_leader_contact;
+                if seen != now {
+                    seen = now;
+                    sender.send_replace(());
+                }
+            }
+        };
         let metrics = raft.server_metrics();
-        let seen = metrics.pick(Clone::clone);
-        Self { metrics, seen }
+        (Self { metrics, changes }, filter)
     }
 
     /// Waits for the next change. Fails once the engine has stopped.
-    pub(crate) async fn changed(&mut self) -> Result<(), RecvError> {
-        loop {
-            self.metrics.changed().await?;
-            let now = self.metrics.pick(Clone::clone);
-            self.seen.last_leader_contact = now.last_leader_contact;
-            if self.seen != now {
-                self.seen = now;
-                return Ok(());
-            }
-        }
+    pub(crate) async fn changed(&mut self) -> Result<(), watch::error::RecvError> {
+        self.changes.changed().await
     }
 
     pub(crate) fn pick<T>(&self, part: fn(&ServerMetrics) -> T) -> T {

@@ -33,7 +33,7 @@ use super::{
     leader_death, leader_silence, log_scrub,
     log_store::RaftLogStore,
     member_registry::{DurableProgress, OwnClusterMemberIdentity},
-    metrics::Pick as _,
+    metrics::{Pick as _, RoleWatch},
     network::PeerClientFactory,
     own_identity::OwnServerIdentityStore,
     peer_service::PeerService,
@@ -419,8 +419,10 @@ impl RaftNode {
         let own_clock = Arc::<LatestClockSkewStatus>::default();
         let round_trips = Arc::<RoundTrips>::default();
         let mut tasks = JoinSet::new();
+        let (role, role_filter) = RoleWatch::new(&raft);
         tasks.spawn(watch_cluster(
             raft.clone(),
+            role.clone(),
             Arc::clone(gate.leader()),
             Arc::clone(peers.followers()),
             cluster_id.to_owned(),
@@ -451,16 +453,22 @@ impl RaftNode {
         ));
         tasks.spawn(tasks::note_members(
             raft.clone(),
+            role.clone(),
             Arc::clone(gate.identity()),
             Arc::clone(gate.roll()),
             (config.own.clone(), config.compare_interval),
             Arc::clone(&threads),
             fault.clone(),
         ));
-        tasks.spawn(tasks::note_moves(raft.clone(), Arc::clone(gate.roll())));
+        tasks.spawn(tasks::note_moves(
+            raft.clone(),
+            role.clone(),
+            Arc::clone(gate.roll()),
+        ));
         let changing = Arc::default();
         tasks.spawn(joint_consensus::complete_changes(
             raft.clone(),
+            role.clone(),
             Arc::clone(&changing),
         ));
         tasks.spawn(tasks::watch_membership(
@@ -470,6 +478,7 @@ impl RaftNode {
         ));
         tasks.spawn(tasks::watch_engine(
             raft.clone(),
+            role_filter,
             Arc::clone(&store),
             fault.clone(),
         ));
@@ -503,6 +512,7 @@ impl RaftNode {
         tasks.spawn(compare_clocks::compare(
             config.compare_interval,
             raft.clone(),
+            role,
             clock,
             peers.clone(),
             Arc::clone(&own_clock),

@@ -87,19 +87,19 @@ pub(super) async fn make_checkpoints(
 /// intervals, once the log has an entry.
 pub(super) async fn note_members(
     raft: RaftEngine,
+    mut metrics: RoleWatch,
     own: Arc<OwnServerIdentityStore>,
     roll: Arc<ClusterMemberRegistry>,
     (configured, every): (NamedServer, Duration),
     threads: Arc<dyn Executor>,
     fault: watch::Sender<Option<Fault>>,
 ) {
-    let mut metrics = raft.metrics();
-    while metrics.pick(|now| now.last_log_index).is_none() {
-        if metrics.changed().await.is_err() {
+    let mut progress = raft.metrics();
+    while progress.pick(|now| now.last_log_index).is_none() {
+        if progress.changed().await.is_err() {
             return;
         }
     }
-    let mut metrics = RoleWatch::new(&raft);
     let mut known = None::<NamedServer>;
     loop {
         let (effective, committed) = metrics.pick(|metrics| {
@@ -137,8 +137,11 @@ pub(super) async fn note_members(
 
 /// Writes new addresses of members to the log once this server leads. An operator has set the
 /// addresses while all servers were stopped.
-pub(super) async fn note_moves(raft: RaftEngine, roll: Arc<ClusterMemberRegistry>) {
-    let mut metrics = RoleWatch::new(&raft);
+pub(super) async fn note_moves(
+    raft: RaftEngine,
+    mut metrics: RoleWatch,
+    roll: Arc<ClusterMemberRegistry>,
+) {
     loop {
         let moved = roll.moved();
         if moved.is_empty() {
@@ -284,11 +287,11 @@ pub(super) async fn watch_place(
 /// Stops this server when the Raft engine stops, as it does after the first disk error.
 pub(super) async fn watch_engine(
     raft: RaftEngine,
+    stopped: impl Future<Output = ()>,
     store: Arc<DirectoryStore>,
     fault: watch::Sender<Option<Fault>>,
 ) {
-    let mut server = raft.server_metrics();
-    while server.changed().await.is_ok() {}
+    stopped.await;
     // The Raft engine has stopped because the state is damaged, which `watch_state` reports.
     if store.damaged().now_or_never().is_some() {
         return;
