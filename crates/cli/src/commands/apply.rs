@@ -69,11 +69,13 @@ pub(crate) struct ApplyArgs {
 
 pub(crate) async fn run(args: ApplyArgs, context: &Context) -> CommandResult {
     let mut document = Document::default();
+    let mut is_foreign = false;
     for path in &args.file {
         let name = format!("`{}`", path.display());
         let mut part = document::read(path)?;
         if part.is_foreign(&context.client).await? {
             context.out.warn(&format!("{name} {FOREIGN}"));
+            is_foreign = true;
             // A check removes nothing, and must still find drift after a restore changes the ID.
             if !args.check {
                 part.keep_omitted();
@@ -102,7 +104,7 @@ pub(crate) async fn run(args: ApplyArgs, context: &Context) -> CommandResult {
         context.out.warn_all(plan.uncompared());
     }
     if args.check {
-        return check(&plan, &document, context).await;
+        return check(&plan, &document, is_foreign, context).await;
     }
     plan.validate(&context.client).await?;
     context.out.warn_all(plan.warnings());
@@ -151,7 +153,12 @@ pub(crate) async fn run(args: ApplyArgs, context: &Context) -> CommandResult {
     })
 }
 
-async fn check(plan: &Plan<'_>, document: &Document, context: &Context) -> CommandResult {
+async fn check(
+    plan: &Plan<'_>,
+    document: &Document,
+    is_foreign: bool,
+    context: &Context,
+) -> CommandResult {
     let differences: Vec<_> = plan.differences().chain(plan.leftovers()).collect();
     for difference in &differences {
         let change = authors::last_change(difference, &context.client).await?;
@@ -171,10 +178,12 @@ async fn check(plan: &Plan<'_>, document: &Document, context: &Context) -> Comma
         "the directory differs from the file in {} of its parts",
         differences.len()
     );
-    let hint = if plan.differences().next().is_some() {
-        "the same command without --check; or change the file"
-    } else {
+    let hint = if plan.differences().next().is_none() {
         "change the file, or undo these changes by hand"
+    } else if is_foreign {
+        "delete the file's exported_from line and apply it; or change the file"
+    } else {
+        "the same command without --check; or change the file"
     };
     Err(CommandFailure::check_failed(Cause::Differs, why).hint(hint))
 }

@@ -240,7 +240,9 @@ async fn an_export_removes_what_it_omits_only_on_its_own_cluster() {
             exit == Some(0) && errors.contains("another cluster"),
             "{errors}"
         );
-        assert_eq!(production.try_text(export, &["--check"]).0, Some(1));
+        let (exit, errors) = production.try_text(export, &["--check"]);
+        assert_eq!(exit, Some(1));
+        assert!(errors.contains("try: delete the file's"), "{errors}");
     }
 
     staging.succeed(&words(history));
