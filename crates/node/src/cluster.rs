@@ -311,8 +311,9 @@ fn tell_members(before: &ObservedCluster, now: &ObservedCluster) {
             warn!(
                 event = "member_removed",
                 id = member.id,
-                "{} was removed",
-                member.server.name
+                "{} (server id {}) was removed",
+                member.server.name,
+                member.id
             );
         }
     }
