@@ -1,6 +1,10 @@
-//! Tests of transfers that take longer than the usual timeouts of responses and pings.
+//! Tests of transfers and writes that take longer than the usual timeouts.
 
-use super::harness::{TestCluster, wait};
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use super::harness::{TestCluster, create, wait};
 use crate::metrics::Pick as _;
 
 /// Lets a follower catch up over a slow link. Returns whether it has received a snapshot.
@@ -54,4 +58,23 @@ async fn a_large_entry_arrives_over_a_slow_link() {
             .0
     };
     assert!(!catches_up(100_000, write).await);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 4)]
+async fn the_retry_of_a_timed_out_write_gets_more_time() {
+    let mut cluster = TestCluster::new(1).await;
+    cluster.write_timeout = Duration::from_millis(200);
+    cluster.start(&[0]).await;
+    let (_, leader) = cluster.leader().await;
+    let _hanging = leader.inner.store.lock_writer().await;
+    let command = create(0);
+
+    for factor in [1, 2, 4] {
+        let began = Instant::now();
+        leader
+            .propose(command.clone())
+            .await
+            .expect_err("a timeout");
+        assert!(began.elapsed() >= factor * cluster.write_timeout);
+    }
 }
