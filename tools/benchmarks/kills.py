@@ -5,7 +5,8 @@
 
 Each program has three servers as `quorid demo` starts them, and the programs take turns. 64 clients of the last program
 create accounts, while other processes keep the cores busy. A kill waits until the last victim has caught up.
-With --behind, the victim restarts as the load begins, and the next kill follows 2 s later.
+With --behind, the load begins as soon as the victim has restarted, and the next kill follows 2 s later, as in
+`quorid demo --bench`. The victim has then missed 3 s of load. A server that is still starting could not vote.
 """
 
 from __future__ import annotations
@@ -34,6 +35,8 @@ class Kill:
     gap_ms: float
     terms: int
     victim: str
+    # Entries that the previous victim had yet to apply when the load began.
+    backlog: int
 
 
 def main() -> None:
@@ -61,18 +64,20 @@ def main() -> None:
                 if not arguments.behind:
                     wait_for(partial(is_in_sync, cluster), "the killed server to catch up")
                 results.append(kill_leader(cluster, programs[-1], arguments.burners))
-    print("| program | without writes, ms: median | worst | kills with more than one term | each kill: ms (terms) |")
-    print("| --- | ---: | ---: | ---: | --- |")
+    print("| program | without writes, ms: median | worst | kills with several terms | median backlog | ms (terms) |")
+    print("| --- | ---: | ---: | ---: | ---: | --- |")
     for cluster, results in kills.items():
         gaps = [kill.gap_ms for kill in results]
         repeated = sum(kill.terms > 1 for kill in results)
+        backlog = median(kill.backlog for kill in results)
         each = ", ".join(f"{kill.gap_ms:.0f} ({kill.terms})" for kill in results)
-        print(f"| {cluster.program} | {median(gaps):.0f} | {max(gaps):.0f} | {repeated} | {each} |")
+        print(f"| {cluster.program} | {median(gaps):.0f} | {max(gaps):.0f} | {repeated} | {backlog:.0f} | {each} |")
 
 
 def kill_leader(cluster: Cluster, client: Path, burners: int) -> Kill:
     leader = cluster.leader()
     term = cluster.run_json("cluster", "leader")["term"]
+    applied = wait_for(partial(applied_indexes, cluster), "the killed server to start")
     burning = [cluster.processes.start("burner", ["sh", "-c", "while :; do :; done"]) for _ in range(burners)]
     with subprocess.Popen([client, *LOAD], env=cluster.environment, stdout=subprocess.PIPE) as load:
         time.sleep(BEFORE_KILL_S)
@@ -82,15 +87,21 @@ def kill_leader(cluster: Cluster, client: Path, burners: int) -> Kill:
         burner.popen.kill()
     cluster.leader()
     terms = cluster.run_json("cluster", "leader")["term"] - term
-    return Kill(measured["longest_gap_ms"], terms, leader)
+    return Kill(measured["longest_gap_ms"], terms, leader, max(applied) - min(applied))
 
 
 def is_in_sync(cluster: Cluster) -> bool:
+    return len(applied_indexes(cluster)) == 1
+
+
+def applied_indexes(cluster: Cluster) -> set[int]:
+    """Returns an empty set unless all servers respond."""
     try:
         servers = cluster.run_json("cluster", "status")["servers"]
     except RuntimeError:
-        return False
-    return len({server["applied"] for server in servers}) == 1
+        return set()
+    indexes = {server["applied"] for server in servers}
+    return set() if None in indexes else indexes
 
 
 if __name__ == "__main__":
