@@ -38,7 +38,7 @@ pub(crate) struct InconclusiveCallFailure {
     interruption: Option<Interruption>,
 }
 
-/// What ended an attempt that may still have been making progress.
+/// The end of an attempt that may still have been making progress.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Interruption {
     Timeout,

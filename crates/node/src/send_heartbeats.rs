@@ -25,7 +25,7 @@ use super::{
 pub(super) struct HeartbeatSender {
     client: PeerGrpcClient,
     last_id: u64,
-    /// Kept only between a response and the next heartbeat, so an error closes it.
+    /// The idle stream. A heartbeat takes it out, so an error closes it.
     stream: Option<HeartbeatStream>,
 }
 

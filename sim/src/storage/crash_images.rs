@@ -30,7 +30,7 @@ type Inode = u64;
 #[derive(Clone, Default)]
 pub(super) struct Image {
     root: Inode,
-    /// What each name in each directory refers to.
+    /// The entries of each directory.
     names: BTreeMap<(Inode, OsString), Inode>,
     /// Contents of the files. All other inodes are directories.
     files: BTreeMap<Inode, Vec<u8>>,

@@ -38,7 +38,7 @@ const DATA: &str = "lib/data";
 /// Number of log entries in a checkpoint.
 const ENTRIES: u64 = 40;
 
-/// What a server finds in its data directory.
+/// The content of a data directory after a start.
 #[derive(Debug, PartialEq)]
 struct Content {
     identity: Option<ServerIdentity>,
