@@ -100,7 +100,7 @@ def applied_indexes(cluster: Cluster) -> set[int]:
         servers = cluster.run_json("cluster", "status")["servers"]
     except RuntimeError:
         return set()
-    indexes = {server["applied"] for server in servers}
+    indexes = {server.get("applied") for server in servers}
     return set() if None in indexes else indexes
 
 
