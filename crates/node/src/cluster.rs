@@ -182,9 +182,11 @@ pub(super) async fn watch_cluster(
         } else {
             pause = lease.silence.saturating_sub(contact.silence());
         }
-        if new.leads() {
+        if new.leads()
+            && let Some((_, since)) = elected
+        {
             contact.tracker().record_majority();
-            followers.set_voters(now.membership_config.voter_ids().collect());
+            followers.record_leadership(since, now.membership_config.voter_ids().collect());
         }
         let before = Arc::clone(&state.borrow());
         tell_role(&before, &new, role, new_role, || contact.handed_over());

@@ -9,7 +9,7 @@ use super::{CURRENT_MAX, Lag};
 
 /// Longest delay of one bulk write. Writes are slowed rather than stopped, because after a
 /// failover the only other voter may need seconds to catch up.
-const DELAY_MAX: Duration = Duration::from_millis(250);
+const DELAY_MAX: Duration = Duration::from_millis(100);
 /// Ratio of the excess lag to the delay. A few milliseconds let an equally fast follower gain.
 const LAG_PER_DELAY: u32 = 16;
 
@@ -23,6 +23,7 @@ pub(crate) struct FollowerLags {
 #[derive(Default)]
 struct State {
     voters: Vec<u64>,
+    elected: Option<Instant>,
     /// Servers before 0.5 report no lag.
     responses: BTreeMap<u64, (Instant, Option<Lag>)>,
 }
@@ -35,8 +36,10 @@ impl FollowerLags {
         }
     }
 
-    pub(crate) fn set_voters(&self, voters: Vec<u64>) {
-        self.state.lock().voters = voters;
+    pub(crate) fn record_leadership(&self, elected: Instant, voters: Vec<u64>) {
+        let mut state = self.state.lock();
+        state.elected = Some(elected);
+        state.voters = voters;
     }
 
     pub(crate) fn record(&self, follower: u64, lag: Option<Lag>) {
@@ -62,12 +65,16 @@ impl FollowerLags {
     }
 
     /// The delay of a bulk write. It follows the best voter, so one slow follower slows nobody.
+    /// Lag from before the election does not count, because the delay would prolong the failover.
     pub(crate) fn write_delay(&self) -> Duration {
+        let Some(elected) = self.state.lock().elected else {
+            return Duration::ZERO;
+        };
         let times = self
             .voters()
             .into_iter()
             .map(|(_, lag)| lag.unwrap_or_default().time);
-        let excess = times.min().unwrap_or_default().saturating_sub(CURRENT_MAX);
-        (excess / LAG_PER_DELAY).min(DELAY_MAX)
+        let lag = times.min().unwrap_or_default().min(elected.elapsed());
+        (lag.saturating_sub(CURRENT_MAX) / LAG_PER_DELAY).min(DELAY_MAX)
     }
 }

@@ -76,16 +76,32 @@ async fn bulk_writes_wait_for_the_best_voter_that_responds() {
         })
     };
     let followers = FollowerLags::new(ms(350));
-    followers.set_voters(vec![1, 2, 3]);
+    followers.record_leadership(Instant::now(), vec![1, 2, 3]);
+    advance(ms(60_000)).await;
     let learner = 4;
     followers.record(learner, lag(0));
     followers.record(3, lag(60_000));
-    for (best, delay_ms) in [(lag(100), 0), (lag(260), 10), (lag(30_000), 250), (None, 0)] {
+    for (best, delay_ms) in [(lag(100), 0), (lag(260), 10), (lag(30_000), 100), (None, 0)] {
         followers.record(2, best);
         assert_eq!(followers.write_delay(), ms(delay_ms), "{best:?}");
     }
     followers.forget(2);
-    assert_eq!(followers.write_delay(), ms(250));
+    assert_eq!(followers.write_delay(), ms(100));
     advance(ms(350)).await;
     assert_eq!(followers.write_delay(), ms(0));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_new_leader_does_not_delay_its_first_writes() {
+    let behind = Lag {
+        time: ms(60_000),
+        ..Lag::default()
+    };
+    let followers = FollowerLags::new(ms(350));
+    followers.record_leadership(Instant::now(), vec![1, 2, 3]);
+    for (step_ms, delay_ms) in [(100, 0), (160, 10), (2000, 100)] {
+        advance(ms(step_ms)).await;
+        followers.record(2, Some(behind));
+        assert_eq!(followers.write_delay(), ms(delay_ms));
+    }
 }
