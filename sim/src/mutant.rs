@@ -5,6 +5,8 @@ use std::sync::OnceLock;
 use quorid_directory::PlantedBug;
 use quorid_storage::PlantedStorageBug;
 
+use crate::settings::SimulationSettings;
+
 /// A bug that a simulation run can contain on purpose: in the simulated disks, the test clients or the servers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
 pub(crate) enum SimInjectedBug {
@@ -108,6 +110,31 @@ impl SimInjectedBug {
     /// Returns whether this bug is planted in the running simulation.
     pub(crate) fn is_planted(self) -> bool {
         MUTANT.get() == Some(&Some(self))
+    }
+
+    /// Whether a run with these settings uses the feature that has this bug.
+    #[expect(
+        clippy::wildcard_enum_match_arm,
+        reason = "trying every seed is only slower"
+    )]
+    pub(crate) fn applies_to(self, settings: &SimulationSettings) -> bool {
+        match self {
+            Self::DriftBeyondMargin
+            | Self::LeaseIgnoresFloor
+            | Self::HoldersNotAwaited
+            | Self::RetrySkipsHolders
+            | Self::EarlierLeasesIgnored
+            | Self::RefusalIsLocal => settings.has_read_leases(),
+            Self::LateRequestStays | Self::RequestUnannounced | Self::WebhookLost => {
+                settings.has_deliveries()
+            }
+            Self::JointConsensusLeft | Self::RemovedServerContinues | Self::SuspensionForgotten => {
+                !settings.spares().is_empty()
+            }
+            Self::FieldIgnored => !settings.older.is_empty(),
+            Self::RightOutlives => settings.closed,
+            _ => true,
+        }
     }
 
     fn of_the_servers(self) -> Option<PlantedBug> {

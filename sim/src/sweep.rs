@@ -21,7 +21,7 @@ use quorid_history::report::{TestRunReport, shortened};
 
 use crate::{
     client_credentials, deliveries, member_changes, mutant::SimInjectedBug, one_time_codes,
-    plan::KINDS, read_leases, run::LARGE_GROUPS_DELETED, sso,
+    plan::KINDS, read_leases, run::LARGE_GROUPS_DELETED, settings::SimulationSettings, sso,
 };
 
 /// Maximum processor time of a simulation run, in seconds. A run normally takes a few seconds, so a longer one has
@@ -377,6 +377,9 @@ pub(crate) fn mutants(
         .collect();
     each_mutant(&mutants, jobs, file, |mutant| {
         for seed in seeds.first..=seeds.last {
+            if !mutant.applies_to(&SimulationSettings::of(seed, seconds * 1000)) {
+                continue;
+            }
             let case = SimulationSeedAndFaultSelection::of(seed, seconds, Some(mutant));
             if let Some(why) = case.run()?.violations.first() {
                 return Ok(Some(format!("found by seed {seed}: {}", shortened(why))));
