@@ -145,7 +145,8 @@ impl DirectoryModelFromCommittedLog {
                 Some(it.revision.0) == answered.revision()
             }
         };
-        let Some(outcome) = outcomes.iter().find(is_told) else {
+        // An earlier attempt may have had a rejection that is not stored for retries.
+        let Some(outcome) = outcomes.iter().rfind(is_told) else {
             return Err(format!(
                 "no outcome in the log has the answer's revision: {outcomes:?}"
             ));
