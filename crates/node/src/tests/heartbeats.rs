@@ -10,7 +10,7 @@ use openraft::{
 use quorid_storage::StoredRaftVote;
 use tokio::time::{Instant, sleep};
 
-use super::harness::{DEADLINE, TestCluster};
+use super::harness::{DEADLINE, TestCluster, wait};
 use crate::{
     member_registry::{ClusterMemberRegistry, DurableProgress, OwnClusterMemberIdentity},
     network::{PeerClientFactory, RaftPeerClient, RaftRpcError},
@@ -25,6 +25,11 @@ async fn two() -> (TestCluster, usize, usize) {
     let mut cluster = TestCluster::new(2).await;
     cluster.start(&[0, 1]).await;
     let (leader, _) = cluster.leader().await;
+    // A server checks senders only after its membership is committed, which follows the election.
+    wait("the leader to know that it is a member", || {
+        cluster.roll(leader).is_member().then_some(())
+    })
+    .await;
     (cluster, leader, 1 - leader)
 }
 
