@@ -181,7 +181,8 @@ async fn check(
     let hint = if plan.differences().next().is_none() {
         "change the file, or undo these changes by hand"
     } else if is_foreign {
-        "delete the file's exported_from line and apply it; or change the file"
+        "the same command without --check; to also reset what the file omits, delete its \
+         exported_from line"
     } else {
         "the same command without --check; or change the file"
     };

@@ -242,7 +242,7 @@ async fn an_export_removes_what_it_omits_only_on_its_own_cluster() {
         );
         let (exit, errors) = production.try_text(export, &["--check"]);
         assert_eq!(exit, Some(1));
-        assert!(errors.contains("try: delete the file's"), "{errors}");
+        assert!(errors.contains("delete its exported_from"), "{errors}");
     }
 
     staging.succeed(&words(history));
