@@ -318,3 +318,46 @@ pub(super) fn is_fresh(
     }
     Ok(())
 }
+
+#[cfg(test)]
+mod tests {
+    use quorid_directory::Rejection;
+
+    use super::*;
+
+    #[test]
+    fn a_retried_settings_change_is_compared_with_its_last_attempt() {
+        let request = RequestId::new(Revision(0), 1);
+        let rejected = ModelCommandOutcome {
+            revision: Revision(3),
+            result: Err(Rejection::FeatureLevel {
+                needed: FeatureLevel(14),
+                is: FeatureLevel(1),
+            }),
+        };
+        let accepted = ModelCommandOutcome {
+            revision: Revision(5),
+            result: Ok(None),
+        };
+        let mut model = DirectoryModelFromCommittedLog::default();
+        model.outcomes.insert(request, vec![rejected, accepted]);
+        let success_at = |revision| RecordedClientOperation {
+            client: String::new(),
+            login: None,
+            request: TestClientRequest::ChangeRetention {
+                request,
+                tombstones_ms: 1,
+                names_ms: 1,
+            },
+            cell: 0,
+            called_at: 1,
+            returned_at: 2,
+            returned_ms: 2,
+            committed: 6,
+            answer: TestClientResponse::Directory { revision },
+        };
+
+        assert_eq!(model.explains(&success_at(6), 0), Ok(()));
+        assert!(model.explains(&success_at(4), 0).is_err());
+    }
+}
