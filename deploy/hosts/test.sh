@@ -193,10 +193,14 @@ holds 'its data is gone' is "$(inside s1 ls -A /var/lib/quorid)" ''
 for s in s2 s3; do hosts start "$s"; done
 soon 'the other two elect' leader
 holds 'a wiped server starts' hosts start s1
-soon 'and is refused' state_is s1 stopped
+soon 'it waits to be added' inside s1 grep -q cluster_exists /var/log/quorid.log
+holds 'it does not follow under its old identity' not role_is s1 follower
+holds 'it replaces itself' "$QUORID" cluster replace s1 --yes
+soon 'it follows' role_is s1 follower
+soon 'the servers are equal' all_equal
 
 echo '# add, replace'
-for s in s2 s3; do hosts stop "$s"; done
+for s in s1 s2 s3; do hosts stop "$s"; done
 for s in s1 s2 s3; do hosts wipe "$s"; hosts start "$s"; done
 soon 'a new cluster elects' leader
 hosts kill s3 && hosts wipe s3
