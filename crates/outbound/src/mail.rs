@@ -42,9 +42,6 @@ pub use self::{
 };
 use crate::oauth;
 
-/// Time-out for a whole mail. The mail library would wait forever for a reply.
-const MAIL_TIMEOUT: Duration = Duration::from_secs(60);
-
 /// Pauses between the attempts to send a mail while the mail server is busy or unreachable.
 pub const PAUSES: [Duration; 3] = [
     Duration::from_secs(1),
@@ -100,8 +97,8 @@ pub enum MailError {
         text: String,
     },
     /// The mail server has stopped answering.
-    #[error("the mail server has not answered within {} s ({})", MAIL_TIMEOUT.as_secs(), .0)]
-    Timeout(Step),
+    #[error("the mail server has not answered within {} s ({})", .1.as_secs(), .0)]
+    Timeout(Step, Duration),
 }
 
 impl MailError {
@@ -112,7 +109,7 @@ impl MailError {
         match self {
             Self::Server { status, .. } => status.is_none_or(|status| status < 500),
             Self::Token(error) => error.may_pass(),
-            Self::Timeout(_) => true,
+            Self::Timeout(..) => true,
             Self::File { .. }
             | Self::Pem(_)
             | Self::Address(_)

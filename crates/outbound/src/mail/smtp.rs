@@ -18,16 +18,18 @@ use lettre::{
         response::{Response, Severity},
     },
 };
-use quorid_runtime::http_client::Client;
+use quorid_runtime::{http_client::Client, timeout::AdaptiveTimeout};
 use tokio::{
     sync::Mutex,
     time::{Instant, sleep, timeout},
 };
 use zeroize::Zeroizing;
 
-use super::{MAIL_TIMEOUT, MailError, MailSettings, MailTlsMode};
+use super::{MailError, MailSettings, MailTlsMode};
 use crate::oauth::{self, TokenSource};
 
+/// Usual timeout for a whole email. The mail library would wait forever for a reply.
+const MAIL_TIMEOUT: Duration = Duration::from_secs(60);
 /// Time-out for connecting, and for finding out whether a kept connection still works.
 const PATIENCE: Duration = Duration::from_secs(20);
 /// Time for which a connection is kept for the next mail.
@@ -74,6 +76,7 @@ pub(super) struct Transport {
     implicit_tls: Option<TlsParameters>,
     starttls: Option<TlsParameters>,
     login: Option<Login>,
+    timeout: parking_lot::Mutex<AdaptiveTimeout>,
     /// The oldest is first.
     kept: Arc<Mutex<VecDeque<Kept>>>,
 }
@@ -113,6 +116,7 @@ impl Transport {
             implicit_tls: tls(MailTlsMode::Implicit)?,
             starttls: tls(MailTlsMode::Starttls)?,
             login: Login::new(settings, secret, http),
+            timeout: parking_lot::Mutex::default(),
             kept: Arc::default(),
         })
     }
@@ -151,9 +155,12 @@ impl Transport {
                 Severity::PositiveCompletion,
             )
         };
+        let limit = self.timeout.lock().limit(MAIL_TIMEOUT);
+        let started = Instant::now();
         // The future is large, and the requests that send mail would have to hold it.
-        let sent = timeout(MAIL_TIMEOUT, Box::pin(conversation)).await;
-        let sent = sent.unwrap_or(Err(MailError::Timeout(step)));
+        let sent = timeout(limit, Box::pin(conversation)).await;
+        self.timeout.lock().record(MAIL_TIMEOUT, started.elapsed());
+        let sent = sent.unwrap_or(Err(MailError::Timeout(step, limit)));
         let is_answered = sent
             .as_ref()
             .err()
@@ -388,8 +395,8 @@ mod tests {
         (".", "250 taken"),
     ];
 
-    /// Starts a mail server that follows a script for each connection. Its task ends after the last one.
-    async fn start(scripts: Vec<Script>) -> (Transport, JoinHandle<()>) {
+    /// Returns a transport, and the listener that it connects to.
+    async fn listen() -> (Transport, TcpListener) {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let settings = MailSettings {
             host: "127.0.0.1".to_owned(),
@@ -403,6 +410,14 @@ mod tests {
             invitations_per_minute: 1,
             language: Language::ENGLISH,
         };
+        let http = Client::new(Arc::new(TcpNetwork), None);
+        let transport = Transport::new(&settings, "", "example.org", http).unwrap();
+        (transport, listener)
+    }
+
+    /// Starts a mail server that follows a script for each connection. Its task ends after the last one.
+    async fn start(scripts: Vec<Script>) -> (Transport, JoinHandle<()>) {
+        let (transport, listener) = listen().await;
         let server = tokio::spawn(async move {
             for script in scripts {
                 let mut stream = BufReader::new(listener.accept().await.unwrap().0);
@@ -429,11 +444,7 @@ mod tests {
                 }
             }
         });
-        let http = Client::new(Arc::new(TcpNetwork), None);
-        (
-            Transport::new(&settings, "", "example.org", http).unwrap(),
-            server,
-        )
+        (transport, server)
     }
 
     async fn send(transport: &Transport, to: &str) -> Result<(), String> {
@@ -474,6 +485,26 @@ mod tests {
         assert_eq!(send(&transport, "ana@example.org").await, Ok(()));
         tokio::time::pause();
         server.await.unwrap();
+    }
+
+    #[tokio::test]
+    async fn a_slow_server_gets_more_time_for_the_next_attempt() {
+        let (transport, listener) = listen().await;
+        for limit_s in [60, 120, 240, 240] {
+            let stall = async {
+                let mut stream = BufReader::new(listener.accept().await.unwrap().0);
+                stream.write_all(b"220 mail\r\n").await.unwrap();
+                // After `EHLO`, only the limit for the whole email is running.
+                stream.read_line(&mut String::new()).await.unwrap();
+                tokio::time::pause();
+                stream
+            };
+            let (sent, _stream) = tokio::join!(send(&transport, "ana@example.org"), stall);
+            tokio::time::resume();
+            let expected =
+                format!("the mail server has not answered within {limit_s} s (connection)");
+            assert_eq!(sent, Err(expected));
+        }
     }
 
     #[tokio::test]

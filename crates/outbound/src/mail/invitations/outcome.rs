@@ -59,9 +59,9 @@ impl Outcomes {
                 status: None,
                 ..
             }
-            | MailError::Timeout(Step::Text) => DeliveryOutcome::Unknown(why),
+            | MailError::Timeout(Step::Text, _) => DeliveryOutcome::Unknown(why),
             MailError::Server { .. }
-            | MailError::Timeout(_)
+            | MailError::Timeout(..)
             | MailError::Token(_)
             | MailError::Lacks(_)
             | MailError::Tls(_)
