@@ -69,7 +69,7 @@ OPTIONAL = {"create_kib"}
 # Passages of other pages. The braces have the names of their figures; a dot selects a part of a figure.
 PASSAGES = {
     "README.md": [
-        "**{leader_killed_pause_ms} ms** without writes after `kill -9` of the leader, and {loaded_kill_ms} ms at full",
+        "**{leader_killed_pause_ms} ms** without writes after `kill -9` of the leader (median)",
         "**{failed_logins} of {logins_during_kills} logins failed** while {login_kills} leaders were killed",
         "**{memory_mib} MiB** of memory for all three servers",
     ],
