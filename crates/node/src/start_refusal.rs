@@ -273,9 +273,9 @@ impl StartRefusal {
             Self::OtherName { .. } => "correct --name or --data-dir".to_owned(),
             Self::NotListed { .. } => "add it to the list, or correct --name".to_owned(),
             Self::Alone { name, .. } => format!(
-                "to form a new cluster of one server, start it with --form-alone, once; if \
-                 it had data, point it at its data directory, or restore a backup: quorid restore; if \
-                 other members have the data, start it with --join, and then run: quorid cluster replace {name}"
+                "if other members have the data, replace `initial_servers` with `join = true`, start it, and \
+                 run: quorid cluster replace {name}; if it had the only copy, point it at its data directory, or \
+                 restore a backup: quorid restore; to form a new cluster of one server, start it with --form-alone, once"
             ),
             Self::Identity(_) => return None,
         })

@@ -468,6 +468,8 @@ async fn init_makes_a_cluster_once() {
     let refused = refused.expect("run");
     let refused = String::from_utf8_lossy(&refused.stderr);
     assert!(refused.contains("names only itself"), "{refused}");
+    let advice = "replace `initial_servers` with `join = true`";
+    assert!(refused.contains(advice), "{refused}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
