@@ -220,6 +220,10 @@ fn tell_delay(out: CliOutputWriter, deadline: Duration) -> OnDelay {
                 Obstacle::Silent => "The servers are slow",
                 Obstacle::LeaderSilent => "The leader is slow",
                 Obstacle::NoLeader => "The servers are electing a leader",
+                // A server that is starting gives this reason too, and cannot speak for the others.
+                Obstacle::NoMajority if let [only] = unavailable.tries.as_slice() => {
+                    &format!("{}: {}", only.server, only.problem)
+                }
                 Obstacle::NoMajority => "No majority of the servers answers",
                 Obstacle::Busy => "The servers are overloaded",
                 Obstacle::Behind => "The servers are catching up",

@@ -135,6 +135,11 @@ async fn an_emptied_server_shows_in_the_status_and_is_replaced_with_its_old_conf
         status.status.success() && !errors(&status).contains("majority"),
         "{status:?}"
     );
+    let verify = directory.run(&["cluster", "verify", "--timeout", "3s"]);
+    assert!(
+        verify.status.code() == Some(5) && !errors(&verify).contains("majority"),
+        "{verify:?}"
+    );
     directory.succeed(&["cluster", "replace", directory.cluster.name(lost)]);
     directory.succeed(&["cluster", "verify"]);
 }
