@@ -20,7 +20,11 @@ def test(sender: Sender) -> None:
     wiki = sender.tenant("wiki")
 
     def follow(begin: str, page: Path = PAGE) -> str:
-        values = {"https://wiki.example.org/scim/v2": wiki.url, "file token": f"file {sender.token_file}", "140": "12"}
+        values = {
+            "https://wiki.example.org/scim/v2": wiki.url,
+            "file token": f"file {sender.token_file}",
+            "approve wiki 140": "approve wiki 12",
+        }
         return str(sender.cluster.follow_page(begin, values, page))
 
     sender.add_people("writers", "ana", "ben")
