@@ -1,5 +1,9 @@
-//! A simulated operator who changes the members of the cluster while faults are injected: it adds a spare server,
-//! replaces it by another one, and removes that one.
+//! A simulated operator who changes the members of the cluster while faults are injected: it adds two spare servers,
+//! replaces one of them with a third, and removes them again.
+//!
+//! Only the replacement goes through joint consensus, and only because the number of voters is odd
+//! at that time. In every other case, the old and new majorities overlap, so `openraft` needs one
+//! log entry.
 
 use std::{collections::BTreeSet, time::Duration};
 
@@ -22,22 +26,28 @@ pub(crate) const FIGURE: &str = "changes of members";
 const PAUSE: Duration = Duration::from_millis(100);
 const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Makes the three changes, and waits until both spare servers have ended. Does nothing in a run without spare servers.
+/// Makes the changes, and waits until all spare servers have exited. Does nothing in a run without
+/// spare servers.
 pub(crate) async fn change_members(
     settings: &SimulationSettings,
     client: &Client,
     observer: &SimulationRunRecorder,
 ) {
-    let &[first, second] = settings.spares() else {
+    let &[first, second, third] = settings.spares() else {
         return;
     };
     let client = client.with_deadline(ATTEMPT_TIMEOUT);
     let permanent = settings.servers.len() as u64;
-    let with = |spare: Option<u64>| -> BTreeSet<u64> { (1..=permanent).chain(spare).collect() };
+    let with = |spares: &[u64]| -> BTreeSet<u64> {
+        let spare_ids = spares.iter().map(|number| permanent + number);
+        (1..=permanent).chain(spare_ids).collect()
+    };
     let steps = [
-        (None, Some(first), with(Some(permanent + 1))),
-        (Some(first), Some(second), with(Some(permanent + 2))),
-        (Some(second), None, with(None)),
+        (None, Some(first), with(&[1])),
+        (None, Some(second), with(&[1, 2])),
+        (Some(first), Some(third), with(&[2, 3])),
+        (Some(second), None, with(&[3])),
+        (Some(third), None, with(&[])),
     ];
     sleep(Duration::from_millis(settings.formed_ms())).await;
     for (old, new, wanted) in steps {
@@ -58,9 +68,9 @@ pub(crate) async fn change_members(
             sleep(PAUSE).await;
         }
         observer.count(FIGURE);
-        sleep(Duration::from_millis(settings.faults_ms / 8)).await;
+        sleep(Duration::from_millis(settings.faults_ms / 12)).await;
     }
-    while observer.lock().left.len() < 2 {
+    while observer.lock().left.len() < settings.spares().len() {
         sleep(PAUSE).await;
     }
 }

@@ -40,7 +40,7 @@ pub(crate) struct SimFaultInjector<'a> {
     /// Network link that is cut during a transfer of leadership: from the new leader to the old one.
     unheard: Option<(&'static str, &'static str)>,
     /// Log index of the last change of voters that the injector has noticed.
-    last_joint_index: u64,
+    last_voter_change: u64,
     settings: &'a SimulationSettings,
 }
 
@@ -87,7 +87,7 @@ impl<'a> SimFaultInjector<'a> {
             fired: BTreeMap::new(),
             calm: SimSpuriousElectionDetector::default(),
             unheard: None,
-            last_joint_index: 0,
+            last_voter_change: 0,
             settings,
         }
     }
@@ -118,12 +118,12 @@ impl<'a> SimFaultInjector<'a> {
         self.copy_back(sim, now_ms);
     }
 
-    /// Cuts the leader's power when it has begun a change of voters at an even log index. The time between the two
-    /// entries of such a change is too short for a planned fault to hit it often.
+    /// Cuts the leader's power when it has appended a change of voters at an even log index. Such a
+    /// change is over too quickly for a planned fault to hit it often.
     fn interrupt_change_of_voters(&mut self, now_ms: u64) {
         let observer = &self.machines[0].observer;
-        let index = observer.lock().last_joint_index;
-        let is_new = std::mem::replace(&mut self.last_joint_index, index) != index;
+        let index = observer.lock().last_voter_change;
+        let is_new = std::mem::replace(&mut self.last_voter_change, index) != index;
         let is_in_time = now_ms + INTERRUPTION_MS < self.settings.faults_end_ms();
         if let Some((leader, _)) = observer.leader_and_highest_term()
             && is_new

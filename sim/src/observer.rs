@@ -54,8 +54,8 @@ pub(crate) struct RecordedSimulationEvents {
     pub(crate) told: BTreeSet<String>,
     /// The last committed cluster membership, with its log index.
     pub(crate) membership: (u64, MembershipServerIds),
-    /// Log index of the last entry that began a change of voters, committed or not.
-    pub(crate) last_joint_index: u64,
+    /// Log index of the last entry that changes the voters, committed or not.
+    pub(crate) last_voter_change: u64,
     /// Whether an operator's request to change the members is under way. It may hand leadership over.
     pub(crate) is_changing_members: bool,
     /// Servers whose removal an operator has requested, and those of them that have ended because of it.
@@ -110,9 +110,13 @@ impl SimulationRunRecorder {
 
     /// Records that a server appends an entry to its log.
     pub(crate) fn appended(&self, at: RaftLogPosition, payload: &LogPayload) {
-        if membership_of(payload).is_some_and(|it| it.voters.len() > 1) {
-            let mut seen = self.lock();
-            seen.last_joint_index = seen.last_joint_index.max(at.index);
+        let Some(membership) = membership_of(payload) else {
+            return;
+        };
+        let mut seen = self.lock();
+        let (committed_index, committed) = &seen.membership;
+        if at.index > *committed_index && membership.voters != committed.voters {
+            seen.last_voter_change = seen.last_voter_change.max(at.index);
         }
     }
 

@@ -5,7 +5,7 @@ use std::{fmt, path::PathBuf};
 use quorid_history::chance::SeededRandomGenerator;
 
 /// Names of the simulated servers, in the order of their ids. Most runs use the first three.
-const SERVERS: [&str; 7] = ["n1", "n2", "n3", "n4", "n5", "n6", "n7"];
+const SERVERS: [&str; 8] = ["n1", "n2", "n3", "n4", "n5", "n6", "n7", "n8"];
 /// Names of the simulated hosts on which test clients run.
 pub(crate) const CLIENT_HOSTS: [&str; 2] = ["c1", "c2"];
 /// Number of test clients on each simulated host.
@@ -32,8 +32,8 @@ pub(crate) struct SimulationSettings {
     pub(crate) seed: u64,
     /// Names of the simulated servers. There are five for every fifth seed, and three otherwise.
     pub(crate) servers: &'static [&'static str],
-    /// Names of all simulated servers. For every third seed, two spare ones follow `servers`; they join the cluster and
-    /// leave it again.
+    /// Names of all simulated servers. For every third seed, three spare ones follow `servers`;
+    /// they join the cluster and leave it again.
     pub(crate) machines: &'static [&'static str],
     pub(crate) certificates: PathBuf,
     /// Indexes of the servers that simulate an older version at first. Until their upgrade they support only the first
@@ -64,7 +64,7 @@ impl SimulationSettings {
         Self {
             seed,
             servers,
-            machines: &SERVERS[..servers.len() + if seed % 3 == 2 { 2 } else { 0 }],
+            machines: &SERVERS[..servers.len() + if seed % 3 == 2 { 3 } else { 0 }],
             older: older.collect(),
             closed: seed.is_multiple_of(2),
             certificates: PathBuf::new(),
