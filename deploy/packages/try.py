@@ -182,7 +182,11 @@ def attempt(there, first, second, archive):
 
     # Find all files with `quorid` in their names that were written since the machine started.
     left = there.run("cd /mnt; find . -name '*quorid*' ! -type c").split()
-    holds(f"nothing else stays: {' '.join(left)}", left == ["./var/lib/quorid"])
+    kept = ["/var/backups/quorid", "/var/lib/quorid", "/var/log/quorid"]
+    backups = [path for path in left if path.startswith("./var/backups/quorid/") and path.endswith(".backup")]
+    holds(f"nothing else stays: {' '.join(left)}", set(left) - set(backups) == {f".{path}" for path in kept})
+    holds("the purge listed each directory that it kept", all(f"quorid: {path} is kept" in said for path in kept))
+    holds("the backups are kept", bool(backups))
     holds("the data is whole", there.ends_well("test -e /var/lib/quorid/identity.json"))
 
 
