@@ -1,5 +1,5 @@
-//! A simulated operator who changes the members of the cluster while faults are injected: it adds two spare servers,
-//! replaces one of them with a third, and removes them again.
+//! A simulated operator who changes the members of the cluster while faults are injected: it adds
+//! two spare servers, replaces one of them with a third, and removes them again.
 //!
 //! Only the replacement goes through joint consensus, and only because the number of voters is odd
 //! at that time. In every other case, the old and new majorities overlap, so `openraft` needs one

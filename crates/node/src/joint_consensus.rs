@@ -1,8 +1,9 @@
 //! Completion of a change of voters that was interrupted.
 //!
-//! Raft changes the voters in two log entries. The first one begins joint consensus, in which every decision needs a
-//! majority of the old voters and a majority of the new ones. The second one ends it. `openraft` proposes the second
-//! entry in the future of the caller, so it is missing if the request was cancelled or the leader has failed.
+//! Unless all old and new majorities overlap, Raft changes the voters in two log entries. The first
+//! one begins joint consensus, in which every decision needs a majority of the old voters and a
+//! majority of the new ones. The second one ends it. `openraft` proposes the second entry in the
+//! future of the caller, so it is missing if the request was cancelled or the leader has failed.
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
