@@ -1,4 +1,22 @@
+//! The data model that all features share: objects, attributes, the schema, names, ids and search
+//! filters. Rules of a single feature do not belong here.
+//!
 //! Basic types: revisions, times, client addresses, password hashes and the authors of changes.
+
+pub(crate) mod definition;
+pub(crate) mod edit;
+pub(crate) mod filter;
+pub(crate) mod id;
+pub(crate) mod invalid_name;
+pub(crate) mod name;
+pub(crate) mod numbers;
+pub(crate) mod object;
+pub(crate) mod profile;
+pub(crate) mod reference;
+pub(crate) mod schema;
+pub(crate) mod spelling;
+pub(crate) mod syntax;
+pub(crate) mod value;
 
 use core::net::{IpAddr, SocketAddr};
 use std::{
@@ -6,7 +24,7 @@ use std::{
     time::{Duration, UNIX_EPOCH},
 };
 
-use crate::id::ObjectId;
+use self::id::ObjectId;
 
 /// A revision of the directory: the log index of the last command that changed it. It is 0 before the first command.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]

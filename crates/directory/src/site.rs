@@ -7,6 +7,8 @@
 //!
 //! **Invariant:** a server's file wins over the site's settings, and these win over the file's table `fallback`.
 
+pub(crate) mod settings;
+
 use strum::IntoStaticStr;
 
 use crate::model::{Revision, Time};

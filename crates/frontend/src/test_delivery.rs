@@ -1,6 +1,6 @@
 //! Test messages, by which operators check a receiver of deliveries. The web console and the API share them.
 
-use quorid_directory::{ObjectSelector, delivery::Protocol};
+use quorid_directory::{ObjectSelector, provisioning::Protocol};
 use quorid_outbound::deliveries::Findings;
 use quorid_service::{Caller, deliveries::Error};
 

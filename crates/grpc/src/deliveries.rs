@@ -9,7 +9,7 @@ use quorid_api::proto::{
 };
 use quorid_directory::{
     Revision,
-    delivery::{Control, Features, Protocol},
+    provisioning::{Control, Features, Protocol},
 };
 use quorid_service::{
     AtRevision,

@@ -19,7 +19,7 @@ use std::{
 
 use quorid_directory::{
     ChangeRecord, Revision,
-    delivery::{Features, Protocol, ReceiverId},
+    provisioning::{Features, Protocol, ReceiverId},
 };
 use quorid_runtime::http_client::Client;
 use quorid_service::{

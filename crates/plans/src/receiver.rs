@@ -7,7 +7,7 @@ use quorid_api::{
     UpdateAccount,
     proto::{TestReceiverResponse, control_receiver_request::Control},
 };
-use quorid_directory::{AttributeSyntax, delivery::Protocol};
+use quorid_directory::{AttributeSyntax, provisioning::Protocol};
 use quorid_service::deliveries::{State, check_secret, normal_header};
 
 pub use self::options::ScimOptions;

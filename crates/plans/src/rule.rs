@@ -11,7 +11,7 @@ use quorid_api::{
     Read, UpdateGroup,
 };
 use quorid_directory::{
-    AttributeNumber, AttributeValue, MEMBER_RULE, MemberRule, Schema, delivery::brakes,
+    AttributeNumber, AttributeValue, MEMBER_RULE, MemberRule, Schema, provisioning::brakes,
 };
 use quorid_formats::SERVICE;
 

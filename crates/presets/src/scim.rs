@@ -82,7 +82,7 @@ const fn preset(
 
 #[cfg(test)]
 mod tests {
-    use quorid_directory::delivery::Feature;
+    use quorid_directory::provisioning::Feature;
 
     use super::*;
 

@@ -16,7 +16,7 @@ use quorid_directory::{
     Action, AttributeEdit, ChangeAuthor, ChangeMetadata, Command, DirectoryObject, Effect,
     GROUP_NAME, GroupMemberEdits, HashChange, ImportedAccount, ImportedCredentials, LOGIN_NAME,
     ObjectKind, ObjectSelector, ObjectView as _, Operation, Principal, Rejection, Schema,
-    TokenPurpose, TokenSelector, delivery::Control,
+    TokenPurpose, TokenSelector, provisioning::Control,
 };
 use quorid_node::{MembershipError, ServerUnavailable};
 use quorid_runtime::{

@@ -10,7 +10,7 @@ mod status;
 use data_encoding::BASE64;
 use quorid_directory::{
     ObjectSelector, Operation, Principal, RequestId, Revision, StateView as _,
-    delivery::{Control, ControlRequest, Protocol, ReceiverId},
+    provisioning::{Control, ControlRequest, Protocol, ReceiverId},
 };
 use quorid_storage::Fault;
 use zeroize::Zeroizing;

@@ -5,7 +5,7 @@
 
 use quorid_directory::{
     AttributeEdit, AttributeValue, EditAction, Operation, PlantedBug, RequestId, StateView as _,
-    delegation, is_planted, provider::Step,
+    delegation, is_planted, providers::Step,
 };
 
 use super::{Caller, DirectoryService, ServiceError};

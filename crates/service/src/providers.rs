@@ -1,6 +1,6 @@
 //! Other providers: their settings, logins by them, links to them, and their workloads.
 //!
-//! `quorid_oidc::provider` makes and verifies the messages, and the rules in `quorid_directory::provider` decide which
+//! `quorid_oidc::provider` makes and verifies the messages, and the rules in `quorid_directory::providers` decide which
 //! account a verified person gets. Only this module decrypts a provider's secret.
 //!
 //! The browser carries a login attempt in an encrypted cookie.
@@ -18,7 +18,7 @@ use std::sync::Arc;
 use quorid_directory::{
     AccountToken, DirectoryObject, LoginName, ObjectSelector, ObjectView as _, Operation,
     PROVIDER_ISSUER, Principal, Rejection, StateView as _, TokenPurpose,
-    provider::{Refusal, Step, is_provider},
+    providers::{Refusal, Step, is_provider},
 };
 pub use quorid_oidc::provider::{Error as ProtocolError, Preset, Quirk, Settings};
 use quorid_oidc::{OauthError, OauthErrorCode};

@@ -3,7 +3,7 @@
 use prost::Message as _;
 use quorid_directory::{
     ObjectId,
-    delivery::{Checklist, Departure, Line, Tick},
+    provisioning::{Checklist, Departure, Line, Tick},
 };
 use quorid_storage::{Fault, IntoStorageFault as _, StateTable, StateTableReader, TableWriteBatch};
 

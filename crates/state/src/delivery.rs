@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use prost::Message as _;
 use quorid_directory::{
     ObjectId, Revision, Time,
-    delivery::{
+    provisioning::{
         Control, ControlRequest, CopyChange, CopyState, Features, Item, Pause, Progress, Protocol,
         Question, Receiver, ReceiverId, RemoteCopy, Report,
     },

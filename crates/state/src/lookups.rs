@@ -189,7 +189,7 @@ macro_rules! uncached_lookups {
         fn checklist(
             &self,
             account: &ObjectId,
-        ) -> Result<Option<quorid_directory::delivery::Checklist>, Fault> {
+        ) -> Result<Option<quorid_directory::provisioning::Checklist>, Fault> {
             $crate::checklist::find(self.rows(), account)
         }
 

@@ -2,7 +2,7 @@
 
 use quorid_directory::{
     FactorCredential, ProviderLogin,
-    provider::{Link, Refusal, Step},
+    providers::{Link, Refusal, Step},
 };
 use quorid_storage::Fault;
 

@@ -12,7 +12,7 @@ use quorid_directory::{
     LazyRules, LoginNameReservation, ObjectId, ObjectKind, RequestId, Revision, RuleSet, Schema,
     SsoConfiguration, StagedChange, StagedChangeId, StateChangeEvent, StateView, StoredHash, Time,
     TokenId, UniqueValueKey, decide,
-    delivery::{Item, Receiver, ReceiverId, RemoteCopy},
+    provisioning::{Item, Receiver, ReceiverId, RemoteCopy},
     reject_above_level,
 };
 use quorid_storage::{

@@ -11,7 +11,7 @@ use quorid_api::{
     AccountName, AttributeEdit, Read, Receiver, UpdateAccount,
     proto::control_receiver_request::Control,
 };
-use quorid_directory::delivery::Protocol;
+use quorid_directory::provisioning::Protocol;
 use quorid_plans::{names::Names, receiver::describe_findings};
 
 pub(crate) use self::receipt::Receipt;

@@ -2,7 +2,7 @@
 
 use quorid_directory::{
     FeatureLevel, MemoryState, Operation, Principal, StateView as _,
-    delivery::{Checklist, Tick},
+    provisioning::{Checklist, Tick},
 };
 
 use crate::{

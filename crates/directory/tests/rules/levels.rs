@@ -1,6 +1,6 @@
 //! Tests of feature levels: the commands that a directory accepts at each level.
 
-use quorid_directory::delivery::{Question, Tick};
+use quorid_directory::provisioning::{Question, Tick};
 use quorid_directory::{
     ApiAccess, Assertion, AttributeEdit, AttributeNumber, AttributeValue, Command, CommonName,
     Definition, DirectorySetting, Effect, FeatureLevel, GroupMemberEdits, HashChange, HolderName,

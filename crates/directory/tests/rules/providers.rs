@@ -6,7 +6,7 @@ mod chosen_names;
 use quorid_directory::{
     FeatureLevel, HashChange, ObjectKind, ObjectView as _, Operation, Principal, Rejection,
     Revision, TokenPurpose,
-    provider::{Link, Refusal, Step},
+    providers::{Link, Refusal, Step},
 };
 
 use crate::{

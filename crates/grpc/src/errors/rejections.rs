@@ -1,7 +1,7 @@
 //! gRPC codes, reasons and metadata for requests that violate the rules of the directory.
 
 use quorid_api::Reason;
-use quorid_directory::{LOGIN_NAME, ObjectKind, OwnershipReason, Rejection, provider::Refusal};
+use quorid_directory::{LOGIN_NAME, ObjectKind, OwnershipReason, Rejection, providers::Refusal};
 use tonic::Code::{
     Aborted, AlreadyExists, FailedPrecondition, InvalidArgument, NotFound, PermissionDenied,
     Unauthenticated,

@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use quorid_directory::{
     Revision, Time,
-    delivery::{CopyChange, Progress, ReceiverId, Report},
+    provisioning::{CopyChange, Progress, ReceiverId, Report},
 };
 use quorid_service::{
     DirectoryService, Fault, ServiceError,

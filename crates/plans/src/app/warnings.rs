@@ -2,7 +2,7 @@
 
 use futures_util::TryStreamExt as _;
 use quorid_api::{Account, AccountKinds, Client, Read, Setting};
-use quorid_directory::{DirectorySetting, duration_ms, provider::is_provider};
+use quorid_directory::{DirectorySetting, duration_ms, providers::is_provider};
 
 use super::{
     attribute::{

@@ -6,7 +6,7 @@ use quorid_api::{Client, Read, Setting};
 use quorid_directory::{
     AttributeNumber, AttributeSyntax, MAY_JOIN, MEMBER_RULE, OWNED_BY_GROUP, PROVIDER_QUIRK, ROLE,
     SCIM_ADOPTS, SCIM_BRAKES_CREATION, SCIM_CLIENT_ID, SCIM_DELETES, SCIM_LACKS, SCIM_SCOPE,
-    SCIM_TOKEN_ADDRESS, SCIM_USER_NAME, SiteText, delivery::Protocol, provider::Permission,
+    SCIM_TOKEN_ADDRESS, SCIM_USER_NAME, SiteText, providers::Permission, provisioning::Protocol,
 };
 
 use super::{

@@ -10,7 +10,7 @@ mod leftovers;
 use std::{collections::BTreeSet, time::SystemTime};
 
 use quorid_api::{Attribute, Client, Error as ApiError, MemberChanges, MemberName, Reason};
-use quorid_directory::{Schema, delivery::Protocol};
+use quorid_directory::{Schema, provisioning::Protocol};
 
 use self::{entries::Wanted, identities::Identity, leftovers::Leftovers};
 use super::{

@@ -1,7 +1,7 @@
 //! The providers of a file. The servers store all settings of one in a single request.
 
 use quorid_api::{Client, Password, Provider, ProviderSettings};
-use quorid_directory::{PROVIDER_QUIRK, Schema, provider::Permission};
+use quorid_directory::{PROVIDER_QUIRK, Schema, providers::Permission};
 use quorid_service::{
     providers::{Preset, Settings},
     secret_fingerprint,

@@ -3,7 +3,7 @@
 use quorid_api::{
     AccountName, Client, Password, Receiver, proto::control_receiver_request::Control,
 };
-use quorid_directory::{Schema, WEBHOOK_ADDRESS, delivery::Protocol};
+use quorid_directory::{Schema, WEBHOOK_ADDRESS, provisioning::Protocol};
 use quorid_service::{
     deliveries::{check_secret, normal_header},
     secret_fingerprint,

@@ -4,7 +4,7 @@ use clap::{Args, builder::PossibleValuesParser};
 use quorid_directory::{
     AttributeNumber, SCIM_ADOPTS, SCIM_BRAKES_CREATION, SCIM_CLIENT_ID, SCIM_DELETES, SCIM_LACKS,
     SCIM_SCOPE, SCIM_TOKEN_ADDRESS, SCIM_USER_NAME, Schema,
-    delivery::{Feature, UserName},
+    provisioning::{Feature, UserName},
 };
 use quorid_presets::SCIM_PRESETS;
 

@@ -2,7 +2,7 @@
 
 use quorid_directory::{
     LOGIN_NAME, ObjectSelector,
-    provider::{Link, Step},
+    providers::{Link, Step},
 };
 use quorid_runtime::audit::AuditLine;
 

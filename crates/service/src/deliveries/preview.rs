@@ -2,7 +2,7 @@
 
 use quorid_directory::{
     ObjectId, ObjectSelector, Revision, SCIM_DELETES,
-    delivery::{CopyState, Protocol, Step, Wanted},
+    provisioning::{CopyState, Protocol, Step, Wanted},
 };
 use quorid_runtime::turns::{SEARCHES, turn};
 use quorid_storage::Fault;

@@ -9,8 +9,8 @@ use quorid_directory::{
     LOGOUT_NOTICE_ADDRESS, ObjectId, ObjectKind, ObjectSelector, ObjectView as _, Operation,
     RequestId, Revision, StateView as _, Time,
     access::{OpenTo, open_to},
-    delivery::{Checklist, CopyState, Line, Pause, Protocol, Question, Step, Tick, has_left},
     is_app,
+    provisioning::{Checklist, CopyState, Line, Pause, Protocol, Question, Step, Tick, has_left},
 };
 use quorid_node::IfNotLeader;
 use quorid_state::ReadView;

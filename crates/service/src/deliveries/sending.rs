@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, time::Duration};
 use quorid_directory::{
     ChangeRecord, DirectoryObject, FeatureLevel, HistoryRecord, LOGIN_NAME, MAIL, ObjectId,
     ObjectKind, ObjectView as _, Operation, Revision, StateView as _, Time,
-    delivery::{
+    provisioning::{
         Consequences, Item, Options, Plan, Receiver, ReceiverId, RemoteCopy, Report, Scope,
         ended_members, is_urgent,
     },

@@ -2,7 +2,7 @@
 
 use quorid_directory::{
     ObjectId, ObjectSelector, ObjectView as _, StateView as _, Time,
-    delivery::{Features, Options, Pause, Progress, ReceiverId},
+    provisioning::{Features, Options, Pause, Progress, ReceiverId},
 };
 use quorid_storage::Fault;
 use strum::IntoStaticStr;

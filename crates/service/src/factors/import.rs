@@ -4,7 +4,7 @@ use quorid_directory::{
     DirectoryObject, FORMER_SUBJECT, FeatureLevel, Import, ImportedAccount, ImportedCredentials,
     LoginName, NewTokenSpec, ObjectId, ObjectKind, ObjectSelector, ObjectView as _, Operation,
     PresentedToken, RequestId, TokenLabel, TokenPurpose, TokenScope,
-    provider::{Link, is_provider},
+    providers::{Link, is_provider},
 };
 use quorid_factors::{PasskeyAssertion, RegisteredPasskey, TotpSeed};
 use quorid_state::ReadView;

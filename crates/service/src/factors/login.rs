@@ -4,7 +4,7 @@ use quorid_directory::{
     AccountToken, DirectoryObject, DirectorySetting, FeatureLevel, LoginRequirement, NewTokenSpec,
     ObjectId, ObjectSelector, ObjectView as _, Operation, PresentedToken, Principal, Rejection,
     SecondFactorKind, SecondFactorLogin, SecondFactorProof, StateView as _, TokenId, TokenLabel,
-    TokenPurpose, TokenScope, has_second_factor, provider::Link,
+    TokenPurpose, TokenScope, has_second_factor, providers::Link,
 };
 use quorid_factors::{PasskeyAssertion, PasskeyChallenge, RecoveryCode, TotpSeed, is_totp_code};
 use subtle::ConstantTimeEq as _;

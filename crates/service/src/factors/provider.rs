@@ -3,7 +3,7 @@
 use quorid_directory::{
     DirectoryObject, ObjectView as _, Operation, Principal, ProviderLogin, Revision, TokenId,
     has_second_factor,
-    provider::{Link, Step},
+    providers::{Link, Step},
 };
 use zeroize::Zeroizing;
 

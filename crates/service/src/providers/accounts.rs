@@ -6,7 +6,7 @@ use quorid_directory::{
     AttributeEdit, AttributeSyntax, AttributeValue, DirectoryObject, FAMILY_NAME, FOLLOWS_CLAIM,
     FeatureLevel, GIVEN_NAME, LOGIN_NAME, LoginName, MAIL, OauthSyntax, ObjectId, ObjectView as _,
     PROVIDER_LINK, Principal, REAL_NAME, Rejection, Schema, SearchKey, is_privileged,
-    provider::{Link, Permission, Refusal, Step, followed_claims},
+    providers::{Link, Permission, Refusal, Step, followed_claims},
 };
 use quorid_oidc::provider::Identity;
 use quorid_state::ReadView;

@@ -2,7 +2,7 @@
 
 use quorid_directory::{
     APP_NAME, Action, DirectoryObject, ObjectId, ObjectSelector, ObjectView as _,
-    provider::{Step, bound_to, links},
+    providers::{Step, bound_to, links},
 };
 
 use super::Providers;

@@ -3,7 +3,7 @@
 use data_encoding::BASE64URL_NOPAD;
 use quorid_directory::{
     ObjectId, Principal, ProviderLogin, TokenId,
-    provider::{Link, Step},
+    providers::{Link, Step},
 };
 use quorid_oidc::provider::{Identity, Login, Tokens, github};
 use serde::{Deserialize, Serialize};

@@ -5,7 +5,7 @@ use quorid_directory::{
     ObjectKind, ObjectSelector, PROVIDER_ADMITS, PROVIDER_CLIENT_ID, PROVIDER_CREATES,
     PROVIDER_ISSUER, PROVIDER_KEYS, PROVIDER_LINK, PROVIDER_LINKS_BY, PROVIDER_PRESET,
     PROVIDER_QUIRK, PROVIDER_SCOPE, PROVIDER_TRUSTED_AMR, Schema,
-    provider::{Link, Permission, Step},
+    providers::{Link, Permission, Step},
 };
 use strum::IntoStaticStr;
 

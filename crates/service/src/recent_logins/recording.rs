@@ -2,7 +2,7 @@
 
 use quorid_directory::{
     DirectoryObject, ObjectId, ObjectView as _, PresentedToken, Rejection, TokenPurpose,
-    provider::Refusal,
+    providers::Refusal,
 };
 
 use super::{Interface, LoginFailure, LoginWay, Logins, table::Attempt};

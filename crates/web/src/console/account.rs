@@ -6,7 +6,7 @@ mod logins;
 
 use quorid_directory::{
     DEPARTMENT, DISABLED, DirectoryObject, MAIL, ObjectKind, ObjectSelector, REAL_NAME, Role,
-    has_second_factor, is_oauth_client, provider::is_provider,
+    has_second_factor, is_oauth_client, providers::is_provider,
 };
 use quorid_languages::Language;
 use quorid_service::{AllowedObjectActions, Reader, ServiceError};

@@ -3,7 +3,7 @@
 pub(super) mod actions;
 pub(super) mod receipt;
 
-use quorid_directory::{ObjectId, ObjectKind, ObjectSelector, delivery::Protocol};
+use quorid_directory::{ObjectId, ObjectKind, ObjectSelector, provisioning::Protocol};
 use quorid_plans::receiver::{ReceiverSpec, ScimOptions};
 use quorid_presets::SCIM_PRESETS;
 use quorid_service::{

@@ -1,7 +1,7 @@
 //! The page *Linked accounts*, on which people add and remove their links to providers.
 
 use http::{HeaderMap, StatusCode};
-use quorid_directory::{Rejection, provider::Refusal};
+use quorid_directory::{Rejection, providers::Refusal};
 use quorid_service::{ReadConsistency, ServiceError, providers::Intent};
 
 use super::{Reply, profile, visit::Visit};

@@ -1,7 +1,7 @@
 //! *My account*: what the directory has about the visitor, and the form for the part that everybody may change. Both are
 //! translated.
 
-use quorid_directory::{ObjectSelector, SchemaAttribute, WriteAccess, provider::has_link};
+use quorid_directory::{ObjectSelector, SchemaAttribute, WriteAccess, providers::has_link};
 use quorid_service::ServiceError;
 
 use super::{

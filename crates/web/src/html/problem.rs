@@ -4,7 +4,7 @@ use std::{fmt::Display, time::Duration};
 
 use http::StatusCode;
 use quorid_api::{Code, Reason, Rejected};
-use quorid_directory::{Rejection, WeakPasswordReason, delegation, provider::Refusal};
+use quorid_directory::{Rejection, WeakPasswordReason, delegation, providers::Refusal};
 use quorid_languages::Language;
 use quorid_passwords::PasswordHashingError;
 use quorid_plans::ErrorKind;

@@ -2,7 +2,7 @@
 
 use http::{HeaderMap, StatusCode};
 use percent_encoding::{AsciiSet, CONTROLS, percent_decode_str, utf8_percent_encode};
-use quorid_directory::provider::Refusal;
+use quorid_directory::providers::Refusal;
 use quorid_languages::Language;
 use quorid_service::{
     Caller, CurrentIssuer, SsoAvailability,

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use clap::{ArgGroup, Args};
 use quorid_api::{Receiver, proto::control_receiver_request::Control};
-use quorid_directory::delivery::Protocol;
+use quorid_directory::provisioning::Protocol;
 use quorid_plans::receiver::{ReceiverSpec, ScimOptions};
 use quorid_runtime::seams::{RandomByteSource as _, ThreadRandom};
 use quorid_service::deliveries::{check_secret, normal_header, webhook_secret};

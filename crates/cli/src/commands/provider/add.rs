@@ -10,7 +10,7 @@ use clap::{
     builder::{PossibleValue, PossibleValuesParser},
 };
 use quorid_api::{AccountName, AttributeEdit, ProviderSettings, Read, UpdateAccount};
-use quorid_directory::{PROVIDER_QUIRK, provider::Permission};
+use quorid_directory::{PROVIDER_QUIRK, providers::Permission};
 use quorid_formats::text::read_text;
 use quorid_plans::{names::Names, provider::find};
 use quorid_service::providers::{Preset, Quirk, redirect_uri};

@@ -6,7 +6,7 @@ use clap::Args;
 use futures_util::{TryStreamExt as _, stream};
 use quorid_api::{AccountName, Provider, ProviderSettings, Read};
 use quorid_directory::{
-    CONFIRMED_LOGIN_NAME, PROVIDER_QUIRK, SSH_PUBLIC_KEY, provider::Permission,
+    CONFIRMED_LOGIN_NAME, PROVIDER_QUIRK, SSH_PUBLIC_KEY, providers::Permission,
 };
 use quorid_plans::{names::Names, provider::find};
 use serde::Serialize;

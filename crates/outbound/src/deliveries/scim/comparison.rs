@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use quorid_directory::{
     ObjectId, Time,
-    delivery::{CopyState, Plan, Progress, Step, brakes},
+    provisioning::{CopyState, Plan, Progress, Step, brakes},
 };
 use tracing::{info, warn};
 

@@ -3,7 +3,7 @@
 use http::StatusCode;
 use quorid_directory::{
     ObjectId,
-    delivery::{Feature, Features},
+    provisioning::{Feature, Features},
 };
 use quorid_runtime::http_client::Client;
 use quorid_service::{DirectoryService, deliveries::Target};

@@ -1,7 +1,7 @@
 //! Changes a user or a group. The forms of the request are tried in turn until the receiver shows the result.
 
 use http::{Method, StatusCode};
-use quorid_directory::delivery::Feature;
+use quorid_directory::provisioning::Feature;
 use serde_json::{Map, Value, json};
 
 use super::{

@@ -6,7 +6,7 @@
 use http::{Method, StatusCode};
 use quorid_directory::{
     ObjectId,
-    delivery::{CopyChange, CopyState, Feature, Person, RemoteCopy, Step, Wanted},
+    provisioning::{CopyChange, CopyState, Feature, Person, RemoteCopy, Step, Wanted},
 };
 
 use super::{

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use quorid_directory::{
     DirectoryObject, ObjectId, Revision,
-    delivery::{CopyChange, CopyState, Feature, Item, Plan, RemoteCopy, Wanted},
+    provisioning::{CopyChange, CopyState, Feature, Item, Plan, RemoteCopy, Wanted},
 };
 use quorid_service::{Fault, deliveries::ReceiverView};
 use tracing::warn;

@@ -1,7 +1,7 @@
 //! Adds users to a group at a receiver, and removes them.
 
 use http::{Method, StatusCode};
-use quorid_directory::delivery::Feature;
+use quorid_directory::provisioning::Feature;
 use serde_json::{Value, json};
 
 use super::{

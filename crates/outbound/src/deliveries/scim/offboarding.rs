@@ -3,7 +3,7 @@
 use http::{Method, StatusCode};
 use quorid_directory::{
     ObjectId,
-    delivery::{CopyState, Feature, RemoteCopy},
+    provisioning::{CopyState, Feature, RemoteCopy},
 };
 
 use super::{

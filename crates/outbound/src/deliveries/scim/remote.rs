@@ -2,7 +2,7 @@
 
 use http::{Method, Request, StatusCode, header};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
-use quorid_directory::delivery::{Feature, Features, Options};
+use quorid_directory::provisioning::{Feature, Features, Options};
 use quorid_runtime::http_client::{Client, Error, Session};
 use quorid_service::deliveries::Target;
 use serde_json::{Value, json};

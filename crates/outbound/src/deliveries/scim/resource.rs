@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use quorid_directory::{ObjectId, delivery::Person};
+use quorid_directory::{ObjectId, provisioning::Person};
 use serde_json::{Value, json};
 
 use super::remote::Kind;

@@ -10,9 +10,8 @@ use std::{
 };
 
 use quorid_directory::{
-    ChangeRecord, ObjectId, PlantedBug, Revision, Time,
-    delivery::{CopyChange, CopyState, Feature, Item, RemoteCopy, Step, Wanted},
-    is_planted,
+    ChangeRecord, ObjectId, PlantedBug, Revision, Time, is_planted,
+    provisioning::{CopyChange, CopyState, Feature, Item, RemoteCopy, Step, Wanted},
 };
 use tokio::{sync::mpsc, time::sleep_until};
 use tracing::warn;

@@ -1,7 +1,7 @@
 //! Reads users and groups: by id, by a filter, or from the whole list.
 
 use http::StatusCode;
-use quorid_directory::{ObjectId, delivery::Feature};
+use quorid_directory::{ObjectId, provisioning::Feature};
 use serde_json::json;
 
 use super::{

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use quorid_directory::{
     AttributeValue, ChangeRecord, DirectoryWideChange, HistoryRecord, ObjectChangeKind, ObjectKind,
-    PasswordEffect, Revision, Time, delivery::is_urgent,
+    PasswordEffect, Revision, Time, provisioning::is_urgent,
 };
 use quorid_service::VisibleChange;
 use serde_json::{Map, Value, json};

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use quorid_api::{AccountName, Client, MemberName, Read};
-use quorid_directory::{AttributeNumber, DISABLED, ROLE, Role, delivery::brakes};
+use quorid_directory::{AttributeNumber, DISABLED, ROLE, Role, provisioning::brakes};
 
 use super::{Plan, Step};
 use crate::{

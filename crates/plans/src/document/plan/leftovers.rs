@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use quorid_api::{Client, Receiver};
-use quorid_directory::{EXTERNAL_ID, ROLE, SHARED_ROLE, Schema, delivery::Protocol};
+use quorid_directory::{EXTERNAL_ID, ROLE, SHARED_ROLE, Schema, provisioning::Protocol};
 
 use super::Wanted;
 use crate::{

@@ -4,7 +4,7 @@ use http::StatusCode;
 use quorid_api::{AccountName, Read};
 use quorid_directory::{
     AttributeEdit, EditAction, ObjectId, ObjectSelector, Revision,
-    delivery::{Control, Protocol},
+    provisioning::{Control, Protocol},
 };
 use quorid_plans::receiver::describe_findings;
 use quorid_service::{

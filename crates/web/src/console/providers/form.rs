@@ -1,6 +1,6 @@
 //! The form with the settings of a provider.
 
-use quorid_directory::provider::Permission;
+use quorid_directory::providers::Permission;
 use quorid_service::providers::{Preset, Quirk, Settings, Status};
 
 use super::Action;

@@ -1,0 +1,264 @@
+//! Invitations of persons who cannot log in yet. An invitation is a password link that the leader mails, and that holds
+//! for a week. `invitation.rs` is about the links for new operators instead.
+//!
+//! A client requests an invitation. The leader then issues a link, mails it, and reports the result. A new leader that
+//! finds no report issues another link. The earlier one stays valid, so it does not matter which mail a person opens.
+//!
+//! **Invariant:** a link's secret exists only in the leader's memory and in the mail. A link counts as made by the
+//! inviter, whose right the rules check again when they store it.
+
+mod rules;
+
+use std::fmt;
+
+pub(crate) use rules::follow_account;
+pub use rules::{cancellation_obstacle, invitation_obstacle};
+use strum::IntoStaticStr;
+
+use crate::{
+    authentication::token::{TokenId, TokenSecretDigest},
+    engine::command::ObjectSelector,
+    model::{ChangeMetadata, Revision, Time, id::ObjectId},
+};
+
+/// The invitation of an account. An account has at most one, which is removed with it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct AccountInvitation {
+    /// Id of the invited account.
+    pub account: ObjectId,
+    /// Mail address at the time of the request. The mail goes to no other one.
+    pub address: String,
+    /// Time, author and client address of the request. The links count as made by this author.
+    pub requested: ChangeMetadata,
+    /// Revision of the request.
+    pub revision: Revision,
+    /// Links that may have been mailed, the oldest first. Their tokens may have ended.
+    pub links: Vec<TokenId>,
+    /// Progress of the invitation.
+    pub state: InvitationState,
+}
+
+impl AccountInvitation {
+    /// Validity of a link, in ms.
+    pub const LIFETIME_MS: u64 = 7 * 24 * 60 * 60 * 1_000;
+    /// Maximum number of accounts in one command.
+    pub const BATCH_MAX: usize = 500;
+    /// Maximum number of valid links. A further one replaces the oldest.
+    pub const LINKS_MAX: usize = 4;
+    /// Number of mails with an unknown outcome after which no further one is sent (RFC 1047).
+    pub const UNKNOWN_MAX: usize = 3;
+}
+
+/// Progress of an invitation.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum InvitationState {
+    /// The mail is in the queue.
+    Waiting,
+    /// The mail server has not taken the mail, which is tried again.
+    Deferred {
+        /// Time of the last attempt.
+        time: Time,
+        /// Error of the last attempt.
+        reason: String,
+    },
+    /// The mail server has accepted the mail.
+    Sent {
+        /// Time of the delivery to the mail server.
+        time: Time,
+        /// Time at which the link in the mail expires.
+        expires: Time,
+    },
+    /// The invitation has ended without an answer.
+    Failed {
+        /// Time of the failure.
+        time: Time,
+        /// Cause of the failure.
+        reason: InvitationFailure,
+    },
+    /// The account has got a password or a passkey.
+    Answered {
+        /// Time of that change.
+        time: Time,
+        /// Revision of that change.
+        revision: Revision,
+    },
+}
+
+impl InvitationState {
+    /// The state without its details.
+    pub fn stage(&self) -> InvitationStage {
+        match self {
+            Self::Waiting => InvitationStage::Waiting,
+            Self::Deferred { .. } => InvitationStage::Deferred,
+            Self::Sent { .. } => InvitationStage::Sent,
+            Self::Failed { .. } => InvitationStage::Failed,
+            Self::Answered { .. } => InvitationStage::Answered,
+        }
+    }
+}
+
+/// An [`InvitationState`] without its details. Invitations are counted and listed by it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, IntoStaticStr)]
+#[allow(missing_docs, reason = "the states have the same names")]
+#[strum(serialize_all = "snake_case")]
+pub enum InvitationStage {
+    Waiting,
+    Deferred,
+    Sent,
+    Failed,
+    Answered,
+}
+
+impl InvitationStage {
+    /// Stages of invitations whose mail is still to be sent.
+    pub const QUEUED: [Self; 2] = [Self::Waiting, Self::Deferred];
+    /// Stages of invitations without an answer.
+    pub const UNANSWERED: [Self; 4] = [Self::Waiting, Self::Deferred, Self::Sent, Self::Failed];
+
+    /// Name of the stage in the API and in metrics.
+    pub fn as_str(self) -> &'static str {
+        self.into()
+    }
+
+    /// Finds a stage without an answer by its name.
+    pub fn parse_unanswered(name: &str) -> Option<Self> {
+        Self::UNANSWERED.into_iter().find(|it| it.as_str() == name)
+    }
+}
+
+/// Cause of an invitation's end.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum InvitationFailure {
+    /// The mail server has refused the address, or has confirmed none of several mails. The text says which.
+    Refused(String),
+    /// The account was disabled or has expired.
+    Inactive,
+    /// The account has lost the address.
+    AddressLost,
+    /// The author of the request may no longer set the account's password.
+    NotPermitted,
+    /// The mail was still in the queue of a backup that was restored.
+    Restored,
+}
+
+impl fmt::Display for InvitationFailure {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Refused(error) => error,
+            Self::Inactive => "the account was disabled or has expired",
+            Self::AddressLost => "the mail address was changed or removed",
+            Self::NotPermitted => "the inviter may no longer set this account's password",
+            Self::Restored => "a backup was restored before the mail was sent",
+        })
+    }
+}
+
+/// Reason why a request leaves out an account.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, IntoStaticStr)]
+#[strum(serialize_all = "snake_case")]
+pub enum InvitationObstacle {
+    /// There is no such account.
+    NotFound,
+    /// The account is a service.
+    NotPerson,
+    /// The account has a password or a passkey.
+    CanLogIn,
+    /// The account is disabled, expired or not valid yet.
+    Inactive,
+    /// The account has no mail address.
+    NoAddress,
+    /// The client may not set the account's password.
+    NotPermitted,
+    /// The mail is in the queue, or was sent and is not asked for again.
+    AlreadyInvited,
+    /// The account has no invitation to cancel.
+    NotInvited,
+}
+
+impl InvitationObstacle {
+    /// All obstacles.
+    pub const ALL: [Self; 8] = [
+        Self::NotFound,
+        Self::NotPerson,
+        Self::CanLogIn,
+        Self::Inactive,
+        Self::NoAddress,
+        Self::NotPermitted,
+        Self::AlreadyInvited,
+        Self::NotInvited,
+    ];
+
+    /// Name of the obstacle in the API.
+    pub fn as_str(self) -> &'static str {
+        self.into()
+    }
+}
+
+impl fmt::Display for InvitationObstacle {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::NotFound => "no such account",
+            Self::NotPerson => "not a person",
+            Self::CanLogIn => "can already log in",
+            Self::Inactive => "disabled, expired or not valid yet",
+            Self::NoAddress => "no mail address",
+            Self::NotPermitted => "has a role or is bound to a provider, so it needs an operator",
+            Self::AlreadyInvited => "already invited",
+            Self::NotInvited => "no open invitation",
+        })
+    }
+}
+
+/// A change of up to [`AccountInvitation::BATCH_MAX`] invitations. Accounts to which it does not apply are left out.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum InvitationStep {
+    /// Puts invitations into the queue.
+    Request {
+        /// The accounts to invite.
+        accounts: Vec<ObjectSelector>,
+        /// Whether accounts that were sent a mail get another one.
+        again: bool,
+    },
+    /// Removes invitations without an answer, and ends their links.
+    Cancel(Vec<ObjectSelector>),
+    /// Stores a link for each of these queued invitations. Only servers propose this step; clients cannot.
+    Issue(Vec<InvitationLink>),
+    /// Stores the results of mails. Only servers propose this step; clients cannot.
+    Report(Vec<InvitationDelivery>),
+}
+
+/// A link that the leader is about to mail.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct InvitationLink {
+    /// Id of the invited account.
+    pub account: ObjectId,
+    /// Id of the link's token.
+    pub id: TokenId,
+    /// Digest of the link's secret.
+    pub digest: TokenSecretDigest,
+}
+
+/// An attempt to mail a link.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct InvitationDelivery {
+    /// Id of the invited account.
+    pub account: ObjectId,
+    /// Id of the link's token.
+    pub link: TokenId,
+    /// Result of the attempt.
+    pub outcome: DeliveryOutcome,
+}
+
+/// Result of an attempt to mail a link, with the error as text for people.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum DeliveryOutcome {
+    /// The mail server has accepted the mail.
+    Accepted,
+    /// The mail server has refused the address.
+    Refused(String),
+    /// The mail was not delivered, and a later attempt may succeed.
+    Deferred(String),
+    /// The mail server has got the text, and has not answered. The mail may have arrived, and is tried again up to
+    /// [`AccountInvitation::UNKNOWN_MAX`].
+    Unknown(String),
+}

@@ -1,0 +1,356 @@
+//! Rules for requesting, sending and ending invitations.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::{
+    AccountInvitation, DeliveryOutcome, InvitationDelivery, InvitationFailure, InvitationLink,
+    InvitationObstacle, InvitationStage, InvitationState, InvitationStep,
+};
+use crate::{
+    authentication::{
+        factor::{LoginMethod, has_credential},
+        revocation::HolderName,
+        token::{AccountToken, TokenId, TokenLabel, TokenPurpose, TokenScope},
+    },
+    engine::{
+        command::{ObjectSelector, Principal},
+        event::{ObjectChangeKind, StateChangeEvent},
+        execute::{OperationExecution, RuleResult},
+        level::FeatureLevel,
+        view::{ObjectView, StateView},
+    },
+    model::{
+        ChangeAuthor, ChangeMetadata, Revision, Time,
+        object::{DirectoryObject, ObjectKind},
+        schema::MAIL,
+        value::AttributeValue,
+    },
+    permissions::{Action, authorize, may_set_password},
+};
+
+type Events<V> = Result<Vec<StateChangeEvent>, <V as ObjectView>::Error>;
+
+/// The reason why a client cannot invite an account; `None` if it can. With `again`, a sent mail is no reason.
+pub fn invitation_obstacle<V: StateView>(
+    view: &V,
+    now: Time,
+    principal: &Principal,
+    account: &DirectoryObject,
+    again: bool,
+) -> Result<Option<InvitationObstacle>, V::Error> {
+    let is_invited = |it: AccountInvitation| match it.state.stage() {
+        InvitationStage::Waiting | InvitationStage::Deferred => true,
+        InvitationStage::Sent => !again,
+        InvitationStage::Failed | InvitationStage::Answered => false,
+    };
+    Ok(if account.kind != ObjectKind::Person {
+        Some(InvitationObstacle::NotPerson)
+    } else if has_credential(account) {
+        Some(InvitationObstacle::CanLogIn)
+    } else if !account.may_log_in(now) {
+        Some(InvitationObstacle::Inactive)
+    } else if account.text(MAIL).is_empty() {
+        Some(InvitationObstacle::NoAddress)
+    } else if !may_make_link(view, now, principal, account)? {
+        Some(InvitationObstacle::NotPermitted)
+    } else if view.invitation(&account.id)?.is_some_and(is_invited) {
+        Some(InvitationObstacle::AlreadyInvited)
+    } else {
+        None
+    })
+}
+
+/// The reason why a client cannot cancel the invitation of an account; `None` if it can.
+pub fn cancellation_obstacle<V: StateView>(
+    view: &V,
+    now: Time,
+    principal: &Principal,
+    account: &DirectoryObject,
+) -> Result<Option<InvitationObstacle>, V::Error> {
+    let stage = view.invitation(&account.id)?.map(|it| it.state.stage());
+    Ok(if stage.is_none_or(|it| it == InvitationStage::Answered) {
+        Some(InvitationObstacle::NotInvited)
+    } else if !may_make_link(view, now, principal, account)? {
+        Some(InvitationObstacle::NotPermitted)
+    } else {
+        None
+    })
+}
+
+/// The event by which an invitation follows a change of its account, whichever operation made that change. The rules of
+/// the change itself have ended the links.
+pub(crate) fn follow_account<V: StateView>(
+    view: &V,
+    (time, revision): (Time, Revision),
+    change: ObjectChangeKind,
+    account: &DirectoryObject,
+) -> Result<Option<StateChangeEvent>, V::Error> {
+    if account.kind != ObjectKind::Person || change == ObjectChangeKind::Created {
+        return Ok(None);
+    }
+    let Some(invitation) = view.invitation(&account.id)? else {
+        return Ok(None);
+    };
+    if change == ObjectChangeKind::Deleted {
+        let account = account.id;
+        return Ok(Some(StateChangeEvent::InvitationRemoved { account }));
+    }
+    let state = match invitation.state.stage() {
+        InvitationStage::Answered => None,
+        _ if has_credential(account) => Some(InvitationState::Answered { time, revision }),
+        InvitationStage::Failed => None,
+        InvitationStage::Waiting | InvitationStage::Deferred | InvitationStage::Sent => {
+            account_failure(&invitation, account, time)
+                .map(|reason| InvitationState::Failed { time, reason })
+        }
+    };
+    Ok(state.map(|state| stored(invitation, state)))
+}
+
+impl<V: StateView> OperationExecution<'_, V> {
+    /// Executes a step for each of its accounts, once. The history gets no record.
+    pub(crate) fn change_invitations(self, step: &InvitationStep) -> RuleResult<V> {
+        let mut events = Vec::new();
+        match step {
+            InvitationStep::Request { accounts, again } => {
+                self.check_rights(Action::Invite)?;
+                for account in self.find_each(accounts)? {
+                    events.extend(self.request_invitation(&account, *again)?);
+                }
+            }
+            InvitationStep::Cancel(accounts) => {
+                self.check_rights(Action::Invite)?;
+                for account in self.find_each(accounts)? {
+                    events.extend(self.cancel_invitation(&account)?);
+                }
+            }
+            InvitationStep::Issue(links) => {
+                let (mut accounts, mut ids) = (BTreeSet::new(), BTreeSet::new());
+                for link in links.iter().take(AccountInvitation::BATCH_MAX) {
+                    if accounts.insert(link.account) && ids.insert(link.id) {
+                        events.extend(self.issue_link(link)?);
+                    }
+                }
+            }
+            InvitationStep::Report(deliveries) => {
+                let mut accounts = BTreeSet::new();
+                for delivery in deliveries.iter().take(AccountInvitation::BATCH_MAX) {
+                    if accounts.insert(delivery.account) {
+                        events.extend(self.store_delivery(delivery)?);
+                    }
+                }
+            }
+        }
+        Ok(self.directory_result(None, events))
+    }
+
+    fn find_each(&self, accounts: &[ObjectSelector]) -> Result<Vec<DirectoryObject>, V::Error> {
+        let mut found = BTreeMap::new();
+        for named in accounts.iter().take(AccountInvitation::BATCH_MAX) {
+            let account = named.find_in(self.view, |id| self.view.object(id))?;
+            found.extend(account.ok().map(|it| (it.id, it)));
+        }
+        Ok(found.into_values().collect())
+    }
+
+    fn request_invitation(&self, account: &DirectoryObject, again: bool) -> Events<V> {
+        let (view, now) = (self.view, self.stamp.time);
+        if invitation_obstacle(view, now, self.principal, account, again)?.is_some() {
+            return Ok(Vec::new());
+        }
+        let earlier = view.invitation(&account.id)?;
+        let invitation = AccountInvitation {
+            account: account.id,
+            address: account.text(MAIL).to_owned(),
+            requested: self.stamp.clone(),
+            revision: self.revision,
+            links: earlier.map(|it| it.links).unwrap_or_default(),
+            state: InvitationState::Waiting,
+        };
+        let event = StateChangeEvent::InvitationStored(Box::new(invitation));
+        Ok(vec![event])
+    }
+
+    fn cancel_invitation(&self, account: &DirectoryObject) -> Events<V> {
+        let obstacle = cancellation_obstacle(self.view, self.stamp.time, self.principal, account)?;
+        let (None, Some(invitation)) = (obstacle, self.view.invitation(&account.id)?) else {
+            return Ok(Vec::new());
+        };
+        let links = stored_links(self.view, &invitation)?;
+        let mut events: Vec<_> = links.iter().map(|it| removed(it.id)).collect();
+        let account = account.id;
+        events.push(StateChangeEvent::InvitationRemoved { account });
+        Ok(events)
+    }
+
+    /// Stores a link if the author of the request could still make it, and fails the invitation otherwise.
+    fn issue_link(&self, link: &InvitationLink) -> Events<V> {
+        let (view, time) = (self.view, self.stamp.time);
+        let invitation = view.invitation(&link.account)?.filter(is_queued);
+        let (Some(mut invitation), Some(account), None) = (
+            invitation,
+            view.object(&link.account)?,
+            view.token(&link.id)?,
+        ) else {
+            return Ok(Vec::new());
+        };
+        let is_entitled = is_still_entitled(view, time, &invitation.requested, &account)?;
+        let failure = account_failure(&invitation, &account, time)
+            .or((!is_entitled).then_some(InvitationFailure::NotPermitted));
+        if let Some(reason) = failure {
+            let failed = InvitationState::Failed { time, reason };
+            return Ok(vec![stored(invitation, failed)]);
+        }
+        let (mut ended, mut valid): (Vec<_>, Vec<_>) = stored_links(view, &invitation)?
+            .into_iter()
+            .partition(|it| it.is_expired(time));
+        let surplus = (valid.len() + 1).saturating_sub(AccountInvitation::LINKS_MAX);
+        ended.extend(valid.drain(..surplus));
+        invitation.links = valid.iter().map(|it| it.id).chain([link.id]).collect();
+        let token = link_token(link, &invitation.requested, time);
+        let mut events: Vec<_> = ended.iter().map(|it| removed(it.id)).collect();
+        events.push(StateChangeEvent::TokenStored(Box::new(token)));
+        events.push(StateChangeEvent::InvitationStored(Box::new(invitation)));
+        Ok(events)
+    }
+
+    /// Stores the result of a mail. A link that has not left the cluster is removed, so that retries displace none that has.
+    fn store_delivery(&self, delivery: &InvitationDelivery) -> Events<V> {
+        let invitation = self.view.invitation(&delivery.account)?;
+        let invitation = invitation.filter(|it| is_queued(it) && it.links.contains(&delivery.link));
+        let Some(mut invitation) = invitation else {
+            return Ok(Vec::new());
+        };
+        let (time, token) = (self.stamp.time, self.view.token(&delivery.link)?);
+        let deferred = |reason: &String| InvitationState::Deferred {
+            time,
+            reason: reason.clone(),
+        };
+        let (state, keeps_link) = match &delivery.outcome {
+            DeliveryOutcome::Accepted => {
+                let expires = token.as_ref().and_then(|it| it.expires).unwrap_or(time);
+                (InvitationState::Sent { time, expires }, true)
+            }
+            DeliveryOutcome::Refused(error) => {
+                let reason = InvitationFailure::Refused(error.clone());
+                (InvitationState::Failed { time, reason }, false)
+            }
+            DeliveryOutcome::Deferred(error) => (deferred(error), false),
+            DeliveryOutcome::Unknown(error) if has_mailed_enough(self.view, &invitation)? => {
+                let mails = AccountInvitation::UNKNOWN_MAX;
+                let reason = InvitationFailure::Refused(format!(
+                    "the mail server has confirmed none of {mails} mails, which may have arrived: {error}"
+                ));
+                (InvitationState::Failed { time, reason }, true)
+            }
+            DeliveryOutcome::Unknown(error) => (deferred(error), true),
+        };
+        let mut events = Vec::new();
+        if !keeps_link {
+            invitation.links.retain(|id| *id != delivery.link);
+            events.extend(token.map(|it| removed(it.id)));
+        }
+        events.push(stored(invitation, state));
+        Ok(events)
+    }
+}
+
+fn is_queued(invitation: &AccountInvitation) -> bool {
+    InvitationStage::QUEUED.contains(&invitation.state.stage())
+}
+
+/// Whether the mails of a queued invitation that may have arrived have reached their limit. Only these keep their links.
+fn has_mailed_enough<V: StateView>(
+    view: &V,
+    invitation: &AccountInvitation,
+) -> Result<bool, V::Error> {
+    if view.level()? < FeatureLevel::LIMITED_UNKNOWN_MAILS {
+        return Ok(false);
+    }
+    let mut links = stored_links(view, invitation)?;
+    links.retain(|link| link.created.time >= invitation.requested.time);
+    Ok(links.len() >= AccountInvitation::UNKNOWN_MAX)
+}
+
+fn may_make_link<V: StateView>(
+    view: &V,
+    now: Time,
+    principal: &Principal,
+    account: &DirectoryObject,
+) -> Result<bool, V::Error> {
+    let action = Action::CreateToken(account, TokenPurpose::PasswordLink);
+    Ok(authorize(view, now, principal, action)?.is_ok())
+}
+
+/// Whether the author of a request may still set the account's password. The session or token of the request may have
+/// ended since.
+fn is_still_entitled<V: StateView>(
+    view: &V,
+    now: Time,
+    request: &ChangeMetadata,
+    account: &DirectoryObject,
+) -> Result<bool, V::Error> {
+    match &request.actor {
+        ChangeAuthor::Unauthenticated => Ok(false),
+        ChangeAuthor::Operator(name) => {
+            let revoked = view.revoked_until(&HolderName::Operator(name.clone()))?;
+            Ok(revoked < Some(request.time))
+        }
+        ChangeAuthor::Account(author) => may_set_password(view, now, author, account),
+    }
+}
+
+/// The reason why an invitation cannot continue with the account as it is.
+fn account_failure(
+    invitation: &AccountInvitation,
+    account: &DirectoryObject,
+    now: Time,
+) -> Option<InvitationFailure> {
+    if !account.may_log_in(now) {
+        return Some(InvitationFailure::Inactive);
+    }
+    let address = AttributeValue::Text(invitation.address.clone());
+    (!account.has_address(&address)).then_some(InvitationFailure::AddressLost)
+}
+
+fn stored_links<V: StateView>(
+    view: &V,
+    invitation: &AccountInvitation,
+) -> Result<Vec<AccountToken>, V::Error> {
+    let tokens = invitation.links.iter().map(|id| view.token(id));
+    tokens.filter_map(Result::transpose).collect()
+}
+
+fn link_token(link: &InvitationLink, request: &ChangeMetadata, time: Time) -> AccountToken {
+    AccountToken {
+        id: link.id,
+        account: link.account,
+        purpose: TokenPurpose::PasswordLink,
+        scope: TokenScope::Write,
+        label: TokenLabel::default(),
+        digest: link.digest,
+        created: ChangeMetadata {
+            time,
+            ..request.clone()
+        },
+        expires: Some(time.after(AccountInvitation::LIFETIME_MS)),
+        used: None,
+        idle_max_ms: None,
+        grant: None,
+        api: None,
+        login: LoginMethod::Password,
+        credential: None,
+        epoch: Revision(0),
+    }
+}
+
+fn stored(invitation: AccountInvitation, state: InvitationState) -> StateChangeEvent {
+    StateChangeEvent::InvitationStored(Box::new(AccountInvitation {
+        state,
+        ..invitation
+    }))
+}
+
+fn removed(id: TokenId) -> StateChangeEvent {
+    StateChangeEvent::TokenRemoved { id }
+}

@@ -1,0 +1,176 @@
+//! Dormant accounts: persons who have not logged in for the time in the setting `dormant_after`.
+//!
+//! A warning stores `dormancy_deadline`, and the account is disabled then. Each step removes or sets that attribute, so an
+//! account that somebody enables again gets a new warning.
+//!
+//! **Invariant:** the leader only names accounts that may be dormant, and holds back if they are many. The rules decide
+//! on each: none is disabled without a stored warning, and no operator without another active one.
+
+use std::collections::BTreeSet;
+
+use crate::{
+    authentication::factor::has_credential,
+    engine::{
+        command::ObjectSelector,
+        execute::{
+            Execution, OperationExecution, RequestedObjectChanges, RuleResult, change, find,
+        },
+        view::StateView,
+    },
+    history::recorded::HistoryRecord,
+    model::{
+        Time,
+        edit::{AttributeEdit, EditAction},
+        id::ObjectId,
+        object::{DirectoryObject, ObjectKind, SearchKey, time_value, unix_ms},
+        schema::{DISABLED, DORMANCY_DEADLINE, NEVER_DORMANT, ROLE, VALID_FROM},
+        value::AttributeValue,
+    },
+    permissions::{Role, roles_of},
+    site::settings::DirectorySetting,
+};
+
+const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
+/// Time from the warning to the deadline.
+const GRACE_MS: u64 = 14 * DAY_MS;
+/// Number of members of each group that are searched for an active operator.
+const OPERATORS_MAX: usize = 256;
+
+/// The state of an account.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Dormancy {
+    /// It is in use, is exempt, or cannot log in anyway.
+    Unaffected,
+    /// It is dormant, and needs a warning.
+    Unwarned,
+    /// Its deadline has not passed.
+    Warned,
+    /// Its deadline has passed.
+    Due,
+    /// It has a warning that no longer applies.
+    Reprieved,
+}
+
+impl Dormancy {
+    /// Judges an object for a value of `dormant_after`.
+    pub fn judge<V: StateView>(
+        view: &V,
+        account: &DirectoryObject,
+        after_ms: u64,
+        now: Time,
+    ) -> Result<Self, V::Error> {
+        let is_dormant = is_unused(view, account, after_ms, now)?
+            && (!roles_of(view, &account.id)?.contains(&Role::Operator)
+                || has_active_operator(view, after_ms, now)?);
+        let Some(deadline) = account.dormancy_deadline() else {
+            return Ok(if is_dormant {
+                Self::Unwarned
+            } else {
+                Self::Unaffected
+            });
+        };
+        // With a short `dormant_after`, somebody who has heeded the warning can be dormant again before its deadline.
+        let warned = Time(deadline.0.saturating_sub(GRACE_MS));
+        Ok(
+            if !is_dormant || view.last_login(&account.id)? >= Some(warned.day()) {
+                Self::Reprieved
+            } else if now < deadline {
+                Self::Warned
+            } else {
+                Self::Due
+            },
+        )
+    }
+}
+
+impl DirectoryObject {
+    /// The time at which a dormant account is disabled; `None` without a warning.
+    pub fn dormancy_deadline(&self) -> Option<Time> {
+        self.texts(DORMANCY_DEADLINE).find_map(unix_ms).map(Time)
+    }
+}
+
+fn is_unused<V: StateView>(
+    view: &V,
+    account: &DirectoryObject,
+    after_ms: u64,
+    now: Time,
+) -> Result<bool, V::Error> {
+    if after_ms == 0
+        || account.kind != ObjectKind::Person
+        || !account.may_log_in(now)
+        || account.text(NEVER_DORMANT) == "true"
+    {
+        return Ok(false);
+    }
+    let valid_from = account.texts(VALID_FROM).find_map(unix_ms).map(Time);
+    let last_use = view
+        .last_login(&account.id)?
+        .max(valid_from)
+        .unwrap_or_default()
+        .max(account.created.time);
+    // Only the day of a login is known, so the time counts from its end.
+    Ok(last_use.day().after(DAY_MS).after(after_ms) <= now)
+}
+
+/// Whether some person is an operator without an end, can log in, and is not dormant.
+fn has_active_operator<V: StateView>(view: &V, after_ms: u64, now: Time) -> Result<bool, V::Error> {
+    let role = AttributeValue::Text(Role::Operator.as_str().to_owned());
+    let mut groups = view.indexed(&SearchKey::of(ROLE, &role))?;
+    let mut known = BTreeSet::new();
+    while let Some(group) = groups.pop() {
+        for id in view.members(&group, ObjectKind::Person, OPERATORS_MAX)? {
+            if let Some(person) = view.object(&id)?
+                && view.membership_end(&group, &id)?.is_none()
+                && person.may_log_in(now)
+                && person.expires() == Time::NEVER
+                && has_credential(&person)
+                && !is_unused(view, &person, after_ms, now)?
+            {
+                return Ok(true);
+            }
+        }
+        for inner in view.nested_groups(&group)? {
+            if view.membership_end(&group, &inner)?.is_none() && known.insert(inner) {
+                groups.push(inner);
+            }
+        }
+    }
+    Ok(false)
+}
+
+impl<V: StateView> OperationExecution<'_, V> {
+    /// Takes the step that an account needs now. A login since the leader's search counts.
+    pub(crate) fn follow_dormancy(self, account: ObjectId) -> RuleResult<V> {
+        let view = self.view;
+        let now = self.stamp.time;
+        let account = find(view, &ObjectSelector::AccountId(account))?;
+        let after_ms = view.setting(DirectorySetting::DormantAfter)?;
+        let end_warning = AttributeEdit {
+            attribute: DORMANCY_DEADLINE,
+            action: EditAction::Clear,
+        };
+        let dormancy = Dormancy::judge(view, &account, after_ms, now)?;
+        let edits = match dormancy {
+            Dormancy::Unaffected | Dormancy::Warned => return Ok(Execution::unchanged(account)),
+            Dormancy::Unwarned => {
+                // Rounded down, so that the day of the warning follows from it.
+                let deadline = Time(now.0 - now.0 % 1_000).after(GRACE_MS);
+                vec![AttributeEdit::set(DORMANCY_DEADLINE, time_value(deadline))]
+            }
+            Dormancy::Due => vec![
+                end_warning,
+                AttributeEdit::set(DISABLED, AttributeValue::Text("true".to_owned())),
+            ],
+            Dormancy::Reprieved => vec![end_warning],
+        };
+        let changes = RequestedObjectChanges::of_attributes(&edits);
+        let mut executed = change(view, self.revision, self.stamp, account, &changes)?;
+        if dormancy == Dormancy::Due
+            && let Some(HistoryRecord::Object(record)) = executed.record.as_deref_mut()
+        {
+            "the account is dormant".clone_into(&mut record.reason);
+        }
+        Ok(executed)
+    }
+}

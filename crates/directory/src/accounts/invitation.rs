@@ -1,0 +1,71 @@
+//! Accounts that wait for a new operator. The client library creates one with each link for a new operator, with a random
+//! password and names that the invited person replaces. If nobody uses the link, the account is deleted.
+
+use crate::{
+    authentication::token::TokenPurpose,
+    engine::{
+        command::ObjectSelector,
+        event::ObjectChangeKind,
+        execute::{OperationExecution, RuleResult, find},
+        level::FeatureLevel,
+        view::StateView,
+    },
+    model::{Time, id::ObjectId, object::DirectoryObject, schema::REAL_NAME},
+};
+
+/// Beginning of the login name of an account that waits for a new operator. Eight hexadecimal digits follow.
+pub const INVITED_LOGIN_NAME_PREFIX: &str = "operator-";
+const INVITED_REAL_NAME: &str = "New operator";
+/// Time that a client has to create the link after it has created the account, in ms.
+const LINK_CREATED_WITHIN_MS: u64 = 10 * 60 * 1_000;
+
+/// Whether an account was created for a new operator, and nobody can use it any more: it has its first names and
+/// password, has never logged in, was not just restored, and its link has expired or was revoked.
+pub fn is_unused_invitation<V: StateView>(
+    view: &V,
+    account: &DirectoryObject,
+    now: Time,
+) -> Result<bool, V::Error> {
+    let Some(password_version) = account
+        .password_version
+        .filter(|_| has_invited_names(account))
+    else {
+        return Ok(false);
+    };
+    let tokens = view.tokens_of(&account.id)?;
+    let has_ended = if tokens.is_empty() {
+        account.changed.time.after(LINK_CREATED_WITHIN_MS) <= now
+    } else {
+        tokens
+            .iter()
+            .all(|it| it.purpose == TokenPurpose::PasswordLink && it.is_expired(now))
+    };
+    Ok(has_ended
+        && view.level()? >= FeatureLevel::UNUSED_INVITATIONS
+        && view.last_login(&account.id)?.is_none()
+        && view
+            .change(account.version)?
+            .is_none_or(|it| it.done != ObjectChangeKind::Restored)
+        && view
+            .change(password_version)?
+            .is_some_and(|it| it.done == ObjectChangeKind::Created))
+}
+
+/// Whether an account still has the names with which it was created for a new operator.
+pub(crate) fn has_invited_names(account: &DirectoryObject) -> bool {
+    let digits = account.login_name().strip_prefix(INVITED_LOGIN_NAME_PREFIX);
+    account.text(REAL_NAME) == INVITED_REAL_NAME
+        && digits.is_some_and(|it| it.len() == 8 && it.bytes().all(|byte| byte.is_ascii_hexdigit()))
+}
+
+impl<V: StateView> OperationExecution<'_, V> {
+    /// Deletes the account of an unused invitation. Changes nothing if the account was used meanwhile.
+    pub(crate) fn delete_unused_invitation(self, account: ObjectId) -> RuleResult<V> {
+        let account = find(self.view, &ObjectSelector::AccountId(account))?;
+        if is_unused_invitation(self.view, &account, self.stamp.time)? {
+            self.delete(account)
+        } else {
+            Ok(self.directory_result(None, Vec::new()))
+        }
+    }
+}

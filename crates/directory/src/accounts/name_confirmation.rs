@@ -1,0 +1,107 @@
+//! Login names that a stranger has chosen, at a provider or in an open directory. Hosts may have a local account with such a
+//! name, so it gets no SSH keys until a manager has confirmed it.
+//!
+//! The attribute `confirmed_login_name` has the name itself, so a confirmation does not pass to the next one.
+
+use std::borrow::Cow;
+
+use crate::{
+    engine::{
+        command::Principal,
+        execute::{ExecutionError, reject},
+        level::FeatureLevel,
+        rejection::Rejection,
+        view::ObjectView,
+    },
+    model::{
+        ChangeAuthor,
+        edit::{AttributeEdit, EditAction},
+        object::DirectoryObject,
+        schema::{CONFIRMED_LOGIN_NAME, LOGIN_NAME, SSH_PUBLIC_KEY},
+    },
+    providers::{Refusal, creating_provider},
+};
+
+/// Whether a stranger may have chosen an account's login name, and no manager has confirmed it. Reads at most the account's
+/// creator. Always false below the feature level at which names can be confirmed.
+pub fn has_unconfirmed_name<O: ObjectView>(
+    objects: &O,
+    account: &DirectoryObject,
+) -> Result<bool, O::Error> {
+    Ok(account.text(CONFIRMED_LOGIN_NAME) != account.login_name()
+        && needs_confirmation(objects, account)?)
+}
+
+fn needs_confirmation<O: ObjectView>(
+    objects: &O,
+    account: &DirectoryObject,
+) -> Result<bool, O::Error> {
+    Ok(objects.level()? >= FeatureLevel::CONFIRMED_NAMES
+        && (account.is_vouched == Some(false) || creating_provider(objects, account)?.is_some()))
+}
+
+/// The edit that confirms the login name which `edits` set.
+pub(crate) fn confirmation(edits: &[AttributeEdit]) -> Option<AttributeEdit> {
+    let rename = edits.iter().rfind(|edit| {
+        edit.attribute == LOGIN_NAME
+            && matches!(edit.action, EditAction::Add(_) | EditAction::Replace(_))
+    })?;
+    let name = rename.action.values().first()?;
+    Some(AttributeEdit::set(CONFIRMED_LOGIN_NAME, name.clone()))
+}
+
+/// Adds the confirmation to authorized edits by which a manager renames an account that has keys or a confirmed name.
+pub(crate) fn confirm_rename<'a, O: ObjectView>(
+    objects: &O,
+    principal: &Principal,
+    account: &DirectoryObject,
+    edits: &'a [AttributeEdit],
+) -> Result<Cow<'a, [AttributeEdit]>, O::Error> {
+    let is_manager =
+        *principal != Principal::Unauthenticated && principal.account() != Some(account.id);
+    let is_trusted = !account.values(SSH_PUBLIC_KEY).is_empty()
+        || !account.values(CONFIRMED_LOGIN_NAME).is_empty();
+    if is_manager
+        && is_trusted
+        && let Some(confirmation) = confirmation(edits)
+        && confirmation.action.values() != account.values(LOGIN_NAME)
+        && needs_confirmation(objects, account)?
+    {
+        // It comes first, so that an explicit edit of the attribute overrides it.
+        return Ok(Cow::Owned([&[confirmation], edits].concat()));
+    }
+    Ok(Cow::Borrowed(edits))
+}
+
+/// Refuses a change that brings an SSH key and an unconfirmed name together. Keys from a lower feature level stay.
+pub(crate) fn check_ssh_keys<O: ObjectView>(
+    objects: &O,
+    author: &ChangeAuthor,
+    before: Option<&DirectoryObject>,
+    after: &DirectoryObject,
+) -> Result<(), ExecutionError<O::Error>> {
+    let keys = after.values(SSH_PUBLIC_KEY);
+    if keys.is_empty() || objects.level()? < FeatureLevel::CONFIRMED_NAMES {
+        return Ok(());
+    }
+    let unchanged = before.filter(|before| {
+        before.login_name() == after.login_name()
+            && keys
+                .iter()
+                .all(|key| before.values(SSH_PUBLIC_KEY).contains(key))
+    });
+    let is_refused = match unchanged {
+        Some(before) => {
+            has_unconfirmed_name(objects, after)? && !has_unconfirmed_name(objects, before)?
+        }
+        // In an open directory, a stranger can also edit an account without a password, which leaves no mark.
+        None if before.is_some() && *author == ChangeAuthor::Unauthenticated => {
+            after.text(CONFIRMED_LOGIN_NAME) != after.login_name()
+        }
+        None => has_unconfirmed_name(objects, after)?,
+    };
+    if is_refused {
+        return reject(Rejection::Provider(Refusal::UnconfirmedName));
+    }
+    Ok(())
+}

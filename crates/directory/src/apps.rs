@@ -1,0 +1,10 @@
+//! Apps and APIs: who has access, which flows a client may use, and what goes into its tokens.
+
+pub mod access;
+pub(crate) mod api;
+pub(crate) mod assertion;
+pub(crate) mod claim;
+pub mod client;
+pub(crate) mod grant;
+pub mod lifetime;
+pub(crate) mod sso;

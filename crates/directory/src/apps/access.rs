@@ -1,0 +1,321 @@
+//! The decision whether an account gets into an app or an API.
+//!
+//! **Invariant:** logins, tokens, introspection, deliveries, previews and reports all ask [`decide`], and have no rule of their own.
+//!
+//! **Invariant:** a stored or signed list of scopes is only an upper bound. [`decide`] reduces it at each use.
+
+mod applicant;
+pub mod entitlements;
+mod opening;
+pub mod report;
+pub mod timeline;
+
+use std::collections::BTreeMap;
+
+use crate::{
+    accounts::name_confirmation::has_unconfirmed_name,
+    apps::{
+        api::{called_apis, grants_scope, is_api},
+        claim::Subject,
+        client::{Flow, FlowRefusal, has_own_tokens},
+    },
+    authentication::factor::{LoginMethod, LoginRequirement},
+    engine::view::ObjectView,
+    model::{
+        Time,
+        id::ObjectId,
+        object::{AccountBar, DirectoryObject, ObjectKind},
+        schema::{API_SCOPE, NEEDS_CONFIRMED_NAME},
+    },
+};
+
+pub use applicant::{Applicant, Memberships};
+pub use opening::{EVERYBODY, GROUPS, OpenTo, open_to};
+pub(crate) use opening::{check_apps_of_deleted, keep_apps_closed, opening_groups};
+
+/// Stands for a login whose strength is checked later.
+pub const STRONGEST_LOGIN: LoginMethod = LoginMethod::Passkey;
+
+/// The service that an account wants to use, and the way in which it comes.
+#[derive(Debug, Clone, Copy)]
+pub enum Target<'a> {
+    /// A login to an app.
+    App {
+        /// The app's service account.
+        app: &'a DirectoryObject,
+        /// The flow of the login. SAML and proxies count as an authorization code.
+        flow: Flow,
+        /// The proof that the person has given.
+        login: LoginMethod,
+    },
+    /// A token for an API.
+    Api {
+        /// Audience of the token.
+        api: &'a DirectoryObject,
+        /// Service that gets the token.
+        client: &'a DirectoryObject,
+        /// The flow by which it gets the token.
+        flow: Flow,
+        /// The proof that the person has given; `None` for a machine.
+        login: Option<LoginMethod>,
+        /// The scopes that the token may have at most.
+        scopes: &'a [String],
+    },
+    /// A machine's token in Keycloak's format, which names no API. The groups of the service are for people.
+    Machine,
+    /// An active user at the SCIM receiver of this service. Disabling the service deactivates nobody there.
+    Receiver(&'a DirectoryObject),
+}
+
+/// The access that an account has.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Admission {
+    /// For each group that admits the account, the chain of groups that leads to it and lasts longest. A chain begins
+    /// with a direct group. There is none if the target is open to everybody.
+    pub paths: Vec<Vec<ObjectId>>,
+    /// The account's roles in an app or at an API, in order.
+    pub roles: Vec<String>,
+    /// The account's scopes at an API, among the wanted ones.
+    pub scopes: Vec<String>,
+    /// Whether a login needs a second factor.
+    pub needs_factor: bool,
+    /// The earliest known end of anything that the admission relies on, or [`Time::NEVER`].
+    pub until: Time,
+}
+
+/// Reason why an account does not get in.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+pub enum Refusal {
+    /// The account may not log in anywhere. At a receiver, nothing else keeps it out.
+    #[error("the account is disabled, has expired or is not valid yet")]
+    Barred(AccountBar),
+    /// The app, or the client of the API, is disabled.
+    #[error("the app is disabled, has expired or is not valid yet")]
+    ClientDisabled,
+    /// The client may not use the flow.
+    #[error(transparent)]
+    Flow(#[from] FlowRefusal),
+    /// The API is not among those of the client.
+    #[error("the client does not have the API in its calls_api")]
+    NotCalled,
+    /// The API is disabled or has expired.
+    #[error("the API is disabled")]
+    ApiDisabled,
+    /// A stranger has created or taken the account.
+    #[error("the account was created or got its password without a login")]
+    Stranger,
+    /// The target is open to its groups, and the account is in none of them.
+    #[error("the account is in none of the groups that may open it")]
+    NotInGroup,
+    /// The target knows people by their mail address, and the account has none.
+    #[error("the account has no mail address, by which it would be known there")]
+    NoSubject,
+    /// The target trusts login names, and the person has chosen theirs.
+    #[error("no manager has confirmed the login name, which the person chose")]
+    UnconfirmedName,
+    /// A service has logged in with a password, which the help desk can set.
+    #[error("a service gets tokens for an API only by its client secret or key")]
+    NoPerson,
+    /// The login had no second factor.
+    #[error("it needs a login with a second factor")]
+    SecondFactor,
+    /// The API has scopes, and the account has none of the wanted ones.
+    #[error("no group of the account grants one of the scopes")]
+    NoScope,
+}
+
+/// Decides whether an account gets in at this time. The outer error means that the state could not be read.
+pub fn decide<O: ObjectView>(
+    view: &O,
+    applicant: &Applicant,
+    target: Target<'_>,
+    now: Time,
+) -> Result<Result<Admission, Refusal>, O::Error> {
+    let factor = LoginRequirement::SecondFactor;
+    let (service, needs_factor) = match target {
+        Target::App { app, .. } => (
+            app,
+            factor.applies_at_app(view, &applicant.account.id, app)?,
+        ),
+        Target::Api { api, login, .. } => (api, login.is_some() && factor.is_set_by(api)),
+        Target::Machine => (&applicant.account, false),
+        Target::Receiver(app) => (app, false),
+    };
+    let case = Case {
+        applicant,
+        service,
+        open_to: open_to(view, service)?,
+        lacks_confirmation: service.text(NEEDS_CONFIRMED_NAME) == "true"
+            && has_unconfirmed_name(view, &applicant.account)?,
+        needs_factor,
+        now,
+    };
+    Ok(case.judge(target))
+}
+
+/// The facts on which a decision depends.
+struct Case<'a> {
+    applicant: &'a Applicant,
+    service: &'a DirectoryObject,
+    open_to: OpenTo,
+    lacks_confirmation: bool,
+    needs_factor: bool,
+    now: Time,
+}
+
+impl Case<'_> {
+    fn judge(&self, target: Target<'_>) -> Result<Admission, Refusal> {
+        match target {
+            Target::App { app, flow, login } => {
+                self.check_client(app, flow)?;
+                let mut admission = self.admit()?;
+                self.check_login(login)?;
+                self.add_roles(&mut admission);
+                admission.end_by(app.expires());
+                Ok(admission)
+            }
+            Target::Api {
+                api,
+                client,
+                flow,
+                login,
+                scopes,
+            } => {
+                self.check_client(client, flow)?;
+                let is_called = is_api(api) && called_apis(client).any(|id| id == api.id);
+                require(is_called, Refusal::NotCalled)?;
+                require(api.may_log_in(self.now), Refusal::ApiDisabled)?;
+                let mut admission = self.admit()?;
+                if let Some(login) = login {
+                    require(
+                        self.applicant.account.kind == ObjectKind::Person,
+                        Refusal::NoPerson,
+                    )?;
+                    self.check_login(login)?;
+                }
+                self.add_scopes(&mut admission, scopes)?;
+                self.add_roles(&mut admission);
+                admission.end_by(api.expires().min(client.expires()));
+                Ok(admission)
+            }
+            Target::Machine => {
+                self.check_client(self.service, Flow::ClientCredentials)?;
+                require(has_own_tokens(self.service), Refusal::NotCalled)?;
+                require(!self.applicant.is_stranger, Refusal::Stranger)?;
+                let mut admission = Admission::UNLIMITED;
+                self.add_roles(&mut admission);
+                admission.end_by(self.service.expires());
+                Ok(admission)
+            }
+            Target::Receiver(_) => {
+                let admission = self.admit()?;
+                self.check_account()?;
+                Ok(admission)
+            }
+        }
+    }
+
+    fn check_account(&self) -> Result<(), Refusal> {
+        let bar = self.applicant.account.bar(self.now);
+        bar.map_or(Ok(()), |bar| Err(Refusal::Barred(bar)))
+    }
+
+    /// Checks that the client may act for the account at all.
+    fn check_client(&self, client: &DirectoryObject, flow: Flow) -> Result<(), Refusal> {
+        require(client.may_log_in(self.now), Refusal::ClientDisabled)?;
+        self.check_account()?;
+        Ok(flow.check(client)?)
+    }
+
+    fn check_login(&self, login: LoginMethod) -> Result<(), Refusal> {
+        require(
+            !self.needs_factor || login.is_multi_factor(),
+            Refusal::SecondFactor,
+        )
+    }
+
+    /// Applies the rules that all targets share.
+    fn admit(&self) -> Result<Admission, Refusal> {
+        let account = &self.applicant.account;
+        require(!self.applicant.is_stranger, Refusal::Stranger)?;
+        let mut admission = Admission {
+            needs_factor: self.needs_factor,
+            until: account.expires(),
+            ..Admission::UNLIMITED
+        };
+        if let OpenTo::Groups(groups) = &self.open_to {
+            admission.rely_on(self.applicant, groups)?;
+        }
+        let lacks_mail = Subject::chosen_by(self.service) == Subject::Mail
+            && Subject::Mail.of(account).is_none();
+        require(!lacks_mail, Refusal::NoSubject)?;
+        require(!self.lacks_confirmation, Refusal::UnconfirmedName)?;
+        Ok(admission)
+    }
+
+    /// A role lasts as long as the last group that grants it. The scopes of an API are no roles.
+    fn add_roles(&self, admission: &mut Admission) {
+        let app = self.service;
+        let mut roles = BTreeMap::new();
+        for (name, until) in self.applicant.grants_at(app) {
+            if !app
+                .texts(API_SCOPE)
+                .any(|scope| grants_scope(app, name, scope))
+            {
+                let last_end = roles.entry(name).or_insert(until);
+                *last_end = until.max(*last_end);
+            }
+        }
+        for (role, until) in roles {
+            admission.roles.push(role.to_owned());
+            admission.end_by(until);
+        }
+    }
+
+    /// An API without scopes needs no grant.
+    fn add_scopes(&self, admission: &mut Admission, wanted: &[String]) -> Result<(), Refusal> {
+        let api = self.service;
+        let granted: Vec<_> = self.applicant.grants_at(api).collect();
+        let is_wanted = |scope: &&str| wanted.iter().any(|wanted| wanted == scope);
+        for scope in api.texts(API_SCOPE).filter(is_wanted) {
+            let grants = granted
+                .iter()
+                .filter(|(name, _)| grants_scope(api, name, scope));
+            if let Some(last_end) = grants.map(|(_, until)| *until).max() {
+                admission.scopes.push(scope.to_owned());
+                admission.end_by(last_end);
+            }
+        }
+        require(
+            !admission.scopes.is_empty() || api.values(API_SCOPE).is_empty(),
+            Refusal::NoScope,
+        )
+    }
+}
+
+impl Admission {
+    pub(crate) const UNLIMITED: Self = Self {
+        paths: Vec::new(),
+        roles: Vec::new(),
+        scopes: Vec::new(),
+        needs_factor: false,
+        until: Time::NEVER,
+    };
+
+    /// Needs a membership in one of these groups, which are in ascending order.
+    fn rely_on(&mut self, applicant: &Applicant, groups: &[ObjectId]) -> Result<(), Refusal> {
+        let own = applicant.among(groups);
+        let last_end = own.clone().map(|reach| reach.until).max();
+        self.end_by(last_end.ok_or(Refusal::NotInGroup)?);
+        self.paths = own.map(|reach| applicant.path(reach)).collect();
+        Ok(())
+    }
+
+    fn end_by(&mut self, end: Time) {
+        self.until = self.until.min(end);
+    }
+}
+
+fn require(condition: bool, otherwise: Refusal) -> Result<(), Refusal> {
+    if condition { Ok(()) } else { Err(otherwise) }
+}

@@ -1,0 +1,145 @@
+//! The scopes, shared roles and audiences that an account has in the tokens of a client, by Keycloak's rules.
+//!
+//! A group has at most one *shared role*: `/NAME` of the whole site, or `CLIENT/NAME`. Unlike a value of `grants`, it is
+//! for every client whose `role_filter` has it.
+//!
+//! A value may begin with a condition in brackets. That of a scope is a role, and any other is a scope.
+
+use std::collections::BTreeSet;
+
+use super::Applicant;
+use crate::{
+    apps::client::usual_id,
+    model::{
+        object::DirectoryObject,
+        schema::{DEFAULT_SCOPE, FIXED_ROLE, OPTIONAL_SCOPE, ROLE_FILTER, TOKEN_AUDIENCE},
+    },
+};
+
+/// Value of `role_filter` for all roles.
+pub const ALL_ROLES: &str = "*";
+/// Value of `token_audience` for the other clients whose roles a token has.
+pub const ROLE_OWNERS: &str = "{role_owners}";
+
+/// The content of a token for one account at one client.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Entitlements {
+    /// The client's default scopes and the requested optional ones, as far as the account's roles allow them.
+    pub scopes: BTreeSet<String>,
+    /// The shared roles that the client learns.
+    pub roles: BTreeSet<Role>,
+    /// The claim `aud`.
+    pub audiences: BTreeSet<String>,
+}
+
+/// A shared role.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Role {
+    /// Id of the client to which it belongs; `None` for a role of the whole site.
+    pub client: Option<String>,
+    /// Its name in tokens.
+    pub name: String,
+}
+
+impl Entitlements {
+    /// Decides them for an account that the client has admitted. `asked` has the scopes of the request.
+    pub fn new(applicant: &Applicant, client: &DirectoryObject, asked: &[String]) -> Self {
+        let held = applicant.shared_roles();
+        let has_role = |role: &str| held.iter().any(|held| held == role);
+        let optional = unconditional(client.texts(OPTIONAL_SCOPE), has_role)
+            .filter(|scope| asked.iter().any(|asked| asked == scope));
+        let scopes: BTreeSet<_> = unconditional(client.texts(DEFAULT_SCOPE), has_role)
+            .chain(optional)
+            .map(str::to_owned)
+            .collect();
+
+        let has_scope = |scope: &str| scopes.contains(scope);
+        let filter: Vec<_> = unconditional(client.texts(ROLE_FILTER), has_scope).collect();
+        let is_learnt = |role: &&str| filter.contains(&ALL_ROLES) || filter.contains(role);
+        let roles: BTreeSet<_> = held
+            .iter()
+            .map(String::as_str)
+            .filter(is_learnt)
+            .chain(unconditional(client.texts(FIXED_ROLE), has_scope))
+            .filter_map(Role::parse)
+            .collect();
+
+        let mut audiences: BTreeSet<_> = unconditional(client.texts(TOKEN_AUDIENCE), has_scope)
+            .map(str::to_owned)
+            .collect();
+        if audiences.remove(ROLE_OWNERS) {
+            let owners = roles.iter().filter_map(|role| role.client.clone());
+            audiences.extend(owners.filter(|id| id != usual_id(client)));
+        }
+        Self {
+            scopes,
+            roles,
+            audiences,
+        }
+    }
+
+    /// Decides them for a request with all optional scopes.
+    pub(super) fn widest(applicant: &Applicant, client: &DirectoryObject) -> Self {
+        let optional = unconditional(client.texts(OPTIONAL_SCOPE), |_| true);
+        Self::new(
+            applicant,
+            client,
+            &Vec::from_iter(optional.map(str::to_owned)),
+        )
+    }
+
+    /// The values that have no condition, or whose scope is granted, without their conditions.
+    pub fn select<'a>(
+        &self,
+        values: impl Iterator<Item = &'a str>,
+    ) -> impl Iterator<Item = &'a str> {
+        unconditional(values, |scope| self.scopes.contains(scope))
+    }
+}
+
+impl Role {
+    /// Parses a value of `shared_role`.
+    pub fn parse(text: &str) -> Option<Self> {
+        let (client, name) = text.split_once('/')?;
+        Some(Self {
+            client: (!client.is_empty()).then(|| unescape(client)),
+            name: name.to_owned(),
+        })
+    }
+
+    /// The value of `shared_role`.
+    pub fn text(&self) -> String {
+        let client = self.client.as_deref().unwrap_or_default();
+        format!("{}/{}", escape(client), self.name)
+    }
+}
+
+/// Prepares a client id or the name of a group for a text in which `/` separates the parts.
+pub fn escape(name: &str) -> String {
+    name.replace('%', "%25")
+        .replace('/', "%2F")
+        .replace('[', "%5B")
+}
+
+/// The reverse of [`escape`].
+pub fn unescape(text: &str) -> String {
+    text.replace("%5B", "[")
+        .replace("%2F", "/")
+        .replace("%25", "%")
+}
+
+/// Splits a value into its condition, if it has one, and the rest.
+pub fn split_condition(text: &str) -> (Option<&str>, &str) {
+    let parts = text.strip_prefix('[').and_then(|rest| rest.split_once(']'));
+    parts.map_or((None, text), |(condition, value)| (Some(condition), value))
+}
+
+fn unconditional<'a>(
+    values: impl Iterator<Item = &'a str>,
+    holds: impl Fn(&str) -> bool,
+) -> impl Iterator<Item = &'a str> {
+    values
+        .map(split_condition)
+        .filter(move |(condition, _)| condition.is_none_or(&holds))
+        .map(|(_, value)| value)
+}

@@ -1,0 +1,152 @@
+//! Whether an app or an API is open to everybody, or to its groups.
+//!
+//! **Invariant:** no change of a group opens a service to everybody. The command that takes its last group also
+//! sets `open_to=groups`, which only operators change.
+
+use std::collections::BTreeSet;
+
+use crate::{
+    apps::{api::is_api, sso::is_app},
+    engine::{
+        event::{ObjectChangeKind, StateChangeEvent},
+        execute::{ExecutionError, reject},
+        level::FeatureLevel,
+        rejection::Rejection,
+        view::{ObjectView, StateView},
+    },
+    groups::members::set_version,
+    history::change_record::{ChangeRecord, ClosedApp},
+    model::{
+        Revision,
+        id::ObjectId,
+        object::{DirectoryObject, ObjectKind, SchemaViolation, SearchKey},
+        schema::{OPEN_TO, OPENS_APP},
+        syntax::referenced,
+        value::AttributeValue,
+    },
+};
+
+/// Value of `open_to` for a service that every account may open.
+pub const EVERYBODY: &str = "everybody";
+/// Value of `open_to` for a service that only the members of its groups may open.
+pub const GROUPS: &str = "groups";
+
+/// The accounts to which an app or an API is open.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum OpenTo<G = ObjectId> {
+    /// Every account.
+    Everybody,
+    /// The members of these groups, at any depth. Without a group, nobody.
+    Groups(Vec<G>),
+}
+
+impl<G> OpenTo<G> {
+    /// Combines the `open_to` of a service with the groups that list it. Without a value, it is open until a group does.
+    pub fn new(stated: &str, groups: Vec<G>) -> Self {
+        if stated == EVERYBODY || stated.is_empty() && groups.is_empty() {
+            Self::Everybody
+        } else {
+            Self::Groups(groups)
+        }
+    }
+
+    /// The groups, if there are any.
+    pub fn groups(&self) -> &[G] {
+        match self {
+            Self::Everybody => &[],
+            Self::Groups(groups) => groups,
+        }
+    }
+}
+
+/// Reads to whom a service is open. Its groups are in ascending order.
+pub fn open_to<O: ObjectView>(view: &O, service: &DirectoryObject) -> Result<OpenTo, O::Error> {
+    Ok(OpenTo::new(
+        service.text(OPEN_TO),
+        opening_groups(view, &service.id)?,
+    ))
+}
+
+/// The groups that have a service in their `opens_app`, in ascending order.
+pub(crate) fn opening_groups<O: ObjectView>(
+    view: &O,
+    service: &ObjectId,
+) -> Result<Vec<ObjectId>, O::Error> {
+    view.indexed(&SearchKey::of(
+        OPENS_APP,
+        &AttributeValue::Text(service.to_string()),
+    ))
+}
+
+/// Sets `open_to=groups` at the services that would otherwise be open to everybody after a group has begun or ceased to
+/// list them, and adds them to the record. A deleted service gets it too, so that its restoration does not open it.
+pub(crate) fn keep_apps_closed<V: StateView>(
+    view: &V,
+    revision: Revision,
+    record: &mut ChangeRecord,
+) -> Result<Vec<StateChangeEvent>, V::Error> {
+    let mut events = Vec::new();
+    let Some(change) = record.attributes.get(&OPENS_APP) else {
+        return Ok(events);
+    };
+    // A restored group has listed its services before. One that is open to everybody was opened after that.
+    if view.level()? < FeatureLevel::STATED_ACCESS || record.done == ObjectChangeKind::Restored {
+        return Ok(events);
+    }
+    let [before, after] = [&change.before, &change.after]
+        .map(|apps| BTreeSet::from_iter(apps.iter().filter_map(referenced)));
+    for &id in before.symmetric_difference(&after) {
+        // The value of `open_to` with which the service must be closed.
+        let open = if after.contains(&id) {
+            EVERYBODY
+        } else if opening_groups(view, &id)? == [record.id] {
+            ""
+        } else {
+            continue;
+        };
+        if let Some(mut app) = view.object(&id)? {
+            if let Some(closed) = close(&mut app, open) {
+                record.closed_apps.push(closed);
+                set_version(&mut app, revision, record.stamp.clone());
+                events.push(StateChangeEvent::ObjectStored(app));
+            }
+        } else if let Some(mut tombstone) = view.tombstone(&id)?
+            && close(&mut tombstone.object, open).is_some()
+        {
+            events.push(StateChangeEvent::TombstoneRemoved { id });
+            events.push(StateChangeEvent::TombstoneStored(Box::new(tombstone)));
+        }
+    }
+    Ok(events)
+}
+
+fn close(app: &mut DirectoryObject, open: &str) -> Option<ClosedApp> {
+    if app.kind != ObjectKind::Service || app.text(OPEN_TO) != open {
+        return None;
+    }
+    let set = vec![AttributeValue::Text(GROUPS.to_owned())];
+    Some(ClosedApp {
+        app: app.id,
+        previous: app.version,
+        before: app.attributes.insert(OPEN_TO, set).unwrap_or_default(),
+    })
+}
+
+/// Refuses to delete the only group of an app or an API. That would lock everybody out, or below feature level 14 let
+/// everybody in.
+pub(crate) fn check_apps_of_deleted<V: StateView>(
+    view: &V,
+    deleted: &DirectoryObject,
+) -> Result<(), ExecutionError<V::Error>> {
+    for id in deleted.values(OPENS_APP).iter().filter_map(referenced) {
+        if let Some(app) = view.object(&id)?.filter(|app| is_app(app) || is_api(app))
+            && open_to(view, &app)?.groups() == [deleted.id]
+        {
+            return reject(Rejection::SchemaViolation {
+                attribute: view.schema().name(OPENS_APP),
+                violation: SchemaViolation::OnlyGroupOfApp,
+            });
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,370 @@
+//! Reports about access: who has it at one moment, who has gained or lost it in a period, and who would by a change.
+//!
+//! **Invariant:** a report has no rule of its own. It asks [`decide`](super::decide) over another view.
+//!
+//! A report is computed account by account, so that its caller can stop after any of them.
+//!
+//! A `Timeline` indexes the history after a revision in one pass, and gives a view for each later one. A `Draft` is the
+//! present with the events of some commands.
+//!
+//! **Invariant:** the history can undo every input of `access::decide`. A new one needs its case in `timeline.rs`,
+//! `draft.rs` and `report/changes.rs`.
+
+mod changes;
+mod effects;
+mod entries;
+
+use std::collections::BTreeSet;
+
+pub use self::changes::{Cause, Change, Direction};
+pub use self::effects::effects;
+use self::entries::Catalog;
+pub use self::entries::{Entry, Holder, Resource, ResourceKind};
+use super::{OpenTo, open_to, timeline::Moment};
+use crate::{
+    apps::{api::is_api, sso::is_app},
+    engine::{
+        command::ObjectSelector,
+        view::{ObjectView as _, StateView},
+    },
+    model::{
+        Time,
+        id::ObjectId,
+        object::{DirectoryObject, ObjectKind},
+        schema::{GRANTS, NEEDS_SECOND_FACTOR, OPENS_APP, ROLE, SHARED_ROLE},
+        syntax::referenced,
+    },
+    permissions::is_privileged,
+};
+
+/// The subject of a report.
+#[derive(Debug, Clone, Default)]
+pub struct Query {
+    /// The only account; `None` for all.
+    pub account: Option<ObjectSelector>,
+    /// The only app, API or group; `None` for all apps, APIs and roles.
+    pub resource: Option<ObjectSelector>,
+    /// Whether refusals are listed. Those of a group, and of one account at one service, always are.
+    pub with_refused: bool,
+    /// Lists only accounts that have a role, or can get one.
+    pub only_privileged: bool,
+    /// Lists only apps that their person has not opened on this day or later.
+    pub unused_since: Option<Time>,
+    /// Whether the report is about the present, for which the days of last use are known.
+    pub is_present: bool,
+}
+
+/// Reason why there is no report.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Obstacle {
+    /// No such object is known. A purge removes the name too.
+    Missing(ObjectSelector),
+    /// The object with this name exists now, but did not in the period.
+    Absent(String),
+    /// The account with this name is neither an app nor an API.
+    NoService(String),
+    /// An object that the report needs was purged. Reports from its deletion on are possible.
+    Purged {
+        /// Its kind.
+        kind: ObjectKind,
+        /// Its id.
+        id: ObjectId,
+        /// Time of its deletion.
+        deleted: Time,
+    },
+    /// A group that the report needs is older than the history, and can no longer be restored.
+    MembersUnknown {
+        /// Its name.
+        group: String,
+        /// Time of its deletion.
+        deleted: Time,
+    },
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Scope {
+    All,
+    Service(ObjectId),
+    Group(ObjectId),
+}
+
+/// Two moments of a timeline, which may be equal.
+struct Period<'a, V> {
+    first: Moment<'a, V>,
+    last: Moment<'a, V>,
+}
+
+/// A query over a period.
+pub struct Report<'a, V> {
+    query: Query,
+    period: Period<'a, V>,
+    account: Option<ObjectId>,
+    scope: Scope,
+    /// The services on which the scope depends.
+    services: BTreeSet<ObjectId>,
+    /// The catalog of the first moment.
+    catalog: Catalog<'a, V>,
+}
+
+/// The accounts that a report must examine.
+#[derive(Debug)]
+pub struct Candidates {
+    /// Includes all that have an entry or a change.
+    pub accounts: BTreeSet<ObjectId>,
+    /// Accounts and services that may belong in the report, and whose attributes were purged.
+    pub purged: Vec<ObjectId>,
+}
+
+impl<'a, V: StateView> Report<'a, V> {
+    /// Resolves a query for the period between two moments of one timeline. For a single moment, both are equal.
+    pub fn new(
+        query: Query,
+        first: Moment<'a, V>,
+        last: Moment<'a, V>,
+    ) -> Result<Result<Self, Obstacle>, V::Error> {
+        let period = Period { first, last };
+        let find = |selector: Option<&ObjectSelector>| {
+            selector.map_or(Ok(Ok(Vec::new())), |selector| period.find(selector))
+        };
+        let (account, versions) = match (
+            find(query.account.as_ref())?,
+            find(query.resource.as_ref())?,
+        ) {
+            (Ok(account), Ok(resource)) => (account.first().map(|account| account.id), resource),
+            (Err(obstacle), _) | (_, Err(obstacle)) => return Ok(Err(obstacle)),
+        };
+        let (scope, services) = match versions.last() {
+            None => (Scope::All, first.timeline.services().clone()),
+            Some(group) if group.kind == ObjectKind::Group => {
+                (Scope::Group(group.id), BTreeSet::new())
+            }
+            Some(api) if versions.iter().any(is_api) => {
+                (Scope::Service(api.id), first.timeline.services().clone())
+            }
+            Some(app) if versions.iter().any(is_app) => {
+                (Scope::Service(app.id), BTreeSet::from([app.id]))
+            }
+            Some(other) => return Ok(Err(Obstacle::NoService(other.name().to_owned()))),
+        };
+        let catalog = Catalog::new(first, scope, &services)?;
+        let report = Self {
+            query,
+            period,
+            account,
+            scope,
+            services,
+            catalog,
+        };
+        Ok(report.unknown_group(&versions)?.map_or(Ok(report), Err))
+    }
+
+    /// Finds the accounts to examine.
+    pub fn candidates(&self) -> Result<Candidates, V::Error> {
+        let timeline = self.period.first.timeline;
+        let groups = match self.scope {
+            Scope::All => OpenTo::Everybody,
+            Scope::Service(id) => self.period.open_to(&id)?,
+            Scope::Group(id) => OpenTo::Groups(vec![id]),
+        };
+        let mut accounts = match (self.account, &groups) {
+            (Some(account), _) => BTreeSet::from([account]),
+            (None, OpenTo::Everybody) => timeline.accounts()?,
+            (None, OpenTo::Groups(groups)) => {
+                timeline.accounts_within(groups.clone(), self.period.last.revision)?
+            }
+        };
+        let mut purged = Vec::new();
+        for (id, deletion) in timeline.deletions() {
+            if deletion.name.is_empty()
+                && (accounts.remove(id) || self.services.contains(id))
+                && !self.period.versions(id)?.is_empty()
+            {
+                purged.push(*id);
+            }
+        }
+        Ok(Candidates { accounts, purged })
+    }
+
+    /// The entries of an account at the first moment.
+    pub fn entries(&self, account: &ObjectId) -> Result<Vec<Entry>, V::Error> {
+        if self.query.only_privileged && !is_privileged(&self.period.first, account)? {
+            return Ok(Vec::new());
+        }
+        let with_refused = match self.scope {
+            Scope::All => self.query.with_refused,
+            Scope::Service(_) => self.query.with_refused || self.account.is_some(),
+            Scope::Group(_) => true,
+        };
+        let mut entries = self
+            .catalog
+            .entries(account, with_refused && self.account.is_some())?;
+        if self.query.only_privileged
+            && self.scope == Scope::All
+            && entries
+                .iter()
+                .all(|entry| entry.resource.kind != ResourceKind::Role)
+        {
+            entries.extend(self.catalog.reachable_role(account)?);
+        }
+        entries.retain(|entry| with_refused || entry.decision.is_ok());
+        let is_opened = |entry: &Entry| {
+            entry.resource.kind == ResourceKind::App && entry.holder.kind == ObjectKind::Person
+        };
+        if self.query.is_present
+            && let Some(checklist) = self.period.first.timeline.present.checklist(account)?
+        {
+            for entry in entries.iter_mut().filter(|entry| is_opened(entry)) {
+                entry.last_opened = entry
+                    .resource
+                    .id
+                    .and_then(|app| checklist.line(&app)?.last_opened);
+            }
+        }
+        if let Some(since) = self.query.unused_since {
+            entries.retain(|entry| is_opened(entry) && entry.last_opened < Some(since.day()));
+        }
+        Ok(entries)
+    }
+
+    /// Finds the last deleted group of the period without whose attributes or members the report would be a guess.
+    fn unknown_group(&self, resource: &[DirectoryObject]) -> Result<Option<Obstacle>, V::Error> {
+        let timeline = self.period.first.timeline;
+        let mut groups = Vec::from_iter(
+            timeline
+                .deletions()
+                .iter()
+                .filter(|(_, deletion)| deletion.kind == ObjectKind::Group),
+        );
+        groups.sort_by_key(|(_, deletion)| deletion.time);
+        for (&id, deletion) in groups.into_iter().rev() {
+            let deleted = deletion.time;
+            if self.period.versions(&id)?.is_empty() {
+                continue;
+            }
+            if deletion.name.is_empty() {
+                return Ok(Some(Obstacle::Purged {
+                    kind: deletion.kind,
+                    id,
+                    deleted,
+                }));
+            }
+            if !deletion.lacks_members {
+                continue;
+            }
+            for outer in timeline.groups_around(&id)?.iter().chain([&id]) {
+                if self
+                    .period
+                    .versions(outer)?
+                    .iter()
+                    .any(|group| self.depends_on(group, resource))
+                {
+                    return Ok(Some(Obstacle::MembersUnknown {
+                        group: deletion.name.clone(),
+                        deleted,
+                    }));
+                }
+            }
+        }
+        Ok(None)
+    }
+
+    /// Whether the members of a group may differ from other accounts in this report.
+    fn depends_on(&self, group: &DirectoryObject, resource: &[DirectoryObject]) -> bool {
+        let is_about = |name: &str| {
+            resource.is_empty()
+                || resource
+                    .iter()
+                    .any(|service| is_api(service) || service.name() == name)
+        };
+        self.scope == Scope::Group(group.id)
+            || !group.values(ROLE).is_empty()
+            || !group.values(SHARED_ROLE).is_empty()
+            || !group.values(NEEDS_SECOND_FACTOR).is_empty()
+            || group
+                .values(OPENS_APP)
+                .iter()
+                .filter_map(referenced)
+                .any(|app| self.services.contains(&app))
+            || group
+                .texts(GRANTS)
+                .filter_map(|grant| grant.split_once(':'))
+                .any(|(service, _)| is_about(service))
+    }
+}
+
+impl<'a, V: StateView> Period<'a, V> {
+    /// The first moment, and those after each change of an object.
+    fn moments(&self, id: &ObjectId) -> Vec<Moment<'a, V>> {
+        let edits = self
+            .first
+            .timeline
+            .edits(id)
+            .filter(|revision| *revision <= self.last.revision);
+        [self.first.revision]
+            .into_iter()
+            .chain(edits)
+            .map(|revision| Moment {
+                revision,
+                ..self.first
+            })
+            .collect()
+    }
+
+    fn versions(&self, id: &ObjectId) -> Result<Vec<DirectoryObject>, V::Error> {
+        self.moments(id)
+            .iter()
+            .filter_map(|moment| moment.object(id).transpose())
+            .collect()
+    }
+
+    /// The versions of the object that a selector means, at least one.
+    fn find(
+        &self,
+        selector: &ObjectSelector,
+    ) -> Result<Result<Vec<DirectoryObject>, Obstacle>, V::Error> {
+        let timeline = self.first.timeline;
+        for id in timeline.named(selector)? {
+            if let Some(deletion) = timeline
+                .deletions()
+                .get(&id)
+                .filter(|deletion| deletion.name.is_empty())
+            {
+                return Ok(Err(Obstacle::Purged {
+                    kind: deletion.kind,
+                    id,
+                    deleted: deletion.time,
+                }));
+            }
+            let versions = self.versions(&id)?;
+            if versions
+                .iter()
+                .any(|object| object.kind.is_account() == selector.kind().is_account())
+            {
+                return Ok(Ok(versions));
+            }
+        }
+        Ok(Err(
+            match selector.find_in(timeline.present, |id| timeline.present.object(id))? {
+                Ok(object) => Obstacle::Absent(object.name().to_owned()),
+                Err(_) => Obstacle::Missing(selector.clone()),
+            },
+        ))
+    }
+
+    /// All to whom a service was open at some time.
+    fn open_to(&self, id: &ObjectId) -> Result<OpenTo, V::Error> {
+        let mut groups = Vec::new();
+        for moment in self.moments(id) {
+            if let Some(service) = moment
+                .shared(id)?
+                .filter(|service| is_app(service) || is_api(service))
+            {
+                match open_to(&moment, &service)? {
+                    OpenTo::Everybody => return Ok(OpenTo::Everybody),
+                    OpenTo::Groups(further) => groups.extend(further),
+                }
+            }
+        }
+        Ok(OpenTo::Groups(groups))
+    }
+}

@@ -1,0 +1,420 @@
+//! The access of one account at one moment: [`decide`] for each app, and for each way to an API.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
+
+use strum::IntoStaticStr;
+
+use super::Scope;
+use crate::{
+    apps::{
+        access::{
+            Admission, Applicant, OpenTo, Refusal, STRONGEST_LOGIN, Target, decide,
+            entitlements::Entitlements, open_to, timeline::Moment,
+        },
+        api::{called_apis, exchangeable_scopes, is_api},
+        client::Flow,
+        sso::is_app,
+    },
+    authentication::factor::{LoginRequirement, has_second_factor},
+    engine::view::StateView,
+    model::{
+        Time,
+        id::ObjectId,
+        object::{DirectoryObject, ObjectKind},
+        schema::{API_SCOPE, REAL_NAME},
+    },
+    permissions::{Role, is_held_by_stranger, own_roles},
+};
+
+/// The access of an account to one thing. Names are those of its time.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Entry {
+    /// The person or the machine.
+    pub holder: Holder,
+    /// The thing to which it has access.
+    pub resource: Resource,
+    /// The access, or the reason against it.
+    pub decision: Result<Admission, Refusal>,
+    /// The names of the groups in [`Admission::paths`].
+    pub paths: Vec<Vec<String>>,
+    /// The names of the clients by which the account reaches an API.
+    pub clients: BTreeSet<String>,
+    /// The day on which the person last opened the app. Only a report about the present has it.
+    pub last_opened: Option<Time>,
+}
+
+/// An account in a report.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Holder {
+    /// Its id.
+    pub id: ObjectId,
+    /// A person or a service.
+    pub kind: ObjectKind,
+    /// Its login name.
+    pub login_name: String,
+    /// Empty for a service.
+    pub real_name: String,
+    /// Whether it has a passkey or an authenticator app.
+    pub has_factor: bool,
+}
+
+/// A thing to which accounts have access.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Resource {
+    /// Its kind. A service that is an app and an API counts as both.
+    pub kind: ResourceKind,
+    /// `None` for a role.
+    pub id: Option<ObjectId>,
+    /// Its name.
+    pub name: String,
+}
+
+/// The kinds of things in a report.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, IntoStaticStr)]
+#[strum(serialize_all = "snake_case")]
+pub enum ResourceKind {
+    /// People log in to it.
+    App,
+    /// It accepts access tokens.
+    Api,
+    /// A [`Role`] in the directory itself.
+    Role,
+    /// The membership in a group, at any depth.
+    Group,
+}
+
+impl Resource {
+    fn new(kind: ResourceKind, object: &DirectoryObject) -> Self {
+        Self {
+            kind,
+            id: Some(object.id),
+            name: object.name().to_owned(),
+        }
+    }
+
+    /// Whether both are the same thing, which may have been renamed.
+    pub(super) fn is(&self, other: &Self) -> bool {
+        self.kind == other.kind
+            && self.id == other.id
+            && (self.id.is_some() || self.name == other.name)
+    }
+}
+
+/// The services of a scope at one moment.
+pub(super) struct Catalog<'a, V> {
+    pub(super) moment: Moment<'a, V>,
+    scope: Scope,
+    services: BTreeMap<ObjectId, (Rc<DirectoryObject>, OpenTo)>,
+}
+
+/// A way in which a client gets tokens for an account.
+#[derive(Clone)]
+struct Call<'a> {
+    client: &'a DirectoryObject,
+    flow: Flow,
+    /// The access to the client itself. An exchange is limited by its scopes.
+    source: Admission,
+}
+
+impl<'a, V: StateView> Catalog<'a, V> {
+    /// `ids` must include the clients of the APIs in the scope.
+    pub(super) fn new(
+        moment: Moment<'a, V>,
+        scope: Scope,
+        ids: &BTreeSet<ObjectId>,
+    ) -> Result<Self, V::Error> {
+        let mut services = BTreeMap::new();
+        for id in ids {
+            if let Some(service) = moment.shared(id)? {
+                let open_to = open_to(&moment, &service)?;
+                services.insert(*id, (service, open_to));
+            }
+        }
+        Ok(Self {
+            moment,
+            scope,
+            services,
+        })
+    }
+
+    /// The entries of an account. With `explains`, also those for services that none of its groups opens.
+    pub(super) fn entries(
+        &self,
+        account: &ObjectId,
+        explains: bool,
+    ) -> Result<Vec<Entry>, V::Error> {
+        let timeline = self.moment.timeline;
+        // The record of a new end does not say whether its member is a group.
+        let Some(account) = self
+            .moment
+            .read(account)?
+            .filter(|object| object.kind.is_account())
+        else {
+            return Ok(Vec::new());
+        };
+        let mut applicant = Applicant::read(&self.moment, account, self.moment.time)?;
+        applicant.is_stranger |=
+            timeline.is_open && is_held_by_stranger(timeline.present, &applicant.account)?;
+        let mut entries = self.of_services(&applicant, explains)?;
+        match self.scope {
+            Scope::All => entries.extend(self.of_roles(&applicant)?),
+            Scope::Service(id) => entries.retain(|entry| entry.resource.id == Some(id)),
+            Scope::Group(id) => {
+                if let Some(group) = self.moment.shared(&id)? {
+                    entries.extend(self.of_groups(
+                        &applicant,
+                        Resource::new(ResourceKind::Group, &group),
+                        &[id],
+                    )?);
+                }
+            }
+        }
+        Ok(entries)
+    }
+
+    /// The entry of a privileged account that has no role at this moment.
+    pub(super) fn reachable_role(&self, account: &ObjectId) -> Result<Option<Entry>, V::Error> {
+        let resource = Resource {
+            kind: ResourceKind::Role,
+            id: None,
+            name: "(may join or owns a privileged group)".to_owned(),
+        };
+        let account = self
+            .moment
+            .read(account)?
+            .filter(|account| account.may_log_in(self.moment.time));
+        account
+            .map(|account| self.entry(&account, resource, Ok(Admission::UNLIMITED)))
+            .transpose()
+    }
+
+    fn of_services(&self, applicant: &Applicant, explains: bool) -> Result<Vec<Entry>, V::Error> {
+        let account = &applicant.account;
+        let is_person = account.kind == ObjectKind::Person;
+        let mut entries = Vec::new();
+        let mut calls = vec![Call {
+            client: account,
+            flow: Flow::ClientCredentials,
+            source: Admission::UNLIMITED,
+        }];
+        let mut apis = Vec::new();
+        for (service, open_to) in self.services.values() {
+            if !explains
+                && *open_to != OpenTo::Everybody
+                && applicant.among(open_to.groups()).next().is_none()
+            {
+                continue;
+            }
+            apis.extend(is_api(service).then_some(service));
+            // A service gets a session only by a password.
+            if !is_app(service) || !is_person && account.password_version.is_none() {
+                continue;
+            }
+            let flow = Flow::for_login(service);
+            let target = Target::App {
+                app: service,
+                flow,
+                login: STRONGEST_LOGIN,
+            };
+            let mut decision = decide(&self.moment, applicant, target, self.moment.time)?;
+            if let Ok(admission) = &mut decision {
+                let shared = Entitlements::widest(applicant, service).roles;
+                admission
+                    .roles
+                    .extend(shared.iter().map(|role| role.text()));
+            }
+            if is_person && let Ok(source) = decision.clone() {
+                calls.push(Call {
+                    client: service,
+                    flow,
+                    source,
+                });
+            }
+            entries.push(self.entry(
+                account,
+                Resource::new(ResourceKind::App, service),
+                decision,
+            )?);
+        }
+        let mut reached = self.of_apis(applicant, calls)?;
+        for api in apis {
+            if let Some(entry) = reached.remove(&api.id) {
+                entries.push(entry);
+            } else if explains || is_person {
+                let refusal = account
+                    .bar(self.moment.time)
+                    .map_or(Refusal::NotCalled, Refusal::Barred);
+                entries.push(self.entry(
+                    account,
+                    Resource::new(ResourceKind::Api, api),
+                    Err(refusal),
+                )?);
+            }
+        }
+        Ok(entries)
+    }
+
+    /// Follows the calls, and the exchanges of their tokens. An API gets one entry for all ways to it.
+    fn of_apis<'c>(
+        &'c self,
+        applicant: &Applicant,
+        mut calls: Vec<Call<'c>>,
+    ) -> Result<BTreeMap<ObjectId, Entry>, V::Error> {
+        let login = (applicant.account.kind == ObjectKind::Person).then_some(STRONGEST_LOGIN);
+        let mut entries = BTreeMap::<ObjectId, Entry>::new();
+        let mut tokens = BTreeSet::new();
+        while let Some(Call {
+            client,
+            flow,
+            source,
+        }) = calls.pop()
+        {
+            for (api, _) in called_apis(client).filter_map(|id| self.services.get(&id)) {
+                let scopes = if flow == Flow::TokenExchange {
+                    exchangeable_scopes(client, &source.scopes, api)
+                } else {
+                    api.texts(API_SCOPE).map(str::to_owned).collect()
+                };
+                let target = Target::Api {
+                    api,
+                    client,
+                    flow,
+                    login,
+                    scopes: &scopes,
+                };
+                let mut decision = decide(&self.moment, applicant, target, self.moment.time)?;
+                if let Ok(admission) = &mut decision {
+                    admission.end_by(source.until);
+                    admission.needs_factor |= source.needs_factor;
+                    if tokens.insert((
+                        api.id,
+                        admission.scopes.clone(),
+                        admission.until,
+                        admission.needs_factor,
+                    )) {
+                        calls.push(Call {
+                            client: api,
+                            flow: Flow::TokenExchange,
+                            source: admission.clone(),
+                        });
+                    }
+                }
+                let mut entry = self.entry(
+                    &applicant.account,
+                    Resource::new(ResourceKind::Api, api),
+                    decision,
+                )?;
+                entry
+                    .clients
+                    .extend(entry.decision.is_ok().then(|| client.name().to_owned()));
+                if let Some(other) = entries.remove(&api.id) {
+                    entry.merge(other);
+                }
+                entries.insert(api.id, entry);
+            }
+        }
+        Ok(entries)
+    }
+
+    fn of_roles(&self, applicant: &Applicant) -> Result<Vec<Entry>, V::Error> {
+        let mut granting = BTreeMap::<Role, Vec<ObjectId>>::new();
+        for id in BTreeSet::from_iter(applicant.group_ids()) {
+            for role in self
+                .moment
+                .shared(&id)?
+                .as_deref()
+                .into_iter()
+                .flat_map(own_roles)
+            {
+                granting.entry(role).or_default().push(id);
+            }
+        }
+        let mut entries = Vec::new();
+        for (role, groups) in granting {
+            let resource = Resource {
+                kind: ResourceKind::Role,
+                id: None,
+                name: role.as_str().to_owned(),
+            };
+            entries.extend(self.of_groups(applicant, resource, &groups)?);
+        }
+        Ok(entries)
+    }
+
+    /// The entry for what a membership in one of these groups gives by itself.
+    fn of_groups(
+        &self,
+        applicant: &Applicant,
+        resource: Resource,
+        groups: &[ObjectId],
+    ) -> Result<Option<Entry>, V::Error> {
+        let account = &applicant.account;
+        let mut admission = Admission {
+            until: account.expires(),
+            ..Admission::UNLIMITED
+        };
+        if admission.rely_on(applicant, groups).is_err() {
+            return Ok(None);
+        }
+        admission.needs_factor =
+            LoginRequirement::SecondFactor.applies_to(&self.moment, &account.id)?;
+        let mut entry = self.entry(account, resource, Ok(admission))?;
+        if let Some(bar) = account.bar(self.moment.time) {
+            entry.decision = Err(Refusal::Barred(bar));
+        }
+        Ok(Some(entry))
+    }
+
+    fn entry(
+        &self,
+        account: &DirectoryObject,
+        resource: Resource,
+        mut decision: Result<Admission, Refusal>,
+    ) -> Result<Entry, V::Error> {
+        let mut paths = Vec::new();
+        if let Ok(admission) = &mut decision {
+            admission.scopes.sort();
+            for path in &admission.paths {
+                let mut names = Vec::new();
+                for id in path {
+                    names.extend(self.moment.shared(id)?.map(|group| group.name().to_owned()));
+                }
+                paths.push(names);
+            }
+        }
+        let holder = Holder {
+            id: account.id,
+            kind: account.kind,
+            login_name: account.login_name().to_owned(),
+            real_name: account.text(REAL_NAME).to_owned(),
+            has_factor: has_second_factor(account),
+        };
+        Ok(Entry {
+            holder,
+            resource,
+            decision,
+            paths,
+            clients: BTreeSet::new(),
+            last_opened: None,
+        })
+    }
+}
+
+impl Entry {
+    /// Adds another way to the same API.
+    fn merge(&mut self, other: Self) {
+        let Ok(own) = &mut self.decision else {
+            *self = other;
+            return;
+        };
+        if let Ok(further) = other.decision {
+            own.scopes.extend(further.scopes);
+            own.scopes.sort();
+            own.scopes.dedup();
+            own.until = own.until.max(further.until);
+            own.needs_factor &= further.needs_factor;
+            self.clients.extend(other.clients);
+        }
+    }
+}

@@ -1,0 +1,252 @@
+//! The directory at earlier revisions: the present with the later records of the history undone.
+//!
+//! One pass over the records makes an index of revisions and memberships. Objects are reconstructed when they are read.
+
+mod memberships;
+mod moment;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use self::memberships::Events;
+pub use self::moment::Moment;
+use crate::{
+    engine::{
+        command::ObjectSelector, event::ObjectChangeKind, level::FeatureLevel, view::StateView,
+    },
+    history::{
+        change_record::ChangeRecord,
+        recorded::{DirectoryWideChange, HistoryRecord, SettingDiff},
+    },
+    model::{
+        Revision, Time,
+        id::ObjectId,
+        object::{ObjectKind, SearchKey},
+        schema::OPENS_APP,
+        syntax::referenced,
+    },
+};
+
+/// Number of objects that are in memory together while all accounts are listed.
+const STEP: usize = 1_000;
+
+/// The changes that follow a revision.
+#[derive(Default)]
+pub struct Index {
+    /// Revisions that have changed an object, or the groups that open it. Changes of members alone are left out.
+    edits: Vec<(ObjectId, Revision)>,
+    memberships: Events,
+    /// Groups that have had a value.
+    former_values: BTreeMap<SearchKey, BTreeSet<ObjectId>>,
+    services: BTreeSet<ObjectId>,
+    deletions: BTreeMap<ObjectId, Deletion>,
+    settings: Vec<(Revision, SettingDiff)>,
+    /// The level before each raise.
+    levels: Vec<(Revision, FeatureLevel)>,
+}
+
+/// An object that was deleted. It may have been restored since.
+pub(super) struct Deletion {
+    pub(super) kind: ObjectKind,
+    /// Empty if the object was purged.
+    pub(super) name: String,
+    /// Time of the last deletion.
+    pub(super) time: Time,
+    /// Whether neither the state nor the history has all that were members of this group.
+    pub(super) lacks_members: bool,
+    revisions: Vec<Revision>,
+}
+
+impl Index {
+    /// Adds the next record.
+    pub fn add(&mut self, revision: Revision, record: &HistoryRecord) {
+        match record {
+            HistoryRecord::Object(record) => self.add_change(revision, record),
+            HistoryRecord::Directory(record) => match &record.change {
+                DirectoryWideChange::Settings(changes) => {
+                    self.settings
+                        .extend(changes.iter().map(|change| (revision, *change)));
+                }
+                DirectoryWideChange::LevelRaised { before, .. } => {
+                    self.levels.push((revision, *before))
+                }
+                DirectoryWideChange::AttributeDefined(_)
+                | DirectoryWideChange::NameFreed { .. }
+                | DirectoryWideChange::Revoked(_)
+                | DirectoryWideChange::SsoConfigured { .. } => {}
+            },
+        }
+    }
+
+    /// Approximate size in memory.
+    pub fn bytes(&self) -> usize {
+        size_of_val(self.edits.as_slice()) + self.memberships.bytes()
+    }
+
+    fn add_change(&mut self, revision: Revision, record: &ChangeRecord) {
+        self.memberships.add(revision, record, |_, _| true);
+        if record.kind.is_account()
+            || record.done != ObjectChangeKind::Changed
+            || !record.attributes.is_empty()
+        {
+            self.edits.push((record.id, revision));
+        }
+        let apps = record.attributes.get(&OPENS_APP).into_iter();
+        let listed = apps
+            .flat_map(|apps| apps.before.iter().chain(&apps.after))
+            .filter_map(referenced);
+        let closed = record.closed_apps.iter().map(|closed| closed.app);
+        self.edits
+            .extend(listed.chain(closed).map(|app| (app, revision)));
+        match record.kind {
+            ObjectKind::Person => {}
+            ObjectKind::Service => self.services.extend([record.id]),
+            ObjectKind::Group => {
+                for (attribute, change) in &record.attributes {
+                    for value in &change.before {
+                        self.former_values
+                            .entry(SearchKey::of(*attribute, value))
+                            .or_default()
+                            .insert(record.id);
+                    }
+                }
+            }
+        }
+        if record.done == ObjectChangeKind::Deleted {
+            let earlier = self.deletions.remove(&record.id).into_iter();
+            let deletion = Deletion {
+                kind: record.kind,
+                name: record.name.clone(),
+                time: record.stamp.time,
+                lacks_members: false,
+                revisions: earlier
+                    .flat_map(|earlier| earlier.revisions)
+                    .chain([revision])
+                    .collect(),
+            };
+            self.deletions.insert(record.id, deletion);
+        }
+    }
+}
+
+/// The states of the directory from one revision to the present.
+pub struct Timeline<'a, V> {
+    pub(super) present: &'a V,
+    /// Whether strangers may hold accounts that have no mark.
+    pub(super) is_open: bool,
+    start: Revision,
+    index: Index,
+    cache: moment::Cache,
+}
+
+/// The facts about the present that a [`StateView`] does not give.
+#[derive(Debug, Clone)]
+pub struct Setup {
+    /// Includes the ids of all apps and APIs.
+    pub services: BTreeSet<ObjectId>,
+    /// Whether clients without a login may create accounts.
+    pub is_open: bool,
+}
+
+impl<'a, V: StateView> Timeline<'a, V> {
+    /// `index` must have all records after `start`.
+    pub fn new(
+        present: &'a V,
+        setup: Setup,
+        start: Revision,
+        mut index: Index,
+    ) -> Result<Self, V::Error> {
+        index.edits.sort_unstable();
+        index.edits.dedup();
+        index.services.extend(setup.services);
+        index
+            .memberships
+            .complete(present, start, &mut index.deletions)?;
+        Ok(Self {
+            present,
+            is_open: setup.is_open,
+            start,
+            index,
+            cache: moment::Cache::default(),
+        })
+    }
+
+    /// The state after a revision, which is not before the start, as it counts at this time.
+    pub fn at(&self, revision: Revision, time: Time) -> Moment<'_, V> {
+        assert!(
+            revision >= self.start,
+            "the index lacks the changes after {revision}"
+        );
+        Moment {
+            timeline: self,
+            revision,
+            time,
+        }
+    }
+
+    /// The objects that a name may mean: its present holder first, then those that were deleted with it.
+    pub(super) fn named(&self, selector: &ObjectSelector) -> Result<Vec<ObjectId>, V::Error> {
+        let name = match selector {
+            ObjectSelector::AccountId(id) | ObjectSelector::GroupId(id) => return Ok(vec![*id]),
+            ObjectSelector::LoginName(name) => name.to_string(),
+            ObjectSelector::GroupName(name) => name.to_string(),
+        };
+        let holder = selector.find_in(self.present, |id| self.present.object(id))?;
+        let deleted = self
+            .deletions()
+            .iter()
+            .filter(|(_, deletion)| deletion.name.eq_ignore_ascii_case(&name));
+        Ok(holder
+            .iter()
+            .map(|holder| holder.id)
+            .chain(deleted.map(|(id, _)| *id))
+            .collect())
+    }
+
+    pub(super) fn deletions(&self) -> &BTreeMap<ObjectId, Deletion> {
+        &self.index.deletions
+    }
+
+    /// Includes all that have been apps or APIs since the start.
+    pub(super) fn services(&self) -> &BTreeSet<ObjectId> {
+        &self.index.services
+    }
+
+    /// All accounts that have existed since the start.
+    pub(super) fn accounts(&self) -> Result<BTreeSet<ObjectId>, V::Error> {
+        let deleted = self
+            .deletions()
+            .iter()
+            .filter(|(_, deletion)| deletion.kind.is_account());
+        let mut accounts = Vec::from_iter(deleted.map(|(id, _)| *id));
+        let mut after = Some(ObjectId::from_bytes([0; 16]));
+        while let Some(id) = after {
+            let objects = self.present.objects_after(&id, STEP)?;
+            accounts.extend(
+                objects
+                    .iter()
+                    .filter(|object| object.kind.is_account())
+                    .map(|object| object.id),
+            );
+            after = objects.last().map(|object| object.id);
+        }
+        Ok(accounts.into_iter().collect())
+    }
+
+    /// The revisions that have changed an object since the start, in ascending order.
+    pub(super) fn edits(&self, id: &ObjectId) -> impl DoubleEndedIterator<Item = Revision> {
+        equal_range(&self.index.edits, id, |(object, _)| *object)
+            .iter()
+            .map(|(_, revision)| *revision)
+    }
+
+    /// The revisions that have raised the feature level.
+    pub(super) fn raises(&self) -> impl Iterator<Item = Revision> {
+        self.index.levels.iter().map(|(revision, _)| *revision)
+    }
+}
+
+/// The items of a sorted slice that have this key.
+fn equal_range<'a, T, K: Ord>(items: &'a [T], wanted: &K, key: impl Fn(&T) -> K) -> &'a [T] {
+    let rest = &items[items.partition_point(|item| key(item) < *wanted)..];
+    &rest[..rest.partition_point(|item| key(item) == *wanted)]
+}

@@ -1,0 +1,405 @@
+//! Memberships at earlier revisions.
+//!
+//! The next record about a membership says what it was before. But the deletion of a group does not record its members,
+//! and no deletion records the ends of memberships. These come from earlier records, and from what a restore would add.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::{Deletion, Timeline, equal_range};
+use crate::{
+    engine::{event::ObjectChangeKind, view::StateView},
+    groups::{members::all_groups_of, staged::StagedChangePhase},
+    history::change_record::ChangeRecord,
+    model::{Revision, Time, id::ObjectId, object::ObjectKind},
+};
+
+/// The end of a membership that does not exist. That of a permanent one is [`Time::NEVER`].
+pub(super) const ABSENT: Time = Time(0);
+
+/// The changes of memberships.
+#[derive(Default)]
+pub(super) struct Events {
+    /// By member, group and revision.
+    all: Vec<Event>,
+    /// Positions in `all`, by group.
+    by_group: Vec<u32>,
+    /// The ends before and after a change. Most changes have none, and stay small this way.
+    ends: Vec<[Time; 2]>,
+    /// The members that are groups.
+    groups: BTreeSet<ObjectId>,
+}
+
+struct Event {
+    member: ObjectId,
+    group: ObjectId,
+    revision: Revision,
+    step: Step,
+}
+
+#[derive(Clone, Copy)]
+enum Step {
+    Added,
+    Removed,
+    /// Position in [`Events::ends`].
+    Timed(u32),
+    /// The member was deleted.
+    Deleted,
+    /// A restore has brought the membership back, or would do so.
+    Restored,
+}
+
+impl Events {
+    pub(super) fn bytes(&self) -> usize {
+        size_of_val(self.all.as_slice())
+    }
+
+    /// Adds those memberships of a record for whose member and group `is_wanted` holds.
+    pub(super) fn add(
+        &mut self,
+        revision: Revision,
+        record: &ChangeRecord,
+        is_wanted: impl Fn(&ObjectId, &ObjectId) -> bool,
+    ) {
+        let plain = |is_added| if is_added { Step::Added } else { Step::Removed };
+        let mut steps = BTreeMap::new();
+        for change in &record.members {
+            self.groups
+                .extend((change.kind == ObjectKind::Group).then_some(change.member));
+            steps.insert((change.member, record.id), plain(change.added));
+        }
+        for change in &record.ends {
+            let timed = Step::Timed(self.ends.len() as u32);
+            let untimed = steps.insert((change.member, record.id), timed);
+            let [before, after] = untimed
+                .and_then(|step| self.stated(step))
+                .unwrap_or([Time::NEVER; 2]);
+            self.ends.push([
+                change.before.unwrap_or(before),
+                change.after.unwrap_or(after),
+            ]);
+        }
+        for change in &record.groups {
+            self.groups
+                .extend((record.kind == ObjectKind::Group).then_some(record.id));
+            let step = match record.done {
+                _ if change.joined_by_rule => Step::Added,
+                ObjectChangeKind::Deleted => Step::Deleted,
+                ObjectChangeKind::Restored => Step::Restored,
+                ObjectChangeKind::Created
+                | ObjectChangeKind::Changed
+                | ObjectChangeKind::Purged => Step::Removed,
+            };
+            steps.insert((record.id, change.group), step);
+        }
+        for ((member, group), step) in steps {
+            if is_wanted(&member, &group) {
+                self.all.push(Event {
+                    member,
+                    group,
+                    revision,
+                    step,
+                });
+            }
+        }
+    }
+
+    /// Adds all that is known of the memberships of deleted objects, and sorts the events.
+    pub(super) fn complete<V: StateView>(
+        &mut self,
+        view: &V,
+        start: Revision,
+        deletions: &mut BTreeMap<ObjectId, Deletion>,
+    ) -> Result<(), V::Error> {
+        let mut earlier = BTreeSet::new();
+        for (id, deletion) in deletions.iter_mut() {
+            earlier.extend(view.mentions(id, None, usize::MAX)?);
+            self.add_restorable(view, id)?;
+            let mut next = deletion.revisions.first().copied();
+            while let Some(revision) = next
+                && let Some(record) = view.change(revision)?
+            {
+                earlier.insert(revision);
+                next = record.previous_of(id);
+            }
+            deletion.lacks_members = deletion.kind == ObjectKind::Group
+                && next.is_some()
+                && view.object(id)?.is_none()
+                && view.tombstone(id)?.is_none();
+        }
+        for &revision in earlier.range(..=start) {
+            if let Some(record) = view.change(revision)? {
+                self.add(revision, &record, |member, group| {
+                    deletions.contains_key(member) || deletions.contains_key(group)
+                });
+            }
+        }
+        self.all
+            .sort_unstable_by_key(|event| (event.member, event.group, event.revision));
+        self.by_group = (0..self.all.len() as u32).collect();
+        self.by_group
+            .sort_unstable_by_key(|at| self.all[*at as usize].group);
+        Ok(())
+    }
+
+    fn add_restorable<V: StateView>(&mut self, view: &V, gone: &ObjectId) -> Result<(), V::Error> {
+        let kept = |member, group| Event {
+            member,
+            group,
+            revision: Revision(u64::MAX),
+            step: Step::Restored,
+        };
+        for former in view.former_memberships(gone)? {
+            self.groups
+                .extend((former.kind == ObjectKind::Group).then_some(former.member));
+            self.all.push(kept(former.member, former.group));
+        }
+        if view.suspended_groups()?.contains(gone) {
+            self.all.extend(
+                direct_accounts(view, gone)?
+                    .into_iter()
+                    .map(|member| kept(member, *gone)),
+            );
+        }
+        Ok(())
+    }
+
+    /// The ends before and after a step, if its record states them.
+    fn stated(&self, step: Step) -> Option<[Time; 2]> {
+        match step {
+            Step::Added => Some([ABSENT, Time::NEVER]),
+            Step::Removed => Some([Time::NEVER, ABSENT]),
+            Step::Timed(at) => Some(self.ends[at as usize]),
+            Step::Deleted | Step::Restored => None,
+        }
+    }
+
+    fn of_member(&self, member: &ObjectId) -> &[Event] {
+        equal_range(&self.all, member, |event| event.member)
+    }
+
+    fn of_group(&self, group: &ObjectId) -> impl Iterator<Item = &Event> {
+        let event = |at: &u32| &self.all[*at as usize];
+        equal_range(&self.by_group, group, |at| event(at).group)
+            .iter()
+            .map(event)
+    }
+}
+
+impl<V: StateView> Timeline<'_, V> {
+    /// The end that a membership had after a revision at which both sides existed. `None` if it was as it is now.
+    pub(super) fn former_end(
+        &self,
+        member: &ObjectId,
+        group: &ObjectId,
+        revision: Revision,
+    ) -> Result<Option<Time>, V::Error> {
+        let index = &self.index.memberships;
+        let events = equal_range(index.of_member(member), group, |event| event.group);
+        let (earlier, later) =
+            events.split_at(events.partition_point(|event| event.revision <= revision));
+        let before = |event: &Event| index.stated(event.step).map(|[before, _]| before);
+        let after = |event: &Event| index.stated(event.step).map(|[_, after]| after);
+        let mut deletions = self
+            .deletions()
+            .get(group)
+            .into_iter()
+            .flat_map(|deletion| &deletion.revisions);
+        let is_deleted_first = deletions.any(|deleted| {
+            revision < *deleted && later.first().is_none_or(|next| *deleted < next.revision)
+        });
+        let stated = match (earlier.last(), later.first()) {
+            (Some(last), _) if is_deleted_first && self.was_left_out(last, revision)? => {
+                Some(ABSENT)
+            }
+            (Some(last), _) if is_deleted_first => after(last),
+            (_, None) => return Ok(None),
+            (
+                _,
+                Some(Event {
+                    step: Step::Restored,
+                    ..
+                }),
+            ) if !is_deleted_first => Some(ABSENT),
+            (_, Some(next)) => before(next),
+        };
+        let end = match stated {
+            Some(end) => end,
+            // The membership has existed, and the nearest record that states an end has it.
+            None => earlier
+                .iter()
+                .rev()
+                .find_map(after)
+                .or_else(|| later.iter().find_map(before))
+                .or(self.present.membership_end(group, member)?)
+                .filter(|end| *end != ABSENT)
+                .unwrap_or(Time::NEVER),
+        };
+        if is_deleted_first
+            && let Some(last) = earlier.last()
+            && self.has_ended_while_deleted(last, end, revision)?
+        {
+            return Ok(Some(ABSENT));
+        }
+        Ok(Some(end))
+    }
+
+    /// Whether the member or its deleted group was restored after the membership's end, between an event and a revision. No record
+    /// has the removal of such a membership.
+    fn has_ended_while_deleted(
+        &self,
+        last: &Event,
+        end: Time,
+        until: Revision,
+    ) -> Result<bool, V::Error> {
+        if end == ABSENT || self.deletions()[&last.group].time < end {
+            return Ok(false);
+        }
+        for id in [&last.member, &last.group] {
+            for (revision, restored) in self.versions_after(id, last.revision)? {
+                if revision <= until && restored >= Some(end) {
+                    return Ok(true);
+                }
+            }
+        }
+        Ok(false)
+    }
+
+    /// Whether an account was restored without its existing group, between an event and a revision. A rule has that effect.
+    fn was_left_out(&self, last: &Event, until: Revision) -> Result<bool, V::Error> {
+        if self.index.memberships.groups.contains(&last.member) {
+            return Ok(false);
+        }
+        for (revision, restored) in self.versions_after(&last.member, last.revision)? {
+            if restored.is_some()
+                && revision <= until
+                && matches!(
+                    self.versions_after(&last.group, revision)?.last(),
+                    Some((_, None))
+                )
+            {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// The later versions of an object, the newest first, each with its time if it is a restoration.
+    fn versions_after(
+        &self,
+        id: &ObjectId,
+        after: Revision,
+    ) -> Result<Vec<(Revision, Option<Time>)>, V::Error> {
+        let deletion = self
+            .deletions()
+            .get(id)
+            .and_then(|deletion| deletion.revisions.last().copied());
+        let mut next = self
+            .present
+            .object(id)?
+            .map(|object| object.version)
+            .or(deletion);
+        let mut versions = Vec::new();
+        while let Some(revision) = next.filter(|revision| *revision > after)
+            && let Some(record) = self.present.change(revision)?
+        {
+            let is_restoration = record.id == *id && record.done == ObjectChangeKind::Restored;
+            versions.push((revision, is_restoration.then_some(record.stamp.time)));
+            next = record.previous_of(id);
+        }
+        Ok(versions)
+    }
+
+    /// The groups that a record names together with this member. One may occur twice.
+    pub(super) fn recorded_groups(&self, member: &ObjectId) -> impl Iterator<Item = ObjectId> {
+        self.index
+            .memberships
+            .of_member(member)
+            .iter()
+            .map(|event| event.group)
+    }
+
+    /// The revisions at which an object has joined or left groups.
+    pub(in crate::apps::access) fn moves(
+        &self,
+        member: &ObjectId,
+    ) -> impl Iterator<Item = Revision> {
+        self.index
+            .memberships
+            .of_member(member)
+            .iter()
+            .map(|event| event.revision)
+    }
+
+    /// Includes all groups that have contained an object since the start, at any depth.
+    pub(in crate::apps::access) fn groups_around(
+        &self,
+        member: &ObjectId,
+    ) -> Result<Vec<ObjectId>, V::Error> {
+        all_groups_of(member, |id| {
+            Ok(self
+                .present_groups(id)?
+                .keys()
+                .copied()
+                .chain(self.recorded_groups(id))
+                .collect())
+        })
+    }
+
+    /// Includes all groups that have been direct members of this one since the start.
+    pub(super) fn subgroups(&self, group: &ObjectId) -> Result<BTreeSet<ObjectId>, V::Error> {
+        let index = &self.index.memberships;
+        let recorded = index
+            .of_group(group)
+            .map(|event| event.member)
+            .filter(|member| index.groups.contains(member));
+        Ok(recorded.chain(self.present.nested_groups(group)?).collect())
+    }
+
+    /// Includes all accounts that were in these groups between the start and `end`, at any depth.
+    pub(in crate::apps::access) fn accounts_within(
+        &self,
+        mut groups: Vec<ObjectId>,
+        end: Revision,
+    ) -> Result<BTreeSet<ObjectId>, V::Error> {
+        let index = &self.index.memberships;
+        let mut accounts = BTreeSet::new();
+        let mut known = BTreeSet::new();
+        while let Some(group) = groups.pop() {
+            if !known.insert(group) {
+                continue;
+            }
+            groups.extend(self.subgroups(&group)?);
+            accounts.extend(direct_accounts(self.present, &group)?);
+            for event in index
+                .of_group(&group)
+                .filter(|event| !index.groups.contains(&event.member))
+            {
+                if event.revision <= end
+                    || self.deletions().contains_key(&group)
+                    || self.former_end(&event.member, &group, self.start)? != Some(ABSENT)
+                {
+                    accounts.insert(event.member);
+                }
+            }
+        }
+        Ok(accounts)
+    }
+}
+
+/// The stored accounts of a group, and those of its committed change.
+fn direct_accounts<V: StateView>(view: &V, group: &ObjectId) -> Result<Vec<ObjectId>, V::Error> {
+    let mut accounts = Vec::new();
+    for &kind in ObjectKind::ACCOUNTS {
+        accounts.extend(view.members(group, kind, usize::MAX)?);
+    }
+    for change in view.staged_changes()? {
+        if change.group == *group && change.phase == StagedChangePhase::Committed {
+            accounts.extend(
+                view.staged_members(change.id, usize::MAX)?
+                    .iter()
+                    .map(|staged| staged.member),
+            );
+        }
+    }
+    Ok(accounts)
+}

@@ -1,0 +1,264 @@
+//! The directory at one point of a timeline, as a view for the decision about access.
+
+use std::cell::RefCell;
+use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
+
+use super::{Timeline, memberships::ABSENT};
+use crate::{
+    apps::access::Memberships,
+    authentication::token::{AccountToken, TokenId},
+    engine::{
+        level::FeatureLevel,
+        view::{ObjectView, StateView, claimed_texts, forward},
+    },
+    groups::members::GroupMembership,
+    history::{deleted::Tombstone, versions::object_before},
+    model::{
+        Revision, Time,
+        id::ObjectId,
+        object::{DirectoryObject, SearchKey, UniqueValueKey},
+        schema::Schema,
+    },
+    site::settings::DirectorySetting,
+};
+
+/// Number of entries at which a [`Memo`] begins anew.
+const MEMO_MAX: usize = 16_384;
+
+/// The direct groups of an object, each with the end of the membership.
+type Groups = Rc<BTreeMap<ObjectId, Time>>;
+
+/// Objects, memberships, settings and the feature level are those of a revision. All else is as it is now, and the index
+/// has groups alone. An object that was purged later has no attributes.
+pub struct Moment<'a, V> {
+    pub(in crate::apps::access) timeline: &'a Timeline<'a, V>,
+    pub(in crate::apps::access) revision: Revision,
+    pub(in crate::apps::access) time: Time,
+}
+
+impl<V> Clone for Moment<'_, V> {
+    fn clone(&self) -> Self {
+        *self
+    }
+}
+
+impl<V> Copy for Moment<'_, V> {}
+
+/// A report reads the same groups for each of their members.
+#[derive(Default)]
+pub(super) struct Cache {
+    /// By id and the revision of the next change.
+    objects: Memo<(ObjectId, Option<Revision>), Option<Rc<DirectoryObject>>>,
+    present_groups: Memo<ObjectId, Groups>,
+    groups: Memo<(ObjectId, Revision), Groups>,
+    nested: Memo<(ObjectId, Revision), Vec<ObjectId>>,
+    indexed: Memo<(SearchKey, Revision), Vec<ObjectId>>,
+}
+
+struct Memo<K, T>(RefCell<BTreeMap<K, T>>);
+
+impl<K, T> Default for Memo<K, T> {
+    fn default() -> Self {
+        Self(RefCell::default())
+    }
+}
+
+impl<K: Ord, T: Clone> Memo<K, T> {
+    fn get<E>(&self, key: K, read: impl FnOnce() -> Result<T, E>) -> Result<T, E> {
+        if let Some(known) = self.0.borrow().get(&key) {
+            return Ok(known.clone());
+        }
+        let value = read()?;
+        let mut entries = self.0.borrow_mut();
+        if entries.len() == MEMO_MAX {
+            entries.clear();
+        }
+        entries.insert(key, value.clone());
+        Ok(value)
+    }
+}
+
+impl<V: StateView> Timeline<'_, V> {
+    pub(super) fn present_groups(&self, member: &ObjectId) -> Result<Groups, V::Error> {
+        self.cache.present_groups.get(*member, || {
+            let mut groups = BTreeMap::new();
+            for group in self.present.groups_of(member)? {
+                groups.insert(
+                    group,
+                    self.present
+                        .membership_end(&group, member)?
+                        .unwrap_or(Time::NEVER),
+                );
+            }
+            Ok(Rc::new(groups))
+        })
+    }
+}
+
+impl<V: StateView> Moment<'_, V> {
+    /// Reconstructs an object that is needed once.
+    pub(in crate::apps::access) fn read(
+        &self,
+        id: &ObjectId,
+    ) -> Result<Option<DirectoryObject>, V::Error> {
+        let present = self.timeline.present;
+        let mut object = present.object(id)?;
+        for revision in self
+            .timeline
+            .edits(id)
+            .rev()
+            .take_while(|revision| *revision > self.revision)
+        {
+            let record = present
+                .change(revision)?
+                .expect("the index was made from this state");
+            object = object_before(id, object, &record);
+        }
+        Ok(object)
+    }
+
+    /// Like [`read`](Self::read), for a group or a service.
+    pub(in crate::apps::access) fn shared(
+        &self,
+        id: &ObjectId,
+    ) -> Result<Option<Rc<DirectoryObject>>, V::Error> {
+        let next = self
+            .timeline
+            .edits(id)
+            .find(|revision| *revision > self.revision);
+        self.timeline
+            .cache
+            .objects
+            .get((*id, next), || Ok(self.read(id)?.map(Rc::new)))
+    }
+
+    /// Like the stored state, it has a membership that has ended until the leader has removed it.
+    fn groups(&self, member: &ObjectId) -> Result<Groups, V::Error> {
+        let timeline = self.timeline;
+        timeline.cache.groups.get((*member, self.revision), || {
+            let present = timeline.present_groups(member)?;
+            let mut groups = BTreeMap::new();
+            for group in BTreeSet::from_iter(
+                timeline
+                    .recorded_groups(member)
+                    .chain(present.keys().copied()),
+            ) {
+                let end = match timeline.former_end(member, &group, self.revision)? {
+                    Some(end) => (end != ABSENT).then_some(end),
+                    None => present.get(&group).copied(),
+                };
+                if let Some(end) = end
+                    && self.shared(&group)?.is_some()
+                {
+                    groups.insert(group, end);
+                }
+            }
+            Ok(Rc::new(groups))
+        })
+    }
+}
+
+impl<V: StateView> ObjectView for Moment<'_, V> {
+    type Error = V::Error;
+
+    fn schema(&self) -> &Schema {
+        self.timeline.present.schema()
+    }
+
+    fn object(&self, id: &ObjectId) -> Result<Option<DirectoryObject>, V::Error> {
+        Ok(self.shared(id)?.as_deref().cloned())
+    }
+
+    fn groups_of(&self, member: &ObjectId) -> Result<Vec<ObjectId>, V::Error> {
+        Ok(self.groups(member)?.keys().copied().collect())
+    }
+
+    fn nested_groups(&self, group: &ObjectId) -> Result<Vec<ObjectId>, V::Error> {
+        self.timeline.cache.nested.get((*group, self.revision), || {
+            let mut nested = Vec::new();
+            for member in self.timeline.subgroups(group)? {
+                if self.shared(&member)?.is_some() && self.groups(&member)?.contains_key(group) {
+                    nested.push(member);
+                }
+            }
+            Ok(nested)
+        })
+    }
+
+    fn indexed(&self, key: &SearchKey) -> Result<Vec<ObjectId>, V::Error> {
+        let timeline = self.timeline;
+        timeline
+            .cache
+            .indexed
+            .get((key.clone(), self.revision), || {
+                let mut candidates = timeline
+                    .index
+                    .former_values
+                    .get(key)
+                    .cloned()
+                    .unwrap_or_default();
+                candidates.extend(timeline.present.indexed(key)?);
+                let mut groups = Vec::new();
+                for id in candidates {
+                    if let Some(group) =
+                        self.shared(&id)?.filter(|object| !object.kind.is_account())
+                        && group
+                            .values(key.attribute)
+                            .iter()
+                            .any(|value| SearchKey::of(key.attribute, value) == *key)
+                    {
+                        groups.push(id);
+                    }
+                }
+                Ok(groups)
+            })
+    }
+
+    fn level(&self) -> Result<FeatureLevel, V::Error> {
+        let next = self
+            .timeline
+            .index
+            .levels
+            .iter()
+            .find(|(revision, _)| *revision > self.revision);
+        next.map_or_else(|| self.timeline.present.level(), |(_, before)| Ok(*before))
+    }
+
+    fn stored_setting(&self, setting: DirectorySetting) -> Result<Option<u64>, V::Error> {
+        let mut changes = self.timeline.index.settings.iter();
+        match changes
+            .find(|(revision, change)| *revision > self.revision && change.setting == setting)
+        {
+            Some((_, change)) => Ok(Some(change.before)),
+            None => self.timeline.present.stored_setting(setting),
+        }
+    }
+
+    forward! { |moment| moment.timeline.present;
+        unique_value_owner(key: &UniqueValueKey) -> Option<ObjectId>;
+        tombstone(id: &ObjectId) -> Option<Tombstone>;
+        former_memberships(gone: &ObjectId) -> Vec<GroupMembership>;
+        token(id: &TokenId) -> Option<AccountToken>;
+        login_epoch() -> Revision;
+        last_login(account: &ObjectId) -> Option<Time>;
+    }
+}
+
+impl<V: StateView> Memberships for Moment<'_, V> {
+    fn has_ends(&self) -> Result<bool, V::Error> {
+        Ok(true)
+    }
+
+    fn end(&self, group: &ObjectId, member: &ObjectId) -> Result<Option<Time>, V::Error> {
+        Ok(self
+            .groups(member)?
+            .get(group)
+            .copied()
+            .filter(|end| *end != Time::NEVER))
+    }
+
+    fn claims(&self, group: &ObjectId) -> Result<[Vec<String>; 4], V::Error> {
+        Ok(claimed_texts(self.shared(group)?.as_deref()))
+    }
+}

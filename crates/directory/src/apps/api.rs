@@ -1,0 +1,84 @@
+//! APIs and their scopes.
+//!
+//! An API is a service account with an `api_address`. A client names its APIs in `calls_api`, and groups give their
+//! members scopes by `grants`.
+
+use crate::{
+    apps::{client::has_keycloak_format, sso::is_app},
+    model::{
+        id::ObjectId,
+        object::{DirectoryObject, ObjectKind},
+        schema::{API_ADDRESS, API_SCOPE, CALLS_API},
+        syntax::referenced,
+    },
+};
+
+/// The API of a login, and the scopes that the app may have there at most.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ApiAccess {
+    /// Id of the API's service account.
+    pub api: ObjectId,
+    /// Names of the scopes, as the API has them.
+    pub scopes: Vec<String>,
+    /// Whether the app did not ask for the API, so that the login goes on without it.
+    pub is_optional: bool,
+}
+
+impl ApiAccess {
+    /// Maximum number of scopes of an API.
+    pub const SCOPES_MAX: usize = 64;
+}
+
+/// Whether an object is an API: a service account that is the audience of access tokens.
+pub fn is_api(object: &DirectoryObject) -> bool {
+    object.kind == ObjectKind::Service && !object.values(API_ADDRESS).is_empty()
+}
+
+/// Whether an object is an app, an API or a machine, and so may use the endpoints of OAuth.
+pub fn is_oauth_client(object: &DirectoryObject) -> bool {
+    is_app(object)
+        || is_api(object)
+        || !object.values(CALLS_API).is_empty()
+        || has_keycloak_format(object)
+}
+
+/// Ids of the APIs for which a client may get tokens. They may have been deleted.
+pub fn called_apis(client: &DirectoryObject) -> impl Iterator<Item = ObjectId> {
+    client.values(CALLS_API).iter().filter_map(referenced)
+}
+
+/// The value of `grants` that gives a scope of an API, or a role in an app.
+pub fn grant_value(service: &str, name: &str) -> String {
+    format!("{service}:{}", short_scope(service, name))
+}
+
+/// Whether a name that a group grants at an API stands for this scope.
+pub(crate) fn grants_scope(api: &DirectoryObject, granted: &str, scope: &str) -> bool {
+    granted == scope || granted == short_scope(api.login_name(), scope)
+}
+
+/// The scopes of the API `to` for which the API `from` may exchange a token that has `held`.
+///
+/// A scope leads only to one of the same name, so that a token for reading never becomes one for writing.
+pub fn exchangeable_scopes(
+    from: &DirectoryObject,
+    held: &[String],
+    to: &DirectoryObject,
+) -> Vec<String> {
+    let (own, other) = (from.login_name(), to.login_name());
+    let held: Vec<_> = held
+        .iter()
+        .map(|it| short_scope(other, short_scope(own, it)))
+        .collect();
+    let is_held = |scope: &&str| held.contains(&short_scope(other, scope));
+    to.texts(API_SCOPE)
+        .filter(is_held)
+        .map(str::to_owned)
+        .collect()
+}
+
+/// A scope without the name of its API, if it begins with that: `read` for `billing:read`.
+fn short_scope<'a>(api: &str, scope: &'a str) -> &'a str {
+    let rest = scope.strip_prefix(api).and_then(|it| it.strip_prefix(':'));
+    rest.filter(|it| !it.is_empty()).unwrap_or(scope)
+}

@@ -1,0 +1,80 @@
+//! Client assertions (RFC 7523). Each is accepted once in the whole cluster, so its id is stored until it expires.
+
+use sha2::{Digest as _, Sha256};
+
+use crate::{
+    authentication::token::TokenId,
+    engine::{
+        event::StateChangeEvent,
+        execute::{OperationExecution, RuleResult, reject},
+        planted::{PlantedBug, is_planted},
+        rejection::Rejection,
+        view::StateView,
+    },
+    model::{Time, id::ObjectId},
+};
+
+/// Number of stored assertions that a new one examines, to remove those that have expired. Ids are digests, so its
+/// neighbours are a random sample, and no index by time is needed.
+const EXAMINED: usize = 8;
+/// Id of the row with the latest expiry among the removed assertions. It is the lowest id, so it is nobody's neighbour.
+const FLOOR: TokenId = TokenId::from_bytes([0; 8]);
+
+/// A client assertion that was used.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Assertion {
+    /// Digest of the client and the assertion's `jti`.
+    pub id: TokenId,
+    /// Time from which the assertion is refused anyway.
+    pub expires: Time,
+}
+
+impl Assertion {
+    /// Describes the assertion of a client with this `jti`.
+    pub fn new(client: &ObjectId, jti: &str, expires: Time) -> Self {
+        let digest = Sha256::new_with_prefix(client.as_bytes())
+            .chain_update(jti)
+            .finalize();
+        let id = TokenId::from_bytes(std::array::from_fn(|at| digest[at]));
+        Self { id, expires }
+    }
+}
+
+impl<V: StateView> OperationExecution<'_, V> {
+    /// Stores a new assertion. One whose id may have been removed is refused, also after the clock was set back.
+    pub(crate) fn use_assertion(self, new: Assertion) -> RuleResult<V> {
+        let has_expired = |it: &Assertion| it.expires <= self.stamp.time;
+        let floor = self
+            .view
+            .assertion(&FLOOR)?
+            .map_or(Time(0), |it| it.expires);
+        let is_used = self
+            .view
+            .assertion(&new.id)?
+            .is_some_and(|it| !has_expired(&it));
+        if is_used && !is_planted(PlantedBug::AssertionAcceptedTwice)
+            || has_expired(&new)
+            || new.expires <= floor
+        {
+            return reject(Rejection::TokenEnded { token: new.id });
+        }
+        let mut expired = self.view.assertions_after(&new.id, EXAMINED)?;
+        expired.retain(has_expired);
+        let removed = expired
+            .iter()
+            .map(|it| StateChangeEvent::AssertionRemoved { id: it.id });
+        let latest = expired
+            .iter()
+            .map(|it| it.expires)
+            .max()
+            .filter(|it| *it > floor);
+        let stored = latest
+            .map(|expires| Assertion { id: FLOOR, expires })
+            .into_iter()
+            .chain([new]);
+        let events = removed
+            .chain(stored.map(StateChangeEvent::AssertionStored))
+            .collect();
+        Ok(self.directory_result(None, events))
+    }
+}

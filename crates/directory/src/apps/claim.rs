@@ -1,0 +1,250 @@
+//! The data of an account that an app or an API gets in its tokens, by its attributes `subject`, `claim` and
+//! `group_filter`.
+
+use crate::{
+    engine::{
+        execute::{ExecutionError, reject},
+        level::FeatureLevel,
+        rejection::Rejection,
+        view::ObjectView,
+    },
+    history::deleted::OwnershipReason,
+    model::{
+        edit::{AttributeEdit, EditAction},
+        filter::WildcardTextPattern,
+        object::{DirectoryObject, ObjectKind, SchemaViolation, UniqueValueKey},
+        schema::{
+            AttributeNumber, CLAIM, FORMER_SUBJECT, GROUP_FILTER, MACHINE_SUBJECT, MAIL,
+            ReadAccess, STAFF_CLAIM, SUBJECT, Schema, SchemaAttribute,
+        },
+        syntax::referenced,
+        value::AttributeValue,
+    },
+};
+
+/// Source of the claim `sub`.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum Subject {
+    /// The id of the account, which never changes.
+    #[default]
+    Id,
+    /// The first mail address.
+    Mail,
+    /// The login name.
+    LoginName,
+    /// The `sub` at an earlier identity server, or else the id.
+    Former,
+}
+
+impl Subject {
+    pub(crate) fn parse(name: &str) -> Option<Self> {
+        match name {
+            "id" => Some(Self::Id),
+            "mail" => Some(Self::Mail),
+            "login_name" => Some(Self::LoginName),
+            "former_subject" => Some(Self::Former),
+            _ => None,
+        }
+    }
+
+    /// The choice of an app or an API.
+    pub fn chosen_by(service: &DirectoryObject) -> Self {
+        Self::parse(service.text(SUBJECT)).unwrap_or_default()
+    }
+
+    /// The value for an account; `None` if it lacks the attribute. A service has no name or address here, so that it cannot pass for
+    /// a person (RFC 9700, section 4.15).
+    pub fn of(self, account: &DirectoryObject) -> Option<String> {
+        match self {
+            Self::Mail if account.kind == ObjectKind::Person => {
+                account.texts(MAIL).next().map(str::to_owned)
+            }
+            Self::LoginName if account.kind == ObjectKind::Person => {
+                Some(account.login_name().to_owned())
+            }
+            Self::Former if !account.values(FORMER_SUBJECT).is_empty() => {
+                Some(account.text(FORMER_SUBJECT).to_owned())
+            }
+            Self::Former if !account.values(MACHINE_SUBJECT).is_empty() => {
+                Some(account.text(MACHINE_SUBJECT).to_owned())
+            }
+            Self::Id | Self::Mail | Self::LoginName | Self::Former => Some(account.id.to_string()),
+        }
+    }
+}
+
+/// The claim `sub` that an app gets for an account, unless it is the id, which cannot change.
+pub(crate) fn changeable_subject(
+    app: &DirectoryObject,
+    account: &DirectoryObject,
+) -> Option<String> {
+    let chosen = Subject::chosen_by(app);
+    (chosen != Subject::Id).then(|| chosen.of(account))?
+}
+
+/// Refuses a new `former_subject` or `machine_subject` that is the `sub` of another account.
+pub(crate) fn check_former_subject<O: ObjectView>(
+    view: &O,
+    account: &DirectoryObject,
+    edits: &[AttributeEdit],
+) -> Result<(), ExecutionError<O::Error>> {
+    let (own, other) = if account.kind == ObjectKind::Person {
+        (FORMER_SUBJECT, MACHINE_SUBJECT)
+    } else {
+        (MACHINE_SUBJECT, FORMER_SUBJECT)
+    };
+    if edits.iter().any(|edit| edit.attribute == own)
+        && let [value] = account.values(own)
+        && view.level()? >= FeatureLevel::STATED_ACCESS
+    {
+        let syntax = view
+            .schema()
+            .by_number(other)
+            .expect("it is built in")
+            .syntax;
+        let holder = view.unique_value_owner(&UniqueValueKey {
+            attribute: other,
+            key: syntax.key(value),
+        })?;
+        let Some(id) = holder.or(referenced(value)).filter(|id| *id != account.id) else {
+            return Ok(());
+        };
+        let deleted = view
+            .tombstone(&id)?
+            .map(|tombstone| (tombstone.object.kind, OwnershipReason::Deleted));
+        let current = view
+            .object(&id)?
+            .map(|other| (other.kind, OwnershipReason::Current));
+        if let Some((kind, held)) = current.or(deleted) {
+            return reject(Rejection::ValueTaken {
+                attribute: view.schema().name(own),
+                value: value.clone(),
+                kind,
+                holder: id,
+                held,
+            });
+        }
+    }
+    Ok(())
+}
+
+/// Data that a template can name in braces, beside the claims of its service.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Source<'a> {
+    /// The shared roles of the whole site.
+    RealmRoles,
+    /// The shared roles of the client with this id, or of all clients.
+    ClientRoles(Option<&'a str>),
+    /// An object with a member `{"roles": […]}` for each client.
+    ResourceAccess,
+    /// The paths of the direct groups.
+    GroupPaths,
+    /// The last names in these paths.
+    DirectGroups,
+    /// The client id of a machine.
+    Machine,
+    /// The first value of an attribute.
+    First(&'a str),
+    /// All values of an attribute.
+    All(&'a str),
+    /// The first value of an attribute, read as JSON.
+    Json(&'a str),
+}
+
+impl<'a> Source<'a> {
+    /// Parses the text between the braces.
+    pub fn parse(text: &'a str) -> Option<Self> {
+        Some(match text.split_once(':').unwrap_or((text, "")) {
+            ("realm_roles", "") => Self::RealmRoles,
+            ("client_roles", id) => Self::ClientRoles(Some(id).filter(|id| !id.is_empty())),
+            ("resource_access", "") => Self::ResourceAccess,
+            ("group_paths", "") => Self::GroupPaths,
+            ("direct_groups", "") => Self::DirectGroups,
+            ("machine", "") => Self::Machine,
+            (_, "") => return None,
+            ("first", attribute) => Self::First(attribute),
+            ("all", attribute) => Self::All(attribute),
+            ("json", attribute) => Self::Json(attribute),
+            _ => return None,
+        })
+    }
+}
+
+/// The claims that an app or an API has chosen, each with the attribute that it copies.
+pub fn attribute_claims<'a>(
+    schema: &'a Schema,
+    service: &'a DirectoryObject,
+) -> impl Iterator<Item = (&'a str, &'a SchemaAttribute)> {
+    [CLAIM, STAFF_CLAIM].into_iter().flat_map(move |list| {
+        let values = service.values(list).iter();
+        values.filter_map(move |value| source(schema, list, value).ok())
+    })
+}
+
+/// The names that lead to a nested claim. A dot separates them, unless it follows a backslash or the name is a URI.
+pub fn claim_path(name: &str) -> Vec<String> {
+    if name.contains("://") || name.starts_with("urn:") {
+        return vec![name.to_owned()];
+    }
+    let escaped = name.replace("\\.", "\0");
+    escaped
+        .split('.')
+        .map(|part| part.replace('\0', "."))
+        .collect()
+}
+
+/// Fills in a template with at most one claim in braces, once for each value that `values` returns for that claim.
+pub fn fill_template(template: &str, values: impl FnOnce(&str) -> Vec<String>) -> Vec<String> {
+    match Vec::from_iter(template.split(['{', '}']))[..] {
+        [before, claim, after] => {
+            let values = values(claim).into_iter();
+            values
+                .map(|value| format!("{before}{value}{after}"))
+                .collect()
+        }
+        _ => vec![template.to_owned()],
+    }
+}
+
+/// Removes the names of the groups that an app or an API does not learn.
+pub fn filter_groups(service: &DirectoryObject, names: &mut Vec<String>) {
+    let patterns: Vec<_> = service.texts(GROUP_FILTER).map(pattern).collect();
+    if !patterns.is_empty() {
+        names.retain(|name| patterns.iter().any(|it| it.matches(name)));
+    }
+}
+
+fn pattern(text: &str) -> WildcardTextPattern {
+    match text.split('*').collect::<Vec<_>>()[..] {
+        [begins, ref then @ .., ends] => WildcardTextPattern::new(begins, then, ends),
+        _ => WildcardTextPattern::exactly(text),
+    }
+}
+
+/// Refuses an edit that adds a claim which tokens would never have.
+pub(crate) fn check_claims(schema: &Schema, edit: &AttributeEdit) -> Result<(), SchemaViolation> {
+    if ![CLAIM, STAFF_CLAIM].contains(&edit.attribute)
+        || matches!(edit.action, EditAction::Remove(_))
+    {
+        return Ok(());
+    }
+    let mut added = edit.action.values().iter();
+    added.try_for_each(|value| source(schema, edit.attribute, value).map(drop))
+}
+
+/// Splits a value of `claim` or `staff_claim` into the name of the claim and its attribute.
+fn source<'a>(
+    schema: &'a Schema,
+    list: AttributeNumber,
+    value: &'a AttributeValue,
+) -> Result<(&'a str, &'a SchemaAttribute), SchemaViolation> {
+    let parts = value.as_text().and_then(|it| it.split_once('='));
+    let (name, attribute) = parts.ok_or(SchemaViolation::Value)?;
+    let row = schema.by_name(attribute).ok();
+    let row = row.filter(|row| row.kinds.iter().any(|kind| kind.is_account()));
+    let row = row.ok_or(SchemaViolation::ClaimWithoutSource)?;
+    if row.read_by == ReadAccess::Staff && list != STAFF_CLAIM {
+        return Err(SchemaViolation::ClaimForStaff);
+    }
+    Ok((name, row))
+}

@@ -1,0 +1,190 @@
+//! Clients of OAuth, and the flows that each may use.
+
+mod rules;
+mod tried;
+
+use std::fmt;
+
+pub(crate) use rules::{check_change, check_removed_flows};
+use strum::IntoStaticStr;
+pub use tried::{AddressKind, TriedAddress};
+
+use crate::{
+    apps::{api::is_api, sso::is_app},
+    model::{
+        object::DirectoryObject,
+        schema::{
+            ALLOWS_REGISTRATION, CALLS_API, CLIENT_ALIAS, CLIENT_FLOW, NEEDS_PKCE, PKCE_OPTIONAL,
+            PUBLIC_CLIENT, REDIRECT_PATTERN, SAML_ENTITY, TOKEN_FORMAT,
+        },
+    },
+    providers::is_provider,
+};
+
+/// Value of `token_format` for the access tokens of Keycloak.
+pub const KEYCLOAK: &str = "keycloak";
+
+/// A way in which a client gets tokens.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, IntoStaticStr)]
+#[strum(serialize_all = "snake_case")]
+pub enum Flow {
+    /// A person logs in with a browser.
+    AuthorizationCode,
+    /// The client renews the tokens of a login.
+    RefreshToken,
+    /// A person approves the login of a device.
+    DeviceCode,
+    /// The client acts in its own name.
+    ClientCredentials,
+    /// An API trades a token for one to another API.
+    TokenExchange,
+}
+
+/// Reason why a client may not use a flow.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+pub enum FlowRefusal {
+    /// The flow needs a client that people log in to.
+    #[error("the client has no redirect URI, so nobody logs in to it")]
+    NoApp,
+    /// Only its redirect URIs identify an agent, and the login of a device has none.
+    #[error("a client with a metadata document or by registration must use a redirect URI")]
+    AgentOnDevice,
+    /// The flow needs a client with a credential and an API to call.
+    #[error("the client is public, or has no API in its calls_api")]
+    NoMachine,
+    /// An operator has not allowed the flow.
+    #[error("the client does not have {0} among its flows")]
+    NotAllowed(Flow),
+}
+
+impl Flow {
+    /// All flows.
+    pub const ALL: [Self; 5] = [
+        Self::AuthorizationCode,
+        Self::RefreshToken,
+        Self::DeviceCode,
+        Self::ClientCredentials,
+        Self::TokenExchange,
+    ];
+
+    /// Name of the flow in `client_flow`.
+    pub fn as_str(self) -> &'static str {
+        self.into()
+    }
+
+    /// The flow by which people log in to an app: that of a browser, unless it has only that of devices.
+    pub fn for_login(app: &DirectoryObject) -> Self {
+        [Self::AuthorizationCode, Self::DeviceCode]
+            .into_iter()
+            .find(|flow| flow.check(app).is_ok())
+            .unwrap_or(Self::AuthorizationCode)
+    }
+
+    /// Checks that a client may use this flow. One without `client_flow` has all for which it is equipped, but an agent
+    /// does not act in its own name. The attribute means nothing for SAML.
+    pub fn check(self, client: &DirectoryObject) -> Result<(), FlowRefusal> {
+        match self {
+            Self::AuthorizationCode | Self::RefreshToken | Self::DeviceCode => {
+                if !is_app(client) {
+                    return Err(FlowRefusal::NoApp);
+                }
+                if self == Self::DeviceCode && is_agent(client) {
+                    return Err(FlowRefusal::AgentOnDevice);
+                }
+            }
+            Self::ClientCredentials | Self::TokenExchange => {
+                let has_target = !client.values(CALLS_API).is_empty()
+                    || self == Self::ClientCredentials && has_own_tokens(client);
+                if is_public(client) || !has_target {
+                    return Err(FlowRefusal::NoMachine);
+                }
+            }
+        }
+        let is_allowed = if client.values(CLIENT_FLOW).is_empty() || uses_saml(client) {
+            self != Self::ClientCredentials || !is_agent(client)
+        } else {
+            client.texts(CLIENT_FLOW).any(|name| name == self.as_str())
+        };
+        is_allowed
+            .then_some(())
+            .ok_or(FlowRefusal::NotAllowed(self))
+    }
+}
+
+impl fmt::Display for Flow {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.as_str())
+    }
+}
+
+/// The flows by which a client can get tokens. Only an API has tokens to exchange, and a SAML app gets none.
+pub fn flows(client: &DirectoryObject) -> impl Iterator<Item = Flow> {
+    Flow::ALL.into_iter().filter(|flow| {
+        !uses_saml(client)
+            && flow.check(client).is_ok()
+            && (*flow != Flow::TokenExchange || is_api(client))
+    })
+}
+
+/// The names of the parts that a service has. One from below feature level 14 may be a provider and a client at once.
+pub fn kinds(service: &DirectoryObject) -> impl Iterator<Item = &'static str> {
+    let only_calls = !service.values(CALLS_API).is_empty() && !is_app(service) && !is_api(service);
+    let kinds = [
+        ("app", is_app(service) || awaits_address(service)),
+        ("agent", is_agent(service)),
+        ("api", is_api(service)),
+        (
+            "machine",
+            only_calls || Flow::ClientCredentials.check(service).is_ok(),
+        ),
+        ("provider", is_provider(service)),
+    ];
+    kinds
+        .into_iter()
+        .filter_map(|(name, holds)| holds.then_some(name))
+}
+
+/// Whether an app's logins need PKCE (RFC 7636).
+pub fn needs_pkce(app: &DirectoryObject) -> bool {
+    is_public(app) && app.text(PKCE_OPTIONAL) != "true" || app.text(NEEDS_PKCE) == "true"
+}
+
+/// Whether a client's access tokens without an API have Keycloak's form.
+pub fn has_keycloak_format(client: &DirectoryObject) -> bool {
+    client.text(TOKEN_FORMAT) == KEYCLOAK
+}
+
+/// Whether a client gets tokens for itself that name no API. Its flows must say so.
+pub fn has_own_tokens(client: &DirectoryObject) -> bool {
+    let flow = Flow::ClientCredentials.as_str();
+    has_keycloak_format(client) && client.texts(CLIENT_FLOW).any(|name| name == flow)
+}
+
+/// Whether a migrated client becomes an app with its first exact redirect URI.
+pub fn awaits_address(client: &DirectoryObject) -> bool {
+    !is_app(client) && !client.values(REDIRECT_PATTERN).is_empty()
+}
+
+/// The client id by which a service knows itself: its first alias, or its login name.
+pub fn usual_id(client: &DirectoryObject) -> &str {
+    client
+        .texts(CLIENT_ALIAS)
+        .next()
+        .unwrap_or(client.login_name())
+}
+
+/// Whether an app stands for other people's programs: it has a metadata document, or allows registration.
+pub fn is_agent(app: &DirectoryObject) -> bool {
+    let has_document = app
+        .texts(CLIENT_ALIAS)
+        .any(|alias| alias.starts_with("https://"));
+    is_app(app) && (has_document || app.text(ALLOWS_REGISTRATION) == "true")
+}
+
+fn is_public(client: &DirectoryObject) -> bool {
+    client.text(PUBLIC_CLIENT) == "true"
+}
+
+fn uses_saml(client: &DirectoryObject) -> bool {
+    !client.values(SAML_ENTITY).is_empty()
+}

@@ -1,0 +1,90 @@
+//! Rules that keep clients apart from each other and from providers.
+//!
+//! They refuse only what a change adds. So a service that broke them below feature level 14 can still be changed.
+
+use crate::{
+    apps::api::is_oauth_client,
+    engine::{
+        execute::{ExecutionError, reject},
+        level::FeatureLevel,
+        rejection::Rejection,
+        view::ObjectView,
+    },
+    history::deleted::OwnershipReason,
+    model::{
+        edit::{AttributeEdit, EditAction},
+        object::{DirectoryObject, ObjectKind, SchemaViolation, UniqueValueKey},
+        schema::{AttributeNumber, CLIENT_ALIAS, CLIENT_FLOW, LOGIN_NAME, PROVIDER_ISSUER},
+        value::AttributeValue,
+    },
+    providers::is_provider,
+};
+
+/// Checks the kind and the client ids of a service. `before` is `None` if it is restored.
+pub(crate) fn check_change<O: ObjectView>(
+    view: &O,
+    before: Option<&DirectoryObject>,
+    after: &DirectoryObject,
+) -> Result<(), ExecutionError<O::Error>> {
+    if after.kind != ObjectKind::Service || view.level()? < FeatureLevel::STATED_ACCESS {
+        return Ok(());
+    }
+    let is_both = |service| is_provider(service) && is_oauth_client(service);
+    if is_both(after) && !before.is_none_or(is_both) {
+        return reject(Rejection::SchemaViolation {
+            attribute: view.schema().name(PROVIDER_ISSUER),
+            violation: SchemaViolation::ProviderAndClient,
+        });
+    }
+    let former: Vec<_> = before.into_iter().flat_map(client_ids).collect();
+    for (attribute, id) in client_ids(after).filter(|id| !former.contains(id)) {
+        // Each of the two attributes is unique by itself.
+        let other = if attribute == LOGIN_NAME {
+            CLIENT_ALIAS
+        } else {
+            LOGIN_NAME
+        };
+        let key = UniqueValueKey {
+            attribute: other,
+            key: id.into(),
+        };
+        if let Some(holder) = view
+            .unique_value_owner(&key)?
+            .filter(|holder| *holder != after.id)
+            && let Some(holder) = view.object(&holder)?
+            && client_ids(&holder).any(|held| held == (other, id))
+        {
+            return reject(Rejection::ValueTaken {
+                attribute: view.schema().name(CLIENT_ALIAS),
+                value: AttributeValue::Text(id.to_owned()),
+                kind: holder.kind,
+                holder: holder.id,
+                held: OwnershipReason::Current,
+            });
+        }
+    }
+    Ok(())
+}
+
+/// The aliases of a service, and the login name of a client.
+fn client_ids(service: &DirectoryObject) -> impl Iterator<Item = (AttributeNumber, &str)> {
+    let name = is_oauth_client(service).then(|| (LOGIN_NAME, service.login_name()));
+    service
+        .texts(CLIENT_ALIAS)
+        .map(|alias| (CLIENT_ALIAS, alias))
+        .chain(name)
+}
+
+/// Refuses the removal of a flow that leaves no list, and so would allow every flow.
+pub(crate) fn check_removed_flows(
+    after: &DirectoryObject,
+    edits: &[AttributeEdit],
+) -> Result<(), (AttributeNumber, SchemaViolation)> {
+    let removes = |edit: &AttributeEdit| {
+        edit.attribute == CLIENT_FLOW && matches!(edit.action, EditAction::Remove(_))
+    };
+    if edits.iter().any(removes) && after.values(CLIENT_FLOW).is_empty() {
+        return Err((CLIENT_FLOW, SchemaViolation::NoFlowLeft));
+    }
+    Ok(())
+}

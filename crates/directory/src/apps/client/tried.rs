@@ -1,0 +1,177 @@
+//! Addresses that a migrated app has sent, and that a pattern of its earlier identity server would have accepted.
+//!
+//! **Invariant:** a pattern admits nothing. It only decides which refused addresses are listed for operators.
+
+use crate::{
+    engine::{
+        command::ObjectSelector,
+        execute::{
+            Execution, OperationExecution, RequestedObjectChanges, RuleResult, change, find,
+        },
+        view::StateView,
+    },
+    model::{
+        edit::{AttributeEdit, EditAction},
+        id::ObjectId,
+        object::DirectoryObject,
+        schema::{
+            AttributeNumber, LOGOUT_PATTERN, LOGOUT_URI, REDIRECT_PATTERN, REDIRECT_URI,
+            TRIED_LOGOUT_URI, TRIED_REDIRECT_URI,
+        },
+        syntax::AttributeSyntax,
+        value::AttributeValue,
+    },
+};
+
+/// Maximum length of a listed address, in bytes.
+const ADDRESS_BYTES_MAX: usize = 512;
+
+/// The request in which an app sends an address.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum AddressKind {
+    /// A redirect URI, or the consumer of a SAML app.
+    Login,
+    /// The address after a logout.
+    Logout,
+}
+
+/// An address that an app has sent, and that is not registered.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct TriedAddress {
+    /// Id of the app.
+    pub app: ObjectId,
+    /// The request.
+    pub kind: AddressKind,
+    /// The address as it was sent.
+    pub address: String,
+}
+
+impl AddressKind {
+    /// Both kinds.
+    pub const ALL: [Self; 2] = [Self::Login, Self::Logout];
+
+    /// The attribute with the registered addresses.
+    pub const fn registered(self) -> AttributeNumber {
+        match self {
+            Self::Login => REDIRECT_URI,
+            Self::Logout => LOGOUT_URI,
+        }
+    }
+
+    /// The attribute with the tried addresses.
+    pub const fn listed(self) -> AttributeNumber {
+        match self {
+            Self::Login => TRIED_REDIRECT_URI,
+            Self::Logout => TRIED_LOGOUT_URI,
+        }
+    }
+
+    /// The tried addresses that no operator has accepted yet.
+    pub fn waiting(self, app: &DirectoryObject) -> impl Iterator<Item = &str> {
+        app.texts(self.listed())
+            .filter(move |tried| app.texts(self.registered()).all(|known| known != *tried))
+    }
+
+    /// Whether an earlier identity server would have accepted the address.
+    pub fn was_accepted(self, app: &DirectoryObject, address: &str) -> bool {
+        let patterns = match self {
+            Self::Login => REDIRECT_PATTERN,
+            Self::Logout => LOGOUT_PATTERN,
+        };
+        app.texts(patterns).any(|pattern| matches(pattern, address))
+    }
+}
+
+impl TriedAddress {
+    /// Maximum number of listed addresses of each kind. Anybody can fill the list, so a full one costs no command.
+    pub const LISTED_MAX: usize = 16;
+
+    /// Whether the address is new, matches a pattern, and has room in the app's list.
+    pub fn is_due(&self, app: &DirectoryObject) -> bool {
+        let Self { kind, address, .. } = self;
+        let parsed = AttributeSyntax::RedirectUri.parse(address);
+        let mut known = app.texts(kind.registered()).chain(app.texts(kind.listed()));
+        kind.was_accepted(app, address)
+            && address.len() <= ADDRESS_BYTES_MAX
+            && parsed.is_ok_and(|value| value.as_text() == Some(address))
+            && known.all(|known| known != address)
+            && kind.waiting(app).count() < Self::LISTED_MAX
+    }
+}
+
+impl<V: StateView> OperationExecution<'_, V> {
+    /// Lists an address at its app, and drops those that were accepted.
+    pub(crate) fn list_address(self, tried: &TriedAddress) -> RuleResult<V> {
+        let app = find(self.view, &ObjectSelector::AccountId(tried.app))?;
+        if !tried.is_due(&app) {
+            return Ok(Execution::unchanged(app));
+        }
+        let addresses = tried.kind.waiting(&app).chain([tried.address.as_str()]);
+        let values = addresses.map(|address| AttributeValue::Text(address.to_owned()));
+        let edits = [AttributeEdit {
+            attribute: tried.kind.listed(),
+            action: EditAction::Replace(values.collect()),
+        }];
+        let changes = RequestedObjectChanges::of_attributes(&edits);
+        change(self.view, self.revision, self.stamp, app, &changes)
+    }
+}
+
+/// Compares as Keycloak does. A pattern that begins with `/` was at Keycloak's own host, which its export does not name.
+fn matches(pattern: &str, address: &str) -> bool {
+    let (scheme, rest) = address.split_once("://").unwrap_or(("", address));
+    let (authority, path) = rest.split_at(rest.find(['/', '?']).unwrap_or(rest.len()));
+    let is_web = ["http", "https"].contains(&scheme);
+    if pattern.starts_with('/') {
+        return is_web && begins(pattern, path);
+    }
+    let host = authority
+        .rsplit_once(':')
+        .map_or(authority, |(host, _)| host);
+    let is_loopback = scheme == "http" && ["localhost", "127.0.0.1", "[::1]"].contains(&host);
+    (is_web || pattern.contains(':')) && begins(pattern, address)
+        || is_loopback && begins(pattern, &format!("http://{host}{path}"))
+}
+
+fn begins(pattern: &str, text: &str) -> bool {
+    let Some(prefix) = pattern
+        .strip_suffix('*')
+        .filter(|prefix| !prefix.contains('?'))
+    else {
+        return pattern == text;
+    };
+    let text = text.split('?').next().unwrap_or_default();
+    let climbs = text
+        .to_ascii_lowercase()
+        .replace("%2e", ".")
+        .contains("/..");
+    !climbs && (text.starts_with(prefix) || prefix.strip_suffix('/') == Some(text))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::matches;
+
+    #[test]
+    fn a_pattern_matches_what_keycloak_accepted() {
+        for (pattern, address, expected) in [
+            ("https://a.test/*", "https://a.test/in?next=1", true),
+            ("https://a.test/*", "https://a.test", true),
+            ("https://a.test/*", "https://a.test.other/", false),
+            ("https://a.test/*", "http://a.test/", false),
+            ("https://a.test/x/*", "https://a.test/x/%2E%2e/y", false),
+            ("https://a.test/?x=*", "https://a.test/?x=1", false),
+            ("https://*.a.test/in", "https://b.a.test/in", false),
+            ("http://localhost/*", "http://localhost:8080/in", true),
+            ("http://localhost:1/*", "http://localhost:8080/in", false),
+            ("/shop/*", "https://a.test/shop/in", true),
+            ("/shop/*", "https://a.test/wiki", false),
+            ("/in", "https://a.test/in", true),
+            ("*", "https://a.test/", true),
+            ("*", "org.example.app:/in", false),
+            ("org.example.app:/*", "org.example.app:/in", true),
+        ] {
+            assert_eq!(matches(pattern, address), expected, "{pattern} {address}");
+        }
+    }
+}

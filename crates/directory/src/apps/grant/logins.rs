@@ -1,0 +1,299 @@
+//! The end of sessions and grants, and the logout notices for it.
+//!
+//! An app keeps a session of its own, which outlasts its grant. So an ended grant stays stored as the record that the app
+//! must be told, until another grant can stand for it. No session is removed without a notice to each app that has a
+//! grant of it, in any state.
+//!
+//! A session that is only idle stays until the end of its lifetime. It opens nothing, but the person may be at work in an
+//! app that never asks, and a notice would log them out there.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::{GrantState, InvalidGrant, OauthAppGrant, check_grant};
+use crate::{
+    apps::{
+        access::{self, Applicant, Target},
+        sso::{logout_notices, takes_logout_notices},
+    },
+    authentication::token::{AccountToken, TokenId, TokenPurpose},
+    engine::{
+        deadline::session_deadline,
+        event::StateChangeEvent,
+        execute::{OperationExecution, RuleResult},
+        level::FeatureLevel,
+        view::StateView,
+    },
+    groups::members::DirectoryLimit,
+    model::{Revision, Time, id::ObjectId},
+};
+
+impl<V: StateView> OperationExecution<'_, V> {
+    /// Ends the sessions and grants of an account that became invalid without a command for that account.
+    pub(crate) fn end_stale_logins(self, account: &ObjectId) -> RuleResult<V> {
+        let events = Logins::of(self.view, self.stamp.time, account)?.end_stale()?;
+        Ok(self.directory_result(None, events))
+    }
+}
+
+/// Whether [`Operation::EndStaleLogins`](crate::Operation::EndStaleLogins) would change anything for this account.
+pub fn has_stale_logins<V: StateView>(
+    view: &V,
+    now: Time,
+    account: &ObjectId,
+) -> Result<bool, V::Error> {
+    Ok(!Logins::of(view, now, account)?.end_stale()?.is_empty())
+}
+
+/// The sessions and grants of one account, while a command changes them.
+pub(crate) struct Logins<'a, V> {
+    view: &'a V,
+    now: Time,
+    account: ObjectId,
+    before: BTreeMap<TokenId, AccountToken>,
+    tokens: BTreeMap<TokenId, AccountToken>,
+    /// Removed sessions and grants whose apps get a notice.
+    announced: Vec<AccountToken>,
+    /// Whether the grants of some apps were not read. Then no session may be removed.
+    is_partial: bool,
+}
+
+impl<'a, V: StateView> Logins<'a, V> {
+    pub(crate) fn of(view: &'a V, now: Time, account: &ObjectId) -> Result<Self, V::Error> {
+        Ok(Self::new(view, now, *account, view.tokens_of(account)?))
+    }
+
+    /// Reads what [`add`](Self::add) needs beside the account's sessions. That is the grants of one app, unless a session
+    /// ends or begins anew.
+    pub(crate) fn for_new(
+        view: &'a V,
+        now: Time,
+        new: &AccountToken,
+        mut sessions: Vec<AccountToken>,
+    ) -> Result<Self, V::Error> {
+        let evicts = new.grant.is_none() && sessions.len() >= DirectoryLimit::Tokens.max();
+        let is_affected =
+            |session: &AccountToken| session.id == new.id || session.is_finished(new.epoch, now);
+        if view.level()? < FeatureLevel::BOUNDED_WORK || evicts || sessions.iter().any(is_affected)
+        {
+            return Self::of(view, now, &new.account);
+        }
+        if let Some(app) = new.app() {
+            sessions.extend(view.tokens_at(&new.account, Some(app))?);
+        }
+        Ok(Self {
+            is_partial: true,
+            ..Self::new(view, now, new.account, sessions)
+        })
+    }
+
+    fn new(view: &'a V, now: Time, account: ObjectId, tokens: Vec<AccountToken>) -> Self {
+        let tokens = tokens.into_iter().filter(|it| it.purpose.is_login());
+        let tokens: BTreeMap<_, _> = tokens.map(|it| (it.id, it)).collect();
+        Self {
+            view,
+            now,
+            account,
+            before: tokens.clone(),
+            tokens,
+            announced: Vec::new(),
+            is_partial: false,
+        }
+    }
+
+    /// Adds a session or a grant. At the limit, it replaces the least recently used of its kind: a refusal would let
+    /// forgotten browsers lock the person out.
+    pub(crate) fn add(&mut self, new: AccountToken) {
+        self.expire(new.epoch);
+        let kind = |it: &AccountToken| it.grant.as_ref().map(|it| (it.app, it.outlives_session()));
+        let is_peer =
+            |it: &&AccountToken| it.id != new.id && kind(it) == kind(&new) && !it.is_ended_grant();
+        let peers: Vec<_> = self.tokens.values().filter(is_peer).collect();
+        if peers.len() >= DirectoryLimit::Tokens.max()
+            && let Some(id) = peers.iter().min_by_key(|it| it.last_use()).map(|it| it.id)
+        {
+            match new.grant {
+                Some(_) => self.end_grant(&id, GrantState::Evicted),
+                None => self.end_session(&id, GrantState::Evicted),
+            }
+        }
+        self.tokens.insert(new.id, new);
+    }
+
+    /// Ends the sessions and grants whose time or epoch is over.
+    pub(crate) fn expire(&mut self, epoch: Revision) {
+        if !self.is_partial {
+            self.end_finished_sessions(epoch);
+        }
+        let is_over = |it: &AccountToken| it.is_expired(self.now) || it.epoch != epoch;
+        let has_no_session = |grant: &OauthAppGrant| {
+            !grant.outlives_session() && self.tokens.get(&grant.session).is_none_or(is_over)
+        };
+        for id in self.ids(|it| is_over(it) || it.grant.as_ref().is_some_and(has_no_session)) {
+            self.end_grant(&id, GrantState::Expired);
+        }
+    }
+
+    /// Ends a session or a grant, and tells the apps.
+    pub(crate) fn revoke(&mut self, id: &TokenId) -> Result<(), V::Error> {
+        let Some(token) = self.tokens.get(id) else {
+            return Ok(());
+        };
+        match token.grant.as_ref().map(|it| it.app) {
+            None => self.end_session(id, GrantState::Revoked),
+            Some(app) if takes_logout_notices(self.view, &app)? => {
+                self.announced.extend(self.tokens.remove(id));
+            }
+            Some(_) => self.end_grant(id, GrantState::Revoked),
+        }
+        Ok(())
+    }
+
+    /// Ends a grant without telling its app. Does nothing for a session.
+    pub(super) fn end_grant(&mut self, id: &TokenId, state: GrantState) {
+        if let Some(grant) = self.tokens.get_mut(id).and_then(|it| it.grant.as_mut()) {
+            grant.enter(state, self.now);
+        }
+    }
+
+    /// Removes a session and tells its apps. The grants that do not outlive it enter `state`.
+    fn end_session(&mut self, id: &TokenId, state: GrantState) {
+        self.announced.extend(self.tokens.remove(id));
+        for grant in self.tokens.values_mut().filter_map(|it| it.grant.as_mut()) {
+            if grant.session == *id && !grant.outlives_session() {
+                grant.enter(state, self.now);
+            }
+        }
+    }
+
+    /// Removes the sessions whose lifetime or epoch is over, and the idle ones without apps.
+    fn end_finished_sessions(&mut self, epoch: Revision) {
+        let with_apps: BTreeSet<_> = self.grants().map(|(_, it)| it.session).collect();
+        let is_finished = |it: &AccountToken| {
+            it.is_finished(epoch, self.now)
+                || it.is_expired(self.now) && !with_apps.contains(&it.id)
+        };
+        for id in self.ids(|it| it.purpose == TokenPurpose::Session && is_finished(it)) {
+            self.end_session(&id, GrantState::Expired);
+        }
+    }
+
+    /// Ends what time, new keys or a change of the directory have made invalid.
+    fn end_stale(mut self) -> Result<Vec<StateChangeEvent>, V::Error> {
+        if self.tokens.is_empty() {
+            return Ok(Vec::new());
+        }
+        let epoch = self.view.login_epoch()?;
+        let account = self.view.object(&self.account)?;
+        let lost = match account.filter(|account| account.may_log_in(self.now)) {
+            Some(account) => self.sort_out(&Applicant::read(self.view, account, self.now)?)?,
+            None => self.tokens.keys().copied().collect(),
+        };
+        let is_revoked = |token: &AccountToken| token.epoch != epoch || lost.contains(&token.id);
+        for id in self.ids(is_revoked) {
+            self.revoke(&id)?;
+        }
+        self.end_finished_sessions(epoch);
+        self.into_events()
+    }
+
+    /// Returns the grants whose person has lost the access. A notice would end all that an app has in a session, so a
+    /// refused grant beside a valid one is ended without it.
+    fn sort_out(&mut self, person: &Applicant) -> Result<BTreeSet<TokenId>, V::Error> {
+        let ends_every_loss = self.view.level()? >= FeatureLevel::STATED_ACCESS;
+        let mut lost = BTreeSet::new();
+        let mut valid = BTreeSet::new();
+        let mut refused = Vec::new();
+        for (token, grant) in self.grants() {
+            if !ends_every_loss {
+                lost.extend(self.is_outside(person, &grant.app)?.then_some(token.id));
+                continue;
+            }
+            let login = (grant.app, grant.session);
+            match check_grant(self.view, person, token, self.now)? {
+                Ok(_) => {
+                    valid.insert(login);
+                }
+                Err(InvalidGrant::Refused(_)) => refused.push((token.id, login)),
+                Err(invalid) => lost.extend(invalid.is_loss().then_some(token.id)),
+            }
+        }
+        for (id, login) in refused {
+            if valid.contains(&login) {
+                self.end_grant(&id, GrantState::Revoked);
+            } else {
+                lost.insert(id);
+            }
+        }
+        Ok(lost)
+    }
+
+    /// The only loss for which servers of feature level 13 end a grant: the app would not have the person as a user.
+    fn is_outside(&self, person: &Applicant, app: &ObjectId) -> Result<bool, V::Error> {
+        if let Some(app) = self.view.object(app)? {
+            return Ok(
+                access::decide(self.view, person, Target::Receiver(&app), self.now)?.is_err(),
+            );
+        }
+        let groups = access::opening_groups(self.view, app)?;
+        Ok(person.is_stranger || !groups.is_empty() && person.among(&groups).next().is_none())
+    }
+
+    /// The logout notices, and the events that store the changes.
+    pub(crate) fn into_events(mut self) -> Result<Vec<StateChangeEvent>, V::Error> {
+        self.prune();
+        let mut events = logout_notices(self.view, self.now, &self.account, &self.announced)?;
+        if self.view.level()? >= FeatureLevel::BOUNDED_WORK {
+            let [before, after] = [&self.before, &self.tokens]
+                .map(|tokens| BTreeSet::from_iter(tokens.values().filter_map(session_deadline)));
+            events.extend(
+                before
+                    .difference(&after)
+                    .copied()
+                    .map(StateChangeEvent::DeadlineRemoved),
+            );
+            events.extend(
+                after
+                    .difference(&before)
+                    .copied()
+                    .map(StateChangeEvent::DeadlineStored),
+            );
+        }
+        for (id, token) in self.tokens {
+            if self.before.remove(&id).as_ref() != Some(&token) {
+                events.push(StateChangeEvent::TokenStored(Box::new(token)));
+            }
+        }
+        let removed = self.before.into_keys();
+        events.extend(removed.map(|id| StateChangeEvent::TokenRemoved { id }));
+        Ok(events)
+    }
+
+    /// Removes the ended grants that no notice needs. Each app keeps one for each stored session. If it has no other, it
+    /// keeps the last one until that expires, so that disabling the account names the app.
+    fn prune(&mut self) {
+        let mut grants: Vec<_> = self.grants().collect();
+        let has_session = |grant: &OauthAppGrant| self.tokens.contains_key(&grant.session);
+        grants.sort_by_key(|(token, it)| (!it.state.is_final(), has_session(it), token.last_use()));
+        let (mut apps, mut logins, mut surplus) = (BTreeSet::new(), BTreeSet::new(), Vec::new());
+        for (token, grant) in grants.into_iter().rev() {
+            let stands_for_app = apps.insert(grant.app) && !token.is_expired(self.now);
+            let stands_for_login = logins.insert((grant.app, grant.session)) && has_session(grant);
+            if grant.state.is_final() && !stands_for_app && !stands_for_login {
+                surplus.push(token.id);
+            }
+        }
+        for id in surplus {
+            self.tokens.remove(&id);
+        }
+    }
+
+    fn grants(&self) -> impl Iterator<Item = (&AccountToken, &OauthAppGrant)> {
+        let tokens = self.tokens.values();
+        tokens.filter_map(|token| Some((token, token.grant.as_ref()?)))
+    }
+
+    fn ids(&self, is_selected: impl Fn(&AccountToken) -> bool) -> Vec<TokenId> {
+        let selected = self.tokens.values().filter(|it| is_selected(it));
+        selected.map(|it| it.id).collect()
+    }
+}

@@ -1,0 +1,154 @@
+//! Rules for the steps that an app takes with a grant.
+
+use super::{
+    GrantState, Logins, OauthAppGrant,
+    validity::{Login, is_grant_valid},
+};
+use crate::{
+    accounts::last_login::login_event,
+    apps::{
+        access::{Applicant, Refusal},
+        api::ApiAccess,
+    },
+    authentication::token::{AccountToken, TokenId, TokenSecretDigest, revocation_events},
+    engine::{
+        command::{ObjectSelector, Principal},
+        event::StateChangeEvent,
+        execute::{ExecutionError, OperationExecution, RuleResult, find, reject},
+        level::FeatureLevel,
+        planted::{PlantedBug, is_planted},
+        rejection::Rejection,
+        view::StateView,
+    },
+    model::Time,
+    provisioning::note_login,
+};
+
+impl<V: StateView> OperationExecution<'_, V> {
+    /// Records that a device has fetched its tokens. Its code is then used up.
+    pub(crate) fn redeem_grant(self, id: &TokenId) -> RuleResult<V> {
+        let now = self.stamp.time;
+        let (token, mut grant) = self.valid_grant(id)?;
+        if token.allows_retry(GrantState::Redeemed, now) {
+            return Ok(self.directory_result(None, Vec::new()));
+        }
+        if grant.state != GrantState::Approved {
+            return reject(Rejection::TokenEnded { token: *id });
+        }
+        grant.enter(GrantState::Redeemed, now);
+        Ok(self.directory_result(None, vec![stored(token, grant)]))
+    }
+
+    /// Rotates the refresh token of an app. Apart from a retry, the use of a replaced token shows that it was copied, and
+    /// revokes the grant (RFC 9700, section 4.14.2).
+    pub(crate) fn replace_refresh_token(
+        self,
+        id: &TokenId,
+        presented: &TokenSecretDigest,
+        next: &TokenSecretDigest,
+    ) -> RuleResult<V> {
+        let now = self.stamp.time;
+        let has_states = self.view.level()? >= FeatureLevel::GRANT_STATES;
+        let (mut token, mut grant) = self.valid_grant(id)?;
+        if grant.state == GrantState::Approved {
+            return reject(Rejection::TokenEnded { token: *id });
+        }
+        let is_repeated = grant.previous == Some(*presented) && token.digest == *next;
+        let events = if token.digest == *presented {
+            let mut events = Vec::new();
+            if token.last_use().day() != now.day()
+                && self.view.level()? >= FeatureLevel::LIFECYCLE
+                && let Some(account) = self.view.object(&token.account)?
+            {
+                events.extend(note_login(self.view, &account, grant.app, now)?);
+                events.extend(login_event(self.view, account.id, now)?);
+            }
+            token.digest = *next;
+            token.used = Some(token.rounded_use_time(now));
+            grant.previous = Some(*presented);
+            if has_states {
+                grant.enter(GrantState::Rotated, now);
+            }
+            events.push(stored(token, grant));
+            events
+        } else if is_repeated && (!has_states || token.allows_retry(GrantState::Rotated, now)) {
+            Vec::new()
+        } else if has_states {
+            let account = token.account;
+            revocation_events(self.view, now, &account, &[token])?
+        } else {
+            vec![StateChangeEvent::TokenRemoved { id: *id }]
+        };
+        Ok(self.directory_result(None, events))
+    }
+
+    /// Revokes a grant at the request of its app. The app gets no logout notice now: that would end its newer logins in
+    /// the same session too.
+    pub(crate) fn release_grant(self, id: &TokenId) -> RuleResult<V> {
+        let Some(token) = self.view.token(id)? else {
+            return reject(Rejection::TokenNotFound { token: *id });
+        };
+        let mut logins = Logins::of(self.view, self.stamp.time, &token.account)?;
+        logins.end_grant(id, GrantState::Revoked);
+        let events = logins.into_events()?;
+        Ok(self.directory_result(None, events))
+    }
+
+    fn valid_grant(
+        &self,
+        id: &TokenId,
+    ) -> Result<(AccountToken, OauthAppGrant), ExecutionError<V::Error>> {
+        if let Some(token) = self.view.token(id)?
+            && let Some(grant) = token.grant.clone()
+            && is_grant_valid(self.view, &token, self.stamp.time)?
+        {
+            return Ok((token, grant));
+        }
+        reject(Rejection::TokenEnded { token: *id })
+    }
+}
+
+fn stored(token: AccountToken, grant: OauthAppGrant) -> StateChangeEvent {
+    let grant = Some(grant);
+    StateChangeEvent::TokenStored(Box::new(AccountToken { grant, ..token }))
+}
+
+/// Checks a new OAuth grant for an app: the client must be authenticated by the session that the
+/// grant names, and its account must have access to the app. The login of a device must still be pending.
+pub(crate) fn check_new_grant<V: StateView>(
+    view: &V,
+    now: Time,
+    principal: &Principal,
+    grant: &OauthAppGrant,
+    api: Option<&ApiAccess>,
+) -> Result<(), ExecutionError<V::Error>> {
+    if is_planted(PlantedBug::AppLoginUnchecked) {
+        return Ok(());
+    }
+    let account = match principal {
+        Principal::Token { id, account } if *id == grant.session => *account,
+        Principal::Token { .. }
+        | Principal::Unauthenticated
+        | Principal::Operator(_)
+        | Principal::Account { .. } => {
+            let token = grant.session;
+            return reject(Rejection::TokenEnded { token });
+        }
+    };
+    if let Some(token) = grant.device {
+        let is_pending = |it: AccountToken| it.account == grant.app && it.is_pending_login(now);
+        if !view.token(&token)?.is_some_and(is_pending) {
+            return reject(Rejection::TokenEnded { token });
+        }
+    }
+    let app = find(view, &ObjectSelector::AccountId(grant.app))?;
+    let person = Applicant::read(view, find(view, &ObjectSelector::AccountId(account))?, now)?;
+    let method = view.token(&grant.session)?.map(|session| session.login);
+    match Login::new(view, &app, grant, api, method.unwrap_or_default())?
+        .decide(view, &person, now)?
+    {
+        Ok(_) => Ok(()),
+        Err(Refusal::SecondFactor) => reject(Rejection::SecondFactorNeeded { account }),
+        Err(_) => reject(Rejection::AppNotOpen { app: app.id }),
+    }
+}

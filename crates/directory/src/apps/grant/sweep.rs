@@ -1,0 +1,121 @@
+//! The accounts whose logins a change may have ended. The leader visits them, because one command must not.
+//!
+//! **Invariant:** whatever [`check_grant`](super::check_grant) reads, [`concerned_by`] covers its changes.
+
+use crate::{
+    engine::{event::ObjectChangeKind, view::ObjectView},
+    history::{
+        change_record::ChangeRecord,
+        recorded::{DirectoryWideChange, HistoryRecord},
+    },
+    model::{
+        Revision, Time,
+        id::ObjectId,
+        object::ObjectKind,
+        schema::{GRANTS, OPENS_APP, TRIED_LOGOUT_URI, TRIED_REDIRECT_URI},
+    },
+};
+
+/// Progress of the leader's search, from which the next leader continues.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct SweepCursor {
+    /// The accounts and groups that the changes up to this revision concern were visited.
+    pub revision: Revision,
+    /// Number of passes over all accounts that these changes still need, including the running one.
+    pub passes: u32,
+    /// Account after which the running pass continues.
+    pub account: ObjectId,
+    /// End of the last pass.
+    pub passed: Time,
+}
+
+/// Accounts that may have stale logins.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Concerned {
+    /// One account.
+    Account(ObjectId),
+    /// The members of a group at any depth, including suspended ones.
+    Members(ObjectId),
+    /// All accounts.
+    Everybody,
+}
+
+impl Concerned {
+    /// The accounts for which a member of a group stands.
+    pub fn member(kind: ObjectKind, id: ObjectId) -> Self {
+        if kind.is_account() {
+            Self::Account(id)
+        } else {
+            Self::Members(id)
+        }
+    }
+}
+
+/// Returns those whom the change at `revision` concerns. The view may be a later one.
+pub fn concerned_by<O: ObjectView>(
+    view: &O,
+    revision: Revision,
+    record: &HistoryRecord,
+) -> Result<Vec<Concerned>, O::Error> {
+    let is_general = match record {
+        HistoryRecord::Object(record) => match record.kind {
+            ObjectKind::Group => return concerned_by_group(view, record),
+            ObjectKind::Person | ObjectKind::Service
+                if record.done == ObjectChangeKind::Created =>
+            {
+                false
+            }
+            ObjectKind::Person => return Ok(vec![Concerned::Account(record.id)]),
+            // It may be an app, an API or a provider. A change of its secrets or its tried addresses ends no login.
+            ObjectKind::Service if record.attributes.is_empty() => record.tokens.is_empty(),
+            ObjectKind::Service => {
+                let tried = [TRIED_REDIRECT_URI, TRIED_LOGOUT_URI];
+                record
+                    .attributes
+                    .keys()
+                    .any(|number| !tried.contains(number))
+            }
+        },
+        HistoryRecord::Directory(record) => match record.change {
+            DirectoryWideChange::Settings(_) | DirectoryWideChange::LevelRaised { .. } => true,
+            DirectoryWideChange::SsoConfigured { .. } => view.login_epoch()? == revision,
+            DirectoryWideChange::AttributeDefined(_)
+            | DirectoryWideChange::NameFreed { .. }
+            | DirectoryWideChange::Revoked(_) => false,
+        },
+    };
+    Ok(Vec::from_iter(is_general.then_some(Concerned::Everybody)))
+}
+
+/// A new member can lose a login too, if the group needs a second factor.
+fn concerned_by_group<O: ObjectView>(
+    view: &O,
+    record: &ChangeRecord,
+) -> Result<Vec<Concerned>, O::Error> {
+    let members = record
+        .members
+        .iter()
+        .map(|change| Concerned::member(change.kind, change.member));
+    let mut concerned = Vec::from_iter(members);
+    if !record.attributes.is_empty() {
+        concerned.push(Concerned::Members(record.id));
+    }
+    // The first group of an app closes it to all others.
+    let apps = record.attributes.get(&OPENS_APP);
+    let lists_new_app =
+        apps.is_some_and(|apps| apps.after.iter().any(|app| !apps.before.contains(app)));
+    let is_deleted = record.done == ObjectChangeKind::Deleted;
+    let is_erased = record.is_redacted() || is_deleted && view.tombstone(&record.id)?.is_none();
+    // The timed memberships of a deleted group end without a record, so its list of members may be incomplete by now.
+    let gave_access =
+        apps.is_some() || record.attributes.contains_key(&GRANTS) || !record.groups.is_empty();
+    if lists_new_app || is_erased || is_deleted && gave_access {
+        concerned.push(Concerned::Everybody);
+    }
+    if is_deleted {
+        let former = view.former_memberships(&record.id)?.into_iter();
+        concerned
+            .extend(former.map(|membership| Concerned::member(membership.kind, membership.member)));
+    }
+    Ok(concerned)
+}

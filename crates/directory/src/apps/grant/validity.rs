@@ -1,0 +1,206 @@
+//! The conditions under which a grant is valid: [`access::decide`] admits its person, and its own facts hold.
+
+use super::OauthAppGrant;
+use crate::{
+    apps::{
+        access::{self, Admission, Applicant, Refusal, Target},
+        api::ApiAccess,
+        claim::changeable_subject,
+        client::Flow,
+    },
+    authentication::{factor::LoginMethod, token::AccountToken},
+    engine::{
+        level::FeatureLevel,
+        planted::{PlantedBug, is_planted},
+        view::{ObjectView, StateView},
+    },
+    model::{Time, object::DirectoryObject},
+};
+
+/// The records on which a valid grant relies.
+#[derive(Debug, Clone)]
+pub struct ValidGrant {
+    /// The app that has the grant.
+    pub app: DirectoryObject,
+    /// The person's access to the app.
+    pub admission: Admission,
+    /// The flow by which the app got the grant.
+    pub flow: Flow,
+    /// The session of the login, unless it was removed.
+    pub session: Option<AccountToken>,
+    /// Time before which a check has the same result, unless the state changes.
+    pub certain_until: Time,
+}
+
+/// Reason why a grant is invalid.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+pub enum InvalidGrant {
+    /// The grant is in a final state, or the token is none.
+    #[error("its access has ended")]
+    Ended,
+    /// The grant was not used in time, or its session has timed out.
+    #[error("it has timed out, or its session has")]
+    TimedOut,
+    /// The grant is of an earlier login epoch.
+    #[error("the keys were replaced since the login")]
+    Rekeyed,
+    /// The app does not exist.
+    #[error("its app was deleted")]
+    AppDeleted,
+    /// The claim `sub` would be another one (OpenID Connect Core, section 12.2).
+    #[error("the subject has changed since the login")]
+    OtherSubject,
+    /// The person has no access to the app, or to the API that the login asked for.
+    #[error(transparent)]
+    Refused(Refusal),
+}
+
+impl InvalidGrant {
+    /// Whether the person has lost the access, so that the app must end its own session.
+    pub const fn is_loss(self) -> bool {
+        match self {
+            Self::Ended | Self::TimedOut => false,
+            Self::Rekeyed | Self::AppDeleted | Self::OtherSubject | Self::Refused(_) => true,
+        }
+    }
+}
+
+/// Checks a grant of this person. A [loss](InvalidGrant::is_loss) takes precedence over other reasons, because the app's
+/// own session outlasts its grant.
+pub fn check_grant<O: ObjectView>(
+    view: &O,
+    person: &Applicant,
+    token: &AccountToken,
+    now: Time,
+) -> Result<Result<ValidGrant, InvalidGrant>, O::Error> {
+    let Some(grant) = &token.grant else {
+        return Ok(Err(InvalidGrant::Ended));
+    };
+    if token.epoch != view.login_epoch()? {
+        return Ok(Err(InvalidGrant::Rekeyed));
+    }
+    let Some(app) = view.object(&grant.app)? else {
+        return Ok(Err(InvalidGrant::AppDeleted));
+    };
+    let api = token.api.as_ref().filter(|_| !grant.state.is_final());
+    let login = Login::new(view, &app, grant, api, token.login)?;
+    let flow = login.flow;
+    let is_unchecked = is_planted(PlantedBug::AppLoginUnchecked);
+    let (admission, admitted_until) = match login.decide(view, person, now)? {
+        Ok(admitted) => admitted,
+        Err(_) if is_unchecked => (Admission::UNLIMITED, Time::NEVER),
+        Err(refusal) => return Ok(Err(InvalidGrant::Refused(refusal))),
+    };
+    if grant.subject != changeable_subject(&app, &person.account) {
+        return Ok(Err(InvalidGrant::OtherSubject));
+    }
+    if grant.state.is_final() {
+        return Ok(Err(InvalidGrant::Ended));
+    }
+    let session = view.token(&grant.session)?;
+    let mut time_out = token.end();
+    if !grant.outlives_session() && !is_unchecked {
+        time_out = time_out.min(session.as_ref().map_or(now, AccountToken::end));
+    }
+    if time_out <= now {
+        return Ok(Err(InvalidGrant::TimedOut));
+    }
+    Ok(Ok(ValidGrant {
+        certain_until: time_out.min(admitted_until).min(person.first_end()),
+        app,
+        admission,
+        flow,
+        session,
+    }))
+}
+
+/// Whether a token is a grant that passes [`check_grant`].
+pub fn is_grant_valid<V: StateView>(
+    view: &V,
+    token: &AccountToken,
+    now: Time,
+) -> Result<bool, V::Error> {
+    let Some(account) = view.object(&token.account)? else {
+        return Ok(false);
+    };
+    let person = Applicant::read(view, account, now)?;
+    Ok(check_grant(view, &person, token, now)?.is_ok())
+}
+
+/// The access that a new or stored grant needs.
+pub(super) struct Login<'a> {
+    app: &'a DirectoryObject,
+    flow: Flow,
+    /// The API that the app has asked for.
+    api: Option<&'a ApiAccess>,
+    method: LoginMethod,
+}
+
+impl<'a> Login<'a> {
+    /// Below feature level 14, a grant depends neither on its flow nor on its API.
+    pub(super) fn new<O: ObjectView>(
+        view: &O,
+        app: &'a DirectoryObject,
+        grant: &OauthAppGrant,
+        api: Option<&'a ApiAccess>,
+        method: LoginMethod,
+    ) -> Result<Self, O::Error> {
+        let is_stated = view.level()? >= FeatureLevel::STATED_ACCESS;
+        let flow = if is_stated && grant.device.is_some() {
+            Flow::DeviceCode
+        } else {
+            Flow::AuthorizationCode
+        };
+        let api = api.filter(|api| is_stated && !api.is_optional);
+        Ok(Self {
+            app,
+            flow,
+            api,
+            method,
+        })
+    }
+
+    /// Returns the admission to the app, and the time until which both the app and the API admit the person.
+    pub(super) fn decide<O: ObjectView>(
+        &self,
+        view: &O,
+        person: &Applicant,
+        now: Time,
+    ) -> Result<Result<(Admission, Time), Refusal>, O::Error> {
+        let Self {
+            app,
+            flow,
+            api,
+            method,
+        } = *self;
+        let admission = match access::decide(
+            view,
+            person,
+            Target::App {
+                app,
+                flow,
+                login: method,
+            },
+            now,
+        )? {
+            Ok(admission) => admission,
+            Err(refusal) => return Ok(Err(refusal)),
+        };
+        let until = admission.until;
+        let Some(allowed) = api else {
+            return Ok(Ok((admission, until)));
+        };
+        let Some(api) = view.object(&allowed.api)? else {
+            return Ok(Err(Refusal::NotCalled));
+        };
+        let target = Target::Api {
+            api: &api,
+            client: app,
+            flow,
+            login: Some(method),
+            scopes: &allowed.scopes,
+        };
+        Ok(access::decide(view, person, target, now)?
+            .map(|at_api| (admission, until.min(at_api.until))))
+    }
+}

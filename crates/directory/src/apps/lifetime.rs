@@ -1,0 +1,45 @@
+//! The lifetimes of access tokens and refresh tokens. Of those that the client, its APIs and the site set, the shortest holds.
+
+use crate::{
+    engine::view::ObjectView,
+    model::{
+        object::DirectoryObject,
+        schema::{ACCESS_TOKEN_LIFETIME, OFFLINE_TOKEN_LIFETIME, REFRESH_TOKEN_LIFETIME},
+        syntax::duration_ms,
+    },
+    site::settings::DirectorySetting,
+};
+
+/// Lifetime of an access token in ms, if no service sets one. An API that only verifies the signature accepts the token for
+/// up to this long after a logout.
+pub const DEFAULT_ACCESS_TOKEN_MS: u64 = 10 * 60 * 1_000;
+
+/// Lifetime of an access token in ms. `services` are its client and its API.
+pub fn of_access_token<O: ObjectView>(
+    view: &O,
+    services: &[&DirectoryObject],
+) -> Result<u64, O::Error> {
+    let chosen = services
+        .iter()
+        .filter_map(|service| duration_ms(service.text(ACCESS_TOKEN_LIFETIME)));
+    Ok(match chosen.min() {
+        Some(chosen_ms) => chosen_ms.min(view.setting(DirectorySetting::AccessTokenLimit)?),
+        None => DEFAULT_ACCESS_TOKEN_MS,
+    })
+}
+
+/// Time after a login for which its tokens can be refreshed, in ms; `None` if there is no limit. `services` are the app and
+/// the APIs of the login. `is_offline` says that the login outlives its session.
+pub fn of_refresh_token<O: ObjectView>(
+    view: &O,
+    services: &[&DirectoryObject],
+    is_offline: bool,
+) -> Result<Option<u64>, O::Error> {
+    let limit_ms =
+        Some(view.setting(DirectorySetting::RefreshTokenLimit)?).filter(|limit_ms| *limit_ms > 0);
+    let chosen_ms = services.iter().filter_map(|service| {
+        let offline_ms = duration_ms(service.text(OFFLINE_TOKEN_LIFETIME)).filter(|_| is_offline);
+        offline_ms.or_else(|| duration_ms(service.text(REFRESH_TOKEN_LIFETIME)))
+    });
+    Ok(chosen_ms.chain(limit_ms).min())
+}

@@ -1,0 +1,118 @@
+//! Rules for persons who have a passkey instead of a password.
+
+use super::{
+    FirstPasskey, LoginMethod, SecondFactorKind, check_factor_change, enrolment::factor_token,
+    has_second_factor,
+};
+use crate::{
+    accounts::invitation::has_invited_names,
+    authentication::token::{AccountToken, TokenEffect, TokenPurpose, new_token_events},
+    engine::{
+        command::{HashChange, ObjectSelector, Principal},
+        event::StateChangeEvent,
+        execute::{OperationExecution, RequestedObjectChanges, RuleResult, change, find, reject},
+        level::FeatureLevel,
+        rejection::Rejection,
+        view::{ObjectView, StateView},
+    },
+    history::recorded::HistoryRecord,
+    model::{
+        Time,
+        edit::AttributeEdit,
+        object::{DirectoryObject, ObjectKind},
+        schema::SECOND_FACTORS,
+        value::AttributeValue,
+    },
+    permissions::{Action, PasswordAction},
+    providers::{check_way_in, has_link},
+};
+
+/// Whether an account has a password, a second factor or a link to a provider.
+pub fn has_credential(account: &DirectoryObject) -> bool {
+    account.password_version.is_some() || has_second_factor(account) || has_link(account)
+}
+
+pub(crate) fn has_passkey(account: &DirectoryObject) -> bool {
+    account
+        .texts(SECOND_FACTORS)
+        .any(|it| it == SecondFactorKind::Passkey.as_str())
+}
+
+/// Whether a person has no way to log in yet. The random password of an account for a new operator is none.
+pub fn is_newcomer<O: ObjectView>(
+    objects: &O,
+    account: &DirectoryObject,
+) -> Result<bool, O::Error> {
+    Ok(account.kind == ObjectKind::Person
+        && !has_second_factor(account)
+        && !has_link(account)
+        && (account.password_version.is_none()
+            || has_invited_names(account) && objects.last_login(&account.id)?.is_none()))
+}
+
+/// Whether a session may do what others confirm with their password: its account has none, and it began recently with a
+/// passkey or at a provider.
+pub(crate) fn replaces_password<O: ObjectView>(
+    objects: &O,
+    session: &AccountToken,
+    now: Time,
+) -> Result<bool, O::Error> {
+    let login = (session.created.time, session.login);
+    Ok(
+        (session.login == LoginMethod::Passkey || session.login.is_by_provider())
+            && objects.level()? >= FeatureLevel::PASSKEY_ACCOUNTS
+            && objects.object(&session.account)?.is_some_and(|account| {
+                account.password_version.is_none()
+                    && check_factor_change(&account, login, now).is_ok()
+            }),
+    )
+}
+
+impl<V: StateView> OperationExecution<'_, V> {
+    /// Gives a newcomer a passkey and a session, and uses up the password link that is the client's principal.
+    pub(crate) fn add_first_passkey(self, first: &FirstPasskey) -> RuleResult<V> {
+        let view = self.view;
+        let Principal::Token { id, account } = self.principal else {
+            return reject(Rejection::OutOfScope { needed: None });
+        };
+        let account = find(view, &ObjectSelector::AccountId(*account))?;
+        self.check_rights(Action::Change(&account, &first.edits, PasswordAction::Set))?;
+        let is_link = view
+            .token(id)?
+            .is_some_and(|it| it.purpose == TokenPurpose::PasswordLink);
+        if !is_link
+            || first.passkey.kind != SecondFactorKind::Passkey
+            || first.session.purpose != TokenPurpose::Session
+        {
+            return reject(Rejection::OutOfScope { needed: None });
+        }
+        if !is_newcomer(view, &account)? {
+            return reject(Rejection::FreshLoginNeeded {
+                account: account.id,
+            });
+        }
+        check_way_in(view, &account, None)?;
+        let method = LoginMethod::Passkey;
+        let mut added = new_token_events(view, &self.stamp, &account, &first.session, method)?;
+        let passkey = factor_token(&first.passkey, account.id, &self.stamp);
+        let effect = TokenEffect::of(&passkey, true);
+        added.push(StateChangeEvent::TokenStored(Box::new(passkey)));
+
+        let kind = AttributeValue::Text(SecondFactorKind::Passkey.as_str().to_owned());
+        let mut edits = first.edits.clone();
+        edits.push(AttributeEdit::set(SECOND_FACTORS, kind));
+        let changes = RequestedObjectChanges {
+            verifier: &HashChange::Remove,
+            password_by: Some(self.principal),
+            ..RequestedObjectChanges::of_attributes(&edits)
+        };
+        let mut executed = change(view, self.revision, self.stamp, account, &changes)?;
+        if let Some(HistoryRecord::Object(record)) = executed.record.as_deref_mut() {
+            record.tokens.push(effect);
+        }
+        // The change and the new session both remove expired links.
+        added.retain(|event| !executed.events.contains(event));
+        executed.events.extend(added);
+        Ok(executed)
+    }
+}

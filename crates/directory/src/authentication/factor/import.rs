@@ -1,0 +1,223 @@
+//! Second factors and links that a person had at another identity server. Only operators import them.
+//!
+//! A new person gets them in the command that creates the account, so the password never works without them.
+
+use super::{
+    NewSecondFactor, SecondFactorKind, end_other_logins,
+    enrolment::{factor_token, history, lasting_kinds},
+};
+use crate::{
+    authentication::token::AccountToken,
+    engine::{
+        command::ObjectSelector,
+        event::StateChangeEvent,
+        execute::{
+            Execution, ExecutionError, OperationExecution, RuleResult, create, find, reject,
+            unique_value_events,
+        },
+        rejection::Rejection,
+        view::StateView,
+    },
+    groups::members::{DirectoryLimit, check_limit, set_version},
+    history::change_record::ChangeRecord,
+    model::{
+        ChangeAuthor, StoredHash,
+        edit::AttributeEdit,
+        id::ObjectId,
+        object::{DirectoryObject, ObjectKind},
+        schema::{AttributeNumber, PROVIDER_LINK, SECOND_FACTORS},
+        value::AttributeValue,
+    },
+    permissions::Action,
+    providers::{Link, links},
+};
+
+/// An import of one person's credentials.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Import {
+    /// The person.
+    pub account: ImportedAccount,
+    /// The credentials.
+    pub credentials: ImportedCredentials,
+}
+
+/// The account that gets imported credentials.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum ImportedAccount {
+    /// A person whom the command creates.
+    New {
+        /// Random id of the account.
+        id: ObjectId,
+        /// Its attributes.
+        edits: Vec<AttributeEdit>,
+        /// Hash of its password.
+        verifier: Option<StoredHash>,
+    },
+    /// A person who exists.
+    Existing(ObjectSelector),
+}
+
+/// The ways to log in that an import brings, besides a password.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct ImportedCredentials {
+    /// Passkeys and an authenticator app. They replace those of earlier imports; the person's own ones stay.
+    pub factors: Vec<NewSecondFactor>,
+    /// Links that replace those to the same providers.
+    pub links: Vec<Link>,
+    /// Ids of the providers whose links are removed.
+    pub unlinked: Vec<ObjectId>,
+}
+
+impl<V: StateView> OperationExecution<'_, V> {
+    pub(crate) fn import(
+        self,
+        Import {
+            account,
+            credentials,
+        }: &Import,
+    ) -> RuleResult<V> {
+        self.check_rights(Action::Operate)?;
+        match account {
+            ImportedAccount::New {
+                id,
+                edits,
+                verifier,
+            } => {
+                let mut person = self.new_object(*id, ObjectKind::Person);
+                person.password_version = verifier.as_ref().map(|_| self.revision);
+                let added = Vec::from_iter(
+                    credentials
+                        .factors
+                        .iter()
+                        .map(|it| factor_token(it, *id, &self.stamp)),
+                );
+                list_credentials(&mut person, &added, credentials);
+                check_limits(&person, &added)?;
+                let mut created = create(self.view, person, edits, verifier.clone(), &[])?;
+                created.events.extend(added.into_iter().map(stored));
+                Ok(created)
+            }
+            ImportedAccount::Existing(selector) => {
+                let person = find(self.view, selector)?;
+                self.replace_imported(person, credentials)
+            }
+        }
+    }
+
+    fn replace_imported(
+        self,
+        before: DirectoryObject,
+        credentials: &ImportedCredentials,
+    ) -> RuleResult<V> {
+        let (view, id) = (self.view, before.id);
+        if before.kind != ObjectKind::Person {
+            return reject(Rejection::WrongKind {
+                id,
+                expected: ObjectKind::Person,
+                actual: before.kind,
+            });
+        }
+        let mut tokens = view.tokens_of(&id)?;
+        tokens.retain(|it| it.second_factor().is_some());
+        // An unchanged factor stays as it is, so that no used code works again.
+        let stays = |token: &AccountToken| {
+            token.created.actor == ChangeAuthor::Account(id)
+                || credentials
+                    .factors
+                    .iter()
+                    .any(|it| it.digest == token.digest)
+        };
+        let (mut kept, mut removed): (Vec<_>, Vec<_>) = tokens.into_iter().partition(stays);
+        let has_app = lasting_kinds(&kept).contains(&SecondFactorKind::Totp);
+        let is_new = |new: &&NewSecondFactor| {
+            kept.iter().all(|it| it.digest != new.digest)
+                && !(has_app && new.kind == SecondFactorKind::Totp)
+        };
+        let added = Vec::from_iter(
+            credentials
+                .factors
+                .iter()
+                .filter(is_new)
+                .map(|it| factor_token(it, id, &self.stamp)),
+        );
+        kept.extend(added.iter().cloned());
+        // Recovery codes end with the last other factor.
+        if lasting_kinds(&kept).is_empty() {
+            removed.append(&mut kept);
+        }
+        let mut after = before.clone();
+        list_credentials(&mut after, &kept, credentials);
+        if after == before && added.is_empty() && removed.is_empty() {
+            return Ok(Execution::unchanged(before));
+        }
+        check_limits(&after, &kept)?;
+        let mut events = end_other_logins(view, self.stamp.time, &id, None)?;
+        set_version(&mut after, self.revision, self.stamp);
+        events.push(StateChangeEvent::ObjectStored(after.clone()));
+        events.extend(unique_value_events(view, Some(&before), &after)?);
+        let record = ChangeRecord {
+            tokens: [history(&removed, false), history(&added, true)].concat(),
+            ..ChangeRecord::between(Some(&before), &after)
+        };
+        events.extend(
+            removed
+                .iter()
+                .map(|it| StateChangeEvent::TokenRemoved { id: it.id }),
+        );
+        events.extend(added.into_iter().map(stored));
+        Ok(Execution::object(after, record, events))
+    }
+}
+
+/// Sets the attributes `second_factors` and `provider_link` of a person who has these factors.
+fn list_credentials(
+    person: &mut DirectoryObject,
+    factors: &[AccountToken],
+    imported: &ImportedCredentials,
+) {
+    let is_linked = |new: &Link| links(person).any(|it| it.key() == new.key());
+    let is_replaced = |old: &Link| {
+        imported.unlinked.contains(&old.provider)
+            || imported
+                .links
+                .iter()
+                .any(|it| it.provider == old.provider && !is_linked(it))
+    };
+    let new = imported.links.iter().filter(|it| !is_linked(it)).cloned();
+    let all = links(person)
+        .filter(|it| !is_replaced(it))
+        .chain(new)
+        .map(|it| it.to_string())
+        .collect();
+    set(person, PROVIDER_LINK, all);
+    let kinds = lasting_kinds(factors)
+        .into_iter()
+        .map(|it| it.as_str().to_owned());
+    set(person, SECOND_FACTORS, kinds.collect());
+}
+
+fn set(person: &mut DirectoryObject, attribute: AttributeNumber, texts: Vec<String>) {
+    if texts.is_empty() {
+        person.attributes.remove(&attribute);
+    } else {
+        person.attributes.insert(
+            attribute,
+            texts.into_iter().map(AttributeValue::Text).collect(),
+        );
+    }
+}
+
+fn check_limits<E>(
+    person: &DirectoryObject,
+    factors: &[AccountToken],
+) -> Result<(), ExecutionError<E>> {
+    let passkeys = factors
+        .iter()
+        .filter(|it| it.second_factor() == Some(SecondFactorKind::Passkey));
+    check_limit(DirectoryLimit::Passkeys, passkeys.count())?;
+    check_limit(DirectoryLimit::ObjectBytes, person.attribute_bytes())
+}
+
+fn stored(token: AccountToken) -> StateChangeEvent {
+    StateChangeEvent::TokenStored(Box::new(token))
+}

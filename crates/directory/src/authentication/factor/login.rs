@@ -1,0 +1,174 @@
+//! Rules for logins with a second factor.
+
+use super::{FactorCredential, LoginMethod, SecondFactorKind, SecondFactorLogin};
+use crate::{
+    authentication::token::{AccountToken, TokenId, TokenPurpose, new_token_events},
+    engine::{
+        command::{ObjectSelector, Principal},
+        event::StateChangeEvent,
+        execute::{ExecutionError, OperationExecution, RuleResult, find, reject},
+        planted::{PlantedBug, is_planted},
+        rejection::Rejection,
+        view::StateView,
+    },
+    model::{Revision, Time},
+    permissions::Action,
+    providers::{check_linked, check_way_in},
+    site::settings::DirectorySetting,
+};
+
+/// Longest lock of one-time codes, in ms: ten days.
+const LOCK_MAX_MS: u64 = 10 * 24 * 60 * 60 * 1_000;
+
+impl<V: StateView> OperationExecution<'_, V> {
+    /// Begins a session, unless the code or signature of the login was used before. `principal` has the verified
+    /// password, or names the provider of the link, or the passkey if the person used nothing else.
+    pub(crate) fn log_in(self, login: &SecondFactorLogin) -> RuleResult<V> {
+        let view = self.view;
+        let (now, id) = (self.stamp.time, login.proof.token);
+        let account = find(view, &ObjectSelector::AccountId(login.account))?;
+        let factor = view.token(&id)?;
+        let factor = factor.filter(|it| it.account == account.id && !it.is_expired(now));
+        let mut factor = factor.ok_or_else(|| refused(id))?;
+        let by_passkey = Principal::Token {
+            id,
+            account: account.id,
+        };
+        let method = match (factor.purpose, *self.principal == by_passkey) {
+            (TokenPurpose::SecondFactor(SecondFactorKind::Passkey), true)
+                if account.may_log_in(now) =>
+            {
+                check_way_in(view, &account, None)?;
+                LoginMethod::Passkey
+            }
+            (TokenPurpose::SecondFactor(kind), false) if login.link.is_some() => {
+                LoginMethod::ProviderAnd(kind)
+            }
+            (TokenPurpose::RememberedDevice, false) if login.link.is_some() => {
+                LoginMethod::ProviderOnRememberedDevice
+            }
+            (TokenPurpose::SecondFactor(kind), false) => LoginMethod::PasswordAnd(kind),
+            (TokenPurpose::RememberedDevice, false) => LoginMethod::RememberedDevice,
+            _ => return Err(refused(id)),
+        };
+        if let Some(link) = &login.link {
+            let (_, linked) = check_linked(view, now, self.principal, link)?;
+            if linked.id != account.id {
+                return Err(refused(id));
+            }
+        } else if method != LoginMethod::Passkey {
+            let action = Action::CreateToken(&account, TokenPurpose::Session);
+            self.check_rights(action)?;
+        }
+        let mut events = Vec::new();
+        if login.confirms && method.used_factor() {
+            confirm(&mut factor);
+            for mut other in view.tokens_at(&account.id, None)? {
+                if other.id != id && confirm(&mut other) {
+                    events.push(StateChangeEvent::TokenStored(Box::new(other)));
+                }
+            }
+        }
+        events.push(use_factor(self.revision, now, factor, login)?);
+        // A remembered device cannot extend its own time.
+        let device = login.device.as_ref().filter(|_| method.used_factor());
+        let device = device.map(|device| (device, LoginMethod::Password));
+        for (new, method) in [(&login.session, method)].into_iter().chain(device) {
+            // The events for the session and for the device both remove the account's expired tokens.
+            for event in new_token_events(view, &self.stamp, &account, new, method)? {
+                if !events.contains(&event) {
+                    events.push(event);
+                }
+            }
+        }
+        Ok(self.directory_result(None, events))
+    }
+
+    /// Counts a wrong one-time code. Each time the count reaches the limit again, codes are locked twice as long as
+    /// before.
+    pub(crate) fn count_wrong_code(self, id: &TokenId) -> RuleResult<V> {
+        let view = self.view;
+        let totp = TokenPurpose::SecondFactor(SecondFactorKind::Totp);
+        let factor = view.token(id)?.filter(|it| it.purpose == totp);
+        let mut factor = factor.ok_or_else(|| refused(*id))?;
+        let credential = factor.credential.as_mut().ok_or_else(|| refused(*id))?;
+        check_unlocked(credential, self.stamp.time)?;
+        credential.wrong_codes = credential.wrong_codes.saturating_add(1);
+        // Six digits are too easy to guess without a limit, so codes have one even if passwords have none.
+        let tries = match view.setting(DirectorySetting::LockoutFailures)? {
+            0 => DirectorySetting::LockoutFailures.default_value(),
+            tries => tries,
+        };
+        let wrong = u64::from(credential.wrong_codes);
+        if wrong.is_multiple_of(tries) {
+            let doublings = u32::try_from(wrong / tries - 1).unwrap_or(u32::MAX);
+            let first_ms = view.setting(DirectorySetting::Lockout)?;
+            let lock_ms = first_ms
+                .saturating_mul(2_u64.saturating_pow(doublings))
+                .min(LOCK_MAX_MS);
+            credential.locked_until = Some(self.stamp.time.after(lock_ms));
+        }
+        let stored = StateChangeEvent::TokenStored(Box::new(factor));
+        Ok(self.directory_result(None, vec![stored]))
+    }
+}
+
+/// Confirms a factor. Returns whether that has changed the token.
+fn confirm(token: &mut AccountToken) -> bool {
+    token
+        .credential
+        .as_mut()
+        .is_some_and(|it| std::mem::take(&mut it.is_unconfirmed))
+}
+
+/// Returns the event that records the use of a factor, so that the same code or signature is refused from now on.
+fn use_factor<E>(
+    revision: Revision,
+    now: Time,
+    mut factor: AccountToken,
+    SecondFactorLogin { proof, .. }: &SecondFactorLogin,
+) -> Result<StateChangeEvent, ExecutionError<E>> {
+    factor.used = Some(factor.rounded_use_time(now));
+    let (TokenPurpose::SecondFactor(kind), Some(credential)) =
+        (factor.purpose, &mut factor.credential)
+    else {
+        return Ok(StateChangeEvent::TokenStored(Box::new(factor)));
+    };
+    check_unlocked(credential, now)?;
+    if proof.step < credential.next_step && !is_planted(PlantedBug::CodeAcceptedTwice) {
+        return Err(refused(factor.id));
+    }
+    match kind {
+        SecondFactorKind::RecoveryCode => {
+            return Ok(StateChangeEvent::TokenRemoved { id: factor.id });
+        }
+        SecondFactorKind::Totp => {
+            credential.next_step = proof.step.saturating_add(1);
+            (credential.wrong_codes, credential.locked_until) = (0, None);
+        }
+        SecondFactorKind::Passkey => {
+            // If the signature counter of a passkey does not rise, a copy of the key exists (WebAuthn, section 6.1.1).
+            // Keys that do not count always report 0.
+            let has_stalled =
+                credential.sign_count > 0 && proof.sign_count <= credential.sign_count;
+            if has_stalled && !credential.is_synced {
+                return Err(refused(factor.id));
+            }
+            // Every challenge that was issued before this login names a lower revision.
+            credential.next_step = revision.0;
+            credential.sign_count = proof.sign_count;
+        }
+    }
+    Ok(StateChangeEvent::TokenStored(Box::new(factor)))
+}
+
+fn check_unlocked<E>(credential: &FactorCredential, now: Time) -> Result<(), ExecutionError<E>> {
+    match credential.active_lock(now) {
+        Some(until) => reject(Rejection::CodesLocked { until }),
+        None => Ok(()),
+    }
+}
+
+fn refused<E>(token: TokenId) -> ExecutionError<E> {
+    ExecutionError::Rejected(Rejection::FactorRefused { token })
+}

@@ -1,0 +1,92 @@
+//! Requirements that apps, groups and roles set for the logins of persons.
+
+use crate::{
+    engine::view::ObjectView,
+    model::{
+        id::ObjectId,
+        object::{DirectoryObject, ObjectKind, SearchKey},
+        schema::{AttributeNumber, NEEDS_FRESH_LOGIN, NEEDS_SECOND_FACTOR, SECOND_FACTORS},
+        value::AttributeValue,
+    },
+    permissions::{is_member_of_any, roles_of},
+    site::settings::DirectorySetting,
+};
+
+/// Condition that an app, a group or all roles can set for logins.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum LoginRequirement {
+    /// A password alone is not enough for a login.
+    SecondFactor,
+    /// An app opens only shortly after a login, and remembered devices do not count for that login.
+    FreshLogin,
+}
+
+impl LoginRequirement {
+    /// All requirements for logins.
+    pub const ALL: [Self; 2] = [Self::SecondFactor, Self::FreshLogin];
+
+    /// Whether this app or group sets the requirement.
+    pub fn is_set_by(self, object: &DirectoryObject) -> bool {
+        object.text(self.attribute()) == "true"
+    }
+
+    /// Whether the directory, a group or a role sets the requirement. Services have no second factors, so no requirement
+    /// applies to them.
+    pub fn applies_to<O: ObjectView>(
+        self,
+        objects: &O,
+        account: &ObjectId,
+    ) -> Result<bool, O::Error> {
+        let set = AttributeValue::Text("true".to_owned());
+        let groups = objects.indexed(&SearchKey::of(self.attribute(), &set))?;
+        let is_for_everybody = match self.setting_for_everybody() {
+            Some(setting) => objects.setting(setting)? != 0,
+            None => false,
+        };
+        let is_required = is_for_everybody
+            || !groups.is_empty() && is_member_of_any(objects, account, groups)?
+            || objects.setting(self.setting_for_roles())? != 0
+                && !roles_of(objects, account)?.is_empty();
+        let is_person = |object: DirectoryObject| object.kind == ObjectKind::Person;
+        Ok(is_required && objects.object(account)?.is_some_and(is_person))
+    }
+
+    /// Whether the requirement holds when this person opens this app.
+    pub fn applies_at_app<O: ObjectView>(
+        self,
+        objects: &O,
+        account: &ObjectId,
+        app: &DirectoryObject,
+    ) -> Result<bool, O::Error> {
+        Ok(self.is_set_by(app) || self.applies_to(objects, account)?)
+    }
+
+    /// The attribute by which an app or a group sets the requirement.
+    pub const fn attribute(self) -> AttributeNumber {
+        match self {
+            Self::SecondFactor => NEEDS_SECOND_FACTOR,
+            Self::FreshLogin => NEEDS_FRESH_LOGIN,
+        }
+    }
+
+    /// The setting that applies the requirement to every person, if there is one.
+    pub const fn setting_for_everybody(self) -> Option<DirectorySetting> {
+        match self {
+            Self::SecondFactor => Some(DirectorySetting::EverybodyNeedsSecondFactor),
+            Self::FreshLogin => None,
+        }
+    }
+
+    /// The setting that applies the requirement to every person with a role.
+    pub const fn setting_for_roles(self) -> DirectorySetting {
+        match self {
+            Self::SecondFactor => DirectorySetting::RolesNeedSecondFactor,
+            Self::FreshLogin => DirectorySetting::RolesNeedFreshLogin,
+        }
+    }
+}
+
+/// Whether an account has a passkey or an authenticator app. Then every login in a browser asks for a second factor.
+pub fn has_second_factor(account: &DirectoryObject) -> bool {
+    !account.values(SECOND_FACTORS).is_empty()
+}

@@ -1,0 +1,357 @@
+//! Clear-text passwords, as clients send them.
+
+use std::{fmt, sync::LazyLock};
+
+use precis_core::profile::PrecisFastInvocation;
+use precis_profiles::OpaqueString;
+use zeroize::Zeroizing;
+
+use crate::model::profile::{compose_hangul, until_stable};
+
+/// A clear-text password: 1 to 1,024 bytes, normalised by the profile OpaqueString (RFC 8265). Case and spaces are
+/// significant. The `Debug` output does not contain the password, and its memory is wiped when it is dropped.
+/// (Temporary copies on the heap from normalising are not wiped.)
+#[derive(Clone, PartialEq, Eq)]
+pub struct ClearTextPassword {
+    normal: Zeroizing<String>,
+    /// The text of a login, if normalising has changed it.
+    typed: Option<Zeroizing<String>>,
+}
+
+impl ClearTextPassword {
+    /// Maximum length of a normalised password in bytes.
+    pub const BYTES_MAX: usize = 1024;
+
+    /// Maximum length of a password in bytes before it is normalised, which may shorten it.
+    const INPUT_BYTES_MAX: usize = 4 * Self::BYTES_MAX;
+
+    /// Normalises a clear-text password, or returns the reason why the text is not one. The strength is not checked,
+    /// because an old password must stay valid under newer rules.
+    pub fn parse(text: &str) -> Result<Self, MalformedPasswordReason> {
+        if text.len() > Self::INPUT_BYTES_MAX {
+            return Err(MalformedPasswordReason::TooLong { bytes: text.len() });
+        }
+        if let Some(index) = text.chars().position(char::is_control) {
+            let position = index + 1;
+            return Err(MalformedPasswordReason::Character { position });
+        }
+        let normal = until_stable(text, enforce)?.ok_or(MalformedPasswordReason::Unstable)?;
+        let normal = Zeroizing::new(normal);
+        if normal.len() > Self::BYTES_MAX {
+            let bytes = normal.len();
+            return Err(MalformedPasswordReason::TooLong { bytes });
+        }
+        Ok(Self {
+            normal,
+            typed: None,
+        })
+    }
+
+    /// Parses the password of a login, and keeps it as it was typed: other servers hash that text. It may have characters
+    /// that no new password has, such as the variation selector of an emoji.
+    pub fn presented(text: &str) -> Result<Self, MalformedPasswordReason> {
+        let typed = Zeroizing::new(text.to_owned());
+        let is_text = text.len() <= Self::BYTES_MAX && !text.contains(char::is_control);
+        match Self::parse(text) {
+            Ok(Self { normal, .. }) => Ok(Self {
+                typed: (normal != typed).then_some(typed),
+                normal,
+            }),
+            Err(_) if is_text && !text.is_empty() => Ok(Self {
+                normal: typed,
+                typed: None,
+            }),
+            Err(why) => Err(why),
+        }
+    }
+
+    /// Checks the strength of a new password: it needs at least `chars_min` characters, and must not be one of the most
+    /// common passwords. There are no rules about kinds of characters.
+    pub fn strength(&self, chars_min: usize) -> Result<(), WeakPasswordReason> {
+        let chars = self.normal.chars().count();
+        if chars < chars_min {
+            return Err(WeakPasswordReason::Short { chars_min });
+        }
+        let lower_case = Zeroizing::new(self.normal.to_lowercase());
+        match COMMON.binary_search(&lower_case.as_str()) {
+            Ok(_) => Err(WeakPasswordReason::Common),
+            Err(_) => Ok(()),
+        }
+    }
+
+    /// Refuses a new password that equals the account's login name in any case, or contains a login name of at least
+    /// four characters. Shorter names occur in many good passwords by chance.
+    pub fn check_without_login_name(&self, login_name: &str) -> Result<(), WeakPasswordReason> {
+        let (password, name) = (fold_case(&self.normal), fold_case(login_name));
+        let is_long = login_name.chars().count() >= CONTAINED_NAME_CHARS_MIN;
+        if password == name || is_long && password.contains(name.as_str()) {
+            Err(WeakPasswordReason::LoginName)
+        } else {
+            Ok(())
+        }
+    }
+
+    /// Refuses a new password that is the account's real name, in any case and with or without its spaces.
+    pub fn check_not_real_name(&self, real_name: &str) -> Result<(), WeakPasswordReason> {
+        let letters = |text: &str| Zeroizing::new(fold_case(text).replace(' ', ""));
+        if letters(&self.normal) == letters(real_name) {
+            Err(WeakPasswordReason::RealName)
+        } else {
+            Ok(())
+        }
+    }
+
+    /// Refuses a new password that reaches its length in an expected way (NIST SP 800-63B-4, 3.1.1.2). Few common
+    /// passwords are long, so a list of them alone would refuse almost nothing at a high minimum length.
+    ///
+    /// The whole password is compared: it repeats a short text, follows the alphabet or the keyboard, or has no other
+    /// letters than those of a common password, the product's name or the login name.
+    pub fn check_not_predictable(&self, login_name: &str) -> Result<(), WeakPasswordReason> {
+        let password = fold_case(&self.normal);
+        let letters = password.chars().filter(|it| it.is_alphabetic());
+        let letters = Zeroizing::new(letters.collect::<String>());
+        let is_common = |text: &str| COMMON.binary_search(&text).is_ok();
+        let (unit, word) = (repeated_unit(&password), repeated_unit(&letters));
+        let is_predictable = unit.len() < password.len()
+            && (unit.chars().count() < REPEATED_UNIT_CHARS_MIN || is_common(unit))
+            || SEQUENCES.iter().any(|it| follows_sequence(&password, it))
+            || is_common(word)
+            || ["quorid", fold_case(login_name).as_str()].contains(&word) && !word.is_empty();
+        if is_predictable {
+            Err(WeakPasswordReason::Predictable)
+        } else {
+            Ok(())
+        }
+    }
+
+    /// The password as clear text, for hashing and checking only.
+    pub fn expose(&self) -> &str {
+        &self.normal
+    }
+
+    /// The texts of which a stored hash may be: the normal one, and the typed one if it differs.
+    pub fn spellings(&self) -> impl Iterator<Item = &str> {
+        let spellings = [&self.normal].into_iter().chain(&self.typed);
+        spellings.map(|text| text.as_str())
+    }
+
+    /// The password as it was typed, for checking only.
+    pub fn as_typed(&self) -> &str {
+        self.typed.as_ref().unwrap_or(&self.normal)
+    }
+}
+
+impl fmt::Debug for ClearTextPassword {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Password(..)")
+    }
+}
+
+/// The most common passwords of at least eight characters, sorted and in lower case. They are from Django's list, which
+/// is based on leaked passwords.
+static COMMON: LazyLock<Vec<&str>> =
+    LazyLock::new(|| include_str!("common_passwords.txt").lines().collect());
+
+/// Minimum length of a login name that a password must not contain, in characters.
+const CONTAINED_NAME_CHARS_MIN: usize = 4;
+/// Minimum length of a text that a password may consist of by repetition, in characters.
+const REPEATED_UNIT_CHARS_MIN: usize = 8;
+/// Orders of characters that people type to reach a minimum password length.
+const SEQUENCES: [&str; 4] = [
+    "0123456789",
+    "abcdefghijklmnopqrstuvwxyz",
+    "qwertyuiopasdfghjklzxcvbnm",
+    "qwertzuiopasdfghjklyxcvbnm",
+];
+
+/// Converts a text for comparisons without case. Upper case comes first, so that `ß` equals `ss` and `ς` equals `σ`.
+fn fold_case(text: &str) -> Zeroizing<String> {
+    let upper = text.chars().flat_map(char::to_uppercase);
+    Zeroizing::new(upper.flat_map(char::to_lowercase).collect())
+}
+
+/// Returns the shortest beginning of a text that the rest repeats at least once, such as `abc` of `abcabcab`. Returns
+/// the whole text if there is none.
+fn repeated_unit(text: &str) -> &str {
+    let ends = text.char_indices().skip(1).map(|(end, _)| end);
+    let mut ends = ends.take_while(|end| 2 * end <= text.len());
+    let end = ends.find(|end| text.starts_with(&text[*end..]));
+    &text[..end.unwrap_or(text.len())]
+}
+
+/// Whether a whole password follows a sequence of characters, forwards or backwards. The sequence may wrap around.
+fn follows_sequence(password: &str, sequence: &str) -> bool {
+    let forwards = sequence.repeat(password.len() / sequence.len() + 2);
+    let backwards: String = forwards.chars().rev().collect();
+    forwards.contains(password) || backwards.contains(password)
+}
+
+/// Reason why a new password is too easy to guess. The error messages contain no part of the password.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+pub enum WeakPasswordReason {
+    /// The new password is too short.
+    #[error("the new password is too short: it must have {chars_min} characters at least")]
+    Short {
+        /// Minimum number of characters of a new password.
+        chars_min: usize,
+    },
+    /// The new password is one of the most common ones.
+    #[error(
+        "the new password is one of the most common ones, which are guessed first; choose another, \
+         such as four words of your own"
+    )]
+    Common,
+    /// The new password equals or contains the login name of its account.
+    #[error(
+        "the new password contains the login name, which is guessed first; choose another, such as \
+         four words of your own"
+    )]
+    LoginName,
+    /// The new password is the real name of its account.
+    #[error(
+        "the new password is the person's name, which is guessed first; choose another, such as \
+         four words of your own"
+    )]
+    RealName,
+    /// The new password is a repetition, a sequence, or an expected word with digits and signs.
+    #[error(
+        "the new password is a repetition, a sequence, or a common word with digits, which are \
+         guessed early; choose another, such as four words of your own"
+    )]
+    Predictable,
+}
+
+/// Reason why a text is not a valid password. The error messages contain no part of it.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum MalformedPasswordReason {
+    /// The password is empty.
+    #[error(
+        "the password is empty; give 1 to {} bytes",
+        ClearTextPassword::BYTES_MAX
+    )]
+    Empty,
+    /// The password is too long.
+    #[error(
+        "the password has {bytes} bytes; it may have {} at most: shorten it",
+        ClearTextPassword::BYTES_MAX
+    )]
+    TooLong {
+        /// Length of the password in bytes.
+        bytes: usize,
+    },
+    /// The password contains a character that is not allowed.
+    #[error(
+        "the password has a control character, or one that Unicode tables do not know or hide, at \
+         position {position}; use visible characters and spaces"
+    )]
+    Character {
+        /// Position of the invalid character in the password, counted from 1.
+        position: usize,
+    },
+    /// The password changes each time it is normalised (RFC 8264, section 7).
+    #[error("the password has no stable normal form; use fewer unusual characters")]
+    Unstable,
+}
+
+fn enforce(text: &str) -> Result<String, MalformedPasswordReason> {
+    use precis_core::{Error, UnexpectedError};
+
+    let composed = compose_hangul(text);
+    match OpaqueString::enforce(composed.as_ref()) {
+        Ok(normal) => Ok(normal.into_owned()),
+        Err(
+            Error::BadCodepoint(info)
+            | Error::Unexpected(
+                UnexpectedError::ContextRuleNotApplicable(info)
+                | UnexpectedError::MissingContextRule(info),
+            ),
+        ) => Err(MalformedPasswordReason::Character {
+            position: info.position + 1,
+        }),
+        Err(Error::Unexpected(
+            UnexpectedError::ProfileRuleNotApplicable | UnexpectedError::Undefined,
+        )) => Err(MalformedPasswordReason::Character {
+            position: crate::model::profile::first_contextual(&composed),
+        }),
+        Err(Error::Invalid) => Err(MalformedPasswordReason::Empty),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn strength(text: &str) -> Result<(), WeakPasswordReason> {
+        ClearTextPassword::parse(text)
+            .expect("a password")
+            .strength(8)
+    }
+
+    #[test]
+    fn common_passwords_are_in_order_in_lower_case_and_eight_characters_long() {
+        assert!(COMMON.is_sorted() && COMMON.len() > 8_000);
+        for password in COMMON.iter() {
+            assert!(password.chars().count() >= 8, "{password}");
+            assert_eq!(password.to_lowercase(), *password);
+        }
+    }
+
+    #[test]
+    fn a_password_is_weak_if_it_is_the_login_name_or_contains_a_long_one() {
+        for (login_name, text, is_weak) in [
+            ("ana", "ANA", true),
+            ("ana", "banana bread", false),
+            ("olga", "four words of OLGA!", true),
+            ("olga", "four words of olg a", false),
+            ("jos\u{e9}", "JOSE\u{301} and friends", true),
+            ("νίκος", "ΝΊΚΟΣandfriends", true),
+            ("strauß", "JOHANN STRAUSS", true),
+            ("\u{e9}\u{e9}\u{e9}", "\u{e9}\u{e9}\u{e9} is short", false),
+        ] {
+            let password = ClearTextPassword::parse(text).expect("a password");
+            let expected = is_weak.then_some(WeakPasswordReason::LoginName);
+            let checked = password.check_without_login_name(login_name);
+            assert_eq!(checked.err(), expected, "{text}");
+        }
+    }
+
+    #[test]
+    fn a_password_is_predictable_only_as_a_whole() {
+        for (text, is_weak) in [
+            ("aaaaaaaaaaaaaaa", true),
+            ("\u{e9}x1\u{e9}x1\u{e9}x1\u{e9}x1\u{e9}x1\u{e9}", true),
+            ("Password1password1", true),
+            ("123456789012345", true),
+            ("ponmlkjihgfedcba", true),
+            ("QWERTYUIOPASDFGH", true),
+            ("password-2026-12-31", true),
+            ("Quorid 2026 Quorid!", true),
+            ("ana.19840612.ana", true),
+            ("my password for quorid", false),
+            ("correct horse battery", false),
+            ("730591846203957", false),
+        ] {
+            let password = ClearTextPassword::parse(text).expect("a password");
+            let expected = is_weak.then_some(WeakPasswordReason::Predictable);
+            let checked = password.check_not_predictable("ana");
+            assert_eq!(checked.err(), expected, "{text}");
+        }
+    }
+
+    #[test]
+    fn short_and_common_passwords_are_weak_in_any_case() {
+        let short = Err(WeakPasswordReason::Short { chars_min: 8 });
+        for (text, expected) in [
+            ("1234567", short),
+            // Seven characters in 14 bytes are too short: the minimum password length counts
+            // characters.
+            ("\u{e9}\u{e9}\u{e9}\u{e9}\u{e9}\u{e9}\u{e9}", short),
+            ("password", Err(WeakPasswordReason::Common)),
+            ("PassWord1", Err(WeakPasswordReason::Common)),
+            ("\u{e9}\u{e9}\u{e9}\u{e9}\u{e9}\u{e9}\u{e9}\u{e9}", Ok(())),
+            ("open sesame", Ok(())),
+        ] {
+            assert_eq!(strength(text), expected, "{text}");
+        }
+    }
+}

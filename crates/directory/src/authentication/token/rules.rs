@@ -1,0 +1,437 @@
+//! Rules for creating, using and revoking tokens.
+
+use std::cmp::Reverse;
+
+use crate::{
+    accounts::last_login::login_event,
+    apps::{claim::changeable_subject, grant::Logins, sso::logout_notices},
+    authentication::{
+        factor::{LoginMethod, has_second_factor},
+        token::{AccountToken, NewTokenSpec, TokenEffect, TokenId, TokenPurpose},
+    },
+    engine::{
+        command::{Principal, TokenSelector},
+        event::StateChangeEvent,
+        execute::{Execution, ExecutionError, OperationExecution, RuleResult, find, reject},
+        level::FeatureLevel,
+        rejection::Rejection,
+        view::StateView,
+    },
+    groups::members::{DirectoryLimit, check_limit, set_version},
+    history::change_record::ChangeRecord,
+    model::{
+        ChangeAuthor, ChangeMetadata, Revision, Time,
+        id::ObjectId,
+        object::{DirectoryObject, ObjectKind},
+    },
+    provisioning::note_login,
+    site::settings::DirectorySetting,
+};
+
+/// Minimum time between two password reset links that unauthenticated clients can have mailed to one account, in ms.
+/// Without it, these clients could fill the mailbox.
+const MAILED_PAUSE_MS: u64 = 15 * 60 * 1_000;
+
+impl<V: StateView> OperationExecution<'_, V> {
+    /// Creates a token for an account and removes the account's expired tokens.
+    pub(crate) fn create_token(
+        self,
+        account: DirectoryObject,
+        new: &NewTokenSpec,
+    ) -> RuleResult<V> {
+        check_kind(&account)?;
+        if new.purpose == TokenPurpose::Session && has_second_factor(&account) {
+            return reject(Rejection::SecondFactorNeeded {
+                account: account.id,
+            });
+        }
+        let session = match &new.grant {
+            Some(grant) => self.view.token(&grant.session)?,
+            None => None,
+        };
+        let login = session.map(|session| session.login).unwrap_or_default();
+        let events = new_token_events(self.view, &self.stamp, &account, new, login)?;
+        let created = events.iter().filter_map(|event| {
+            let StateChangeEvent::TokenStored(token) = event else {
+                return None;
+            };
+            change(token, true)
+        });
+        Ok(self.recorded(account, created.collect(), events))
+    }
+
+    /// Revokes tokens of an account.
+    pub(crate) fn revoke_tokens(
+        self,
+        account: DirectoryObject,
+        tokens: &[AccountToken],
+    ) -> RuleResult<V> {
+        if tokens.is_empty() {
+            return Ok(Execution::unchanged(account));
+        }
+        let events = revocation_events(self.view, self.stamp.time, &account.id, tokens)?;
+        let changes = tokens.iter().filter_map(|token| change(token, false));
+        Ok(self.recorded(account, changes.collect(), events))
+    }
+
+    /// Stores the time of a token's last use. The history gets no record of it.
+    pub(crate) fn store_token_use(self, id: &TokenId) -> RuleResult<V> {
+        let now = self.stamp.time;
+        let token = self.view.token(id)?.filter(|it| it.should_store_use(now));
+        // A use must not revive a session or a grant that has timed out.
+        let is_final = self.view.level()? >= FeatureLevel::GRANT_STATES;
+        let token = token.filter(|it| !(is_final && it.purpose.is_login() && it.is_expired(now)));
+        let Some(token) = token else {
+            return Ok(self.directory_result(None, Vec::new()));
+        };
+        let (account, purpose) = (token.account, token.purpose);
+        let app = token.app().copied();
+        let mut events = vec![StateChangeEvent::TokenStored(Box::new(AccountToken {
+            used: Some(token.rounded_use_time(now)),
+            ..token
+        }))];
+        if [
+            TokenPurpose::Program,
+            TokenPurpose::Session,
+            TokenPurpose::Grant,
+            TokenPurpose::ClientSecret,
+        ]
+        .contains(&purpose)
+        {
+            events.extend(login_event(self.view, account, now)?);
+        }
+        if let Some(app) = app
+            && let Some(account) = self.view.object(&account)?
+        {
+            events.extend(note_login(self.view, &account, app, now)?);
+        }
+        Ok(self.directory_result(None, events))
+    }
+
+    /// The result of a change of tokens. The history records those in `tokens`.
+    pub(crate) fn recorded(
+        self,
+        mut account: DirectoryObject,
+        tokens: Vec<TokenEffect>,
+        mut events: Vec<StateChangeEvent>,
+    ) -> Execution {
+        if tokens.is_empty() {
+            return self.directory_result(None, events);
+        }
+        let before = account.clone();
+        set_version(&mut account, self.revision, self.stamp);
+        events.insert(0, StateChangeEvent::ObjectStored(account.clone()));
+        let record = ChangeRecord {
+            tokens,
+            ..ChangeRecord::between(Some(&before), &account)
+        };
+        Execution::object(account, record, events)
+    }
+}
+
+/// Whether a new session may have the id of a stored one: the same account logs in again in the same browser. The session
+/// gets a new secret and login time, and the apps that were opened in it keep their access.
+pub(crate) fn continues_session<V: StateView>(
+    view: &V,
+    owner: Option<ObjectId>,
+    stored: &AccountToken,
+    new: &NewTokenSpec,
+) -> Result<bool, V::Error> {
+    Ok([stored.purpose, new.purpose] == [TokenPurpose::Session; 2]
+        && owner == Some(stored.account)
+        && view.level()? >= FeatureLevel::CONTINUED_SESSIONS)
+}
+
+/// Events that store a new token, and remove the account's expired tokens and those that the new one replaces.
+pub(crate) fn new_token_events<V: StateView>(
+    view: &V,
+    stamp: &ChangeMetadata,
+    account: &DirectoryObject,
+    new: &NewTokenSpec,
+    login: LoginMethod,
+) -> Result<Vec<StateChangeEvent>, ExecutionError<V::Error>> {
+    let now = stamp.time;
+    let has_own_idle_time =
+        new.purpose == TokenPurpose::Session && view.level()? >= FeatureLevel::SSO;
+    let idle_max_ms = if has_own_idle_time {
+        Some(view.setting(DirectorySetting::SessionIdle)?)
+    } else {
+        None
+    };
+    let mut grant = new.grant.clone();
+    if let Some(grant) = &mut grant {
+        grant.subject = view
+            .object(&grant.app)?
+            .and_then(|app| changeable_subject(&app, account));
+    }
+    let token = AccountToken {
+        id: new.id,
+        account: account.id,
+        purpose: new.purpose,
+        scope: new.scope,
+        label: new.label.clone(),
+        digest: new.digest,
+        created: stamp.clone(),
+        expires: new.lifetime_ms.map(|lifetime| now.after(lifetime)),
+        used: None,
+        idle_max_ms,
+        grant,
+        api: new.api.clone(),
+        login,
+        credential: None,
+        epoch: if new.purpose.is_login() {
+            view.login_epoch()?
+        } else {
+            Revision(0)
+        },
+    };
+    let has_states = view.level()? >= FeatureLevel::GRANT_STATES;
+    let tokens = if has_states {
+        view.tokens_at(&account.id, None)?
+    } else {
+        view.tokens_of(&account.id)?
+    };
+    let (sessions, others) = tokens
+        .into_iter()
+        .partition(|it| has_states && it.purpose.is_login());
+    let replaced = replaced_tokens::<V::Error>(stamp, others, new, has_states)?;
+    let mut events: Vec<_> = replaced.into_iter().map(removed).collect();
+    if has_states && new.purpose.is_login() {
+        let mut logins = Logins::for_new(view, now, &token, sessions)?;
+        logins.add(token);
+        events.extend(logins.into_events()?);
+    } else {
+        events.push(StateChangeEvent::TokenStored(Box::new(token)));
+    }
+    events.extend(new.grant.as_ref().and_then(|it| it.device).map(removed));
+    if new.purpose == TokenPurpose::Session {
+        events.extend(login_event(view, account.id, now)?);
+    }
+    if let Some(grant) = &new.grant {
+        events.extend(note_login(view, account, grant.app, now)?);
+    }
+    Ok(events)
+}
+
+/// The expired ones among an account's tokens, and those that a new one replaces. With `has_states`, sessions and grants
+/// are left to [`Logins`].
+fn replaced_tokens<E>(
+    stamp: &ChangeMetadata,
+    tokens: Vec<AccountToken>,
+    new: &NewTokenSpec,
+    has_states: bool,
+) -> Result<Vec<TokenId>, ExecutionError<E>> {
+    let now = stamp.time;
+    let (mut expired, mut others): (Vec<_>, Vec<_>) =
+        tokens.into_iter().partition(|token| token.is_expired(now));
+    let without_session: Vec<_> = others
+        .iter()
+        .filter(|it| !has_session(it, &others))
+        .collect();
+    expired.extend(without_session.into_iter().cloned());
+    others.retain(|token| token.purpose == new.purpose && token.id != new.id);
+    let mut ended: Vec<_> = expired.iter().map(|token| token.id).collect();
+    match new.purpose {
+        TokenPurpose::Program
+        | TokenPurpose::ClientSecret
+        | TokenPurpose::SecondFactor(_)
+        | TokenPurpose::ProviderSecret => {
+            check_limit(DirectoryLimit::Tokens, others.len() + 1)?;
+        }
+        // Anybody can begin the login of a device. The address with the most of them loses one, so that it cannot cancel
+        // those of others.
+        TokenPurpose::DeviceLogin if has_states && others.len() >= DirectoryLimit::Tokens.max() => {
+            let hosts: Vec<_> = others.iter().map(|it| it.created.client.host()).collect();
+            let share = |host: &Option<_>| hosts.iter().filter(|it| *it == host).count();
+            let logins = others.iter().zip(&hosts);
+            let surplus = logins.min_by_key(|(it, host)| (Reverse(share(host)), it.created.time));
+            ended.extend(surplus.map(|(token, _)| token.id));
+        }
+        // If the account has the maximum number of tokens, a new session or login to an app
+        // replaces the oldest one. Refusing the login would let old sessions in other browsers lock
+        // the user out.
+        TokenPurpose::Session
+        | TokenPurpose::Grant
+        | TokenPurpose::DeviceLogin
+        | TokenPurpose::RememberedDevice
+            if others.len() >= DirectoryLimit::Tokens.max() =>
+        {
+            let oldest = others.iter().min_by_key(|it| (it.created.time, it.id));
+            ended.extend(
+                oldest
+                    .map(|token| token.id)
+                    .filter(|id| !ended.contains(id)),
+            );
+        }
+        TokenPurpose::Session
+        | TokenPurpose::Grant
+        | TokenPurpose::DeviceLogin
+        | TokenPurpose::RememberedDevice => {}
+        // A password reset link that an unauthenticated client requests replaces only earlier links that such clients
+        // requested, not links that the help desk has created.
+        TokenPurpose::PasswordLink if stamp.actor == ChangeAuthor::Unauthenticated => {
+            let is_recent = |link: &AccountToken| now < link.created.time.after(MAILED_PAUSE_MS);
+            if others.iter().any(is_recent) {
+                let limit = DirectoryLimit::MailedLinks;
+                return reject(Rejection::LimitExceeded { limit });
+            }
+            others.retain(|link| link.created.actor == ChangeAuthor::Unauthenticated);
+            ended.extend(others.iter().map(|link| link.id));
+        }
+        // A new password reset link replaces all earlier ones of the account.
+        TokenPurpose::PasswordLink => ended.extend(others.iter().map(|token| token.id)),
+    }
+    Ok(ended)
+}
+
+/// Whether the browser session in which an app got `token` is among the `valid` tokens. Always true
+/// if `token` is not an app's grant, or if the grant outlives its session.
+fn has_session(token: &AccountToken, valid: &[AccountToken]) -> bool {
+    let grant = token.grant.as_ref().filter(|it| !it.outlives_session());
+    grant.is_none_or(|grant| valid.iter().any(|it| it.id == grant.session))
+}
+
+/// Finds the tokens that a request selects, and the account that owns them. Selecting a session
+/// also selects the grants that apps received in that session.
+/// Second factors are never selected: they have their own operations.
+pub(crate) fn find_tokens<V: StateView>(
+    view: &V,
+    named: &TokenSelector,
+) -> Result<(DirectoryObject, Vec<AccountToken>), ExecutionError<V::Error>> {
+    match named {
+        TokenSelector::AllOfAccount(account) => {
+            let account = find(view, account)?;
+            let mut tokens = view.tokens_of(&account.id)?;
+            tokens.retain(|token| token.second_factor().is_none());
+            Ok((account, tokens))
+        }
+        TokenSelector::Id(id) => {
+            let missing = || ExecutionError::Rejected(Rejection::TokenNotFound { token: *id });
+            let token = view.token(id)?.filter(|it| it.second_factor().is_none());
+            let token = token.ok_or_else(missing)?;
+            let account = view.object(&token.account)?.ok_or_else(missing)?;
+            let ends_too = |it: &AccountToken| {
+                let grant = it.grant.as_ref();
+                grant.is_some_and(|grant| grant.session == *id && !grant.outlives_session())
+            };
+            let mut tokens = vec![token];
+            if tokens[0].purpose == TokenPurpose::Session {
+                tokens.extend(view.tokens_of(&account.id)?.into_iter().filter(ends_too));
+            }
+            Ok((account, tokens))
+        }
+    }
+}
+
+/// Whether a client revokes the grant or the session with which it has authenticated. That needs no rights, and works
+/// after a time-out too, so that the session's apps are told.
+pub(crate) fn revokes_itself(
+    level: FeatureLevel,
+    principal: &Principal,
+    named: &TokenSelector,
+    selected: &[AccountToken],
+) -> bool {
+    let Principal::Token { id, account } = principal else {
+        return false;
+    };
+    match selected {
+        [token] if token.purpose == TokenPurpose::Grant => token.id == *id,
+        [token, ..] if token.purpose == TokenPurpose::Session => {
+            level >= FeatureLevel::GRANT_STATES
+                && *named == TokenSelector::Id(*id)
+                && token.account == *account
+        }
+        _ => false,
+    }
+}
+
+/// Events that end all sessions of an account and its logins to apps, and invalidate its password reset links.
+pub fn end_sessions<V: StateView>(
+    view: &V,
+    now: Time,
+    account: &ObjectId,
+) -> Result<Vec<StateChangeEvent>, V::Error> {
+    end_tokens(view, now, account, |token| match token.purpose {
+        TokenPurpose::Session
+        | TokenPurpose::PasswordLink
+        | TokenPurpose::Grant
+        | TokenPurpose::RememberedDevice => true,
+        TokenPurpose::Program
+        | TokenPurpose::ClientSecret
+        | TokenPurpose::DeviceLogin
+        | TokenPurpose::SecondFactor(_)
+        | TokenPurpose::ProviderSecret => false,
+    })
+}
+
+/// Events that remove the selected tokens of an account, and tell apps about the logins that end.
+pub(crate) fn end_tokens<V: StateView>(
+    view: &V,
+    now: Time,
+    account: &ObjectId,
+    is_selected: impl Fn(&AccountToken) -> bool,
+) -> Result<Vec<StateChangeEvent>, V::Error> {
+    let mut ended = view.tokens_of(account)?;
+    ended.retain(is_selected);
+    revocation_events(view, now, account, &ended)
+}
+
+/// Events that revoke these tokens of an account, and tell apps about the logins that end.
+pub(crate) fn revocation_events<V: StateView>(
+    view: &V,
+    now: Time,
+    account: &ObjectId,
+    tokens: &[AccountToken],
+) -> Result<Vec<StateChangeEvent>, V::Error> {
+    let has_logins = tokens.iter().any(|token| token.purpose.is_login());
+    if !has_logins || view.level()? < FeatureLevel::GRANT_STATES {
+        let mut events = logout_notices(view, now, account, tokens)?;
+        events.extend(tokens.iter().map(|token| removed(token.id)));
+        return Ok(events);
+    }
+    let mut logins = Logins::of(view, now, account)?;
+    let mut events = Vec::new();
+    for token in tokens {
+        if token.purpose.is_login() {
+            logins.revoke(&token.id)?;
+        } else {
+            events.push(removed(token.id));
+        }
+    }
+    events.extend(logins.into_events()?);
+    Ok(events)
+}
+
+fn removed(id: TokenId) -> StateChangeEvent {
+    StateChangeEvent::TokenRemoved { id }
+}
+
+/// The history record for the creation or revocation of a token. `None` for sessions, logins to
+/// apps, and password reset links that unauthenticated clients requested: any client can read how
+/// often an account changed, so recording these would reveal the account's activity.
+fn change(token: &AccountToken, created: bool) -> Option<TokenEffect> {
+    let is_change = match token.purpose {
+        TokenPurpose::Program
+        | TokenPurpose::ClientSecret
+        | TokenPurpose::SecondFactor(_)
+        | TokenPurpose::ProviderSecret => true,
+        TokenPurpose::PasswordLink => token.created.actor != ChangeAuthor::Unauthenticated,
+        TokenPurpose::Session
+        | TokenPurpose::Grant
+        | TokenPurpose::DeviceLogin
+        | TokenPurpose::RememberedDevice => false,
+    };
+    is_change.then(|| TokenEffect::of(token, created))
+}
+
+fn check_kind<E>(object: &DirectoryObject) -> Result<(), ExecutionError<E>> {
+    if object.kind.is_account() {
+        Ok(())
+    } else {
+        reject(Rejection::WrongKind {
+            id: object.id,
+            expected: ObjectKind::Person,
+            actual: object.kind,
+        })
+    }
+}

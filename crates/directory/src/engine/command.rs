@@ -1,0 +1,536 @@
+//! Commands: the write requests that the Raft log replicates.
+
+mod fingerprint;
+
+use std::fmt;
+
+use crate::{
+    accounts::account_invitation::InvitationStep,
+    apps::{assertion::Assertion, client::TriedAddress, grant::SweepCursor, sso::SsoConfiguration},
+    authentication::{
+        factor::{FirstPasskey, Import, NewSecondFactor, SecondFactorLogin},
+        revocation::HolderRevocation,
+        token::{NewTokenSpec, TokenId, TokenSecretDigest},
+    },
+    engine::{level::FeatureLevel, rejection::Rejection, view::StateView},
+    groups::{
+        delegation,
+        staged::{StagedChangeCommit, StagedChangeId, StagedChangeStep},
+        timed_members::{Joining, TimedMembers},
+    },
+    history::deleted::Tombstone,
+    model::{
+        ChangeAuthor, ClientAddress, CommonName, Revision, StoredHash, Time,
+        definition::Definition,
+        edit::{AttributeEdit, EditAction},
+        id::{ObjectId, RequestId},
+        name::{GroupName, LoginName},
+        object::{DirectoryObject, ObjectKind, UniqueValueKey},
+        schema::{DISABLED, EXPIRES, GROUP_NAME, ROLE, SSH_PUBLIC_KEY},
+        spelling::aliases,
+        syntax::AttributeSyntax,
+    },
+    providers,
+    provisioning::{ControlRequest, Question, Report, Tick},
+    site::settings::SettingChange,
+};
+
+pub use fingerprint::RequestFingerprint;
+
+/// A replicated write request: an operation, the client that asks for it, and the time.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Command {
+    /// Request id, chosen by the client. Every retry of the request has the same id.
+    pub request: RequestId,
+    /// Time on the leader's clock when it proposed this command.
+    pub time: Time,
+    /// Network address of the client that sent the request.
+    pub client: ClientAddress,
+    /// Identity that the client has proved, for example with a password or a certificate.
+    pub principal: Principal,
+    /// The change of the directory that the client asks for.
+    pub operation: Operation,
+}
+
+/// A change of the directory that a command can ask for.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Operation {
+    /// Creates an account or a group.
+    Create {
+        /// Id of the new object. A server generated it at random.
+        id: ObjectId,
+        /// Kind of the new object: person, service or group. The kind of an object never changes.
+        kind: ObjectKind,
+        /// Attributes of the new object.
+        edits: Vec<AttributeEdit>,
+        /// Password hash of the new account; `None` creates an account without a password.
+        verifier: Option<StoredHash>,
+        /// Members of a new group. Accounts have none.
+        members: Vec<ObjectSelector>,
+    },
+    /// Changes attributes, the password or the members of an object: everything, or nothing if a part is refused.
+    /// Attributes that are not named keep their values.
+    Change {
+        /// The account or group to change.
+        target: ObjectSelector,
+        /// Refuse the change unless the object has this version; `None` accepts any version.
+        expected_version: Option<Revision>,
+        /// Changes of the object's attributes: either all of them are applied, or none.
+        edits: Vec<AttributeEdit>,
+        /// Change of the account's password.
+        verifier: HashChange,
+        /// Change of the group's members. `None` leaves them as they are.
+        members: Option<GroupMemberEdits>,
+    },
+    /// Adds members to a group until a time, or makes their memberships permanent.
+    AddTimedMembers(TimedMembers),
+    /// Adds the client to a group for a while, or ends that early.
+    Join(Joining),
+    /// Makes or closes a request for membership.
+    Delegation(delegation::Step),
+    /// Does the task of the first deadline, if it is due. Only servers propose this operation; clients cannot.
+    PassDeadline,
+    /// Pauses, resumes or otherwise changes the deliveries to an app.
+    ControlReceiver(ControlRequest),
+    /// Stores the progress of the deliveries to an app. Only servers propose this operation; clients cannot.
+    ReportDeliveries(Box<Report>),
+    /// Lets the leader ask apps whether a person is out. Only servers propose this operation; clients cannot.
+    AskReceivers(Question),
+    /// States that a person who has left is out of an app, or takes that back.
+    TickOff(Tick),
+    /// Stores accounts that a group will get and lose when their staged change is committed.
+    StageMembers {
+        /// The staged change that gets the members. Its first step begins it.
+        step: StagedChangeStep,
+        /// Accounts to add and to remove. They override those of earlier steps.
+        members: GroupMemberEdits,
+    },
+    /// Creates or changes a group together with its staged members: everything, or nothing if a part is refused.
+    CommitStaged(StagedChangeCommit),
+    /// Settles some members of a committed change. Abandons a change that is not committed, and removes some of its
+    /// members. Only servers propose this operation; clients cannot.
+    FinishStaged {
+        /// Id of the staged change. It is no error if the change has ended.
+        change: StagedChangeId,
+    },
+    /// Locks an account after too many wrong passwords. Until the lock ends, the account accepts logins only from
+    /// addresses with an earlier successful login. Only servers propose this operation; clients cannot.
+    Lock {
+        /// The account to lock.
+        account: ObjectId,
+        /// Time at which the lock of the account ends.
+        until: Time,
+    },
+    /// Deletes an object. It can be restored for a limited time.
+    Delete {
+        /// The account or group to delete.
+        target: ObjectSelector,
+        /// Refuse the deletion unless the object has this version; `None` accepts any version.
+        expected_version: Option<Revision>,
+    },
+    /// Restores a deleted object.
+    Restore {
+        /// The deleted object to restore.
+        target: ObjectSelector,
+    },
+    /// Erases the stored data of a deleted object, so that it cannot be restored.
+    Purge {
+        /// The deleted object to erase.
+        target: ObjectSelector,
+    },
+    /// Ends the reservation of an account's former login name early.
+    FreeName {
+        /// The reserved login name to free.
+        name: LoginName,
+    },
+    /// Undoes an earlier change, unless a later change touched the same values.
+    Revert {
+        /// Revision of the change to undo.
+        revision: Revision,
+    },
+    /// Changes settings of the directory.
+    Configure(Vec<SettingChange>),
+    /// Adds an attribute to the schema.
+    DefineAttribute {
+        /// Definition of the attribute, without its number: the state machine assigns the number when it applies the
+        /// command.
+        definition: Definition,
+    },
+    /// Revokes certificates of a server or an operator.
+    Revoke(HolderRevocation),
+    /// Creates a token for an account.
+    CreateToken {
+        /// The account that owns the new token.
+        account: ObjectSelector,
+        /// The token to create: its id, digest, purpose and scope.
+        token: NewTokenSpec,
+    },
+    /// Requests, sends or cancels invitations of accounts.
+    Invitations(InvitationStep),
+    /// Revokes one token, or all tokens of an account.
+    RevokeTokens {
+        /// The tokens to revoke: one token, or all of an account.
+        tokens: TokenSelector,
+    },
+    /// Records the time of a token's last use. Only servers propose this operation; clients cannot.
+    NoteTokenUse {
+        /// Id of the token whose use is recorded.
+        token: TokenId,
+    },
+    /// Records the day of a login with a password. Only servers propose this operation; clients cannot.
+    NoteLogin {
+        /// Id of the account that has logged in.
+        account: ObjectId,
+    },
+    /// Deletes the account that was created for a new operator, if nobody has used its link. Only servers propose this
+    /// operation; clients cannot.
+    DeleteUnusedInvitation {
+        /// Id of the account.
+        account: ObjectId,
+    },
+    /// Warns or disables a dormant account, or removes a warning that no longer applies. Only servers propose this operation;
+    /// clients cannot.
+    FollowDormancy {
+        /// Id of the account.
+        account: ObjectId,
+    },
+    /// Rotates the OAuth refresh token of an app. Only servers propose this operation; clients
+    /// cannot.
+    ReplaceRefreshToken {
+        /// Id of the grant: the stored token that the app received when a person logged in to it.
+        grant: TokenId,
+        /// Digest of the refresh token that the app has presented.
+        presented: TokenSecretDigest,
+        /// Digest of the new refresh token. That token is derived from the presented one, so that a
+        /// retry gets the same token.
+        next: TokenSecretDigest,
+    },
+    /// Records that a device has fetched the tokens of an approved grant. Only servers propose this operation; clients
+    /// cannot.
+    RedeemGrant {
+        /// Id of the grant.
+        grant: TokenId,
+    },
+    /// Revokes a grant at the request of its app. Only servers propose this operation; clients cannot.
+    ReleaseGrant {
+        /// Id of the grant.
+        grant: TokenId,
+    },
+    /// Ends the sessions and grants of an account that time, a change of groups or new keys have made invalid, and tells
+    /// their apps. Only servers propose this operation; clients cannot.
+    EndStaleLogins {
+        /// Id of the account.
+        account: ObjectId,
+    },
+    /// Stores how far the leader has searched for stale logins. Only servers propose this operation.
+    NoteSweep(SweepCursor),
+    /// Uses up a client assertion whose signature a server has verified. Only servers propose this operation; clients
+    /// cannot.
+    UseAssertion(Assertion),
+    /// Replaces the configuration of single sign-on, unless it has changed since it was read. The
+    /// `version` field must be the version of the stored configuration, or 0 if there is none.
+    ConfigureSso(Box<SsoConfiguration>),
+    /// Removes stored logout notices for apps, each identified by its session id and app id. Only
+    /// servers propose this operation; clients cannot.
+    ForgetLogoutNotices(Vec<(TokenId, ObjectId)>),
+    /// Begins a session with a second factor that a server has verified.
+    LogIn(Box<SecondFactorLogin>),
+    /// Counts a wrong one-time code, which may lock the account's codes. Only servers propose this operation; clients
+    /// cannot.
+    CountWrongCode {
+        /// Id of the token that stores the authenticator app.
+        factor: TokenId,
+    },
+    /// Adds second factors to the account of the client's session.
+    AddFactors(Vec<NewSecondFactor>),
+    /// Uses up the client's password link: gives its account a passkey instead of a first password, and begins a session.
+    AddFirstPasskey(Box<FirstPasskey>),
+    /// Removes one second factor of an account, or all of them.
+    RemoveFactors {
+        /// The account that loses second factors.
+        account: ObjectSelector,
+        /// Id of the token that stores the factor to remove. `None` removes all factors and ends the account's sessions.
+        factor: Option<TokenId>,
+    },
+    /// Gives a person the credentials of another identity server.
+    Import(Box<Import>),
+    /// Changes a provider's secret or a link, or acts on a login by a provider.
+    Provider(Box<providers::Step>),
+    /// Lists an address that an app has sent in vain. Only servers propose this operation; clients cannot.
+    ListAddress(TriedAddress),
+    /// Raises the feature level of the directory: from then on, commands may use the features of that level.
+    RaiseLevel {
+        /// The new feature level of the directory. A level below the current one is refused.
+        to: FeatureLevel,
+    },
+}
+
+/// Members that a command adds to a group, and members that it removes.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct GroupMemberEdits {
+    /// Accounts and groups to add to the group. No error if one is a member already.
+    pub add: Vec<ObjectSelector>,
+    /// Accounts and groups to remove from the group, even if `add` names them too. No error if one is not a member.
+    pub remove: Vec<ObjectSelector>,
+}
+
+/// A change of a group that concerns only its members. Up to feature level 6, members could only be changed alone, so
+/// such a change still has its own form in the log, in fingerprints and in the audit log.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct GroupMemberEditOperation<'a> {
+    /// The group to change.
+    pub group: &'a ObjectSelector,
+    /// Refuse the change unless the group has this version; `None` accepts any version.
+    pub expected_version: Option<Revision>,
+    /// Accounts and groups to add to the group and to remove from it.
+    pub members: &'a GroupMemberEdits,
+}
+
+impl Operation {
+    /// Whether back-pressure may delay the operation. That excludes logins, and every change that
+    /// may revoke access directly.
+    pub fn is_deferrable(&self) -> bool {
+        let Self::Change {
+            edits,
+            verifier,
+            members,
+            ..
+        } = self
+        else {
+            return matches!(self, Self::Create { .. });
+        };
+        let may_revoke = |edit: &AttributeEdit| {
+            matches!(edit.action, EditAction::Remove(_) | EditAction::Clear)
+                || [DISABLED, EXPIRES, ROLE, SSH_PUBLIC_KEY].contains(&edit.attribute)
+        };
+        matches!(verifier, HashChange::Keep)
+            && members
+                .as_ref()
+                .is_none_or(|members| members.remove.is_empty())
+            && !edits.iter().any(may_revoke)
+    }
+
+    /// Returns the change of members if the operation changes nothing but the members of a group.
+    pub fn as_members_only(&self) -> Option<GroupMemberEditOperation<'_>> {
+        let Self::Change {
+            target: group,
+            expected_version,
+            edits,
+            verifier: HashChange::Keep,
+            members: Some(members),
+        } = self
+        else {
+            return None;
+        };
+        edits.is_empty().then_some(GroupMemberEditOperation {
+            group,
+            expected_version: *expected_version,
+            members,
+        })
+    }
+}
+
+/// How a request names an account or a group: by id or by name.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum ObjectSelector {
+    /// Selects the account with this id.
+    AccountId(ObjectId),
+    /// Selects the account that has this login name when the command is applied.
+    LoginName(LoginName),
+    /// Selects the group with this id.
+    GroupId(ObjectId),
+    /// Selects the group that has this name when the command is applied.
+    GroupName(GroupName),
+}
+
+impl ObjectSelector {
+    /// Selects an object by its id.
+    pub fn of(kind: ObjectKind, id: ObjectId) -> Self {
+        match kind {
+            ObjectKind::Person | ObjectKind::Service => Self::AccountId(id),
+            ObjectKind::Group => Self::GroupId(id),
+        }
+    }
+
+    /// Whether this selector can name objects of the given kind. An account id, for example, never names a group.
+    pub fn can_name(&self, kind: ObjectKind) -> bool {
+        match self {
+            Self::AccountId(_) | Self::LoginName(_) => kind.is_account(),
+            Self::GroupId(_) | Self::GroupName(_) => kind == ObjectKind::Group,
+        }
+    }
+
+    /// Kind of object that this selector names. For account selectors it is `Person`, although the account may be a
+    /// service.
+    pub fn kind(&self) -> ObjectKind {
+        match self {
+            Self::AccountId(_) | Self::LoginName(_) => ObjectKind::Person,
+            Self::GroupId(_) | Self::GroupName(_) => ObjectKind::Group,
+        }
+    }
+
+    /// Whether the object has the id or the name in this selector. The check is needed because the index of unique
+    /// values also leads to former owners of a name.
+    fn matches(&self, object: &DirectoryObject) -> bool {
+        match self {
+            Self::AccountId(_) | Self::GroupId(_) => true,
+            Self::LoginName(name) => object.login_name() == name.as_str(),
+            Self::GroupName(name) => {
+                let key = UniqueValueKey::group_name(name);
+                let mut keys = object.values(GROUP_NAME).iter();
+                keys.any(|has| AttributeSyntax::GroupName.key(has) == key.key)
+            }
+        }
+    }
+
+    /// Finds the deleted object that this selector names. Rejects objects that cannot be restored or are of the wrong
+    /// kind.
+    pub fn find_deleted<V: StateView>(
+        &self,
+        view: &V,
+    ) -> Result<Result<Tombstone, Rejection>, V::Error> {
+        let mut found = None;
+        let object = self.find_in(view, |id| {
+            found = view.tombstone(id)?;
+            Ok(found.as_ref().map(|it| it.object.clone()))
+        })?;
+        Ok(match (object, found) {
+            (Ok(_), Some(tombstone)) => Ok(tombstone),
+            (Err(rejection @ Rejection::WrongKind { .. }), _) => Err(rejection),
+            (Ok(_) | Err(_), _) => Err(Rejection::NotDeleted {
+                object: self.clone(),
+            }),
+        })
+    }
+
+    /// Like [`find`](Self::find), but a login name also leads to the account that has one of its [`aliases`].
+    pub fn find_in<V: StateView>(
+        &self,
+        view: &V,
+        mut object: impl FnMut(&ObjectId) -> Result<Option<DirectoryObject>, V::Error>,
+    ) -> Result<Result<DirectoryObject, Rejection>, V::Error> {
+        let found = self.find(|key| view.unique_value_owner(key), &mut object)?;
+        if let (Err(_), Self::LoginName(name)) = (&found, self) {
+            for (alias, owner) in aliases(view, &UniqueValueKey::login_name(name))? {
+                if let Some(account) = object(&owner)?.filter(|it| it.login_name() == alias) {
+                    return Ok(Ok(account));
+                }
+            }
+        }
+        Ok(found)
+    }
+
+    /// Looks up the object that this selector names. Rejects objects that do not exist or are of the wrong kind.
+    ///
+    /// `holder` returns the id of the object that owns a unique value, `object` the object with an id.
+    pub fn find<E>(
+        &self,
+        holder: impl FnOnce(&UniqueValueKey) -> Result<Option<ObjectId>, E>,
+        object: impl FnOnce(&ObjectId) -> Result<Option<DirectoryObject>, E>,
+    ) -> Result<Result<DirectoryObject, Rejection>, E> {
+        let held = match self {
+            Self::AccountId(_) | Self::GroupId(_) => None,
+            Self::LoginName(name) => holder(&UniqueValueKey::login_name(name))?,
+            Self::GroupName(name) => holder(&UniqueValueKey::group_name(name))?,
+        };
+        let found = match (self, &held) {
+            (Self::AccountId(id) | Self::GroupId(id), _) | (_, Some(id)) => object(id)?,
+            (_, None) => None,
+        };
+        // The index of unique values also maps a reserved former login name to its last owner, so
+        // check that the object still has the name.
+        let found = found.filter(|object| self.matches(object));
+        Ok(match found {
+            None => Err(Rejection::NotFound {
+                object: self.clone(),
+            }),
+            Some(object) if self.can_name(object.kind) => Ok(object),
+            Some(object) => Err(Rejection::WrongKind {
+                id: object.id,
+                expected: self.kind(),
+                actual: object.kind,
+            }),
+        })
+    }
+}
+
+/// Formats the selector for messages: `account 0189...` or `` login name `ana` ``.
+impl fmt::Display for ObjectSelector {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::AccountId(id) => write!(f, "account {id}"),
+            Self::LoginName(name) => write!(f, "login name `{name}`"),
+            Self::GroupId(id) => write!(f, "group {id}"),
+            Self::GroupName(name) => write!(f, "group `{name}`"),
+        }
+    }
+}
+
+/// How a request selects tokens: by token id or by account.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum TokenSelector {
+    /// Selects the token with this id.
+    Id(TokenId),
+    /// Selects all tokens of an account.
+    AllOfAccount(ObjectSelector),
+}
+
+/// The identity that a client has proved, and the proof. The state machine looks up its rights when it applies the
+/// command, so a right that was revoked earlier has no effect.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum Principal {
+    /// An unauthenticated client. The access settings may allow such clients to read or write.
+    Unauthenticated,
+    /// A client that has proved its identity with an operator's certificate.
+    Operator(CommonName),
+    /// A client that has proved the password of an account.
+    Account {
+        /// Id of the account whose password the client has proved.
+        id: ObjectId,
+        /// Revision that set the password with which the client logged in. If the password has changed since, the
+        /// command is rejected.
+        password: Revision,
+    },
+    /// A client that has presented a token of an account.
+    Token {
+        /// Id of the token that the client has presented.
+        id: TokenId,
+        /// Id of the account that owns the token.
+        account: ObjectId,
+    },
+}
+
+impl Principal {
+    /// The author of a change as the history records it: without the proof of identity.
+    pub fn actor(&self) -> ChangeAuthor {
+        match self {
+            Self::Unauthenticated => ChangeAuthor::Unauthenticated,
+            Self::Operator(name) => ChangeAuthor::Operator(name.clone()),
+            Self::Account { id, .. } | Self::Token { account: id, .. } => {
+                ChangeAuthor::Account(*id)
+            }
+        }
+    }
+
+    /// Id of the authenticated account; `None` for operators with a certificate and for unauthenticated clients.
+    pub fn account(&self) -> Option<ObjectId> {
+        match self {
+            Self::Unauthenticated | Self::Operator(_) => None,
+            Self::Account { id, .. } | Self::Token { account: id, .. } => Some(*id),
+        }
+    }
+}
+
+/// How a change affects the password verifier (the stored hash) of an account.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum HashChange {
+    /// Leaves the account's password unchanged.
+    Keep,
+    /// Sets a new password, given as its hash.
+    Set(StoredHash),
+    /// Replaces the stored hash by another hash of the same password, for example by a stronger one. Only servers
+    /// propose this change; clients cannot.
+    Rehash(StoredHash),
+    /// Removes the password of the account.
+    Remove,
+}

@@ -1,0 +1,231 @@
+//! Work that becomes due with time, in an index by that time.
+//!
+//! The leader proposes a command when the first deadline has passed. So the end of a membership is an ordinary change, and
+//! no reader needs a clock.
+
+use crate::{
+    apps::grant::Logins,
+    authentication::token::{AccountToken, TokenId, TokenPurpose, end_sessions},
+    engine::{
+        event::StateChangeEvent,
+        execute::{Execution, OperationExecution, RuleResult},
+        view::StateView,
+    },
+    groups::{
+        delegation::{self, RequestKey},
+        members::{GroupMembership, set_version},
+        ruled_groups::RulePass,
+    },
+    history::change_record::ChangeRecord,
+    model::{
+        Revision, Time,
+        id::ObjectId,
+        object::{DirectoryObject, unix_ms},
+        schema::{AttributeNumber, EXPIRES, VALID_FROM},
+        value::AttributeValue,
+    },
+};
+
+/// Maximum number of rows that one command ends, reads or removes.
+const STEP_ROWS: usize = 256;
+const VALIDITY: [AttributeNumber; 2] = [VALID_FROM, EXPIRES];
+
+/// A task, and the time from which it is due.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Deadline {
+    /// Time on the directory's clock.
+    pub time: Time,
+    /// The work that is due then.
+    pub task: DueTask,
+}
+
+/// The work of a [`Deadline`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum DueTask {
+    /// Removes a member from a group.
+    EndMembership(GroupMembership),
+    /// Records that `valid_from` or `expires` of this account has passed.
+    PassValidity(ObjectId),
+    /// Adds the deadlines of the accounts after this id, which were stored below the feature level of deadlines.
+    ScheduleAccounts(ObjectId),
+    /// Removes the copies of the SCIM receiver that was added at this revision, and no longer exists.
+    ForgetCopies(Revision),
+    /// Removes this session at the end of its lifetime, and tells its apps.
+    EndSession(TokenId),
+    /// Adds the deadlines of the sessions after this id, which were stored below feature level 14.
+    ScheduleSessions(TokenId),
+    /// Removes this request for membership.
+    ExpireRequest(RequestKey),
+    /// Reminds the owners of this group of its review.
+    RemindOwners(ObjectId),
+    /// Compares the next persons with the rule of a group.
+    ApplyRule(RulePass),
+}
+
+impl DueTask {
+    pub(crate) fn at(self, time: Time) -> Deadline {
+        Deadline { time, task: self }
+    }
+
+    /// The group whose membership this task ends.
+    pub fn group(self) -> Option<ObjectId> {
+        match self {
+            Self::EndMembership(membership) => Some(membership.group),
+            Self::PassValidity(_)
+            | Self::ScheduleAccounts(_)
+            | Self::ForgetCopies(_)
+            | Self::ExpireRequest(_)
+            | Self::RemindOwners(_)
+            | Self::ApplyRule(_)
+            | Self::EndSession(_)
+            | Self::ScheduleSessions(_) => None,
+        }
+    }
+}
+
+/// The events that keep the deadlines of an account in step with a change of `valid_from` or `expires`.
+pub(crate) fn follow_validity(
+    record: &ChangeRecord,
+    account: &DirectoryObject,
+) -> Vec<StateChangeEvent> {
+    let changed = VALIDITY.iter().filter_map(|it| record.attributes.get(it));
+    let before = changed
+        .clone()
+        .flat_map(|it| deadlines(record.id, &it.before));
+    let mut events: Vec<_> = before.map(StateChangeEvent::DeadlineRemoved).collect();
+    // Both attributes may have had one time, and a deleted account is given with its last values.
+    if changed.count() > 0 && record.origin.is_none() {
+        events.extend(schedule(account, record.stamp.time));
+    }
+    events
+}
+
+fn deadlines(account: ObjectId, values: &[AttributeValue]) -> impl Iterator<Item = Deadline> {
+    let times = values.iter().filter_map(|it| unix_ms(it.as_text()?));
+    times.map(move |ms| DueTask::PassValidity(account).at(Time(ms)))
+}
+
+fn schedule(account: &DirectoryObject, now: Time) -> impl Iterator<Item = StateChangeEvent> {
+    let all = VALIDITY
+        .into_iter()
+        .flat_map(|it| deadlines(account.id, account.values(it)));
+    all.filter(move |it| it.time > now)
+        .map(StateChangeEvent::DeadlineStored)
+}
+
+/// The end of a session's lifetime; `None` for other tokens.
+pub(crate) fn session_deadline(token: &AccountToken) -> Option<Deadline> {
+    let end = token
+        .expires
+        .filter(|_| token.purpose == TokenPurpose::Session)?;
+    Some(DueTask::EndSession(token.id).at(end))
+}
+
+/// One step of [`DueTask::ScheduleSessions`].
+pub(crate) fn schedule_sessions<V: StateView>(
+    view: &V,
+    now: Time,
+    after: &TokenId,
+) -> Result<Vec<StateChangeEvent>, V::Error> {
+    let tokens = view.tokens_after(after, STEP_ROWS)?;
+    let rest = tokens
+        .get(STEP_ROWS - 1)
+        .map(|last| DueTask::ScheduleSessions(last.id).at(now));
+    // Sessions that have ended long ago must not hold up the memberships that end now.
+    let ends = tokens
+        .iter()
+        .filter_map(session_deadline)
+        .map(|end| end.task.at(end.time.max(now)));
+    Ok(ends
+        .chain(rest)
+        .map(StateChangeEvent::DeadlineStored)
+        .collect())
+}
+
+impl<V: StateView> OperationExecution<'_, V> {
+    /// Does the task of the first deadline, if it is due. Memberships of one group that end together share a command.
+    pub(crate) fn pass_deadline(self) -> RuleResult<V> {
+        let (view, now) = (self.view, self.stamp.time);
+        let Some(first) = view.deadlines(1)?.pop().filter(|it| it.time <= now) else {
+            return Ok(self.directory_result(None, Vec::new()));
+        };
+        let mut events = vec![StateChangeEvent::DeadlineRemoved(first)];
+        // The rest of a long task waits behind the deadlines that have passed meanwhile.
+        let later = |task: DueTask| StateChangeEvent::DeadlineStored(task.at(now));
+        match first.task {
+            DueTask::EndMembership(GroupMembership { group, .. }) => {
+                let due = view
+                    .deadlines(STEP_ROWS)?
+                    .into_iter()
+                    .take_while(|it| it.time <= now);
+                let mut ended = Vec::new();
+                for deadline in due {
+                    if let DueTask::EndMembership(membership) = deadline.task {
+                        ended.extend((membership.group == group).then_some(membership));
+                    }
+                }
+                return self.end_memberships(group, &ended);
+            }
+            DueTask::PassValidity(account) => {
+                if let Some(account) = view.object(&account)? {
+                    return self.pass_validity(account, events);
+                }
+            }
+            DueTask::ScheduleAccounts(after) => {
+                let objects = view.objects_after(&after, STEP_ROWS)?;
+                events.extend(objects.iter().flat_map(|it| schedule(it, now)));
+                let last = objects.get(STEP_ROWS - 1);
+                events.extend(last.map(|it| later(DueTask::ScheduleAccounts(it.id))));
+            }
+            DueTask::EndSession(id) => {
+                if let Some(session) = view.token(&id)? {
+                    let mut logins = Logins::of(view, now, &session.account)?;
+                    logins.expire(view.login_epoch()?);
+                    events.extend(logins.into_events()?);
+                }
+            }
+            DueTask::ScheduleSessions(after) => {
+                events.extend(schedule_sessions(view, now, &after)?)
+            }
+            DueTask::ExpireRequest(key) => events.extend(delegation::expire(view, key)?),
+            DueTask::RemindOwners(group) => events.extend(delegation::remind(view, now, group)?),
+            DueTask::ApplyRule(pass) => return self.apply_rule(pass, events),
+            DueTask::ForgetCopies(since) => {
+                let items = view.first_copies(since, STEP_ROWS)?;
+                events.extend((items.len() == STEP_ROWS).then(|| later(first.task)));
+                let forget = |item| StateChangeEvent::CopySet {
+                    since,
+                    item,
+                    copy: None,
+                };
+                events.extend(items.into_iter().map(forget));
+            }
+        }
+        Ok(self.directory_result(None, events))
+    }
+
+    /// Gives an account a new version with the same attributes, so that followers of the history learn of the time.
+    fn pass_validity(
+        self,
+        before: DirectoryObject,
+        mut events: Vec<StateChangeEvent>,
+    ) -> RuleResult<V> {
+        let (mut after, now) = (before.clone(), self.stamp.time);
+        set_version(&mut after, self.revision, self.stamp);
+        events.push(StateChangeEvent::ObjectStored(after.clone()));
+        let has_expired = unix_ms(after.text(EXPIRES)).is_some_and(|ms| ms <= now.0);
+        if has_expired {
+            events.extend(end_sessions(self.view, now, &after.id)?);
+        }
+        let reason = if has_expired {
+            "the account has expired"
+        } else {
+            "the account has become valid"
+        };
+        let record = ChangeRecord {
+            reason: reason.to_owned(),
+            ..ChangeRecord::between(Some(&before), &after)
+        };
+        Ok(Execution::object(after, record, events))
+    }
+}

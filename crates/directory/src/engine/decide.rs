@@ -1,0 +1,355 @@
+//! Executes commands: each request once. The outcome is stored and returned to every retry of the request.
+
+use crate::{
+    accounts::account_invitation::follow_account,
+    apps::access::keep_apps_closed,
+    authentication::{
+        factor::ImportedAccount,
+        token::{NewTokenSpec, TokenId, continues_session},
+    },
+    engine::{
+        command::{Command, Operation, RequestFingerprint},
+        deadline::follow_validity,
+        event::{CommandOutcome, CommandReply, Effect, ObjectChangeSummary, StateChangeEvent},
+        execute::{ExecutionError, OperationExecution},
+        level::FeatureLevel,
+        planted::{PlantedBug, has_small_steps, is_planted},
+        rejection::Rejection,
+        view::StateView,
+    },
+    groups::{delegation, ruled_groups::follow_rules, suspended::remove_unrestorable},
+    history::{
+        deleted::remove_expired,
+        recorded::HistoryRecord,
+        redaction::continue_redaction,
+        retention::{Retention, forget_changes, forget_outcomes, forget_timed_outcomes},
+    },
+    model::{ChangeMetadata, Revision, Time, id::RequestEpoch, object::DirectoryObject},
+    providers::Step,
+    provisioning::{follow_addresses, follow_departure},
+};
+
+/// The result of a command: the answer for the client and the events to store.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Decision {
+    /// Outcome of the command, which is the answer to the client.
+    pub outcome: CommandOutcome,
+    /// The object that the command changed, in its state after the change, or before its deletion. `None` if the
+    /// command changed no object, or if the answer is that of an earlier execution.
+    pub object: Option<DirectoryObject>,
+    /// Changes of the state that the command causes. They must be stored together, in this order.
+    pub events: Vec<StateChangeEvent>,
+}
+
+impl Decision {
+    /// Result for a command that is not executed. Its outcome is a rejection or the stored outcome
+    /// of an earlier execution.
+    fn without_execution(outcome: CommandOutcome, events: Vec<StateChangeEvent>) -> Self {
+        Self {
+            outcome,
+            object: None,
+            events,
+        }
+    }
+
+    /// Converts the decision to the answer for the client, which contains no events.
+    pub fn reply(self) -> CommandReply {
+        CommandReply {
+            outcome: self.outcome,
+            object: self.object,
+        }
+    }
+}
+
+/// Computes the result of a command without changing the state. `revision` is the log index of the command.
+///
+/// The result depends on the state and the command alone, not on how commands are batched.
+pub fn decide<V: StateView>(
+    view: &V,
+    revision: Revision,
+    command: &Command,
+) -> Result<Decision, V::Error> {
+    let mut retention = Retention::STANDARD;
+    if has_small_steps() {
+        (
+            retention.ended_memberships_max,
+            retention.redacted_bytes_max,
+            retention.settled_members_max,
+        ) = (0, 0, 1);
+    }
+    decide_with(&retention, view, revision, command)
+}
+
+/// Like [`decide`], with other limits for the retention of outcomes and history, for tests and simulations.
+pub fn decide_with<V: StateView>(
+    retention: &Retention,
+    view: &V,
+    revision: Revision,
+    command: &Command,
+) -> Result<Decision, V::Error> {
+    let needed = command.level();
+    if needed > view.level()? && !is_planted(PlantedBug::FieldIgnored) {
+        return reject_for_level(retention, view, revision, command.time, needed);
+    }
+    let fingerprint = command.fingerprint();
+    let (now, mut events) = set_clock(retention, view, command.time)?;
+    let answer = |result| CommandOutcome {
+        fingerprint,
+        revision,
+        result,
+    };
+
+    if let Some(known) = view.outcome(&command.request)?
+        && !is_planted(PlantedBug::RequestActsAgain)
+    {
+        let outcome = if known.fingerprint == fingerprint {
+            known
+        } else {
+            answer(Err(reused(command)))
+        };
+        return Ok(Decision::without_execution(outcome, events));
+    }
+    let made_at = command.request.made_at();
+    let in_time = match made_at {
+        RequestEpoch::Revision(seen) => retention.check_revision(seen, revision),
+        RequestEpoch::Time(time) => retention.check_time(time, view.timed_requests_floor()?, now),
+    };
+    if let Err(rejection) = in_time {
+        let outcome = answer(Err(rejection));
+        return Ok(Decision::without_execution(outcome, events));
+    }
+
+    if id_is_in_use(view, command)? {
+        let outcome = answer(Err(reused(command)));
+        return Ok(Decision::without_execution(outcome, events));
+    }
+
+    let stamp = ChangeMetadata {
+        time: now,
+        actor: command.principal.actor(),
+        client: command.client.clone(),
+    };
+    let execution = OperationExecution {
+        view,
+        revision,
+        stamp,
+        principal: &command.principal,
+        retention,
+    };
+    let (mut object, mut recorded) = (None, None);
+    let executed = execution
+        .execute(&command.operation)
+        .and_then(|executed| follow_rules(view, &command.principal, &command.operation, executed));
+    let result = match executed {
+        Ok(executed) => {
+            events.extend(executed.events);
+            recorded = executed.record;
+            if let Some(HistoryRecord::Object(record)) = recorded.as_deref_mut() {
+                events.extend(keep_apps_closed(view, revision, record)?);
+            }
+            Ok(match executed.object {
+                None => Effect::Directory,
+                Some((done, changed)) => {
+                    events.extend(follow_account(view, (now, revision), done, &changed)?);
+                    if let Some(record) = recorded.as_ref().and_then(|it| it.object())
+                        && view.level()? >= FeatureLevel::DEADLINES
+                    {
+                        events.extend(follow_validity(record, &changed));
+                        events.extend(delegation::follow(view, record, &changed)?);
+                        events.extend(follow_addresses(view, revision, record)?);
+                        events.extend(follow_departure(view, revision, record, &changed, &events)?);
+                    }
+                    let change = ObjectChangeSummary::of(done, &changed);
+                    object = Some(changed);
+                    Effect::Object(change)
+                }
+            })
+        }
+        Err(ExecutionError::ReadFailed(error)) => return Err(error),
+        // This rejection is not stored as the request's outcome: a retry may succeed, for example with the right
+        // password or from a client that has the right.
+        Err(ExecutionError::Rejected(rejection)) if rejection.may_succeed_later() => {
+            let outcome = answer(Err(rejection));
+            return Ok(Decision::without_execution(outcome, events));
+        }
+        Err(ExecutionError::Rejected(rejection)) => Err(rejection),
+    };
+    let outcome = answer(result);
+    remove_expired(view, now, &mut events)?;
+    remove_unrestorable(view, &mut events)?;
+    continue_redaction(view, &mut events)?;
+    events.push(StateChangeEvent::OutcomeRecorded {
+        request: command.request,
+        outcome: outcome.clone(),
+    });
+    forget_outcomes(retention, view, revision, &mut events)?;
+    if matches!(made_at, RequestEpoch::Time(_)) {
+        forget_timed_outcomes(retention, view, &mut events)?;
+    }
+    let bytes = recorded.as_ref().map_or(0, |record| record.bytes());
+    events.extend(recorded.map(|record| StateChangeEvent::ChangeRecorded { revision, record }));
+    forget_changes(retention, view, now, bytes, &mut events)?;
+    Ok(Decision {
+        outcome,
+        object,
+        events,
+    })
+}
+
+/// Rejects a command whose feature level is above that of the directory. This needs only the command's time, so a
+/// server that cannot decode the rest of the command computes the same result.
+pub fn reject_above_level<V: StateView>(
+    view: &V,
+    revision: Revision,
+    time: Time,
+    needed: FeatureLevel,
+) -> Result<Decision, V::Error> {
+    reject_for_level(&Retention::STANDARD, view, revision, time, needed)
+}
+
+fn reject_for_level<V: StateView>(
+    retention: &Retention,
+    view: &V,
+    revision: Revision,
+    time: Time,
+    needed: FeatureLevel,
+) -> Result<Decision, V::Error> {
+    let (_, events) = set_clock(retention, view, time)?;
+    let is = view.level()?;
+    let outcome = CommandOutcome {
+        // A dummy fingerprint is enough: this rejection is not stored, so no retry is compared with
+        // it.
+        fingerprint: RequestFingerprint::from_bytes([0; 16]),
+        revision,
+        result: Err(Rejection::FeatureLevel { needed, is }),
+    };
+    Ok(Decision::without_execution(outcome, events))
+}
+
+/// The directory's clock after a command with the given time, and the event that stores the clock if it changes.
+///
+/// The system clocks of two leaders may differ a little. Then the directory's clock stops until the new leader's clock
+/// has caught up, so that times of changes never decrease. A directory clock that is far ahead is set back.
+fn set_clock<V: StateView>(
+    retention: &Retention,
+    view: &V,
+    time: Time,
+) -> Result<(Time, Vec<StateChangeEvent>), V::Error> {
+    let clock = view.clock()?;
+    let behind = clock.0.saturating_sub(time.0);
+    let now = if behind > retention.behind_max_ms {
+        time
+    } else {
+        clock.max(time)
+    };
+    let set = (now != clock).then_some(StateChangeEvent::ClockSet { now });
+    Ok((now, set.into_iter().collect()))
+}
+
+fn reused(command: &Command) -> Rejection {
+    Rejection::RequestReused {
+        request: command.request,
+    }
+}
+
+/// Whether the id of a new object or token is already in use. Ids are random, so this should never happen. If it does,
+/// the command changes nothing and stores no outcome, and a new request gets another id.
+fn id_is_in_use<V: StateView>(view: &V, command: &Command) -> Result<bool, V::Error> {
+    let client = command.principal.account();
+    let is_taken = |new: &NewTokenSpec, owner| -> Result<bool, V::Error> {
+        Ok(match view.token(&new.id)? {
+            Some(stored) => !continues_session(view, owner, &stored, new)?,
+            None => false,
+        })
+    };
+    let is_object = |id| -> Result<bool, V::Error> {
+        Ok(view.object(id)?.is_some()
+            || view.tombstone(id)?.is_some()
+            || view.suspended_groups()?.contains(id))
+    };
+    match &command.operation {
+        Operation::Create { id, .. } => is_object(id),
+        Operation::CommitStaged(commit) => {
+            Ok(commit.creates_group && is_object(&commit.step.group)?)
+        }
+        Operation::CreateToken { token, .. } => is_taken(token, client),
+        Operation::LogIn(login) => {
+            let device = login.device.iter().map(|token| token.id);
+            let owner = login.link.as_ref().map_or(client, |_| Some(login.account));
+            Ok(is_taken(&login.session, owner)? || has_any_token(view, device)?)
+        }
+        Operation::Import(import) => {
+            let factors = import.credentials.factors.iter().map(|it| it.id);
+            Ok(
+                matches!(&import.account, ImportedAccount::New { id, .. } if is_object(id)?)
+                    || has_any_token(view, factors)?,
+            )
+        }
+        Operation::Provider(step) => match &**step {
+            Step::SetSecret { token, .. } => has_any_token(view, [*token]),
+            Step::Create { id, .. } => is_object(id),
+            Step::LogIn {
+                account, session, ..
+            } => is_taken(session, Some(*account)),
+            Step::Link(_)
+            | Step::Adopt { .. }
+            | Step::Follow { .. }
+            | Step::Unlink { .. }
+            | Step::Revoke(_) => Ok(false),
+        },
+        Operation::AddFactors(factors) => has_any_token(view, factors.iter().map(|it| it.id)),
+        Operation::AddFirstPasskey(first) => {
+            has_any_token(view, [first.passkey.id, first.session.id])
+        }
+        Operation::Change { .. }
+        | Operation::StageMembers { .. }
+        | Operation::FinishStaged { .. }
+        | Operation::CountWrongCode { .. }
+        | Operation::RemoveFactors { .. }
+        | Operation::Lock { .. }
+        | Operation::Delete { .. }
+        | Operation::Restore { .. }
+        | Operation::Purge { .. }
+        | Operation::FreeName { .. }
+        | Operation::Configure(_)
+        | Operation::Revert { .. }
+        | Operation::DefineAttribute { .. }
+        | Operation::Revoke(_)
+        | Operation::Invitations(_)
+        | Operation::AddTimedMembers(_)
+        | Operation::Join(_)
+        | Operation::Delegation(_)
+        | Operation::PassDeadline
+        | Operation::ControlReceiver(_)
+        | Operation::ReportDeliveries(_)
+        | Operation::AskReceivers(_)
+        | Operation::TickOff(_)
+        | Operation::RevokeTokens { .. }
+        | Operation::NoteTokenUse { .. }
+        | Operation::NoteLogin { .. }
+        | Operation::ListAddress(_)
+        | Operation::DeleteUnusedInvitation { .. }
+        | Operation::FollowDormancy { .. }
+        | Operation::ReplaceRefreshToken { .. }
+        | Operation::RedeemGrant { .. }
+        | Operation::ReleaseGrant { .. }
+        | Operation::EndStaleLogins { .. }
+        | Operation::NoteSweep(_)
+        | Operation::UseAssertion(_)
+        | Operation::ConfigureSso(_)
+        | Operation::ForgetLogoutNotices(_)
+        | Operation::RaiseLevel { .. } => Ok(false),
+    }
+}
+
+fn has_any_token<V: StateView>(
+    view: &V,
+    ids: impl IntoIterator<Item = TokenId>,
+) -> Result<bool, V::Error> {
+    for id in ids {
+        if view.token(&id)?.is_some() {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}

@@ -1,0 +1,320 @@
+//! The directory as it would be after some commands. Nothing is stored.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Bound;
+
+use crate::{
+    AccountInvitation, AccountToken, Assertion, ChangeRecord, Command, CommandOutcome, Deadline,
+    DirectoryHistoryReader, DirectoryObject, DirectorySetting, DueTask, Expiry, FeatureLevel,
+    GroupMemberChange, GroupMembership, HistoryRecord, HistoryRecordSummary, HolderName, LazyRules,
+    LoginNameReservation, LogoutNotice, ObjectId, ObjectKind, ObjectView, Operation, Rejection,
+    RequestId, Revision, RuleSet, Schema, SearchKey, SsoConfiguration, StagedChange,
+    StagedChangeId, StateChangeEvent, StateView, StoredHash, SweepCursor, Time, TokenId, Tombstone,
+    UniqueValueKey,
+    engine::{decide::decide, view::forward},
+    groups::delegation,
+    provisioning::{Checklist, Item, Receiver, ReceiverId, RemoteCopy},
+};
+
+const LOWEST: ObjectId = ObjectId::from_bytes([0; 16]);
+const HIGHEST: ObjectId = ObjectId::from_bytes([u8::MAX; 16]);
+
+/// A state with other objects, unique values and memberships. Tokens, tombstones, the history and all else stay as they are,
+/// so a draft is not for restores or settings.
+pub struct Draft<'a, V> {
+    base: &'a V,
+    objects: BTreeMap<ObjectId, Option<DirectoryObject>>,
+    /// The indexed values of `objects`, and their earlier ones.
+    index: BTreeMap<SearchKey, BTreeSet<ObjectId>>,
+    owners: BTreeMap<UniqueValueKey, Option<ObjectId>>,
+    /// Whether a membership exists.
+    memberships: BTreeMap<GroupMembership, bool>,
+    /// The same by member and group.
+    groups: BTreeMap<(ObjectId, ObjectId), bool>,
+    ends: BTreeMap<(ObjectId, ObjectId), Option<Time>>,
+    /// The memberships in `ends`.
+    timed: BTreeSet<GroupMembership>,
+    /// The next steps of the rules that were set.
+    passes: BTreeSet<Deadline>,
+    rules: LazyRules,
+}
+
+impl<'a, V: StateView> Draft<'a, V> {
+    /// A draft without changes.
+    pub fn new(base: &'a V) -> Self {
+        Self {
+            base,
+            objects: BTreeMap::new(),
+            index: BTreeMap::new(),
+            owners: BTreeMap::new(),
+            memberships: BTreeMap::new(),
+            groups: BTreeMap::new(),
+            ends: BTreeMap::new(),
+            timed: BTreeSet::new(),
+            passes: BTreeSet::new(),
+            rules: LazyRules::default(),
+        }
+    }
+
+    /// Adds the changes of a command, unless the rules reject it. A group's new rule is applied to its end.
+    pub fn execute(
+        &mut self,
+        revision: Revision,
+        command: &Command,
+    ) -> Result<Result<(), Rejection>, V::Error> {
+        let decision = decide(self, revision, command)?;
+        for event in decision.events {
+            self.apply(event);
+        }
+        let mut result = decision.outcome.result.map(drop);
+        while result.is_ok() && !self.passes.is_empty() {
+            let step = Command {
+                operation: Operation::PassDeadline,
+                ..command.clone()
+            };
+            let decision = decide(self, revision, &step)?;
+            decision
+                .events
+                .into_iter()
+                .for_each(|event| self.apply(event));
+            result = decision.outcome.result.map(drop);
+        }
+        Ok(result)
+    }
+
+    pub(crate) fn base(&self) -> &'a V {
+        self.base
+    }
+
+    pub(crate) fn changed_objects(&self) -> &BTreeMap<ObjectId, Option<DirectoryObject>> {
+        &self.objects
+    }
+
+    pub(crate) fn changed_memberships(&self) -> impl Iterator<Item = &GroupMembership> {
+        self.memberships.keys().chain(&self.timed)
+    }
+
+    #[allow(
+        clippy::wildcard_enum_match_arm,
+        reason = "other events do not bear on access"
+    )]
+    fn apply(&mut self, event: StateChangeEvent) {
+        self.rules.follow(&event);
+        match event {
+            StateChangeEvent::ObjectStored(object) => {
+                for key in object.index_keys(self.base.schema()) {
+                    self.index.entry(key).or_default().insert(object.id);
+                }
+                self.objects.insert(object.id, Some(object));
+            }
+            StateChangeEvent::ObjectRemoved { id } => {
+                self.objects.insert(id, None);
+            }
+            StateChangeEvent::UniqueValueAssigned { key, holder } => {
+                self.owners.insert(key, Some(holder));
+            }
+            StateChangeEvent::UniqueValueFreed { key } => {
+                self.owners.insert(key, None);
+            }
+            StateChangeEvent::MemberAdded(membership) => self.set_membership(membership, true),
+            StateChangeEvent::MemberRemoved(membership) => self.set_membership(membership, false),
+            StateChangeEvent::MembershipEndSet { membership, end } => {
+                self.ends.insert((membership.member, membership.group), end);
+                self.timed.insert(membership);
+            }
+            StateChangeEvent::DeadlineStored(deadline)
+                if matches!(deadline.task, DueTask::ApplyRule(_)) =>
+            {
+                self.passes.insert(deadline);
+            }
+            StateChangeEvent::DeadlineRemoved(deadline) => {
+                self.passes.remove(&deadline);
+            }
+            _ => {}
+        }
+    }
+
+    fn set_membership(&mut self, membership: GroupMembership, exists: bool) {
+        self.memberships.insert(membership, exists);
+        self.groups
+            .insert((membership.member, membership.group), exists);
+    }
+}
+
+/// Adds ids to a list, and removes others. The result is in ascending order.
+fn patched(
+    stored: Vec<ObjectId>,
+    changes: impl Iterator<Item = (ObjectId, bool)>,
+) -> impl Iterator<Item = ObjectId> {
+    let mut ids = BTreeMap::from_iter(stored.into_iter().map(|id| (id, true)));
+    ids.extend(changes);
+    ids.into_iter()
+        .filter_map(|(id, exists)| exists.then_some(id))
+}
+
+impl<V: StateView> ObjectView for Draft<'_, V> {
+    type Error = V::Error;
+
+    fn schema(&self) -> &Schema {
+        self.base.schema()
+    }
+
+    fn object(&self, id: &ObjectId) -> Result<Option<DirectoryObject>, V::Error> {
+        self.objects
+            .get(id)
+            .cloned()
+            .map_or_else(|| self.base.object(id), Ok)
+    }
+
+    fn unique_value_owner(&self, key: &UniqueValueKey) -> Result<Option<ObjectId>, V::Error> {
+        self.owners
+            .get(key)
+            .copied()
+            .map_or_else(|| self.base.unique_value_owner(key), Ok)
+    }
+
+    fn groups_of(&self, member: &ObjectId) -> Result<Vec<ObjectId>, V::Error> {
+        let changes = self.groups.range((*member, LOWEST)..=(*member, HIGHEST));
+        let groups = patched(
+            self.base.groups_of(member)?,
+            changes.map(|((_, group), exists)| (*group, *exists)),
+        );
+        // The deletion of a large group leaves its memberships stored.
+        Ok(groups
+            .filter(|group| self.objects.get(group) != Some(&None))
+            .collect())
+    }
+
+    fn nested_groups(&self, group: &ObjectId) -> Result<Vec<ObjectId>, V::Error> {
+        self.members(group, ObjectKind::Group, usize::MAX)
+    }
+
+    fn indexed(&self, key: &SearchKey) -> Result<Vec<ObjectId>, V::Error> {
+        let mut ids = self.index.get(key).cloned().unwrap_or_default();
+        ids.extend(self.base.indexed(key)?);
+        let has_key = |object: &DirectoryObject| object.index_keys(self.schema()).contains(key);
+        ids.retain(|id| {
+            self.objects
+                .get(id)
+                .is_none_or(|changed| changed.as_ref().is_some_and(has_key))
+        });
+        Ok(ids.into_iter().collect())
+    }
+
+    forward! { |draft| draft.base;
+        tombstone(id: &ObjectId) -> Option<Tombstone>;
+        former_memberships(gone: &ObjectId) -> Vec<GroupMembership>;
+        token(id: &TokenId) -> Option<AccountToken>;
+        login_epoch() -> Revision;
+        last_login(account: &ObjectId) -> Option<Time>;
+        level() -> FeatureLevel;
+        stored_setting(setting: DirectorySetting) -> Option<u64>;
+    }
+}
+
+impl<V: StateView> DirectoryHistoryReader for Draft<'_, V> {
+    forward! { |draft| draft.base;
+        recorded(revision: Revision) -> Option<HistoryRecord>;
+        mentions(id: &ObjectId, before: Option<Revision>, limit: usize) -> Vec<Revision>;
+    }
+}
+
+impl<V: StateView> StateView for Draft<'_, V> {
+    fn rules(&self) -> Result<RuleSet, V::Error> {
+        self.rules.get_or_read(self)
+    }
+
+    fn is_member(&self, membership: &GroupMembership) -> Result<bool, V::Error> {
+        self.memberships
+            .get(membership)
+            .copied()
+            .map_or_else(|| self.base.is_member(membership), Ok)
+    }
+
+    fn members(
+        &self,
+        group: &ObjectId,
+        kind: ObjectKind,
+        limit: usize,
+    ) -> Result<Vec<ObjectId>, V::Error> {
+        let bound = |member| GroupMembership {
+            group: *group,
+            kind,
+            member,
+        };
+        let changes = self.memberships.range(bound(LOWEST)..=bound(HIGHEST));
+        let stored =
+            self.base
+                .members(group, kind, limit.saturating_add(changes.clone().count()))?;
+        Ok(patched(
+            stored,
+            changes.map(|(membership, exists)| (membership.member, *exists)),
+        )
+        .take(limit)
+        .collect())
+    }
+
+    fn membership_end(
+        &self,
+        group: &ObjectId,
+        member: &ObjectId,
+    ) -> Result<Option<Time>, V::Error> {
+        self.ends
+            .get(&(*member, *group))
+            .copied()
+            .map_or_else(|| self.base.membership_end(group, member), Ok)
+    }
+
+    fn deadlines(&self, limit: usize) -> Result<Vec<Deadline>, V::Error> {
+        Ok(self.passes.iter().take(limit).copied().collect())
+    }
+
+    fn objects_after(&self, id: &ObjectId, limit: usize) -> Result<Vec<DirectoryObject>, V::Error> {
+        let changes = self.objects.range((Bound::Excluded(id), Bound::Unbounded));
+        let stored = self
+            .base
+            .objects_after(id, limit.saturating_add(changes.clone().count()))?;
+        let mut objects =
+            BTreeMap::from_iter(stored.into_iter().map(|object| (object.id, Some(object))));
+        objects.extend(changes.map(|(id, object)| (*id, object.clone())));
+        Ok(objects.into_values().flatten().take(limit).collect())
+    }
+
+    forward! { |draft| draft.base;
+        suspended_groups() -> Vec<ObjectId>;
+        first_deferred_redaction() -> Option<(ObjectId, Revision)>;
+        stored_change(revision: Revision) -> Option<ChangeRecord>;
+        staged_changes() -> Vec<StagedChange>;
+        staged_member(change: StagedChangeId, kind: ObjectKind, member: &ObjectId) -> Option<GroupMemberChange>;
+        staged_members(change: StagedChangeId, limit: usize) -> Vec<GroupMemberChange>;
+        membership_requests(id: &ObjectId) -> Vec<delegation::Request>;
+        receiver(id: &ReceiverId) -> Option<Receiver>;
+        copies_of(since: Revision, object: &ObjectId) -> BTreeMap<Item, RemoteCopy>;
+        first_copies(since: Revision, limit: usize) -> Vec<Item>;
+        checklist(account: &ObjectId) -> Option<Checklist>;
+        verifier(id: &ObjectId) -> Option<StoredHash>;
+        tokens_of(account: &ObjectId) -> Vec<AccountToken>;
+        tokens_at(account: &ObjectId, app: Option<&ObjectId>) -> Vec<AccountToken>;
+        tokens_after(id: &TokenId, limit: usize) -> Vec<AccountToken>;
+        sweep_cursor() -> Option<SweepCursor>;
+        invitation(account: &ObjectId) -> Option<AccountInvitation>;
+        has_unique_prefix(prefix: &UniqueValueKey) -> bool;
+        next_number() -> u64;
+        reserved_until(reserved: &LoginNameReservation) -> Option<Time>;
+        reserved_of(owner: &ObjectId) -> Vec<(UniqueValueKey, Time)>;
+        next_expirations(limit: usize) -> Vec<Expiry>;
+        revoked_until(holder: &HolderName) -> Option<Time>;
+        sso_configuration() -> Option<SsoConfiguration>;
+        logout_notice(session: &TokenId, app: &ObjectId) -> Option<LogoutNotice>;
+        assertion(id: &TokenId) -> Option<Assertion>;
+        assertions_after(id: &TokenId, limit: usize) -> Vec<Assertion>;
+        outcome(request: &RequestId) -> Option<CommandOutcome>;
+        oldest_outcomes(limit: usize) -> Vec<RequestId>;
+        outcome_count() -> u64;
+        oldest_timed_outcomes(limit: usize) -> Vec<RequestId>;
+        timed_requests_floor() -> Time;
+        changes_bytes() -> u64;
+        oldest_changes(limit: usize) -> Vec<HistoryRecordSummary>;
+        clock() -> Time;
+    }
+}

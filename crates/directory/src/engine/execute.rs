@@ -1,0 +1,788 @@
+//! The rules of each operation: its changes, or the reason why it is refused.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::{
+    accounts::name_confirmation::{check_ssh_keys, confirm_rename},
+    apps::{
+        access::check_apps_of_deleted, claim::check_former_subject, client, grant::check_new_grant,
+        sso::logout_notices,
+    },
+    authentication::{
+        factor::has_second_factor,
+        revocation::HolderRevocation,
+        token::{TokenId, TokenPurpose, end_sessions, end_tokens, find_tokens, revokes_itself},
+    },
+    engine::{
+        command::{GroupMemberEdits, HashChange, ObjectSelector, Operation, Principal},
+        deadline::{DueTask, schedule_sessions},
+        event::{ObjectChangeKind, StateChangeEvent},
+        level::FeatureLevel,
+        planted::{PlantedBug, is_planted},
+        rejection::Rejection,
+        view::{ObjectView, StateView},
+    },
+    groups::{
+        delegation::{self, Term},
+        members::{
+            DirectoryLimit, GroupMemberChanges, change_members, check_limit, check_nested_groups,
+            end_memberships,
+        },
+        staged::prepare_deletion,
+        suspended::is_large_group,
+    },
+    history::{
+        change_record::ChangeRecord,
+        deleted::{
+            Ownership, Tombstone, end_own_reservation, find_owner, free_or_reserve,
+            free_unique_values, tombstone,
+        },
+        recorded::{DirectoryWideChange, DirectoryWideHistoryRecord, HistoryRecord, SettingDiff},
+        retention::Retention,
+    },
+    model::{
+        ChangeMetadata, Revision, StoredHash, Time,
+        definition::Definition,
+        edit::AttributeEdit,
+        id::ObjectId,
+        numbers::{advance_counter, next_number},
+        object::{DirectoryObject, ObjectKind, time_value},
+        reference::resolve,
+        schema::{AttributeLabel, LOCKED_UNTIL, LOGIN_NAME, MAIL, POSIX_NUMBER},
+        spelling::{respell_removals, stored_spellings},
+        value::AttributeValue,
+    },
+    permissions::{Action, check_rights, vouched_after},
+    providers,
+    site::settings::{DirectorySetting, SettingChange},
+};
+
+/// Reason why an operation was not executed: a rule forbids it, or the state could not be read.
+pub(crate) enum ExecutionError<E> {
+    /// A rule forbids the operation.
+    Rejected(Rejection),
+    /// Reading the state failed with this error.
+    ReadFailed(E),
+}
+
+/// Lets `?` convert errors from reading the state. Rejections have no such conversion: each is constructed where its
+/// rule is checked.
+impl<E> From<E> for ExecutionError<E> {
+    fn from(error: E) -> Self {
+        Self::ReadFailed(error)
+    }
+}
+
+/// Returns the error for an operation that a rule forbids.
+pub(crate) fn reject<T, E>(rejection: Rejection) -> Result<T, ExecutionError<E>> {
+    Err(ExecutionError::Rejected(rejection))
+}
+
+/// The result of an accepted operation.
+pub(crate) struct Execution {
+    /// How the operation changed an object, and the object afterwards, or as it was before its deletion. `None` if the
+    /// operation concerns the directory as a whole.
+    pub(crate) object: Option<(ObjectChangeKind, DirectoryObject)>,
+    /// Record of the operation for the history. `None` if nothing changed.
+    pub(crate) record: Option<Box<HistoryRecord>>,
+    pub(crate) events: Vec<StateChangeEvent>,
+}
+
+impl Execution {
+    /// The result of an operation that changed an object as `record` describes.
+    pub(crate) fn object(
+        object: DirectoryObject,
+        record: ChangeRecord,
+        events: Vec<StateChangeEvent>,
+    ) -> Self {
+        Self {
+            object: Some((record.done, object)),
+            record: Some(Box::new(HistoryRecord::Object(record))),
+            events,
+        }
+    }
+
+    /// The result of an operation that changes nothing because the object already has the requested values.
+    pub(crate) fn unchanged(object: DirectoryObject) -> Self {
+        Self {
+            object: Some((ObjectChangeKind::Changed, object)),
+            record: None,
+            events: Vec::new(),
+        }
+    }
+}
+
+/// The execution of one command's operation. The rules of each operation are a method, in the file of their subject.
+pub(crate) struct OperationExecution<'a, V> {
+    /// The state before the command.
+    pub(crate) view: &'a V,
+    /// Revision of the command.
+    pub(crate) revision: Revision,
+    /// Time, author and client address of the command.
+    pub(crate) stamp: ChangeMetadata,
+    pub(crate) principal: &'a Principal,
+    pub(crate) retention: &'a Retention,
+}
+
+/// The changes of an operation, or the reason why it was not executed on a state of the type `V`.
+pub(crate) type RuleResult<V> = Result<Execution, ExecutionError<<V as ObjectView>::Error>>;
+
+impl<V: StateView> OperationExecution<'_, V> {
+    /// Checks the client's rights and computes what the operation changes. The state itself stays unchanged.
+    pub(crate) fn execute(self, operation: &Operation) -> RuleResult<V> {
+        let view = self.view;
+        let may = |action: Action<'_>| {
+            if is_planted(PlantedBug::RightOutlives) {
+                Ok(())
+            } else {
+                self.check_rights(action)
+            }
+        };
+        match operation {
+            Operation::Create {
+                id,
+                kind,
+                edits,
+                verifier,
+                members,
+            } => {
+                may(Action::Create(*kind, edits))?;
+                let mut object = self.new_object(*id, *kind);
+                object.password_version = verifier.as_ref().map(|_| self.revision);
+                object.is_vouched = vouched_after(view, self.principal, &object)?;
+                create(view, object, edits, verifier.clone(), members)
+            }
+            Operation::Change {
+                target,
+                expected_version,
+                edits,
+                verifier,
+                members,
+            } => {
+                let before = find(view, target)?;
+                if let Some(change) = operation.as_members_only()
+                    && self.acts_as_owner(&before)?
+                {
+                    check_version(&before, *expected_version)?;
+                    return self.change_as_owner(before, change.members, Term::Usual, "");
+                }
+                if operation.as_members_only().is_none() {
+                    may(Action::Change(&before, edits, verifier.into()))?;
+                }
+                if members.is_some() {
+                    may(Action::ChangeMembers(&before))?;
+                }
+                check_version(&before, *expected_version)?;
+                let edits = confirm_rename(view, self.principal, &before, edits)?;
+                let changes = RequestedObjectChanges {
+                    edits: &edits,
+                    verifier,
+                    members: members.as_ref(),
+                    ends: &NO_ENDS,
+                    password_by: matches!(verifier, HashChange::Set(_)).then_some(self.principal),
+                };
+                change(view, self.revision, self.stamp, before, &changes)
+            }
+            Operation::AddTimedMembers(timed) => self.add_timed_members(timed),
+            Operation::Join(joining) => self.join(joining),
+            Operation::Delegation(step) => self.delegation_step(step),
+            Operation::PassDeadline => self.pass_deadline(),
+            Operation::ControlReceiver(request) => self.control_receiver(request),
+            Operation::ReportDeliveries(report) => self.report_deliveries(report),
+            Operation::AskReceivers(question) => self.ask_receivers(question),
+            Operation::TickOff(tick) => self.tick_off(tick),
+            Operation::StageMembers { step, members } => self.stage_members(step, members),
+            Operation::CommitStaged(commit) => self.commit_staged(commit),
+            // Finishing a staged change needs no rights: they were checked when it was committed.
+            Operation::FinishStaged { change } => self.finish_staged(*change),
+            // Locking an account needs no rights: the lock follows from wrong passwords, not from a request of the
+            // client.
+            Operation::Lock { account, until } => {
+                let before = find(view, &ObjectSelector::AccountId(*account))?;
+                if before.is_locked(*until) {
+                    // No change: the present lock ends later than the new one.
+                    return Ok(Execution::unchanged(before));
+                }
+                let edits = [AttributeEdit::set(LOCKED_UNTIL, time_value(*until))];
+                let changes = RequestedObjectChanges::of_attributes(&edits);
+                change(view, self.revision, self.stamp, before, &changes)
+            }
+            Operation::Delete {
+                target,
+                expected_version,
+            } => {
+                let object = find(view, target)?;
+                may(Action::Delete(&object))?;
+                check_version(&object, *expected_version)?;
+                self.delete(object)
+            }
+            Operation::Restore { target } => {
+                let tombstone = find_deleted(view, target)?;
+                may(Action::Restore(&tombstone.object))?;
+                self.restore(tombstone)
+            }
+            Operation::Purge { target } => {
+                may(Action::Operate)?;
+                let tombstone = find_deleted(view, target)?;
+                self.purge(&tombstone)
+            }
+            Operation::FreeName { name } => {
+                may(Action::Operate)?;
+                self.free_name(name)
+            }
+            Operation::Configure(changes) => {
+                may(Action::Operate)?;
+                self.configure(changes)
+            }
+            Operation::Revert { revision: of } => self.revert(*of),
+            Operation::DefineAttribute { definition } => {
+                may(Action::Operate)?;
+                self.define(definition)
+            }
+            Operation::Revoke(revocation) => {
+                may(Action::Operate)?;
+                self.revoke(revocation)
+            }
+            Operation::CreateToken { account, token } => {
+                let account = find(view, account)?;
+                if token.grant.is_none() || !is_planted(PlantedBug::AppLoginUnchecked) {
+                    may(Action::CreateToken(&account, token.purpose))?;
+                }
+                if let Some(grant) = &token.grant {
+                    check_new_grant(
+                        view,
+                        self.stamp.time,
+                        self.principal,
+                        grant,
+                        token.api.as_ref(),
+                    )?;
+                }
+                self.create_token(account, token)
+            }
+            Operation::Invitations(step) => self.change_invitations(step),
+            Operation::RevokeTokens { tokens: named } => {
+                let (account, tokens) = find_tokens(view, named)?;
+                if !revokes_itself(view.level()?, self.principal, named, &tokens) {
+                    may(Action::RevokeTokens(&account))?;
+                }
+                self.revoke_tokens(account, &tokens)
+            }
+            // Storing the use of a token needs no rights: they were checked for the request that used the token.
+            Operation::NoteTokenUse { token } => self.store_token_use(token),
+            // Storing a login needs no rights: the server has verified the password.
+            Operation::NoteLogin { account } => self.store_login(*account),
+            // Listing an address needs no rights: it opens nothing.
+            Operation::ListAddress(tried) => self.list_address(tried),
+            Operation::FollowDormancy { account } => self.follow_dormancy(*account),
+            Operation::DeleteUnusedInvitation { account } => {
+                self.delete_unused_invitation(*account)
+            }
+            // Rotating a refresh token needs no check of rights: presenting the token is the
+            // authorization.
+            Operation::ReplaceRefreshToken {
+                grant,
+                presented,
+                next,
+            } => self.replace_refresh_token(grant, presented, next),
+            // The server has verified the device code, or the token that the app gives up.
+            Operation::RedeemGrant { grant } => self.redeem_grant(grant),
+            Operation::ReleaseGrant { grant } => self.release_grant(grant),
+            Operation::EndStaleLogins { account } => self.end_stale_logins(account),
+            Operation::NoteSweep(cursor) => {
+                Ok(self.directory_result(None, vec![StateChangeEvent::SweepCursorStored(*cursor)]))
+            }
+            Operation::UseAssertion(assertion) => self.use_assertion(*assertion),
+            Operation::ConfigureSso(sso) => self.configure_sso(sso),
+            Operation::ForgetLogoutNotices(notices) => self.forget_logout_notices(notices),
+            Operation::LogIn(login) => self.log_in(login),
+            Operation::CountWrongCode { factor } => self.count_wrong_code(factor),
+            Operation::AddFactors(factors) => self.add_factors(factors),
+            Operation::AddFirstPasskey(first) => self.add_first_passkey(first),
+            Operation::RemoveFactors { account, factor } => self.remove_factors(account, *factor),
+            Operation::Import(import) => self.import(import),
+            Operation::Provider(step) => self.provider_step(step),
+            Operation::RaiseLevel { to } => {
+                may(Action::Operate)?;
+                self.raise_level(*to)
+            }
+        }
+    }
+
+    /// An object that this command creates, still without attributes.
+    pub(crate) fn new_object(&self, id: ObjectId, kind: ObjectKind) -> DirectoryObject {
+        DirectoryObject {
+            id,
+            kind,
+            created: self.stamp.clone(),
+            changed: self.stamp.clone(),
+            version: self.revision,
+            password_version: None,
+            is_vouched: None,
+            attributes: BTreeMap::new(),
+        }
+    }
+
+    pub(crate) fn delete(self, object: DirectoryObject) -> RuleResult<V> {
+        let (view, revision, stamp) = (self.view, self.revision, &self.stamp);
+        check_apps_of_deleted(view, &object)?;
+        check_nested_groups(view, &object, self.retention.deleted_subgroups_max)?;
+        let id = object.id;
+        let mut events = Vec::new();
+        let unrecorded = prepare_deletion(view, &object, &mut events)?;
+        events.push(StateChangeEvent::ObjectRemoved { id });
+        let tombstone = tombstone(view, revision, stamp, &object)?;
+        let is_large = is_large_group(view, &object, self.retention.ended_memberships_max)?;
+        let is_marked = is_large && !is_planted(PlantedBug::SuspensionForgotten);
+        events.extend(is_marked.then_some(StateChangeEvent::MembershipsSuspended { group: id }));
+        let left = end_memberships(view, revision, stamp, &object, is_large, unrecorded)?;
+        let memberships = left.memberships;
+        let former = memberships.iter().filter(|_| tombstone.is_some());
+        let former = former.map(|&membership| StateChangeEvent::FormerMembershipStored {
+            gone: id,
+            membership,
+        });
+        events.extend(former);
+        events.extend(
+            memberships
+                .iter()
+                .copied()
+                .map(StateChangeEvent::MemberRemoved),
+        );
+        events.extend(left.touched);
+        match tombstone {
+            Some(tombstone) => events.push(StateChangeEvent::TombstoneStored(Box::new(tombstone))),
+            None => events.extend(free_unique_values(view, stamp.time, stamp.time, &object)?),
+        }
+        let has_password = object.password_version.is_some();
+        events.extend(has_password.then_some(StateChangeEvent::VerifierRemoved { id }));
+        events.extend(
+            view.last_login(&id)?
+                .map(|_| StateChangeEvent::LastLoginRemoved { account: id }),
+        );
+        let tokens = view.tokens_of(&id)?;
+        events.extend(logout_notices(view, stamp.time, &id, &tokens)?);
+        let tokens = tokens.into_iter();
+        events.extend(tokens.map(|token| StateChangeEvent::TokenRemoved { id: token.id }));
+        let record = ChangeRecord::of_deletion(self.stamp, &object, left.groups);
+        Ok(Execution::object(object, record, events))
+    }
+
+    fn configure(self, changes: &[SettingChange]) -> RuleResult<V> {
+        let mut records: BTreeMap<DirectorySetting, SettingDiff> = BTreeMap::new();
+        for change in changes {
+            let setting = change.setting();
+            let default = setting.default_at(self.view.level()?);
+            let before = self.view.stored_setting(setting)?.unwrap_or(default);
+            let after = change.value().unwrap_or(default);
+            let record = SettingDiff {
+                setting,
+                before,
+                after,
+            };
+            records.insert(setting, record);
+        }
+        let records = records.into_values().filter(|it| it.before != it.after);
+        let records: Vec<_> = records.collect();
+        let change = (!records.is_empty()).then_some(DirectoryWideChange::Settings(records));
+        let events = changes
+            .iter()
+            .map(|it| StateChangeEvent::SettingChanged(*it));
+        Ok(self.directory_result(change, events.collect()))
+    }
+
+    /// Adds a custom attribute to the schema. No object has a value for it yet.
+    fn define(self, definition: &Definition) -> RuleResult<V> {
+        let schema = self.view.schema();
+        // Servers of older versions refuse the names of the built-in attributes that they know.
+        let level = self.view.level()?;
+        let builtin = schema.by_usual_name(definition.name());
+        let refused =
+            builtin.filter(|row| row.level <= level && level < FeatureLevel::YIELDED_NAMES);
+        if let Some(row) = schema.name_holder(definition.name()).or(refused) {
+            let attribute = schema.name(row.number);
+            return reject(Rejection::AttributeExists { attribute });
+        }
+        check_limit(
+            DirectoryLimit::SiteAttributes,
+            schema.site_attributes().len() + 1,
+        )?;
+        let row = definition.clone().numbered(schema.next_of_site());
+        let change = DirectoryWideChange::AttributeDefined(AttributeLabel {
+            number: row.number,
+            name: row.name.clone(),
+        });
+        let events = vec![StateChangeEvent::AttributeDefined(row)];
+        Ok(self.directory_result(Some(change), events))
+    }
+
+    /// Revokes the certificates of a holder that were issued up to the given time. A time earlier than the stored one
+    /// changes nothing.
+    fn revoke(self, revocation: &HolderRevocation) -> RuleResult<V> {
+        let before = self.view.revoked_until(&revocation.holder)?;
+        let more = before < Some(revocation.issued_until);
+        let change = more.then(|| DirectoryWideChange::Revoked(revocation.clone()));
+        let event = more.then(|| StateChangeEvent::Revoked(revocation.clone()));
+        Ok(self.directory_result(change, event.into_iter().collect()))
+    }
+
+    /// Raises the feature level of the directory. The leader has already checked that all servers support the new
+    /// level; the state does not contain the levels of the servers.
+    fn raise_level(self, to: FeatureLevel) -> RuleResult<V> {
+        let is = self.view.level()?;
+        if to < is {
+            return reject(Rejection::LevelTooLow { to, is });
+        }
+        let raised = (to > is).then_some(StateChangeEvent::LevelRaised { to });
+        let (before, after) = (is, to);
+        let change = DirectoryWideChange::LevelRaised { before, after };
+        let change = raised.is_some().then_some(change);
+        let mut kept: Vec<_> = SettingChange::for_existing_directory(is, to).collect();
+        for former in SettingChange::former_defaults(is, to) {
+            if self.view.stored_setting(former.setting())?.is_none() {
+                kept.push(former);
+            }
+        }
+        let kept = kept.into_iter().map(StateChangeEvent::SettingChanged);
+        let mut events: Vec<_> = raised.into_iter().chain(kept).collect();
+        if is < FeatureLevel::DEADLINES && FeatureLevel::DEADLINES <= to {
+            let first = DueTask::ScheduleAccounts(ObjectId::from_bytes([0; 16]));
+            events.push(StateChangeEvent::DeadlineStored(first.at(self.stamp.time)));
+        }
+        if is < FeatureLevel::BOUNDED_WORK && FeatureLevel::BOUNDED_WORK <= to {
+            events.extend(schedule_sessions(
+                self.view,
+                self.stamp.time,
+                &TokenId::from_bytes([0; 8]),
+            )?);
+        }
+        Ok(self.directory_result(change, events))
+    }
+
+    /// Rejects the operation unless the client has the right to do `action`.
+    pub(crate) fn check_rights(&self, action: Action<'_>) -> Result<(), ExecutionError<V::Error>> {
+        check_rights(self.view, self.stamp.time, self.principal, action)
+    }
+
+    /// The result of an operation on the directory as a whole. `change` is `None` if the history gets no record.
+    pub(crate) fn directory_result(
+        self,
+        change: Option<DirectoryWideChange>,
+        events: Vec<StateChangeEvent>,
+    ) -> Execution {
+        let stamp = self.stamp;
+        let record = change.map(|change| DirectoryWideHistoryRecord { stamp, change });
+        Execution {
+            object: None,
+            record: record.map(|record| Box::new(HistoryRecord::Directory(record))),
+            events,
+        }
+    }
+}
+
+pub(crate) fn create<V: StateView>(
+    view: &V,
+    mut object: DirectoryObject,
+    edits: &[AttributeEdit],
+    verifier: Option<StoredHash>,
+    members: &[ObjectSelector],
+) -> Result<Execution, ExecutionError<V::Error>> {
+    let next = next_number(view, &object, edits)?;
+    edit(view, &mut object, edits, next.as_ref())?;
+    check_ssh_keys(view, &object.created.actor, None, &object)?;
+    let id = object.id;
+    let mut events = vec![StateChangeEvent::ObjectStored(object.clone())];
+    events.extend(advance_counter(view, &object, next.as_ref())?);
+    events.extend(unique_value_events(view, None, &object)?);
+    events.extend(verifier.map(|verifier| StateChangeEvent::VerifierStored { id, verifier }));
+    let members = change_members(view, &object, members, &[], &NO_ENDS)?;
+    events.extend(members.events);
+    let record = ChangeRecord {
+        members: members.changes,
+        ..ChangeRecord::between(None, &object)
+    };
+    Ok(Execution::object(object, record, events))
+}
+
+static NO_ENDS: BTreeMap<ObjectId, Option<Time>> = BTreeMap::new();
+
+/// Requested changes of one object.
+pub(crate) struct RequestedObjectChanges<'a> {
+    pub(crate) edits: &'a [AttributeEdit],
+    pub(crate) verifier: &'a HashChange,
+    /// Requested changes of a group's members. `None` leaves the members as they are.
+    pub(crate) members: Option<&'a GroupMemberEdits>,
+    /// Ends of added members, or `None` for a permanent membership. Other members keep the end that they have.
+    pub(crate) ends: &'a BTreeMap<ObjectId, Option<Time>>,
+    /// The client that sets a new password, or a first passkey in its place.
+    pub(crate) password_by: Option<&'a Principal>,
+}
+
+impl<'a> RequestedObjectChanges<'a> {
+    pub(crate) fn of_attributes(edits: &'a [AttributeEdit]) -> Self {
+        Self {
+            edits,
+            verifier: &HashChange::Keep,
+            members: None,
+            ends: &NO_ENDS,
+            password_by: None,
+        }
+    }
+}
+
+/// Changes attributes, verifier and members of an object. Its version and stamp change only if something differs.
+pub(crate) fn change<V: StateView>(
+    view: &V,
+    revision: Revision,
+    stamp: ChangeMetadata,
+    before: DirectoryObject,
+    changes: &RequestedObjectChanges<'_>,
+) -> Result<Execution, ExecutionError<V::Error>> {
+    let RequestedObjectChanges {
+        edits,
+        verifier: asked,
+        members,
+        ends,
+        password_by,
+    } = changes;
+    let id = before.id;
+    let kept = verifier(view, &before)?;
+    let verifier = match asked {
+        HashChange::Keep => kept.clone(),
+        HashChange::Set(verifier) | HashChange::Rehash(verifier) => Some(verifier.clone()),
+        HashChange::Remove => None,
+    };
+    let mut after = before.clone();
+    let next = next_number(view, &before, edits)?;
+    edit(view, &mut after, edits, next.as_ref())?;
+    check_ssh_keys(view, &stamp.actor, Some(&before), &after)?;
+    if let Some(home) = before.home_to_keep(&after, edits)
+        && view.level()? >= FeatureLevel::RENAME_KEEPS_HOME
+    {
+        edit(view, &mut after, &[home], None)?;
+    }
+    if matches!(asked, HashChange::Set(_)) {
+        // A new password unlocks the account, because the wrong guesses were aimed at the old
+        // password.
+        after.attributes.remove(&LOCKED_UNTIL);
+    }
+    let members = match members {
+        Some(GroupMemberEdits { add, remove }) => change_members(view, &after, add, remove, ends)?,
+        None => GroupMemberChanges::default(),
+    };
+    // A new hash of the same password changes nothing for the account: sessions that were opened with it stay valid, and
+    // the history has no record.
+    let keeps_password = matches!(asked, HashChange::Rehash(_))
+        && kept.is_some()
+        && view.level()? >= FeatureLevel::REHASH_KEEPS_VERSION;
+    let verifier_changed = verifier != kept;
+    let keeps_members = members.changes.is_empty() && members.ends.is_empty();
+    if after == before && keeps_members && (keeps_password || !verifier_changed) {
+        let stored = verifier.filter(|_| verifier_changed);
+        let stored = stored.map(|verifier| StateChangeEvent::VerifierStored { id, verifier });
+        return Ok(Execution {
+            events: stored.into_iter().collect(),
+            ..Execution::unchanged(before)
+        });
+    }
+    after.version = revision;
+    after.changed = stamp;
+    if verifier_changed && !keeps_password {
+        after.password_version = verifier.as_ref().map(|_| revision);
+    }
+    // A first passkey from a link has the effects of a new password.
+    let is_another = verifier_changed && !matches!(asked, HashChange::Rehash(_))
+        || has_second_factor(&after) && !has_second_factor(&before);
+    if let Some(principal) = password_by.filter(|_| is_another) {
+        after.is_vouched = vouched_after(view, principal, &before)?;
+    }
+    if is_planted(PlantedBug::UuidChanges) {
+        let stamped = after.id.uuid().as_u128() ^ u128::from(revision.0);
+        after.id = ObjectId::from_bytes(stamped.to_be_bytes());
+    }
+    let mut events = vec![StateChangeEvent::ObjectStored(after.clone())];
+    if before.values(POSIX_NUMBER) != after.values(POSIX_NUMBER) {
+        events.extend(advance_counter(view, &after, next.as_ref())?);
+    }
+    events.extend(unique_value_events(view, Some(&before), &after)?);
+    events.extend(members.events);
+    if verifier_changed {
+        events.push(match verifier {
+            Some(verifier) => StateChangeEvent::VerifierStored { id, verifier },
+            None => StateChangeEvent::VerifierRemoved { id },
+        });
+    }
+    // End all sessions of the account if its password changed, or if it is disabled, expired or not
+    // valid yet. Otherwise the sessions would work again once the account may log in.
+    let keeps_sessions = is_another && is_own_session(view, *password_by, &id)?;
+    if is_another && !keeps_sessions || !after.may_log_in(after.changed.time) {
+        events.extend(end_sessions(view, after.changed.time, &id)?);
+    } else if keeps_sessions
+        || before.values(MAIL).iter().any(|it| !after.has_address(it))
+            && view.level()? >= FeatureLevel::LINKS_END_WITH_ADDRESS
+    {
+        // A link does not record where it was sent, so all of them end.
+        events.extend(end_tokens(view, after.changed.time, &id, |token| {
+            token.purpose == TokenPurpose::PasswordLink
+        })?);
+    }
+    // Tokens of programs outlive a new password, but those of a stranger must not.
+    if (before.is_vouched, after.is_vouched) == (Some(false), Some(true)) {
+        events.extend(end_tokens(view, after.changed.time, &id, |token| {
+            token.purpose == TokenPurpose::Program
+        })?);
+    }
+    let record = ChangeRecord {
+        members: members.changes,
+        ends: members.ends,
+        ..ChangeRecord::between(Some(&before), &after)
+    };
+    Ok(Execution::object(after, record, events))
+}
+
+/// Whether a password is set in a session of its account. Only a first one can be, so no session began with an older one.
+fn is_own_session<V: StateView>(
+    view: &V,
+    principal: Option<&Principal>,
+    account: &ObjectId,
+) -> Result<bool, V::Error> {
+    let Some(Principal::Token { id, .. }) = principal else {
+        return Ok(false);
+    };
+    let token = view.token(id)?;
+    Ok(token.is_some_and(|it| it.purpose == TokenPurpose::Session && it.account == *account))
+}
+
+fn edit<V: StateView>(
+    view: &V,
+    object: &mut DirectoryObject,
+    edits: &[AttributeEdit],
+    next: Option<&AttributeValue>,
+) -> Result<(), ExecutionError<V::Error>> {
+    let (mut edits, level) = (resolve(view, object, edits)?, view.level()?);
+    if level >= FeatureLevel::SPELLINGS {
+        respell_removals(view.schema(), object, &mut edits);
+    }
+    let former_name = object.text(LOGIN_NAME).to_owned();
+    let former_service = (object.kind == ObjectKind::Service).then(|| object.clone());
+    let edited = object.edit(view.schema(), level, &edits, next);
+    edited.map_err(|(attribute, violation)| {
+        ExecutionError::Rejected(Rejection::SchemaViolation {
+            attribute: view.schema().name(attribute),
+            violation,
+        })
+    })?;
+    providers::check_edits(view, &former_name, object, &edits)?;
+    delegation::check_cycle(view, object, &edits)?;
+    if let Some(before) = &former_service {
+        client::check_change(view, Some(before), object)?;
+    }
+    check_former_subject(view, object, &edits)?;
+    check_limit(DirectoryLimit::ObjectBytes, object.attribute_bytes())
+}
+
+/// The events that free or reserve the unique values that an object no longer has, and that assign its new ones.
+pub(crate) fn unique_value_events<V: StateView>(
+    view: &V,
+    before: Option<&DirectoryObject>,
+    after: &DirectoryObject,
+) -> Result<Vec<StateChangeEvent>, ExecutionError<V::Error>> {
+    let schema = view.schema();
+    let now = after.changed.time;
+    let mut given_up: BTreeSet<_> = before
+        .into_iter()
+        .flat_map(|object| object.unique_keys(schema))
+        .map(|(key, _)| key)
+        .collect();
+    let (mut taken, mut taken_back) = (Vec::new(), 0);
+    for (key, value) in after.unique_keys(schema) {
+        if given_up.remove(&key) {
+            // The object had this unique value before the change, so no other object can own it.
+            continue;
+        }
+        let renamed = before.is_some() && key.attribute == LOGIN_NAME;
+        let held = if renamed && is_planted(PlantedBug::RenameSkipsUniqueness) {
+            Ownership::Nobody
+        } else {
+            find_owner(view, now, after, &key)?
+        };
+        if matches!(held, Ownership::Same) {
+            let back = end_own_reservation(view, after, &key)?;
+            taken_back += back.iter().count();
+            taken.extend(back);
+            continue;
+        }
+        let spellings = stored_spellings(view, &key)?.into_iter();
+        let others = spellings.map(|(text, _)| find_owner(view, now, after, &key.with(&text)));
+        for held in [Ok(held)].into_iter().chain(others) {
+            match held? {
+                Ownership::Nobody | Ownership::Same => {}
+                Ownership::Ended(events) => taken.extend(events),
+                Ownership::Other { id, kind, held } => {
+                    return reject(Rejection::ValueTaken {
+                        attribute: schema.name(key.attribute),
+                        value: value.clone(),
+                        kind,
+                        holder: id,
+                        held,
+                    });
+                }
+            }
+        }
+        let holder = after.id;
+        taken.push(StateChangeEvent::UniqueValueAssigned { key, holder });
+    }
+    let mut events = Vec::new();
+    for key in given_up
+        .into_iter()
+        .filter(|key| !key.is_never_reused(schema))
+    {
+        events.push(free_or_reserve(view, now, after, key, taken_back)?);
+    }
+    events.extend(taken);
+    Ok(events)
+}
+
+/// The password hash of an object. The table of hashes is read only if the object has a password.
+fn verifier<V: StateView>(
+    view: &V,
+    object: &DirectoryObject,
+) -> Result<Option<StoredHash>, V::Error> {
+    match object.password_version {
+        Some(_) => view.verifier(&object.id),
+        None => Ok(None),
+    }
+}
+
+/// Finds the deleted object that a request names, or returns a rejection.
+fn find_deleted<V: StateView>(
+    view: &V,
+    named: &ObjectSelector,
+) -> Result<Tombstone, ExecutionError<V::Error>> {
+    let found = named.find_deleted(view)?;
+    found.map_err(ExecutionError::Rejected)
+}
+
+/// Finds the object that a request names, or returns a rejection.
+pub(crate) fn find<V: StateView>(
+    view: &V,
+    named: &ObjectSelector,
+) -> Result<DirectoryObject, ExecutionError<V::Error>> {
+    let found = named.find_in(view, |id| view.object(id))?;
+    found.map_err(ExecutionError::Rejected)
+}
+
+/// Rejects a request that expects another version of the object. Call this only after the check of rights, because the
+/// rejection reveals the version.
+pub(crate) fn check_version<E>(
+    object: &DirectoryObject,
+    expected: Option<Revision>,
+) -> Result<(), ExecutionError<E>> {
+    match expected {
+        Some(expected) if expected != object.version => reject(Rejection::VersionMismatch {
+            account: object.id,
+            expected,
+            actual: object.version,
+        }),
+        Some(_) | None => Ok(()),
+    }
+}

@@ -1,0 +1,817 @@
+//! In-memory implementation of the directory state. Tests compare the stored state with it.
+
+mod timed;
+mod whole;
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    convert::Infallible,
+};
+
+use crate::{
+    accounts::account_invitation::AccountInvitation,
+    apps::{
+        assertion::Assertion,
+        grant::SweepCursor,
+        sso::{LogoutNotice, SsoConfiguration},
+    },
+    authentication::{
+        revocation::HolderName,
+        token::{AccountToken, TokenId},
+    },
+    engine::{
+        command::Command,
+        deadline::Deadline,
+        decide::decide,
+        event::{CommandOutcome, CommandReply, StateChangeEvent},
+        level::FeatureLevel,
+        view::{HistoryRecordSummary, ObjectView, StateView},
+    },
+    groups::{
+        delegation::{Notice, Request, RequestKey, RequestState},
+        members::GroupMembership,
+        staged::{StagedChange, StagedChangeId, StagedChangePhase},
+    },
+    history::{
+        change_record::{ChangeRecord, GroupMemberChange},
+        deleted::{ExpiringItem, Expiry, LoginNameReservation, Tombstone},
+        recorded::HistoryRecord,
+        versions::DirectoryHistoryReader,
+    },
+    model::{
+        Revision, StoredHash, Time,
+        id::{ObjectId, RequestEpoch, RequestId},
+        object::{DirectoryObject, ObjectKind, SearchKey, UniqueValueKey},
+        schema::Schema,
+    },
+    provisioning::{Checklist, Item, Receiver, ReceiverId, RemoteCopy},
+    site::settings::DirectorySetting,
+};
+
+/// The complete state of a directory, in maps.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct MemoryState {
+    schema: Schema,
+    objects: BTreeMap<ObjectId, DirectoryObject>,
+    unique: BTreeMap<UniqueValueKey, ObjectId>,
+    verifiers: BTreeMap<ObjectId, StoredHash>,
+    tokens: BTreeMap<TokenId, AccountToken>,
+    last_logins: BTreeMap<ObjectId, Time>,
+    checklists: BTreeMap<ObjectId, Checklist>,
+    membership_requests: BTreeMap<RequestKey, Request>,
+    group_notices: BTreeSet<Notice>,
+    memberships: BTreeSet<GroupMembership>,
+    suspended: BTreeSet<ObjectId>,
+    ends: BTreeMap<(ObjectId, ObjectId), Time>,
+    deadlines: BTreeSet<Deadline>,
+    receivers: BTreeMap<ReceiverId, Receiver>,
+    copies: BTreeMap<(Revision, Item), RemoteCopy>,
+    staged_changes: BTreeMap<StagedChangeId, StagedChange>,
+    staged_members: BTreeMap<(StagedChangeId, ObjectKind, ObjectId), GroupMemberChange>,
+    deferred_redactions: BTreeMap<ObjectId, Revision>,
+    tombstones: BTreeMap<ObjectId, Tombstone>,
+    former: BTreeSet<(ObjectId, GroupMembership)>,
+    reserved: BTreeMap<LoginNameReservation, Time>,
+    due: BTreeSet<Expiry>,
+    outcomes: BTreeMap<RequestId, CommandOutcome>,
+    timed_requests_floor: Time,
+    changes: BTreeMap<Revision, HistoryRecord>,
+    mentions: BTreeSet<(ObjectId, Revision)>,
+    changes_bytes: u64,
+    changes_floor: Revision,
+    next_number: u64,
+    settings: BTreeMap<DirectorySetting, u64>,
+    revoked: BTreeMap<HolderName, Time>,
+    sso: Option<SsoConfiguration>,
+    invitations: BTreeMap<ObjectId, AccountInvitation>,
+    login_epoch: Revision,
+    sweep_cursor: Option<SweepCursor>,
+    logout_notices: BTreeMap<(TokenId, ObjectId), LogoutNotice>,
+    assertions: BTreeMap<TokenId, Assertion>,
+    level: FeatureLevel,
+    clock: Time,
+}
+
+impl MemoryState {
+    /// Creates an empty directory with the highest feature level.
+    pub fn new() -> Self {
+        Self::default()
+    }
+
+    /// Creates an empty directory with the given feature level.
+    pub fn at_level(level: FeatureLevel) -> Self {
+        Self {
+            level,
+            ..Self::default()
+        }
+    }
+
+    /// The day of each account's last login.
+    pub fn last_logins(&self) -> &BTreeMap<ObjectId, Time> {
+        &self.last_logins
+    }
+
+    /// Executes a command, applies its events to the state and returns the answer for the client.
+    pub fn execute(&mut self, revision: Revision, command: &Command) -> CommandReply {
+        let Ok(decision) = decide(self, revision, command);
+        for event in &decision.events {
+            self.apply(event);
+        }
+        decision.reply()
+    }
+
+    /// Applies an event to the in-memory state.
+    ///
+    /// # Panics
+    /// If the event does not fit the state, because it was computed from another state.
+    pub fn apply(&mut self, event: &StateChangeEvent) {
+        match event {
+            StateChangeEvent::ObjectStored(object) => {
+                self.objects.insert(object.id, object.clone());
+            }
+            StateChangeEvent::ObjectRemoved { id } => {
+                let before = self.objects.remove(id);
+                assert!(before.is_some(), "no object {id} to remove");
+            }
+            StateChangeEvent::UniqueValueAssigned { key, holder } => {
+                let before = self.unique.insert(key.clone(), *holder);
+                assert!(before.is_none(), "{key:?} has a holder already");
+            }
+            StateChangeEvent::UniqueValueFreed { key } => {
+                let before = self.unique.remove(key);
+                assert!(before.is_some(), "no holder of {key:?}");
+            }
+            StateChangeEvent::VerifierStored { id, verifier } => {
+                self.verifiers.insert(*id, verifier.clone());
+            }
+            StateChangeEvent::VerifierRemoved { id } => {
+                let before = self.verifiers.remove(id);
+                assert!(before.is_some(), "no verifier of {id} to remove");
+            }
+            StateChangeEvent::TokenStored(token) => {
+                self.tokens.insert(token.id, (**token).clone());
+            }
+            StateChangeEvent::TokenRemoved { id } => {
+                let before = self.tokens.remove(id);
+                assert!(before.is_some(), "no token {id} to remove");
+            }
+            StateChangeEvent::LastLoginStored { account, day } => {
+                self.last_logins.insert(*account, *day);
+            }
+            StateChangeEvent::LastLoginRemoved { account } => {
+                let before = self.last_logins.remove(account);
+                assert!(before.is_some(), "no login of {account} to remove");
+            }
+            StateChangeEvent::MemberAdded(membership) => {
+                let new = self.memberships.insert(*membership);
+                assert!(new, "{membership:?} is there already");
+            }
+            StateChangeEvent::MemberRemoved(membership) => {
+                let there = self.memberships.remove(membership);
+                assert!(there, "no {membership:?} to remove");
+            }
+            StateChangeEvent::MembershipEndSet { membership, end } => {
+                self.set_end(*membership, *end)
+            }
+            StateChangeEvent::DeadlineStored(it) => drop(self.deadlines.insert(*it)),
+            StateChangeEvent::DeadlineRemoved(it) => drop(self.deadlines.remove(it)),
+            StateChangeEvent::ReceiverStored(it) => {
+                drop(self.receivers.insert(it.id, (**it).clone()))
+            }
+            StateChangeEvent::ReceiverRemoved(id) => drop(self.receivers.remove(id)),
+            StateChangeEvent::CopySet { since, item, copy } => match copy {
+                Some(copy) => drop(self.copies.insert((*since, *item), copy.clone())),
+                None => drop(self.copies.remove(&(*since, *item))),
+            },
+            StateChangeEvent::MembershipRequestStored(request) => {
+                let earlier = self
+                    .membership_requests
+                    .insert(request.key, request.clone());
+                assert_eq!(earlier, None, "an earlier request is removed first");
+            }
+            StateChangeEvent::MembershipRequestRemoved(key) => {
+                drop(self.membership_requests.remove(key))
+            }
+            StateChangeEvent::GroupNoticeStored(notice) => {
+                self.group_notices.insert(*notice);
+            }
+            StateChangeEvent::GroupNoticeRemoved(notice) => {
+                self.group_notices.remove(notice);
+            }
+            StateChangeEvent::ChecklistSet { account, checklist } => match checklist {
+                Some(checklist) => drop(self.checklists.insert(*account, checklist.clone())),
+                None => drop(self.checklists.remove(account)),
+            },
+            StateChangeEvent::TombstoneStored(tombstone) => self.bury(tombstone),
+            StateChangeEvent::TombstoneRemoved { id } => {
+                let tombstone = self.tombstones.remove(id).expect("a tombstone to remove");
+                self.remove_expiry(tombstone.until, ExpiringItem::Tombstone(*id));
+            }
+            StateChangeEvent::FormerMembershipStored { gone, membership } => {
+                let new = self.former.insert((*gone, *membership));
+                assert!(new, "{membership:?} ended before");
+            }
+            StateChangeEvent::FormerMembershipRemoved { gone, membership } => {
+                let there = self.former.remove(&(*gone, *membership));
+                assert!(there, "no {membership:?} that ended with {gone}");
+            }
+            StateChangeEvent::MembershipsSuspended { group } => {
+                assert!(
+                    self.suspended.insert(*group),
+                    "{group} is suspended already"
+                );
+            }
+            StateChangeEvent::SuspensionEnded { group } => {
+                assert!(self.suspended.remove(group), "{group} is not suspended");
+            }
+            StateChangeEvent::StagedChangeStored(change) => {
+                self.staged_changes.insert(change.id, change.clone());
+            }
+            StateChangeEvent::StagedChangeRemoved { change } => {
+                let before = self.staged_changes.remove(change);
+                assert!(before.is_some(), "no {change:?} to remove");
+            }
+            StateChangeEvent::StagedMemberStored { change, member } => {
+                self.staged_members
+                    .insert((*change, member.kind, member.member), *member);
+            }
+            StateChangeEvent::StagedMemberRemoved { change, member } => {
+                let before = self
+                    .staged_members
+                    .remove(&(*change, member.kind, member.member));
+                assert_eq!(before, Some(*member), "a staged member to remove");
+            }
+            StateChangeEvent::RedactionDeferred { object, next } => {
+                self.deferred_redactions.insert(*object, *next);
+            }
+            StateChangeEvent::RedactionEnded { object } => {
+                let next = self.deferred_redactions.remove(object);
+                assert!(next.is_some(), "the redaction of {object} is not deferred");
+            }
+            StateChangeEvent::NameReserved { reserved, until } => {
+                let before = self.reserved.insert(reserved.clone(), *until);
+                assert!(before.is_none(), "{reserved:?} is reserved already");
+                let ends = ExpiringItem::Reservation(reserved.clone());
+                self.due.insert(Expiry {
+                    time: *until,
+                    item: ends,
+                });
+            }
+            StateChangeEvent::ReservationEnded { reserved } => {
+                let until = self.reserved.remove(reserved);
+                let time = until.expect("a reservation to end");
+                self.remove_expiry(time, ExpiringItem::Reservation(reserved.clone()));
+            }
+            StateChangeEvent::AttributeDefined(row) => self.schema = self.schema.with(row.clone()),
+            StateChangeEvent::ChangeRecorded { revision, record } => self.record(*revision, record),
+            StateChangeEvent::ChangeRedacted { revision } => {
+                let recorded = self.changes.get_mut(revision);
+                let recorded = recorded.expect("a change to redact");
+                self.changes_bytes -= recorded.bytes();
+                let record = recorded.object().expect("it is of an object");
+                *recorded = HistoryRecord::Object(record.redacted());
+                self.changes_bytes += recorded.bytes();
+            }
+            StateChangeEvent::ChangeForgotten { revision } => self.forget(*revision),
+            StateChangeEvent::NumberCounterAdvanced { next } => {
+                assert!(*next > self.next_number, "numbers are only counted up");
+                self.next_number = *next;
+            }
+            StateChangeEvent::SettingChanged(change) => {
+                match change.value() {
+                    Some(value) => self.settings.insert(change.setting(), value),
+                    None => self.settings.remove(&change.setting()),
+                };
+            }
+            StateChangeEvent::Revoked(revocation) => {
+                let (holder, until) = (revocation.holder.clone(), revocation.issued_until);
+                let before = self.revoked.insert(holder, until);
+                assert!(before < Some(until), "more are revoked, never less");
+            }
+            StateChangeEvent::InvitationStored(it) => {
+                self.invitations.insert(it.account, (**it).clone());
+            }
+            StateChangeEvent::InvitationRemoved { account } => {
+                let removed = self.invitations.remove(account);
+                assert!(removed.is_some(), "no invitation of {account} to remove");
+            }
+            StateChangeEvent::SsoConfigured(sso) => self.sso = Some((**sso).clone()),
+            StateChangeEvent::LoginEpochBegun(epoch) => self.login_epoch = *epoch,
+            StateChangeEvent::SweepCursorStored(cursor) => self.sweep_cursor = Some(*cursor),
+            StateChangeEvent::AssertionStored(assertion) => {
+                self.assertions.insert(assertion.id, *assertion);
+            }
+            StateChangeEvent::AssertionRemoved { id } => {
+                assert!(
+                    self.assertions.remove(id).is_some(),
+                    "no assertion {id} to remove"
+                );
+            }
+            StateChangeEvent::LogoutNoticeStored(notice) => {
+                let key = (notice.session, notice.app);
+                self.logout_notices.insert(key, notice.clone());
+            }
+            StateChangeEvent::LogoutNoticeRemoved { session, app } => {
+                let before = self.logout_notices.remove(&(*session, *app));
+                assert!(before.is_some(), "no notice for {app} to remove");
+            }
+            StateChangeEvent::LevelRaised { to } => {
+                assert!(*to > self.level, "the level only rises");
+                self.level = *to;
+            }
+            StateChangeEvent::OutcomeRecorded { request, outcome } => {
+                let before = self.outcomes.insert(*request, outcome.clone());
+                assert!(before.is_none(), "request {request} has an outcome already");
+            }
+            StateChangeEvent::OutcomeForgotten { request } => {
+                let before = self.outcomes.remove(request);
+                assert!(before.is_some(), "no outcome of {request} to forget");
+            }
+            StateChangeEvent::TimedRequestsFloorRaised { floor } => {
+                assert!(*floor > self.timed_requests_floor, "the floor only rises");
+                self.timed_requests_floor = *floor;
+            }
+            StateChangeEvent::ClockSet { now } => self.clock = *now,
+        }
+    }
+
+    fn remove_expiry(&mut self, time: Time, item: ExpiringItem) {
+        let expiry = Expiry { time, item };
+        assert!(self.due.remove(&expiry), "it would have ended");
+    }
+
+    fn bury(&mut self, tombstone: &Tombstone) {
+        let id = tombstone.object.id;
+        let before = self.tombstones.insert(id, tombstone.clone());
+        assert!(before.is_none(), "{id} is deleted already");
+        let (time, ends) = (tombstone.until, ExpiringItem::Tombstone(id));
+        self.due.insert(Expiry { time, item: ends });
+    }
+
+    fn record(&mut self, revision: Revision, record: &HistoryRecord) {
+        let last = self.changes.last_key_value();
+        assert!(last.is_none_or(|(last, _)| *last < revision), "in order");
+        self.changes_bytes += record.bytes();
+        let mentions = record.mentions().map(|id| (id, revision));
+        self.mentions.extend(mentions);
+        self.changes.insert(revision, record.clone());
+    }
+
+    fn forget(&mut self, revision: Revision) {
+        let oldest = self.changes.pop_first();
+        let (oldest, record) = oldest.expect("a change to forget");
+        assert_eq!(oldest, revision, "the oldest change is forgotten first");
+        self.changes_bytes -= record.bytes();
+        self.changes_floor = revision;
+        for id in record.mentions() {
+            self.mentions.remove(&(id, revision));
+        }
+    }
+
+    /// All stored history records, by revision.
+    pub fn changes(&self) -> &BTreeMap<Revision, HistoryRecord> {
+        &self.changes
+    }
+
+    /// Changes that belong to an object's history although they gave it no new version, as pairs of object id and
+    /// revision.
+    pub fn all_mentions(&self) -> &BTreeSet<(ObjectId, Revision)> {
+        &self.mentions
+    }
+
+    /// Highest revision whose record was removed from the history; 0 if none was removed.
+    pub fn changes_floor(&self) -> Revision {
+        self.changes_floor
+    }
+
+    /// All invitations, by account.
+    pub fn invitations(&self) -> &BTreeMap<ObjectId, AccountInvitation> {
+        &self.invitations
+    }
+
+    /// For each holder of revoked certificates, the issue time up to which they are revoked.
+    pub fn revoked(&self) -> &BTreeMap<HolderName, Time> {
+        &self.revoked
+    }
+
+    /// All stored client assertions, in the order of their ids.
+    pub fn assertions(&self) -> impl Iterator<Item = &Assertion> {
+        self.assertions.values()
+    }
+
+    /// All stored logout notices, which tell apps that a user's session has ended.
+    pub fn logout_notices(&self) -> impl Iterator<Item = &LogoutNotice> {
+        self.logout_notices.values()
+    }
+
+    /// All existing accounts and groups, by id.
+    pub fn objects(&self) -> &BTreeMap<ObjectId, DirectoryObject> {
+        &self.objects
+    }
+
+    /// The owner of each unique value, such as a login name.
+    pub fn unique(&self) -> &BTreeMap<UniqueValueKey, ObjectId> {
+        &self.unique
+    }
+
+    /// The password hash of each account that has a password.
+    pub fn verifiers(&self) -> &BTreeMap<ObjectId, StoredHash> {
+        &self.verifiers
+    }
+
+    /// All tokens of all accounts, by token id.
+    pub fn tokens(&self) -> &BTreeMap<TokenId, AccountToken> {
+        &self.tokens
+    }
+
+    /// The group memberships as readers see them: without suspended ones, and with the effect of committed changes.
+    pub fn current_memberships(&self) -> BTreeSet<GroupMembership> {
+        self.current_memberships_where(|_| true)
+    }
+
+    fn current_memberships_where(
+        &self,
+        is_wanted: impl Fn(&GroupMembership) -> bool,
+    ) -> BTreeSet<GroupMembership> {
+        let stored = self.memberships.iter().copied().filter(&is_wanted);
+        let mut current: BTreeSet<_> = stored
+            .filter(|it| !self.suspended.contains(&it.group))
+            .collect();
+        for (&(change, kind, member), staged) in &self.staged_members {
+            let StagedChange { group, phase, .. } = self.staged_changes[&change];
+            let membership = GroupMembership {
+                group,
+                kind,
+                member,
+            };
+            if phase == StagedChangePhase::Committed && is_wanted(&membership) {
+                if staged.added {
+                    current.insert(membership)
+                } else {
+                    current.remove(&membership)
+                };
+            }
+        }
+        current
+    }
+
+    /// Number of members in all staged changes.
+    pub fn staged_member_count(&self) -> usize {
+        self.staged_members.len()
+    }
+
+    /// All stored group memberships, including suspended ones.
+    pub fn memberships(&self) -> &BTreeSet<GroupMembership> {
+        &self.memberships
+    }
+
+    /// The purged objects whose redaction is deferred, each with the revision at which it continues.
+    pub fn deferred_redactions(&self) -> &BTreeMap<ObjectId, Revision> {
+        &self.deferred_redactions
+    }
+
+    /// The tombstones of deleted objects that can be restored.
+    pub fn tombstones(&self) -> &BTreeMap<ObjectId, Tombstone> {
+        &self.tombstones
+    }
+
+    /// Group memberships that ended with the deletion of an object, each with the id of that object.
+    pub fn all_former(&self) -> &BTreeSet<(ObjectId, GroupMembership)> {
+        &self.former
+    }
+
+    /// Reserved former login names, each with the time at which its reservation ends.
+    pub fn reserved(&self) -> &BTreeMap<LoginNameReservation, Time> {
+        &self.reserved
+    }
+
+    /// Tombstones and login name reservations, in the order in which they expire.
+    pub fn all_due(&self) -> &BTreeSet<Expiry> {
+        &self.due
+    }
+
+    /// Stored outcomes of requests, by request id.
+    pub fn outcomes(&self) -> &BTreeMap<RequestId, CommandOutcome> {
+        &self.outcomes
+    }
+}
+
+impl ObjectView for MemoryState {
+    type Error = Infallible;
+
+    fn schema(&self) -> &Schema {
+        &self.schema
+    }
+
+    fn object(&self, id: &ObjectId) -> Result<Option<DirectoryObject>, Infallible> {
+        Ok(self.objects.get(id).cloned())
+    }
+
+    fn unique_value_owner(&self, key: &UniqueValueKey) -> Result<Option<ObjectId>, Infallible> {
+        Ok(self.unique.get(key).copied())
+    }
+
+    fn groups_of(&self, member: &ObjectId) -> Result<Vec<ObjectId>, Infallible> {
+        let memberships = self.current_memberships_where(|it| it.member == *member);
+        Ok(memberships.iter().map(|it| it.group).collect())
+    }
+
+    fn tombstone(&self, id: &ObjectId) -> Result<Option<Tombstone>, Infallible> {
+        Ok(self.tombstones.get(id).cloned())
+    }
+
+    fn former_memberships(&self, gone: &ObjectId) -> Result<Vec<GroupMembership>, Infallible> {
+        let of = self.former.iter().filter(|(of, _)| of == gone);
+        Ok(of.map(|(_, membership)| *membership).collect())
+    }
+
+    fn nested_groups(&self, group: &ObjectId) -> Result<Vec<ObjectId>, Infallible> {
+        self.members(group, ObjectKind::Group, usize::MAX)
+    }
+
+    fn indexed(&self, key: &SearchKey) -> Result<Vec<ObjectId>, Infallible> {
+        let has_it = |object: &&DirectoryObject| object.index_keys(&self.schema).contains(key);
+        let objects = self.objects.values().filter(has_it);
+        Ok(objects.map(|object| object.id).collect())
+    }
+
+    fn stored_setting(&self, setting: DirectorySetting) -> Result<Option<u64>, Infallible> {
+        Ok(self.settings.get(&setting).copied())
+    }
+
+    fn level(&self) -> Result<FeatureLevel, Infallible> {
+        Ok(self.level)
+    }
+
+    fn login_epoch(&self) -> Result<Revision, Infallible> {
+        Ok(self.login_epoch)
+    }
+
+    fn last_login(&self, account: &ObjectId) -> Result<Option<Time>, Infallible> {
+        Ok(self.last_logins.get(account).copied())
+    }
+
+    fn token(&self, id: &TokenId) -> Result<Option<AccountToken>, Infallible> {
+        Ok(self.tokens.get(id).cloned())
+    }
+}
+
+impl DirectoryHistoryReader for MemoryState {
+    fn recorded(&self, revision: Revision) -> Result<Option<HistoryRecord>, Infallible> {
+        Ok(self
+            .changes
+            .get(&revision)
+            .map(|stored| match stored.object() {
+                Some(record) if self.deferred_redactions.contains_key(&record.id) => {
+                    HistoryRecord::Object(record.redacted())
+                }
+                Some(_) | None => stored.clone(),
+            }))
+    }
+
+    fn mentions(
+        &self,
+        id: &ObjectId,
+        before: Option<Revision>,
+        limit: usize,
+    ) -> Result<Vec<Revision>, Infallible> {
+        let before = before.unwrap_or(Revision(u64::MAX));
+        let range = self.mentions.range((*id, Revision(0))..(*id, before));
+        let revisions = range.rev().map(|(_, revision)| *revision);
+        Ok(revisions.take(limit).collect())
+    }
+}
+
+impl StateView for MemoryState {
+    fn suspended_groups(&self) -> Result<Vec<ObjectId>, Infallible> {
+        Ok(self.suspended.iter().copied().collect())
+    }
+
+    fn first_deferred_redaction(&self) -> Result<Option<(ObjectId, Revision)>, Infallible> {
+        let first = self.deferred_redactions.first_key_value();
+        Ok(first.map(|(object, next)| (*object, *next)))
+    }
+
+    fn stored_change(&self, revision: Revision) -> Result<Option<ChangeRecord>, Infallible> {
+        let stored = self.changes.get(&revision);
+        Ok(stored.and_then(HistoryRecord::object).cloned())
+    }
+
+    fn staged_changes(&self) -> Result<Vec<StagedChange>, Infallible> {
+        Ok(self.staged_changes.values().cloned().collect())
+    }
+
+    fn staged_member(
+        &self,
+        change: StagedChangeId,
+        kind: ObjectKind,
+        member: &ObjectId,
+    ) -> Result<Option<GroupMemberChange>, Infallible> {
+        Ok(self.staged_members.get(&(change, kind, *member)).copied())
+    }
+
+    fn staged_members(
+        &self,
+        change: StagedChangeId,
+        limit: usize,
+    ) -> Result<Vec<GroupMemberChange>, Infallible> {
+        let of = self
+            .staged_members
+            .iter()
+            .filter(|((of, _, _), _)| *of == change);
+        Ok(of.map(|(_, member)| *member).take(limit).collect())
+    }
+
+    fn is_member(&self, membership: &GroupMembership) -> Result<bool, Infallible> {
+        Ok(self.memberships.contains(membership))
+    }
+
+    fn members(
+        &self,
+        group: &ObjectId,
+        kind: ObjectKind,
+        limit: usize,
+    ) -> Result<Vec<ObjectId>, Infallible> {
+        let of_kind = |it: &&GroupMembership| it.group == *group && it.kind == kind;
+        let of = self.memberships.iter().filter(of_kind);
+        let members = of.map(|membership| membership.member);
+        Ok(members.take(limit).collect())
+    }
+
+    fn membership_end(
+        &self,
+        group: &ObjectId,
+        member: &ObjectId,
+    ) -> Result<Option<Time>, Infallible> {
+        Ok(self.ends.get(&(*group, *member)).copied())
+    }
+
+    fn deadlines(&self, limit: usize) -> Result<Vec<Deadline>, Infallible> {
+        Ok(self.deadlines.iter().take(limit).copied().collect())
+    }
+
+    fn objects_after(
+        &self,
+        id: &ObjectId,
+        limit: usize,
+    ) -> Result<Vec<DirectoryObject>, Infallible> {
+        let later = self.objects.range(id..).filter(|(other, _)| *other != id);
+        Ok(later.map(|(_, it)| it.clone()).take(limit).collect())
+    }
+
+    fn membership_requests(&self, id: &ObjectId) -> Result<Vec<Request>, Infallible> {
+        let requests = self.membership_requests.values().filter(|request| {
+            request.key.account == *id
+                || request.key.group == *id && request.state == RequestState::Open
+        });
+        Ok(requests.cloned().collect())
+    }
+
+    fn checklist(&self, account: &ObjectId) -> Result<Option<Checklist>, Infallible> {
+        Ok(self.checklists.get(account).cloned())
+    }
+
+    fn receiver(&self, id: &ReceiverId) -> Result<Option<Receiver>, Infallible> {
+        Ok(self.receivers.get(id).cloned())
+    }
+
+    fn copies_of(
+        &self,
+        since: Revision,
+        object: &ObjectId,
+    ) -> Result<BTreeMap<Item, RemoteCopy>, Infallible> {
+        let later = self.copies.range((since, Item::from(*object))..);
+        let own = later.take_while(|((of, item), _)| *of == since && item.object == *object);
+        Ok(own.map(|((_, item), copy)| (*item, copy.clone())).collect())
+    }
+
+    fn first_copies(&self, since: Revision, limit: usize) -> Result<Vec<Item>, Infallible> {
+        let of = self.copies.keys().filter(|(of, _)| *of == since);
+        Ok(of.map(|(_, item)| *item).take(limit).collect())
+    }
+
+    fn verifier(&self, id: &ObjectId) -> Result<Option<StoredHash>, Infallible> {
+        Ok(self.verifiers.get(id).cloned())
+    }
+
+    fn tokens_of(&self, account: &ObjectId) -> Result<Vec<AccountToken>, Infallible> {
+        let of = self.tokens.values().filter(|it| it.account == *account);
+        Ok(of.cloned().collect())
+    }
+
+    fn tokens_at(
+        &self,
+        account: &ObjectId,
+        app: Option<&ObjectId>,
+    ) -> Result<Vec<AccountToken>, Infallible> {
+        let mut tokens = self.tokens_of(account)?;
+        tokens.retain(|token| token.app() == app);
+        Ok(tokens)
+    }
+
+    fn tokens_after(&self, id: &TokenId, limit: usize) -> Result<Vec<AccountToken>, Infallible> {
+        let later = self.tokens.values().filter(|token| token.id > *id);
+        Ok(later.take(limit).cloned().collect())
+    }
+
+    fn sweep_cursor(&self) -> Result<Option<SweepCursor>, Infallible> {
+        Ok(self.sweep_cursor)
+    }
+
+    fn next_number(&self) -> Result<u64, Infallible> {
+        Ok(self.next_number)
+    }
+
+    fn reserved_until(&self, reserved: &LoginNameReservation) -> Result<Option<Time>, Infallible> {
+        Ok(self.reserved.get(reserved).copied())
+    }
+
+    fn reserved_of(&self, owner: &ObjectId) -> Result<Vec<(UniqueValueKey, Time)>, Infallible> {
+        let of = self.reserved.iter().filter(|(it, _)| it.owner == *owner);
+        Ok(of.map(|(it, until)| (it.key.clone(), *until)).collect())
+    }
+
+    fn next_expirations(&self, limit: usize) -> Result<Vec<Expiry>, Infallible> {
+        Ok(self.due.iter().take(limit).cloned().collect())
+    }
+
+    fn revoked_until(&self, holder: &HolderName) -> Result<Option<Time>, Infallible> {
+        Ok(self.revoked.get(holder).copied())
+    }
+
+    fn sso_configuration(&self) -> Result<Option<SsoConfiguration>, Infallible> {
+        Ok(self.sso.clone())
+    }
+
+    fn logout_notice(
+        &self,
+        session: &TokenId,
+        app: &ObjectId,
+    ) -> Result<Option<LogoutNotice>, Infallible> {
+        Ok(self.logout_notices.get(&(*session, *app)).cloned())
+    }
+
+    fn assertion(&self, id: &TokenId) -> Result<Option<Assertion>, Infallible> {
+        Ok(self.assertions.get(id).copied())
+    }
+
+    fn assertions_after(&self, id: &TokenId, limit: usize) -> Result<Vec<Assertion>, Infallible> {
+        let later = self
+            .assertions
+            .range(id..)
+            .filter(|(other, _)| *other != id);
+        Ok(later.map(|(_, it)| *it).take(limit).collect())
+    }
+
+    fn invitation(&self, account: &ObjectId) -> Result<Option<AccountInvitation>, Infallible> {
+        Ok(self.invitations.get(account).cloned())
+    }
+
+    fn has_unique_prefix(&self, prefix: &UniqueValueKey) -> Result<bool, Infallible> {
+        let next = self.unique.range(prefix..).next();
+        Ok(next.is_some_and(|(it, _)| {
+            it.attribute == prefix.attribute && it.key.starts_with(&prefix.key)
+        }))
+    }
+
+    fn outcome(&self, request: &RequestId) -> Result<Option<CommandOutcome>, Infallible> {
+        Ok(self.outcomes.get(request).cloned())
+    }
+
+    fn oldest_outcomes(&self, limit: usize) -> Result<Vec<RequestId>, Infallible> {
+        Ok(self.outcomes.keys().take(limit).copied().collect())
+    }
+
+    fn outcome_count(&self) -> Result<u64, Infallible> {
+        Ok(self.outcomes.len() as u64)
+    }
+
+    fn oldest_timed_outcomes(&self, limit: usize) -> Result<Vec<RequestId>, Infallible> {
+        let timed = |id: &&RequestId| matches!(id.made_at(), RequestEpoch::Time(_));
+        let ids = self.outcomes.keys().filter(timed);
+        Ok(ids.take(limit).copied().collect())
+    }
+
+    fn timed_requests_floor(&self) -> Result<Time, Infallible> {
+        Ok(self.timed_requests_floor)
+    }
+
+    fn changes_bytes(&self) -> Result<u64, Infallible> {
+        Ok(self.changes_bytes)
+    }
+
+    fn oldest_changes(&self, limit: usize) -> Result<Vec<HistoryRecordSummary>, Infallible> {
+        let oldest = self.changes.iter().take(limit);
+        Ok(oldest
+            .map(|(revision, record)| HistoryRecordSummary {
+                revision: *revision,
+                time: record.stamp().time,
+                bytes: record.bytes(),
+            })
+            .collect())
+    }
+
+    fn clock(&self) -> Result<Time, Infallible> {
+        Ok(self.clock)
+    }
+}

@@ -1,0 +1,162 @@
+//! Invariants of the directory state that hold after any sequence of commands.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::MemoryState;
+use crate::{
+    engine::view::ObjectView as _,
+    groups::{
+        members::{GroupMembership, all_groups_of},
+        staged::StagedChangePhase,
+    },
+    history::{
+        deleted::{ExpiringItem, Expiry},
+        recorded::HistoryRecord,
+    },
+    model::object::{ObjectKind, UniqueValueKey},
+};
+
+impl MemoryState {
+    /// Checks the invariants of the directory state. Each unique value belongs to the object that has it. Exactly the
+    /// accounts with a password have a password hash. Memberships connect existing objects unless they are suspended,
+    /// and no group contains itself. No password is newer than the last change of its account. Times are not checked,
+    /// because the directory's clock may be set back.
+    ///
+    /// # Panics
+    /// If an invariant is violated.
+    pub fn assert_invariants(&self) {
+        let mut unique = BTreeMap::new();
+        for (id, object) in &self.objects {
+            assert_eq!(*id, object.id);
+            assert!(object.password_version <= Some(object.version));
+            assert_eq!(
+                object.password_version.is_some(),
+                self.verifiers.contains_key(id)
+            );
+            for (key, _) in object.unique_keys(&self.schema) {
+                assert_eq!(unique.insert(key, *id), None);
+            }
+        }
+        for (id, tombstone) in &self.tombstones {
+            let object = &tombstone.object;
+            assert_eq!(*id, object.id);
+            assert!(!self.objects.contains_key(id), "{id} is there and deleted");
+            assert_eq!(
+                object.password_version.is_some(),
+                tombstone.verifier.is_some()
+            );
+            for (key, _) in object.unique_keys(&self.schema) {
+                assert_eq!(unique.insert(key, *id), None);
+            }
+        }
+        for reserved in self.reserved.keys() {
+            assert_eq!(unique.insert(reserved.key.clone(), reserved.owner), None);
+        }
+        for (gone, membership) in &self.former {
+            assert!(self.tombstones.contains_key(gone), "{gone} is not deleted");
+            assert!([membership.group, membership.member].contains(gone));
+        }
+        let of_tombstones = self.tombstones.iter().map(|(id, tombstone)| Expiry {
+            time: tombstone.until,
+            item: ExpiringItem::Tombstone(*id),
+        });
+        let of_names = self.reserved.iter().map(|(reserved, until)| Expiry {
+            time: *until,
+            item: ExpiringItem::Reservation(reserved.clone()),
+        });
+        assert_eq!(
+            of_tombstones.chain(of_names).collect::<BTreeSet<_>>(),
+            self.due
+        );
+        let kept = |key: &UniqueValueKey| key.is_never_reused(&self.schema);
+        for (key, id) in self.unique.iter().filter(|(key, _)| kept(key)) {
+            unique.entry(key.clone()).or_insert(*id);
+        }
+        assert_eq!(unique, self.unique);
+        assert!(
+            self.verifiers
+                .keys()
+                .all(|id| self.objects.contains_key(id))
+        );
+        assert!(
+            self.last_logins
+                .keys()
+                .all(|id| self.objects.contains_key(id))
+        );
+        for account in self.invitations.keys() {
+            assert!(self.objects.contains_key(account), "{account} is invited");
+        }
+        for token in self.tokens.values() {
+            let account = self.objects.get(&token.account);
+            assert!(account.is_some_and(|it| it.kind.is_account()), "{token:?}");
+        }
+        for GroupMembership {
+            group,
+            kind,
+            member,
+        } in &self.memberships
+        {
+            let kind_of = |id| self.objects.get(id).map(|object| object.kind);
+            if self.suspended.contains(group) {
+                assert!(
+                    kind.is_account(),
+                    "the group {member} has a suspended membership"
+                )
+            } else {
+                assert_eq!(kind_of(group), Some(ObjectKind::Group))
+            }
+            assert_eq!(kind_of(member), Some(*kind));
+            let Ok(outer) = all_groups_of(group, |id| self.groups_of(id));
+            assert!(!outer.contains(group), "{group} is a member of itself");
+        }
+        assert!(
+            self.suspended
+                .iter()
+                .all(|id| !self.objects.contains_key(id))
+        );
+        self.assert_staged_changes();
+        self.assert_history();
+    }
+
+    /// Checks that staged members are existing accounts, and that each committed change has an existing group of its own.
+    fn assert_staged_changes(&self) {
+        let kind_of = |id| self.objects.get(id).map(|object| object.kind);
+        for (change, kind, member) in self.staged_members.keys() {
+            assert!(self.staged_changes.contains_key(change) && kind.is_account());
+            assert_eq!(kind_of(member), Some(*kind));
+        }
+        let mut groups = BTreeSet::new();
+        for change in self.staged_changes.values() {
+            if change.phase == StagedChangePhase::Committed {
+                assert_eq!(kind_of(&change.group), Some(ObjectKind::Group));
+                assert!(
+                    groups.insert(change.group),
+                    "{change:?} is not the only one"
+                );
+            }
+        }
+    }
+
+    /// Checks that the history has every change of each object, back to the records that were removed because of their
+    /// age.
+    fn assert_history(&self) {
+        for (id, object) in &self.objects {
+            let mut version = Some(object.version);
+            while let Some(revision) = version.filter(|version| *version > self.changes_floor) {
+                let record = self.changes.get(&revision).and_then(HistoryRecord::object);
+                let record = record.expect("the change that made this version");
+                assert!(record.changed(id), "{revision} is no change of {id}");
+                version = record.previous_of(id);
+                assert!(version.is_none_or(|before| before < revision));
+            }
+        }
+        let mut mentions = BTreeSet::new();
+        for (revision, record) in &self.changes {
+            mentions.extend(record.mentions().map(|id| (id, *revision)));
+            assert!(*revision > self.changes_floor);
+        }
+        assert_eq!(mentions, self.mentions);
+        let bytes = self.changes.values().map(HistoryRecord::bytes);
+        assert_eq!(bytes.sum::<u64>(), self.changes_bytes);
+    }
+}

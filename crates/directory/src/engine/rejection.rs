@@ -1,0 +1,430 @@
+//! Reasons why the rules of the directory reject a command.
+
+use crate::{
+    authentication::token::{TokenId, TokenScope},
+    engine::{command::ObjectSelector, level::FeatureLevel},
+    groups::{delegation, members::DirectoryLimit, staged::StagedChangeId},
+    history::{deleted::OwnershipReason, revert::Irreversible},
+    model::{
+        Revision, Time,
+        id::{ObjectId, RequestId},
+        name::LoginName,
+        object::{ObjectKind, SchemaViolation},
+        schema::AttributeLabel,
+        value::AttributeValue,
+    },
+    permissions::Role,
+    providers,
+};
+
+/// Reason why a command was rejected. The command was well-formed, but a rule forbids it in the current state. It
+/// changed nothing.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum Rejection {
+    /// Another object has or reserves the requested value of a unique attribute.
+    #[error(
+        "{attribute} `{value}` {} {kind} {holder}{}; choose another one",
+        match held {
+            OwnershipReason::Current => "already belongs to",
+            OwnershipReason::Deleted => "belongs to",
+            OwnershipReason::Reserved(_) => "is reserved for",
+        },
+        match held {
+            OwnershipReason::Current => "",
+            OwnershipReason::Deleted => ", which is deleted and can be restored",
+            OwnershipReason::Reserved(_) => ", which had it last",
+        }
+    )]
+    ValueTaken {
+        /// The unique attribute, such as the login name.
+        attribute: AttributeLabel,
+        /// The requested value, which another object has.
+        value: AttributeValue,
+        /// Whether the object that has the requested unique value is a person, a service or a group.
+        kind: ObjectKind,
+        /// Id of the object that has the requested unique value.
+        holder: ObjectId,
+        /// Whether the value's owner exists, was deleted, or only has the value reserved.
+        held: OwnershipReason,
+    },
+    /// The schema does not allow the requested change.
+    #[error("{}", violation.describe(attribute))]
+    SchemaViolation {
+        /// The attribute that would violate the schema.
+        attribute: AttributeLabel,
+        /// The rule of the schema that the change violates.
+        violation: SchemaViolation,
+    },
+    /// A reference names an account that does not exist, or an object that is not an account.
+    #[error(
+        "{attribute} cannot be `{value}`: no account has that login name or id; give the login name or id \
+         of an existing account"
+    )]
+    ReferenceInvalid {
+        /// The attribute that refers to an account.
+        attribute: AttributeLabel,
+        /// The requested login name or account id, which no account has.
+        value: AttributeValue,
+    },
+    /// The schema already has an attribute with the name of the new one.
+    #[error("there is an attribute `{}` already; choose another name", attribute.name)]
+    AttributeExists {
+        /// The existing attribute with the same name.
+        attribute: AttributeLabel,
+    },
+    /// The client lacks the right to do the operation.
+    #[error(
+        "{} {role} only",
+        match attribute {
+            Some(attribute) => format!("{attribute} is changed by"),
+            None => "this is for".to_owned(),
+        }
+    )]
+    NotPermitted {
+        /// The attribute that the client may not change; `None` if the whole operation is not allowed.
+        attribute: Option<AttributeLabel>,
+        /// The lowest role that has the right to do the operation.
+        role: Role,
+    },
+    /// No object has the requested id or name.
+    #[error("no {object}; it may have been renamed or deleted")]
+    NotFound {
+        /// The id or name by which the request selects the object.
+        object: ObjectSelector,
+    },
+    /// No deleted object with the requested id or name can be restored.
+    #[error(
+        "no deleted {object} can be restored; it may exist, or the time for restoring it is over"
+    )]
+    NotDeleted {
+        /// The id or name by which the request selects the deleted object.
+        object: ObjectSelector,
+    },
+    /// The login name to free is not reserved: an account has it, or it is free already.
+    #[error(
+        "login name `{name}` is not reserved: it is free, or an account has it, perhaps a deleted one that can \
+         be restored"
+    )]
+    NotReserved {
+        /// The login name that the request wants to free.
+        name: LoginName,
+    },
+    /// The requested id belongs to an object of another kind, for example to a group instead of an account.
+    #[error("{id} is the id of {}, but the request needs that of {}", indefinite(*actual), indefinite(*expected))]
+    WrongKind {
+        /// The object id that the request contains.
+        id: ObjectId,
+        /// The kind of object that the operation needs.
+        expected: ObjectKind,
+        /// The kind of the object that has the requested id.
+        actual: ObjectKind,
+    },
+    /// The group would become a member of itself, directly or through other groups.
+    #[error("group {member} cannot be a member of group {group}, which is a member of it")]
+    GroupCycle {
+        /// The group to which the request adds a member.
+        group: ObjectId,
+        /// The group that the request adds as a member.
+        member: ObjectId,
+    },
+    /// The history has no record of the change to undo.
+    #[error(
+        "no change of revision {revision} is kept: nothing was changed then, or the change is too old"
+    )]
+    NoChange {
+        /// Revision of the change that the request wants to undo.
+        revision: Revision,
+    },
+    /// A change cannot be undone because a later one changed the same values.
+    #[error(
+        "the change of revision {revision} is not undone: {}{kind} {id} was changed since{}; look at \
+         its history, and set the values that you want",
+        match attribute {
+            Some(attribute) => format!("{attribute} of "),
+            None => String::new(),
+        },
+        match later {
+            Some(later) => format!(", at revision {later}"),
+            None => String::new(),
+        }
+    )]
+    ChangedSince {
+        /// Revision of the change that the request wants to undo.
+        revision: Revision,
+        /// Id of the object that the change concerned.
+        id: ObjectId,
+        /// Whether the object is a person, a service or a group.
+        kind: ObjectKind,
+        /// The attribute that a later change touched; `None` if the later change concerned members or the whole object.
+        attribute: Option<AttributeLabel>,
+        /// Revision of the later change that prevents the undo, if it is known.
+        later: Option<Revision>,
+    },
+    /// Changes of this kind can never be undone.
+    #[error("the change of revision {revision} cannot be undone: {why}")]
+    NotReversible {
+        /// Revision of the change that the request wants to undo.
+        revision: Revision,
+        /// Reason why changes of this kind cannot be undone.
+        why: Irreversible,
+    },
+    /// The command would exceed a limit of the directory.
+    #[error("{limit}")]
+    LimitExceeded {
+        /// The limit of the directory that the command would exceed.
+        limit: DirectoryLimit,
+    },
+    /// The group has a committed change with staged members, which must be settled first.
+    #[error(
+        "a large change of the members of group {group} is being completed; try again in some seconds"
+    )]
+    MembersNotSettled {
+        /// Id of the group.
+        group: ObjectId,
+        /// Id of the committed change.
+        change: StagedChangeId,
+    },
+    /// Too many changes are staged, or this one was abandoned.
+    #[error(
+        "the members of group {group} were not changed: too many large changes are running, or this one was \
+         interrupted; try again in a minute"
+    )]
+    StagingFailed {
+        /// Id of the group.
+        group: ObjectId,
+    },
+    /// The object has changed since the client read it.
+    #[error(
+        "{account} has etag {}, not {}: it was changed meanwhile; read it again and decide again",
+        actual.etag(),
+        expected.etag()
+    )]
+    VersionMismatch {
+        /// Id of the changed object. Despite the field's name, it may be a group.
+        account: ObjectId,
+        /// The version of the object that the client expected.
+        expected: Revision,
+        /// The current version of the object.
+        actual: Revision,
+    },
+    /// The account has a password, and the client did not log in with it.
+    #[error("account {account} is protected by a password; give its password")]
+    PasswordNeeded {
+        /// Id of the account that the password protects.
+        account: ObjectId,
+    },
+    /// The account's password was changed or removed after the server had checked it, or the account is now disabled,
+    /// expired or not valid yet.
+    #[error(
+        "the password of account {account} was changed meanwhile, or the account was disabled; \
+         give the new one"
+    )]
+    PasswordChanged {
+        /// Id of the account whose password changed.
+        account: ObjectId,
+    },
+    /// No token has the requested id.
+    #[error("the account has no token {token}; it may have been revoked already")]
+    TokenNotFound {
+        /// The token id that the request contains.
+        token: TokenId,
+    },
+    /// The client's token was revoked or has expired since the server checked it.
+    #[error("token {token} was revoked or has expired, or its account was disabled")]
+    TokenEnded {
+        /// Id of the token that is no longer valid.
+        token: TokenId,
+    },
+    /// The scope of the client's token does not allow the operation.
+    #[error(
+        "{}",
+        match needed {
+            Some(scope) => format!("this needs a token with the scope `{scope}`; the scope of this one is not enough"),
+            None => "no token allows this; log in with the password of the account instead, or, if it has a second factor, use \
+                     the web console or an operator's certificate".to_owned(),
+        }
+    )]
+    OutOfScope {
+        /// The lowest token scope that allows the operation; `None` if no scope does.
+        needed: Option<TokenScope>,
+    },
+    /// The account has no access to the app, or the app was disabled.
+    #[error(
+        "the account has no access to the app {app}: none of the account's groups may open it, or the app was \
+         disabled"
+    )]
+    AppNotOpen {
+        /// Id of the app, which is a service account.
+        app: ObjectId,
+    },
+    /// The client logged in with a password alone, and the operation needs a second factor.
+    #[error(
+        "this needs a login with a second factor; log in again with one, or add one to the account in the web console"
+    )]
+    SecondFactorNeeded {
+        /// Id of the account that needs a second factor.
+        account: ObjectId,
+    },
+    /// A person tried to change their own second factors without a recent login in a browser.
+    #[error(
+        "people change their own second factors in the web console, shortly after a login; log in there again"
+    )]
+    FreshLoginNeeded {
+        /// Id of the account whose second factors were not changed.
+        account: ObjectId,
+    },
+    /// The one-time code or the passkey's signature was used before, or the second factor was removed.
+    #[error(
+        "this code or passkey login was already used or is no longer valid; try again with a new one"
+    )]
+    FactorRefused {
+        /// Id of the token that stores the second factor.
+        token: TokenId,
+    },
+    /// One-time codes of the account are locked after too many wrong ones.
+    #[error(
+        "there were too many wrong codes, so none is accepted until {until}; use a passkey or a recovery code"
+    )]
+    CodesLocked {
+        /// Time at which one-time codes are accepted again.
+        until: Time,
+    },
+    /// A step that concerns a provider or a link is refused.
+    #[error(transparent)]
+    Provider(providers::Refusal),
+    /// A request for membership, its answer, or a change by a group's owner is refused.
+    #[error(transparent)]
+    Delegation(delegation::Refusal),
+    /// The command needs a higher feature level than the directory has.
+    #[error(
+        "this needs feature level {needed}, and the directory is at level {is}; an operator raises the \
+         level once all servers support it"
+    )]
+    FeatureLevel {
+        /// The feature level that the command needs.
+        needed: FeatureLevel,
+        /// The current feature level of the directory.
+        is: FeatureLevel,
+    },
+    /// The requested feature level is below the current one.
+    #[error("the directory is at feature level {is}, which cannot be lowered to {to}")]
+    LevelTooLow {
+        /// The feature level that the request asks for.
+        to: FeatureLevel,
+        /// The current feature level of the directory.
+        is: FeatureLevel,
+    },
+    /// The request is so old that its outcome may have been removed, so the server cannot tell whether it was executed.
+    #[error(
+        "the request's id says that it was made at revision {seen}, and outcomes of requests made before \
+         revision {oldest} are not kept any more: it may or may not have been executed; look at the \
+         account, then send a new request if need be"
+    )]
+    RequestExpired {
+        /// The revision at the beginning of the request id: the highest one that the client had seen.
+        seen: Revision,
+        /// Lowest revision that a request id may begin with. Outcomes of requests with lower ones may have been
+        /// removed.
+        oldest: Revision,
+    },
+    /// The request is so old that its outcome may have been removed, and its id contains a time (UUID version 7)
+    /// instead of a revision.
+    #[error(
+        "the request was made at {time}, and outcomes of such requests up to {floor} are not kept any more: it may \
+         or may not have been executed; look at the account, then send a new request if need be (if this happens \
+         to new requests, set the client's clock)"
+    )]
+    TimedRequestExpired {
+        /// Time in the request id, from the client's clock.
+        time: Time,
+        /// Time up to which outcomes of requests may have been removed.
+        floor: Time,
+    },
+    /// A different request with the same request id was executed before.
+    #[error(
+        "request id {request} was used before, for something else; \
+         nothing was done: send this with a new request id"
+    )]
+    RequestReused {
+        /// The request id that two different requests have.
+        request: RequestId,
+    },
+    /// The request id contains a revision that this directory has not reached. The client used another directory
+    /// before, or this one before it was restored from a backup.
+    #[error(
+        "the request's id says that it was made at revision {seen}, and this directory is at revision \
+         {revision}: it was made for another directory; nothing was done: send a new request"
+    )]
+    RequestFromFuture {
+        /// The revision at the beginning of the request id: the highest one that the client had seen.
+        seen: Revision,
+        /// Revision at which this directory rejected the request.
+        revision: Revision,
+    },
+    /// The request id contains a time in the future, so the client's clock is wrong.
+    #[error(
+        "the request was made at {time}, and it is {now} here; nothing was done: set the client's clock and send a \
+         new request"
+    )]
+    TimedRequestFromFuture {
+        /// Time in the request id, from the client's clock.
+        time: Time,
+        /// Current time on the directory's clock.
+        now: Time,
+    },
+}
+
+impl Rejection {
+    /// Whether a retry of the rejected request could succeed, because the client lacked a right, the directory lacked a
+    /// feature level, or a staged change was in the way. The outcome of such a request is not stored, so that a retry is
+    /// executed.
+    pub(crate) fn may_succeed_later(&self) -> bool {
+        match self {
+            Self::PasswordNeeded { .. }
+            | Self::PasswordChanged { .. }
+            | Self::TokenEnded { .. }
+            | Self::OutOfScope { .. }
+            | Self::NotPermitted { .. }
+            | Self::AppNotOpen { .. }
+            | Self::SecondFactorNeeded { .. }
+            | Self::FreshLoginNeeded { .. }
+            | Self::MembersNotSettled { .. }
+            | Self::StagingFailed { .. }
+            | Self::FeatureLevel { .. } => true,
+            Self::ValueTaken { .. }
+            | Self::SchemaViolation { .. }
+            | Self::ReferenceInvalid { .. }
+            | Self::AttributeExists { .. }
+            | Self::NotFound { .. }
+            | Self::NotDeleted { .. }
+            | Self::TokenNotFound { .. }
+            | Self::FactorRefused { .. }
+            | Self::CodesLocked { .. }
+            | Self::Provider(_)
+            | Self::Delegation(_)
+            | Self::NotReserved { .. }
+            | Self::WrongKind { .. }
+            | Self::GroupCycle { .. }
+            | Self::NoChange { .. }
+            | Self::ChangedSince { .. }
+            | Self::NotReversible { .. }
+            | Self::LimitExceeded { .. }
+            | Self::LevelTooLow { .. }
+            | Self::VersionMismatch { .. }
+            | Self::RequestExpired { .. }
+            | Self::TimedRequestExpired { .. }
+            | Self::RequestReused { .. }
+            | Self::RequestFromFuture { .. }
+            | Self::TimedRequestFromFuture { .. } => false,
+        }
+    }
+}
+
+/// Name of an object kind with its indefinite article, for error messages.
+fn indefinite(kind: ObjectKind) -> &'static str {
+    match kind {
+        ObjectKind::Person => "an account",
+        ObjectKind::Group => "a group",
+        ObjectKind::Service => "a service account",
+    }
+}

@@ -1,0 +1,143 @@
+//! Delegated groups: their owners, requests for membership, and reviews.
+//!
+//! **Invariant:** an owner gives nobody a role. [`Action::ChangeMembers`](crate::Action::ChangeMembers) is never granted to
+//! owners, so an operation is closed to them unless it calls `change_as_owner`.
+//!
+//! That function changes no privileged group. `tests/rules/promotion.rs` checks that only operators give roles.
+//!
+//! Owners are attributes of a group, and requests are rows that a deadline removes. A review is memberships that end,
+//! and a recurring deadline. Mails wait in a replicated queue, from which the leader sends them.
+
+mod owners;
+mod requests;
+mod review;
+
+use strum::IntoStaticStr;
+
+pub use self::owners::{Authority, authority, is_owner, owned_groups, owners};
+pub(crate) use self::owners::{Term, check_cycle};
+pub(crate) use self::requests::expire;
+pub use self::requests::{Request, RequestKey, RequestState, may_ask, requestable_groups};
+pub use self::review::Review;
+pub(crate) use self::review::remind;
+use crate::{
+    engine::{
+        command::ObjectSelector,
+        event::StateChangeEvent,
+        execute::{ExecutionError, OperationExecution, RuleResult, reject},
+        rejection::Rejection,
+        view::StateView,
+    },
+    history::change_record::ChangeRecord,
+    model::{id::ObjectId, object::DirectoryObject},
+};
+
+/// An operation on requests for membership.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Step {
+    /// Asks to add the client to a group.
+    Ask {
+        /// A group with `takes_requests`.
+        group: ObjectSelector,
+        /// One line for the owners, and after an approval for the history.
+        reason: String,
+    },
+    /// Takes back the client's open request for this group.
+    Withdraw(ObjectSelector),
+    /// Approves or refuses an open request.
+    Answer {
+        /// The requested group.
+        group: ObjectSelector,
+        /// The person who has asked.
+        account: ObjectSelector,
+        /// Whether the person becomes a member.
+        approves: bool,
+    },
+    /// Removes a notice from the queue. Only servers propose this step.
+    Mailed(Notice),
+}
+
+/// An entry of the queue of mails. Recipients and text follow from the state when it is sent.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Notice {
+    /// Tells the owners about a request.
+    Asked(RequestKey),
+    /// Tells a person the answer to their request.
+    Answered(RequestKey),
+    /// Tells the owners of this group about memberships that end soon, if there are any.
+    Review(ObjectId),
+}
+
+/// Reason why a request for membership, an answer or an owner's change is refused.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error, IntoStaticStr)]
+#[strum(serialize_all = "snake_case")]
+pub enum Refusal {
+    /// The client would admit or renew itself.
+    #[error(
+        "you cannot approve, add or renew your own membership; ask another owner or a user manager"
+    )]
+    OwnMembership,
+    /// An owner would change a privileged group.
+    #[error("this group is privileged, so only operators change its members")]
+    Privileged,
+    /// An owner names a group that is no member.
+    #[error("owners add accounts, but no other groups; ask a user manager")]
+    OtherGroup,
+    /// An owner would let a membership skip its review.
+    #[error("the membership would outlast the group's review period; give a shorter time")]
+    BeyondReview,
+    /// The group does not exist or takes no requests, or the account cannot ask.
+    #[error("there is no such group that takes requests from this account")]
+    NotRequestable,
+    /// The reason of a request is empty or too long.
+    #[error("a request needs a reason: one line of up to 256 bytes")]
+    ReasonNeeded,
+    /// The person is a direct member.
+    #[error("you are a member of this group already")]
+    AlreadyMember,
+    /// An earlier request for the group still counts.
+    #[error(
+        "you have asked for this group already; wait for the answer, or for a day after a refusal or a withdrawal"
+    )]
+    AlreadyAsked,
+    /// The person or the group has reached the limit of requests.
+    #[error(
+        "you or this group have too many requests; ask again when some are answered, or tomorrow"
+    )]
+    TooManyRequests,
+    /// No request is open.
+    #[error("there is no such open request; it may be answered, withdrawn or expired")]
+    NoRequest,
+}
+
+impl<V: StateView> OperationExecution<'_, V> {
+    pub(crate) fn delegation_step(self, step: &Step) -> RuleResult<V> {
+        match step {
+            Step::Ask { group, reason } => self.ask_for_membership(group, reason),
+            Step::Withdraw(group) => self.withdraw_request(group),
+            Step::Answer {
+                group,
+                account,
+                approves,
+            } => self.answer_request(group, account, *approves),
+            Step::Mailed(notice) => Ok(
+                self.directory_result(None, vec![StateChangeEvent::GroupNoticeRemoved(*notice)])
+            ),
+        }
+    }
+}
+
+/// The events that keep requests and reminders in step with a change of an object.
+pub(crate) fn follow<V: StateView>(
+    view: &V,
+    record: &ChangeRecord,
+    object: &DirectoryObject,
+) -> Result<Vec<StateChangeEvent>, V::Error> {
+    let mut events = requests::follow(view, record, object)?;
+    events.extend(review::follow(record, object));
+    Ok(events)
+}
+
+fn refuse<T, E>(refusal: Refusal) -> Result<T, ExecutionError<E>> {
+    reject(Rejection::Delegation(refusal))
+}

@@ -1,0 +1,248 @@
+//! The owners of a group, and the changes of its members that they may make.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::{Refusal, Review, refuse};
+use crate::{
+    engine::{
+        command::{GroupMemberEdits, ObjectSelector, Principal},
+        execute::{ExecutionError, OperationExecution, RuleResult, find, reject},
+        rejection::Rejection,
+        view::{ObjectView, StateView},
+    },
+    groups::{
+        members::{GroupMembership, all_groups_of},
+        staged::CurrentGroupMembers,
+    },
+    model::{
+        Time,
+        edit::AttributeEdit,
+        id::ObjectId,
+        object::{DirectoryObject, ObjectKind, SchemaViolation, SearchKey},
+        schema::{AttributeNumber, OWNED_BY, OWNED_BY_GROUP},
+        syntax::referenced,
+        value::AttributeValue,
+    },
+    permissions::{Action, authorize, is_member_of_any, is_privileged},
+};
+
+/// Maximum number of groups that own one group, directly or through others.
+const OWNING_GROUPS_MAX: usize = 1_000;
+
+/// The source of a client's right to change the members of a group.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Authority {
+    /// A role, which allows every change of them.
+    Role,
+    /// Ownership alone.
+    Owner,
+}
+
+/// The length of the memberships that an owner gives.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Term {
+    /// The review period, if the group has one. Present members keep their ends.
+    Usual,
+    /// This time in ms.
+    For(u64),
+    Permanent,
+}
+
+/// Checks whether a client may change members of a group. The errors are those of [`authorize`].
+pub fn authority<O: ObjectView>(
+    view: &O,
+    now: Time,
+    principal: &Principal,
+    group: &DirectoryObject,
+) -> Result<Result<Authority, Rejection>, O::Error> {
+    let by_role = authorize(view, now, principal, Action::ChangeMembers(group))?;
+    // Roles are checked last, so the client's login and the scope of its token are valid.
+    if matches!(by_role, Err(Rejection::NotPermitted { .. }))
+        && let Some(account) = principal.account()
+        && is_owner(view, &account, group)?
+    {
+        return Ok(Ok(Authority::Owner));
+    }
+    Ok(by_role.map(|()| Authority::Role))
+}
+
+/// Whether an account owns a group, by name or as a member of an owning group.
+pub fn is_owner<O: ObjectView>(
+    view: &O,
+    account: &ObjectId,
+    group: &DirectoryObject,
+) -> Result<bool, O::Error> {
+    let is_named = references(group, OWNED_BY).contains(account)
+        || is_member_of_any(view, account, references(group, OWNED_BY_GROUP))?;
+    Ok(is_named && can_own(view, account)?)
+}
+
+/// In an open directory, a stranger can take an owner's account that has no password.
+fn can_own<O: ObjectView>(view: &O, account: &ObjectId) -> Result<bool, O::Error> {
+    Ok(view
+        .object(account)?
+        .is_some_and(|account| account.is_vouched != Some(false)))
+}
+
+/// The groups that an account owns.
+pub fn owned_groups<O: ObjectView>(
+    view: &O,
+    account: &ObjectId,
+) -> Result<BTreeSet<ObjectId>, O::Error> {
+    let naming = |attribute, id: &ObjectId| {
+        view.indexed(&SearchKey::of(
+            attribute,
+            &AttributeValue::Text(id.to_string()),
+        ))
+    };
+    let mut owned = BTreeSet::from_iter(naming(OWNED_BY, account)?);
+    for group in all_groups_of(account, |member| view.groups_of(member))? {
+        owned.extend(naming(OWNED_BY_GROUP, &group)?);
+    }
+    if !owned.is_empty() && !can_own(view, account)? {
+        owned.clear();
+    }
+    Ok(owned)
+}
+
+/// The owners of a group that can log in. Reads about `limit` persons of its owning groups.
+pub fn owners<V: StateView>(
+    view: &V,
+    now: Time,
+    group: &DirectoryObject,
+    limit: usize,
+) -> Result<Vec<DirectoryObject>, V::Error> {
+    let mut accounts = BTreeSet::from_iter(references(group, OWNED_BY));
+    let mut next = references(group, OWNED_BY_GROUP);
+    let mut known = BTreeSet::new();
+    while let Some(owning) = next.pop().filter(|_| accounts.len() < limit) {
+        if known.insert(owning) {
+            accounts.extend(view.members(&owning, ObjectKind::Person, limit - accounts.len())?);
+            next.extend(view.nested_groups(&owning)?);
+        }
+    }
+    let mut owners = Vec::new();
+    for id in accounts {
+        // The stored members include suspended ones.
+        if is_owner(view, &id, group)? {
+            owners.extend(view.object(&id)?.filter(|account| account.may_log_in(now)));
+        }
+    }
+    Ok(owners)
+}
+
+/// Refuses edits after which a group owns itself. Deleted groups count, because they may be restored.
+pub(crate) fn check_cycle<O: ObjectView>(
+    view: &O,
+    group: &DirectoryObject,
+    edits: &[AttributeEdit],
+) -> Result<(), ExecutionError<O::Error>> {
+    if edits.iter().all(|edit| edit.attribute != OWNED_BY_GROUP) {
+        return Ok(());
+    }
+    let mut next = references(group, OWNED_BY_GROUP);
+    let mut known = BTreeSet::new();
+    while let Some(id) = next.pop() {
+        if id == group.id || known.len() > OWNING_GROUPS_MAX {
+            return reject(Rejection::SchemaViolation {
+                attribute: view.schema().name(OWNED_BY_GROUP),
+                violation: SchemaViolation::OwnerCycle,
+            });
+        }
+        if !known.insert(id) {
+            continue;
+        }
+        let deleted = view.tombstone(&id)?.map(|tombstone| tombstone.object);
+        if let Some(owning) = view.object(&id)?.or(deleted) {
+            next.extend(references(&owning, OWNED_BY_GROUP));
+        }
+    }
+    Ok(())
+}
+
+fn references(group: &DirectoryObject, attribute: AttributeNumber) -> Vec<ObjectId> {
+    group
+        .values(attribute)
+        .iter()
+        .filter_map(referenced)
+        .collect()
+}
+
+impl<V: StateView> OperationExecution<'_, V> {
+    /// Whether the client may change members of this group only because it owns the group.
+    pub(crate) fn acts_as_owner(&self, group: &DirectoryObject) -> Result<bool, V::Error> {
+        let has_owners =
+            !group.values(OWNED_BY).is_empty() || !group.values(OWNED_BY_GROUP).is_empty();
+        Ok(has_owners
+            && authority(self.view, self.stamp.time, self.principal, group)?
+                == Ok(Authority::Owner))
+    }
+
+    /// Changes members within the limits of an owner.
+    pub(crate) fn change_as_owner(
+        self,
+        group: DirectoryObject,
+        members: &GroupMemberEdits,
+        term: Term,
+        reason: &str,
+    ) -> RuleResult<V> {
+        if is_privileged(self.view, &group.id)? {
+            return refuse(Refusal::Privileged);
+        }
+        let now = self.stamp.time;
+        let latest = Review::of(&group).map(|review| now.after(review.period_ms));
+        let end = match term {
+            Term::Usual => latest,
+            Term::For(ms) => Some(now.after(ms)),
+            Term::Permanent => None,
+        };
+        if latest.is_some_and(|latest| end.is_none_or(|end| end > latest)) {
+            return refuse(Refusal::BeyondReview);
+        }
+        for named in &members.remove {
+            self.find_for_owner(&group, named)?;
+        }
+        let mut ends = BTreeMap::new();
+        for named in &members.add {
+            let (member, is_present) = self.find_for_owner(&group, named)?;
+            if !is_present || !matches!(term, Term::Usual) {
+                ends.insert(member, end);
+            }
+        }
+        if let Some(owner) = self.principal.account() {
+            let own_groups = all_groups_of(&owner, |member| self.view.groups_of(member))?;
+            if own_groups
+                .iter()
+                .chain([&owner])
+                .any(|own| ends.contains_key(own))
+            {
+                return refuse(Refusal::OwnMembership);
+            }
+        }
+        self.change_timed(group, members, &ends, reason)
+    }
+
+    /// The id of an object that an owner names, and whether it is a direct member. Every other group is refused alike,
+    /// because the owner may not know which exist.
+    fn find_for_owner(
+        &self,
+        group: &DirectoryObject,
+        named: &ObjectSelector,
+    ) -> Result<(ObjectId, bool), ExecutionError<V::Error>> {
+        let is_group = named.kind() == ObjectKind::Group;
+        let member = match find(self.view, named) {
+            Err(ExecutionError::Rejected(_)) if is_group => return refuse(Refusal::OtherGroup),
+            found => found?,
+        };
+        let membership = GroupMembership {
+            group: group.id,
+            kind: member.kind,
+            member: member.id,
+        };
+        let is_present = CurrentGroupMembers::of(self.view, &group.id)?.contains(&membership)?;
+        if is_group && !is_present {
+            return refuse(Refusal::OtherGroup);
+        }
+        Ok((member.id, is_present))
+    }
+}

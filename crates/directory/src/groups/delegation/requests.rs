@@ -1,0 +1,327 @@
+//! Requests for membership. A closed one stays for a while: it shows the answer, and limits how often a person asks.
+
+use std::collections::BTreeMap;
+
+use strum::IntoStaticStr;
+
+use super::{Authority, Notice, Refusal, Review, Term, authority, refuse};
+use crate::{
+    engine::{
+        command::{GroupMemberEdits, ObjectSelector},
+        deadline::{Deadline, DueTask},
+        event::{ObjectChangeKind, StateChangeEvent},
+        execute::{ExecutionError, OperationExecution, RuleResult, find, reject},
+        view::{ObjectView, StateView},
+    },
+    groups::timed_members::REASON_BYTES_MAX,
+    history::change_record::ChangeRecord,
+    model::{
+        Time,
+        id::ObjectId,
+        object::{DirectoryObject, ObjectKind, SearchKey},
+        schema::TAKES_REQUESTS,
+        value::AttributeValue,
+    },
+    permissions::{Action, PasswordAction, is_held_by_stranger},
+};
+
+const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
+/// Time after its last step for which a request is kept.
+const LIFETIME_MS: u64 = 14 * DAY_MS;
+/// Maximum number of one person's requests that [count](Request::counts).
+const OF_PERSON_MAX: usize = 10;
+/// Maximum number of open requests for one group.
+const OF_GROUP_MAX: usize = 500;
+
+/// Identifies a request: a person has at most one for each group.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub struct RequestKey {
+    /// The person who asks.
+    pub account: ObjectId,
+    /// The requested group.
+    pub group: ObjectId,
+}
+
+/// A person's request to become a member of a group.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Request {
+    /// The person and the group.
+    pub key: RequestKey,
+    /// The person's own words.
+    pub reason: String,
+    /// Whether and how it was closed.
+    pub state: RequestState,
+    /// Time at which it got that state.
+    pub time: Time,
+}
+
+/// The progress of a [`Request`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq, IntoStaticStr)]
+#[strum(serialize_all = "snake_case")]
+pub enum RequestState {
+    /// It waits for an answer.
+    Open,
+    /// The person has become a member.
+    Approved,
+    /// The answer was no.
+    Refused,
+    /// The person has taken it back.
+    Withdrawn,
+}
+
+impl Request {
+    /// Time at which the request is removed.
+    pub fn expires(&self) -> Time {
+        self.time.after(LIFETIME_MS)
+    }
+
+    /// Whether the request can be answered.
+    pub fn is_open(&self, now: Time) -> bool {
+        self.state == RequestState::Open && now < self.expires()
+    }
+
+    /// Whether the request counts against the person's limits. Otherwise asking and withdrawing would flood the owners.
+    fn counts(&self, now: Time) -> bool {
+        match self.state {
+            RequestState::Open => self.is_open(now),
+            RequestState::Approved => false,
+            RequestState::Refused | RequestState::Withdrawn => now < self.time.after(DAY_MS),
+        }
+    }
+
+    fn deadline(&self) -> Deadline {
+        DueTask::ExpireRequest(self.key).at(self.expires())
+    }
+
+    fn store(self) -> Vec<StateChangeEvent> {
+        let notice = match self.state {
+            RequestState::Open => Some(Notice::Asked(self.key)),
+            RequestState::Approved | RequestState::Refused => Some(Notice::Answered(self.key)),
+            RequestState::Withdrawn => None,
+        };
+        let mut events = vec![
+            StateChangeEvent::DeadlineStored(self.deadline()),
+            StateChangeEvent::MembershipRequestStored(self),
+        ];
+        events.extend(notice.map(StateChangeEvent::GroupNoticeStored));
+        events
+    }
+
+    fn remove(&self) -> Vec<StateChangeEvent> {
+        vec![
+            StateChangeEvent::DeadlineRemoved(self.deadline()),
+            StateChangeEvent::MembershipRequestRemoved(self.key),
+            StateChangeEvent::GroupNoticeRemoved(Notice::Asked(self.key)),
+            StateChangeEvent::GroupNoticeRemoved(Notice::Answered(self.key)),
+        ]
+    }
+
+    fn close(self, state: RequestState, time: Time) -> Vec<StateChangeEvent> {
+        let mut events = self.remove();
+        events.extend(
+            Self {
+                state,
+                time,
+                ..self
+            }
+            .store(),
+        );
+        events
+    }
+}
+
+impl RequestKey {
+    /// The stored request, in any state.
+    pub fn find<V: StateView>(self, view: &V) -> Result<Option<Request>, V::Error> {
+        Ok(view
+            .membership_requests(&self.account)?
+            .into_iter()
+            .find(|request| request.key == self))
+    }
+}
+
+/// The groups that take requests.
+pub fn requestable_groups<O: ObjectView>(view: &O) -> Result<Vec<ObjectId>, O::Error> {
+    view.indexed(&SearchKey::of(
+        TAKES_REQUESTS,
+        &AttributeValue::Text("true".to_owned()),
+    ))
+}
+
+/// Whether an account can ask for memberships, and get them that way.
+pub fn may_ask<V: StateView>(
+    view: &V,
+    now: Time,
+    account: &DirectoryObject,
+) -> Result<bool, V::Error> {
+    Ok(account.kind == ObjectKind::Person
+        && account.may_log_in(now)
+        && !is_held_by_stranger(view, account)?)
+}
+
+fn takes_requests(group: &DirectoryObject) -> bool {
+    group.text(TAKES_REQUESTS) == "true"
+}
+
+impl<V: StateView> OperationExecution<'_, V> {
+    pub(super) fn ask_for_membership(self, group: &ObjectSelector, reason: &str) -> RuleResult<V> {
+        let view = self.view;
+        let now = self.stamp.time;
+        let key = self.own_request_key(group)?;
+        if reason.is_empty() || reason.len() > REASON_BYTES_MAX {
+            return refuse(Refusal::ReasonNeeded);
+        }
+        if view.groups_of(&key.account)?.contains(&key.group) {
+            return refuse(Refusal::AlreadyMember);
+        }
+        let own = view.membership_requests(&key.account)?;
+        let earlier = own.iter().find(|request| request.key == key);
+        if earlier.is_some_and(|request| request.counts(now)) {
+            return refuse(Refusal::AlreadyAsked);
+        }
+        if own.iter().filter(|request| request.counts(now)).count() >= OF_PERSON_MAX
+            || view.membership_requests(&key.group)?.len() >= OF_GROUP_MAX
+        {
+            return refuse(Refusal::TooManyRequests);
+        }
+        let request = Request {
+            key,
+            reason: reason.to_owned(),
+            state: RequestState::Open,
+            time: now,
+        };
+        let mut events = earlier.map(Request::remove).unwrap_or_default();
+        events.extend(request.store());
+        Ok(self.directory_result(None, events))
+    }
+
+    pub(super) fn withdraw_request(self, group: &ObjectSelector) -> RuleResult<V> {
+        let request = self.open_request(self.own_request_key(group)?)?;
+        let events = request.close(RequestState::Withdrawn, self.stamp.time);
+        Ok(self.directory_result(None, events))
+    }
+
+    pub(super) fn answer_request(
+        self,
+        group: &ObjectSelector,
+        account: &ObjectSelector,
+        approves: bool,
+    ) -> RuleResult<V> {
+        let view = self.view;
+        let now = self.stamp.time;
+        let group = match group.find_in(view, |id| view.object(id))? {
+            Ok(group) => group,
+            Err(missing) => {
+                // Others must not learn which groups exist.
+                self.check_rights(Action::Create(ObjectKind::Group, &[]))?;
+                return reject(missing);
+            }
+        };
+        let authority =
+            authority(view, now, self.principal, &group)?.map_err(ExecutionError::Rejected)?;
+        let person = find(view, account)?;
+        let request = self.open_request(RequestKey {
+            account: person.id,
+            group: group.id,
+        })?;
+        if !approves {
+            return Ok(self.directory_result(None, request.close(RequestState::Refused, now)));
+        }
+        if self.principal.account() == Some(person.id) {
+            return refuse(Refusal::OwnMembership);
+        }
+        if !may_ask(view, now, &person)? {
+            return refuse(Refusal::NotRequestable);
+        }
+        if view.groups_of(&person.id)?.contains(&group.id) {
+            return Ok(self.directory_result(None, request.close(RequestState::Approved, now)));
+        }
+        // `follow` closes the request.
+        let members = GroupMemberEdits {
+            add: vec![account.clone()],
+            remove: Vec::new(),
+        };
+        match authority {
+            Authority::Owner => self.change_as_owner(group, &members, Term::Usual, &request.reason),
+            Authority::Role => {
+                let end = Review::of(&group).map(|review| now.after(review.period_ms));
+                self.change_timed(
+                    group,
+                    &members,
+                    &BTreeMap::from([(person.id, end)]),
+                    &request.reason,
+                )
+            }
+        }
+    }
+
+    /// Checks that the client may ask for this group.
+    fn own_request_key(
+        &self,
+        group: &ObjectSelector,
+    ) -> Result<RequestKey, ExecutionError<V::Error>> {
+        let view = self.view;
+        let Some(account) = self.principal.account() else {
+            return refuse(Refusal::NotRequestable);
+        };
+        let person = find(view, &ObjectSelector::AccountId(account))?;
+        self.check_rights(Action::Change(&person, &[], PasswordAction::Keep))?;
+        match group.find_in(view, |id| view.object(id))? {
+            Ok(group) if takes_requests(&group) && may_ask(view, self.stamp.time, &person)? => {
+                Ok(RequestKey {
+                    account,
+                    group: group.id,
+                })
+            }
+            Ok(_) | Err(_) => refuse(Refusal::NotRequestable),
+        }
+    }
+
+    fn open_request(&self, key: RequestKey) -> Result<Request, ExecutionError<V::Error>> {
+        match key.find(self.view)? {
+            Some(request) if request.is_open(self.stamp.time) => Ok(request),
+            Some(_) | None => refuse(Refusal::NoRequest),
+        }
+    }
+}
+
+/// Removes a request whose time is over.
+pub(crate) fn expire<V: StateView>(
+    view: &V,
+    key: RequestKey,
+) -> Result<Vec<StateChangeEvent>, V::Error> {
+    Ok(key
+        .find(view)?
+        .as_ref()
+        .map(Request::remove)
+        .unwrap_or_default())
+}
+
+/// Removes the requests of a deleted object and of a group that takes no more, and closes those of new members.
+pub(super) fn follow<V: StateView>(
+    view: &V,
+    record: &ChangeRecord,
+    object: &DirectoryObject,
+) -> Result<Vec<StateChangeEvent>, V::Error> {
+    let has_stopped = record.attributes.contains_key(&TAKES_REQUESTS) && !takes_requests(object);
+    if record.done == ObjectChangeKind::Deleted || has_stopped {
+        return Ok(view
+            .membership_requests(&object.id)?
+            .iter()
+            .flat_map(Request::remove)
+            .collect());
+    }
+    let mut events = Vec::new();
+    if takes_requests(object) && !record.members.is_empty() {
+        for request in view.membership_requests(&object.id)? {
+            if record
+                .members
+                .iter()
+                .any(|change| change.added && change.member == request.key.account)
+            {
+                events.extend(request.close(RequestState::Approved, record.stamp.time));
+            }
+        }
+    }
+    Ok(events)
+}

@@ -1,0 +1,68 @@
+//! Reviews: memberships end unless an owner renews them, and the owners are reminded before.
+
+use super::Notice;
+use crate::{
+    engine::{deadline::DueTask, event::StateChangeEvent, view::ObjectView},
+    history::change_record::ChangeRecord,
+    model::{
+        Time, id::ObjectId, object::DirectoryObject, schema::REVIEW_PERIOD, syntax::duration_ms,
+    },
+};
+
+const HOUR_MS: u64 = 60 * 60 * 1_000;
+const WEEK_MS: u64 = 7 * 24 * HOUR_MS;
+
+/// The schedule of a group's reviews.
+#[derive(Debug, Clone, Copy)]
+pub struct Review {
+    /// Length of the memberships that owners and approvals give.
+    pub period_ms: u64,
+}
+
+impl Review {
+    /// `None` if the group has no `review_period`.
+    pub fn of(group: &DirectoryObject) -> Option<Self> {
+        duration_ms(group.text(REVIEW_PERIOD)).map(|period_ms| Self { period_ms })
+    }
+
+    /// Whether a membership with this end is up for review. It is during two reminders.
+    pub fn is_due(self, end: Time, now: Time) -> bool {
+        end <= now.after(2 * self.interval_ms())
+    }
+
+    fn interval_ms(self) -> u64 {
+        (self.period_ms / 4).clamp(HOUR_MS, WEEK_MS)
+    }
+
+    /// Reminders have fixed times, so two series of one group merge. The id spreads the groups over the interval.
+    fn next_reminder(self, group: ObjectId, now: Time) -> StateChangeEvent {
+        let interval_ms = self.interval_ms();
+        let offset_ms = group.uuid().as_u64_pair().1 % interval_ms;
+        let passed_ms = (now.0 % interval_ms + offset_ms) % interval_ms;
+        StateChangeEvent::DeadlineStored(
+            DueTask::RemindOwners(group).at(now.after(interval_ms - passed_ms)),
+        )
+    }
+}
+
+/// Begins the reminders of a group that gets a review period, or is restored with one.
+pub(super) fn follow(record: &ChangeRecord, group: &DirectoryObject) -> Option<StateChangeEvent> {
+    record.attributes.get(&REVIEW_PERIOD)?;
+    Some(Review::of(group)?.next_reminder(group.id, record.stamp.time))
+}
+
+/// Queues a reminder and schedules the next, as long as the group has reviews.
+pub(crate) fn remind<O: ObjectView>(
+    view: &O,
+    now: Time,
+    group: ObjectId,
+) -> Result<Vec<StateChangeEvent>, O::Error> {
+    let notice = Notice::Review(group);
+    Ok(match view.object(&group)?.as_ref().and_then(Review::of) {
+        Some(review) => vec![
+            StateChangeEvent::GroupNoticeStored(notice),
+            review.next_reminder(group, now),
+        ],
+        None => vec![StateChangeEvent::GroupNoticeRemoved(notice)],
+    })
+}

@@ -1,0 +1,578 @@
+//! Group memberships: their rules and limits.
+
+use std::{
+    cell::RefCell,
+    collections::{BTreeMap, BTreeSet},
+    fmt,
+};
+
+use crate::{
+    engine::{
+        command::ObjectSelector,
+        event::StateChangeEvent,
+        execute::{ExecutionError, find, reject},
+        level::FeatureLevel,
+        rejection::Rejection,
+        view::StateView,
+    },
+    groups::{
+        ruled_groups::check_agrees, staged::CurrentGroupMembers, suspended::suspended_memberships,
+        timed_members::EndChange,
+    },
+    history::change_record::{GroupMemberChange, GroupWithChangedMembers},
+    model::{
+        ChangeMetadata, Revision, Time,
+        filter::MemberRule,
+        id::ObjectId,
+        object::{DirectoryObject, ObjectKind},
+    },
+};
+
+/// The relation between a group and one of its members.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct GroupMembership {
+    /// Id of the group that has the member.
+    pub group: ObjectId,
+    /// Whether the member is a person, a service or a group.
+    pub kind: ObjectKind,
+    /// Id of the member: an account or another group.
+    pub member: ObjectId,
+}
+
+/// A limit on a number or size in the directory, such as the number of tokens of one account.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum DirectoryLimit {
+    /// Nesting depth of groups, from the outermost to the innermost one.
+    GroupDepth,
+    /// Number of groups that contain one object, directly or through other groups.
+    GroupsOfOne,
+    /// Highest POSIX number that can be assigned.
+    Numbers,
+    /// Number of memberships that the server reads to check the new members in one change.
+    MembershipsLookedAt,
+    /// Number of custom attributes, which operators add to the schema.
+    SiteAttributes,
+    /// Total size of the attributes of one object, in bytes.
+    ObjectBytes,
+    /// Number of former login names that are reserved for one account.
+    ReservedNames,
+    /// Number of tokens of one account.
+    Tokens,
+    /// Number of password reset links that unauthenticated clients can have mailed to one account within 15 minutes.
+    MailedLinks,
+    /// Number of passkeys of one account.
+    Passkeys,
+    /// Number of groups that are direct members of a group that is deleted.
+    SubgroupsOfDeleted,
+    /// Number of groups that one request adds to a group and removes from it.
+    SubgroupsChangedAtOnce,
+    /// Number of groups with a rule.
+    Rules,
+}
+
+impl DirectoryLimit {
+    /// Highest number or size that this limit allows.
+    pub const fn max(self) -> usize {
+        match self {
+            Self::GroupDepth => 8,
+            Self::GroupsOfOne | Self::Rules => 1_000,
+            Self::MembershipsLookedAt => 100_000,
+            Self::Numbers => 4_294_967_294,
+            Self::SiteAttributes => 256,
+            Self::ObjectBytes => 65_536,
+            Self::ReservedNames | Self::Passkeys => 16,
+            Self::Tokens => 64,
+            Self::MailedLinks => 1,
+            Self::SubgroupsOfDeleted => 2_000,
+            Self::SubgroupsChangedAtOnce => 5_000,
+        }
+    }
+}
+
+impl fmt::Display for DirectoryLimit {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let most = self.max();
+        match self {
+            Self::GroupDepth => write!(
+                f,
+                "groups would be nested more than {most} deep; make the member part of an outer group"
+            ),
+            Self::GroupsOfOne => write!(
+                f,
+                "the member would be in more than {most} groups, counting groups of groups; take it \
+                 out of some first"
+            ),
+            Self::Numbers => write!(
+                f,
+                "the directory has no number up to {most} left to give; give one that is free"
+            ),
+            Self::ObjectBytes => write!(
+                f,
+                "the attributes would have more than {most} bytes together; shorten some or clear them"
+            ),
+            Self::ReservedNames => write!(
+                f,
+                "the account would have more than {most} former login names reserved for it; give it one of \
+                 these, or have an operator free some"
+            ),
+            Self::Tokens => write!(
+                f,
+                "the account would have more than {most} tokens; revoke some that are not used any more"
+            ),
+            Self::Passkeys => write!(
+                f,
+                "the account would have more than {most} passkeys; remove some that are not used any more"
+            ),
+            Self::SubgroupsOfDeleted => write!(
+                f,
+                "the group has more than {most} groups as members; remove some of them from it first"
+            ),
+            Self::SubgroupsChangedAtOnce => write!(
+                f,
+                "the request adds and removes more than {most} groups as members; change fewer of them at once"
+            ),
+            Self::Rules => write!(
+                f,
+                "more than {most} groups would have a rule; remove some rules first"
+            ),
+            Self::MailedLinks => write!(
+                f,
+                "the account got a link for a new password less than 15 minutes ago; use that one, or ask again later"
+            ),
+            Self::SiteAttributes => write!(
+                f,
+                "a site may add {most} attributes at most; use an existing one"
+            ),
+            Self::MembershipsLookedAt => write!(
+                f,
+                "checking this change would mean reading more than {most} memberships; \
+                 change fewer members at once"
+            ),
+        }
+    }
+}
+
+/// The members of one group that a command adds and removes.
+#[derive(Default)]
+pub(crate) struct GroupMemberChanges {
+    /// Changes of members to record in the history. Added members that the group already had are left out, and so are
+    /// removed members that it did not have.
+    pub(crate) changes: Vec<GroupMemberChange>,
+    pub(crate) ends: Vec<EndChange>,
+    pub(crate) events: Vec<StateChangeEvent>,
+}
+
+/// Computes which members a group gets and loses. Adding an existing member or removing a missing one changes nothing,
+/// unless `ends` has another end for it.
+pub(crate) fn change_members<V: StateView>(
+    view: &V,
+    group: &DirectoryObject,
+    add: &[ObjectSelector],
+    remove: &[ObjectSelector],
+    ends: &BTreeMap<ObjectId, Option<Time>>,
+) -> Result<GroupMemberChanges, ExecutionError<V::Error>> {
+    let mut changed = GroupMemberChanges::default();
+    if add.is_empty() && remove.is_empty() {
+        return Ok(changed);
+    }
+    check_is_group(group)?;
+    let current = CurrentGroupMembers::of(view, &group.id)?;
+    let mut check = NewGroupMemberValidator::of(view, group.id);
+    let rule = MemberRule::of_group(view.schema(), group);
+    for (membership, added) in requested_memberships(view, group.id, add, remove)? {
+        let (member, is_member) = (membership.member, current.contains(&membership)?);
+        if is_member != added {
+            current.settle(&membership, &mut changed.events)?;
+        }
+        let before = view
+            .membership_end(&group.id, &member)?
+            .filter(|_| is_member);
+        let after = ends
+            .get(&member)
+            .copied()
+            .unwrap_or(before)
+            .filter(|_| added);
+        if is_member != added || before != after {
+            check_agrees(view, rule.as_ref(), &membership, added, after.is_some())?;
+        }
+        if before != after {
+            changed.ends.push(EndChange {
+                member,
+                before,
+                after,
+            });
+            changed.events.push(StateChangeEvent::MembershipEndSet {
+                membership,
+                end: after,
+            });
+        }
+        if is_member == added {
+            continue;
+        }
+        changed.changes.push(GroupMemberChange {
+            kind: membership.kind,
+            member: membership.member,
+            added,
+        });
+        changed.events.push(if added {
+            check.check_member(&membership)?;
+            StateChangeEvent::MemberAdded(membership)
+        } else {
+            StateChangeEvent::MemberRemoved(membership)
+        });
+    }
+    Ok(changed)
+}
+
+pub(crate) fn check_is_group<E>(object: &DirectoryObject) -> Result<(), ExecutionError<E>> {
+    match object.kind {
+        ObjectKind::Group => Ok(()),
+        actual @ (ObjectKind::Person | ObjectKind::Service) => reject(Rejection::WrongKind {
+            id: object.id,
+            expected: ObjectKind::Group,
+            actual,
+        }),
+    }
+}
+
+/// The memberships that a command names, each with whether it should exist. A removal overrides an addition.
+pub(crate) fn requested_memberships<V: StateView>(
+    view: &V,
+    group: ObjectId,
+    add: &[ObjectSelector],
+    remove: &[ObjectSelector],
+) -> Result<BTreeMap<GroupMembership, bool>, ExecutionError<V::Error>> {
+    let mut requested = BTreeMap::new();
+    for (selectors, added) in [(add, true), (remove, false)] {
+        for selector in selectors {
+            let member = find(view, selector)?;
+            let membership = GroupMembership {
+                group,
+                kind: member.kind,
+                member: member.id,
+            };
+            requested.insert(membership, added);
+        }
+    }
+    Ok(requested)
+}
+
+/// The memberships that end and the groups that change when an object is deleted.
+pub(crate) struct EndedGroupMemberships {
+    /// The deleted object's memberships in groups and, if it is a group, the memberships of its own members.
+    pub(crate) memberships: Vec<GroupMembership>,
+    /// Events that store the groups which lose the deleted object as a member, with their new version.
+    pub(crate) touched: Vec<StateChangeEvent>,
+    /// The groups that lose the deleted object as a member, for the history record.
+    pub(crate) groups: Vec<GroupWithChangedMembers>,
+}
+
+/// Refuses the deletion of a group with more than `groups_max` groups as direct members. Unlike the memberships of
+/// accounts, theirs cannot be suspended: restoring them has to check for cycles.
+pub(crate) fn check_nested_groups<V: StateView>(
+    view: &V,
+    gone: &DirectoryObject,
+    groups_max: usize,
+) -> Result<(), ExecutionError<V::Error>> {
+    if gone.kind != ObjectKind::Group || view.level()? < FeatureLevel::BOUNDED_GROUP_DELETION {
+        return Ok(());
+    }
+    let nested = view.members(&gone.id, ObjectKind::Group, groups_max + 1)?;
+    let limit = DirectoryLimit::SubgroupsOfDeleted;
+    if nested.len() > groups_max {
+        reject(Rejection::LimitExceeded { limit })
+    } else {
+        Ok(())
+    }
+}
+
+/// Determines which group memberships end and which groups change when an object is deleted. With `keeps_accounts`, the
+/// accounts in a deleted group stay its members. `unrecorded` are groups that the object has left without a history
+/// record; they change too.
+pub(crate) fn end_memberships<V: StateView>(
+    view: &V,
+    revision: Revision,
+    stamp: &ChangeMetadata,
+    gone: &DirectoryObject,
+    keeps_accounts: bool,
+    unrecorded: Vec<ObjectId>,
+) -> Result<EndedGroupMemberships, ExecutionError<V::Error>> {
+    let (mut memberships, mut touched, mut groups) = (Vec::new(), Vec::new(), Vec::new());
+    let current = view.groups_of(&gone.id)?;
+    memberships.extend(current.iter().map(|&group| GroupMembership {
+        group,
+        kind: gone.kind,
+        member: gone.id,
+    }));
+    for group in current.into_iter().chain(unrecorded) {
+        if let Some(mut group) = view.object(&group)? {
+            groups.push(GroupWithChangedMembers {
+                group: group.id,
+                previous: group.version,
+                joined_by_rule: false,
+            });
+            set_version(&mut group, revision, stamp.clone());
+            touched.push(StateChangeEvent::ObjectStored(group));
+        }
+    }
+    if gone.kind.is_account() {
+        memberships.extend(suspended_memberships(view, gone)?);
+    } else {
+        let kinds = if keeps_accounts {
+            ObjectKind::GROUPS
+        } else {
+            ObjectKind::ALL
+        };
+        for &kind in kinds {
+            let members = view.members(&gone.id, kind, usize::MAX)?;
+            memberships.extend(members.into_iter().map(|member| GroupMembership {
+                group: gone.id,
+                kind,
+                member,
+            }));
+        }
+    }
+    Ok(EndedGroupMemberships {
+        memberships,
+        touched,
+        groups,
+    })
+}
+
+/// All groups that contain an object, directly or through other groups. Groups with a shorter path to the object come
+/// first, and groups at the same distance are ordered by id.
+pub fn all_groups_of<E>(
+    member: &ObjectId,
+    mut groups_of: impl FnMut(&ObjectId) -> Result<Vec<ObjectId>, E>,
+) -> Result<Vec<ObjectId>, E> {
+    let mut found = Vec::new();
+    let mut known = BTreeSet::new();
+    let mut next = vec![*member];
+    while !next.is_empty() {
+        // Sorting a list of groups once is faster than inserting them into a sorted set.
+        let mut outer = Vec::new();
+        for member in &next {
+            outer.append(&mut groups_of(member)?);
+        }
+        outer.sort_unstable();
+        outer.dedup();
+        outer.retain(|group| known.insert(*group));
+        found.extend(&outer);
+        next = outer;
+    }
+    Ok(found)
+}
+
+/// All group memberships that one command adds.
+#[derive(Default)]
+pub(crate) struct AddedGroupMemberships {
+    groups_of: BTreeMap<ObjectId, Vec<ObjectId>>,
+    groups_within: BTreeMap<ObjectId, Vec<ObjectId>>,
+    /// Cache of the groups that directly contain an object. The search for outer groups reaches an object on several
+    /// paths.
+    read: RefCell<BTreeMap<ObjectId, Vec<ObjectId>>>,
+}
+
+impl AddedGroupMemberships {
+    pub(crate) fn add(&mut self, membership: &GroupMembership) {
+        let GroupMembership {
+            group,
+            kind,
+            member,
+        } = *membership;
+        self.groups_of.entry(member).or_default().push(group);
+        if kind == ObjectKind::Group {
+            self.groups_within.entry(group).or_default().push(member);
+        }
+    }
+
+    /// The groups that directly contain an object, including those that the current command adds it to.
+    fn all_groups_of<V: StateView>(
+        &self,
+        view: &V,
+        id: &ObjectId,
+    ) -> Result<Vec<ObjectId>, V::Error> {
+        if let Some(groups) = self.read.borrow().get(id) {
+            return Ok(groups.clone());
+        }
+        let mut groups = view.groups_of(id)?;
+        groups.extend(self.groups_of.get(id).into_iter().flatten());
+        self.read.borrow_mut().insert(*id, groups.clone());
+        Ok(groups)
+    }
+
+    fn groups_within(&self, group: &ObjectId) -> impl Iterator<Item = ObjectId> {
+        self.groups_within.get(group).into_iter().flatten().copied()
+    }
+}
+
+/// Checks the new members of one group: they must not create a cycle of groups or exceed a limit.
+pub(crate) struct NewGroupMemberValidator<'v, V> {
+    view: &'v V,
+    group: ObjectId,
+    /// All group memberships that the command adds, if it adds members to several groups; otherwise `None`.
+    joining: Option<&'v AddedGroupMemberships>,
+    /// The group with all groups that contain it, and the depth of their nesting. Computed at the first check that
+    /// needs it.
+    outer: Option<(BTreeSet<ObjectId>, usize)>,
+    looked_at: usize,
+    /// Cache of the direct groups of the groups that new members are in.
+    above: BTreeMap<ObjectId, Vec<ObjectId>>,
+}
+
+impl<'v, V: StateView> NewGroupMemberValidator<'v, V> {
+    pub(crate) fn of(view: &'v V, group: ObjectId) -> Self {
+        Self {
+            view,
+            group,
+            joining: None,
+            outer: None,
+            looked_at: 0,
+            above: BTreeMap::new(),
+        }
+    }
+
+    /// Creates a check for memberships that a restored object regains. It reads any number of memberships, because all
+    /// of the regained ones existed before.
+    pub(crate) fn of_restored(
+        view: &'v V,
+        group: ObjectId,
+        joining: &'v AddedGroupMemberships,
+    ) -> Self {
+        Self {
+            joining: Some(joining),
+            ..Self::of(view, group)
+        }
+    }
+
+    pub(crate) fn group(&self) -> ObjectId {
+        self.group
+    }
+
+    pub(crate) fn check_member(
+        &mut self,
+        membership: &GroupMembership,
+    ) -> Result<(), ExecutionError<V::Error>> {
+        let (group, member) = (self.group, membership.member);
+        let (outer, height) = match self.outer.take() {
+            Some(outer) => outer,
+            None => self.around(group)?,
+        };
+        if membership.kind == ObjectKind::Group {
+            if outer.contains(&member) {
+                return reject(Rejection::GroupCycle { group, member });
+            }
+            check_limit(
+                DirectoryLimit::GroupDepth,
+                height + self.height_within(member)?,
+            )?;
+        }
+        let groups = self.present_groups(member)?;
+        let others = groups.iter().filter(|group| !outer.contains(group)).count();
+        check_limit(DirectoryLimit::GroupsOfOne, outer.len() + others)?;
+        self.outer = Some((outer, height));
+        Ok(())
+    }
+
+    /// All groups that a new member is in already. [`DirectoryLimit::GroupsOfOne`] bounds this work, so from feature level
+    /// 14 it counts against no other limit.
+    fn present_groups(
+        &mut self,
+        member: ObjectId,
+    ) -> Result<Vec<ObjectId>, ExecutionError<V::Error>> {
+        if self.joining.is_some() || self.view.level()? < FeatureLevel::BOUNDED_WORK {
+            return all_groups_of(&member, |id| self.groups_of(id));
+        }
+        all_groups_of(&member, |id| {
+            if let Some(groups) = self.above.get(id) {
+                return Ok(groups.clone());
+            }
+            let groups = self.view.groups_of(id)?;
+            if *id != member {
+                self.above.insert(*id, groups.clone());
+            }
+            Ok(groups)
+        })
+    }
+
+    /// The group with all groups that contain it, and the depth of their nesting.
+    fn around(
+        &mut self,
+        group: ObjectId,
+    ) -> Result<(BTreeSet<ObjectId>, usize), ExecutionError<V::Error>> {
+        let outer = all_groups_of(&group, |id| self.groups_of(id))?;
+        let height = nesting_depth(group, |id| self.groups_of(id))?;
+        Ok((outer.into_iter().chain([group]).collect(), height))
+    }
+
+    /// Nesting depth of the groups inside this group, including the group itself.
+    fn height_within(&mut self, group: ObjectId) -> Result<usize, ExecutionError<V::Error>> {
+        nesting_depth(group, |group| {
+            let left = DirectoryLimit::MembershipsLookedAt
+                .max()
+                .saturating_sub(self.looked_at);
+            let limit = match self.joining {
+                Some(_) => usize::MAX,
+                None => left + 1,
+            };
+            let mut within_it = self.view.members(group, ObjectKind::Group, limit)?;
+            within_it.extend(
+                self.joining
+                    .into_iter()
+                    .flat_map(|it| it.groups_within(group)),
+            );
+            self.look_at(within_it.len())?;
+            Ok(within_it)
+        })
+    }
+
+    fn groups_of(&mut self, id: &ObjectId) -> Result<Vec<ObjectId>, ExecutionError<V::Error>> {
+        if let Some(joining) = self.joining {
+            return Ok(joining.all_groups_of(self.view, id)?);
+        }
+        let groups = self.view.groups_of(id)?;
+        self.look_at(groups.len())?;
+        Ok(groups)
+    }
+
+    fn look_at(&mut self, memberships: usize) -> Result<(), ExecutionError<V::Error>> {
+        if self.joining.is_some() {
+            return Ok(());
+        }
+        self.looked_at += memberships;
+        check_limit(DirectoryLimit::MembershipsLookedAt, self.looked_at)
+    }
+}
+
+pub(crate) fn check_limit<E>(limit: DirectoryLimit, count: usize) -> Result<(), ExecutionError<E>> {
+    if count <= limit.max() {
+        Ok(())
+    } else {
+        reject(Rejection::LimitExceeded { limit })
+    }
+}
+
+/// Number of objects on the longest path that begins at `from` and follows `next`. The search stops beyond the maximum
+/// nesting depth of groups.
+fn nesting_depth<E>(
+    from: ObjectId,
+    mut next: impl FnMut(&ObjectId) -> Result<Vec<ObjectId>, ExecutionError<E>>,
+) -> Result<usize, ExecutionError<E>> {
+    let mut height = 0;
+    let mut layer = BTreeSet::from([from]);
+    while !layer.is_empty() && height <= DirectoryLimit::GroupDepth.max() {
+        height += 1;
+        let mut after = BTreeSet::new();
+        for id in &layer {
+            after.extend(next(id)?);
+        }
+        layer = after;
+    }
+    Ok(height)
+}
+
+/// Sets the version of a changed group, and the time, author and client address of its last change.
+pub(crate) fn set_version(group: &mut DirectoryObject, revision: Revision, stamp: ChangeMetadata) {
+    group.version = revision;
+    group.changed = stamp;
+}

@@ -1,0 +1,188 @@
+//! The parsed rules of all groups. Each new person needs them, so a view may keep them between commands.
+
+use std::{
+    cell::OnceCell,
+    collections::BTreeMap,
+    sync::{Arc, OnceLock},
+};
+
+use crate::{
+    AttributeNumber, DirectoryObject, MEMBER_RULE, MemberRule, ObjectId, ObjectKind, ObjectView,
+    StateChangeEvent, groups::members::all_groups_of,
+};
+
+/// The rules of all groups. Cloning is cheap.
+#[derive(Debug, Clone)]
+pub struct RuleSet(Arc<Rules>);
+
+#[derive(Debug, Default)]
+struct Rules {
+    /// In the order of the groups' ids.
+    entries: Vec<Entry>,
+    /// Indexes of the rules that demand a value, by its attribute and its text in lower case.
+    by_value: BTreeMap<AttributeNumber, BTreeMap<String, Vec<usize>>>,
+    /// Indexes of all other rules.
+    others: Vec<usize>,
+}
+
+impl Rules {
+    fn push(&mut self, entry: Entry) {
+        let index = self.entries.len();
+        match entry.rule.required_values() {
+            None => self.others.push(index),
+            Some(values) => {
+                for (attribute, text) in values {
+                    let by_text = self.by_value.entry(attribute).or_default();
+                    by_text
+                        .entry(text.to_ascii_lowercase())
+                        .or_default()
+                        .push(index);
+                }
+            }
+        }
+        self.entries.push(entry);
+    }
+}
+
+#[derive(Debug)]
+struct Entry {
+    group: ObjectId,
+    text: String,
+    rule: MemberRule,
+    /// All groups that contain this one. They are read when the first person joins.
+    outer: OnceLock<Vec<ObjectId>>,
+}
+
+impl RuleSet {
+    /// Reads and parses all rules.
+    pub fn read<V: ObjectView + ?Sized>(view: &V) -> Result<Self, V::Error> {
+        let mut rules = Rules::default();
+        for id in view.indexed(&MemberRule::index_key())? {
+            if let Some(group) = view.object(&id)?
+                && let Some(rule) = MemberRule::of_group(view.schema(), &group)
+            {
+                rules.push(Entry {
+                    group: id,
+                    text: group.text(MEMBER_RULE).to_owned(),
+                    rule,
+                    outer: OnceLock::new(),
+                });
+            }
+        }
+        Ok(Self(Arc::new(rules)))
+    }
+
+    /// Whether the rules must be read again after this event.
+    #[allow(
+        clippy::wildcard_enum_match_arm,
+        reason = "the set follows from objects, the schema and the nesting of groups"
+    )]
+    fn is_outdated_by(&self, event: &StateChangeEvent) -> bool {
+        match event {
+            StateChangeEvent::ObjectStored(object) => {
+                self.text(&object.id) != object.texts(MEMBER_RULE).next()
+            }
+            StateChangeEvent::ObjectRemoved { id } => self.text(id).is_some(),
+            StateChangeEvent::MemberAdded(membership)
+            | StateChangeEvent::MemberRemoved(membership) => membership.kind == ObjectKind::Group,
+            StateChangeEvent::AttributeDefined(_)
+            | StateChangeEvent::MembershipsSuspended { .. }
+            | StateChangeEvent::SuspensionEnded { .. } => true,
+            _ => false,
+        }
+    }
+
+    /// The rules that one of the persons may match, in the order of their groups' ids.
+    pub(crate) fn candidates<'a>(
+        &self,
+        persons: impl Iterator<Item = &'a DirectoryObject>,
+    ) -> impl Iterator<Item = (ObjectId, &MemberRule)> {
+        let Rules {
+            entries,
+            by_value,
+            others,
+        } = &*self.0;
+        let mut indexes = others.clone();
+        for person in persons {
+            for (attribute, by_text) in by_value {
+                let texts = person.texts(*attribute);
+                indexes.extend(
+                    texts
+                        .filter_map(|text| by_text.get(&text.to_ascii_lowercase()))
+                        .flatten(),
+                );
+            }
+        }
+        indexes.sort_unstable();
+        indexes.dedup();
+        indexes
+            .into_iter()
+            .map(|index| (entries[index].group, &entries[index].rule))
+    }
+
+    /// All groups that contain a group, directly or not. The set must be that of `view`.
+    pub fn outer_groups<V: ObjectView>(
+        &self,
+        view: &V,
+        group: &ObjectId,
+    ) -> Result<Vec<ObjectId>, V::Error> {
+        let cell = self.entry(group).map(|entry| &entry.outer);
+        if let Some(known) = cell.and_then(OnceLock::get) {
+            return Ok(known.clone());
+        }
+        let outer = all_groups_of(group, |id| view.groups_of(id))?;
+        if let Some(cell) = cell {
+            cell.get_or_init(|| outer.clone());
+        }
+        Ok(outer)
+    }
+
+    fn text(&self, group: &ObjectId) -> Option<&str> {
+        Some(&self.entry(group)?.text)
+    }
+
+    fn entry(&self, group: &ObjectId) -> Option<&Entry> {
+        let entries = &self.0.entries;
+        let index = entries
+            .binary_search_by_key(group, |entry| entry.group)
+            .ok()?;
+        Some(&entries[index])
+    }
+}
+
+/// The rules of a state that changes. They are read at their first use, and again after a change of one or of nested groups.
+#[derive(Debug, Default)]
+pub struct LazyRules(OnceCell<RuleSet>);
+
+impl LazyRules {
+    /// Begins with the rules that are known already, if any.
+    pub fn new(known: Option<RuleSet>) -> Self {
+        Self(known.map(OnceCell::from).unwrap_or_default())
+    }
+
+    /// The rules of `view`, whose events have all been passed to [`follow`](Self::follow).
+    pub fn get_or_read<V: ObjectView>(&self, view: &V) -> Result<RuleSet, V::Error> {
+        let rules = self
+            .0
+            .get()
+            .cloned()
+            .map_or_else(|| RuleSet::read(view), Ok)?;
+        Ok(self.0.get_or_init(|| rules).clone())
+    }
+
+    /// Forgets the rules if this event changes them.
+    pub fn follow(&mut self, event: &StateChangeEvent) {
+        if self
+            .0
+            .get()
+            .is_some_and(|rules| rules.is_outdated_by(event))
+        {
+            self.0.take();
+        }
+    }
+
+    /// The rules, unless they would have to be read.
+    pub fn into_known(self) -> Option<RuleSet> {
+        self.0.into_inner()
+    }
+}

@@ -1,0 +1,353 @@
+//! Groups whose persons follow from a [`MemberRule`]. The members are stored, so no reader knows of rules.
+//!
+//! The command that changes a person also changes her memberships. A new rule is applied by a [`RulePass`].
+//!
+//! **Invariant:** a rule adds a person to a privileged group only by an operator's change of the person or of the rule.
+//!
+//! A person's history record names the groups. Her values select the rules, which the state keeps parsed (`rule_set.rs`).
+
+use crate::{
+    engine::{
+        command::{Operation, Principal},
+        deadline::DueTask,
+        event::{ObjectChangeKind, StateChangeEvent},
+        execute::{Execution, ExecutionError, OperationExecution, RuleResult, reject},
+        level::FeatureLevel,
+        rejection::Rejection,
+        view::{ObjectView, StateView},
+    },
+    groups::{
+        members::{
+            DirectoryLimit, GroupMembership, NewGroupMemberValidator, all_groups_of, check_limit,
+            set_version,
+        },
+        staged::CurrentGroupMembers,
+        timed_members::EndChange,
+    },
+    history::{
+        change_record::{ChangeRecord, GroupMemberChange, GroupWithChangedMembers},
+        recorded::HistoryRecord,
+    },
+    model::{
+        filter::MemberRule,
+        id::ObjectId,
+        object::{DirectoryObject, ObjectKind, SchemaViolation},
+        schema::{FOLLOWS_CLAIM, MAY_JOIN, MEMBER_RULE, REVIEW_PERIOD, TAKES_REQUESTS},
+    },
+    permissions::{Role, is_privileged, roles_of},
+};
+
+/// Reason in the records of a [`RulePass`]. Stored records depend on the text.
+const REASON: &str = "the rule of the group";
+
+type Checked<T, V> = Result<T, ExecutionError<<V as ObjectView>::Error>>;
+
+/// The rest of a comparison of all persons with the present rule of a group.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub struct RulePass {
+    /// The group.
+    pub group: ObjectId,
+    /// The object after which the pass continues.
+    pub after: ObjectId,
+    /// Whether an operator has set the rule. Otherwise the pass adds nobody to a privileged group.
+    pub may_promote: bool,
+}
+
+impl ChangeRecord {
+    /// Whether this is one of possibly many steps that apply a rule.
+    pub(crate) fn is_rule_step(&self) -> bool {
+        self.stamp.is_by_server() && self.reason == REASON
+    }
+}
+
+/// Adds the consequences of rules to an accepted operation, or refuses it.
+pub(crate) fn follow_rules<V: StateView>(
+    view: &V,
+    principal: &Principal,
+    operation: &Operation,
+    mut executed: Execution,
+) -> RuleResult<V> {
+    if let Some((done, object)) = &executed.object
+        && let Some(HistoryRecord::Object(record)) = executed.record.as_deref_mut()
+        && !matches!(done, ObjectChangeKind::Deleted | ObjectChangeKind::Purged)
+        && view.level()? >= FeatureLevel::LIFECYCLE
+    {
+        match object.kind {
+            ObjectKind::Person => {
+                follow_person(view, principal, object, record, &mut executed.events)?
+            }
+            ObjectKind::Group => executed
+                .events
+                .extend(follow_group(view, principal, operation, object, record)?),
+            ObjectKind::Service => {}
+        }
+    }
+    Ok(executed)
+}
+
+/// Checks the rule of a changed group, and returns the event that begins a pass if it needs one.
+fn follow_group<V: StateView>(
+    view: &V,
+    principal: &Principal,
+    operation: &Operation,
+    group: &DirectoryObject,
+    record: &ChangeRecord,
+) -> Checked<Option<StateChangeEvent>, V> {
+    let Some(text) = group.texts(MEMBER_RULE).next() else {
+        return Ok(None);
+    };
+    let mut sources = [FOLLOWS_CLAIM, MAY_JOIN, REVIEW_PERIOD].into_iter();
+    if sources.any(|source| !group.values(source).is_empty())
+        || group.text(TAKES_REQUESTS) == "true"
+    {
+        return refuse(view, SchemaViolation::RuleAndOtherSource);
+    }
+    let change = record.attributes.get(&MEMBER_RULE);
+    // Members may have been staged before the group got its rule.
+    if change.is_none() && !matches!(operation, Operation::CommitStaged(_)) {
+        return Ok(None);
+    }
+    if MemberRule::parse(view.schema(), text).is_err() {
+        return refuse(view, SchemaViolation::InvalidRule);
+    }
+    if change.is_some_and(|change| change.before.is_empty()) {
+        check_limit(
+            DirectoryLimit::Rules,
+            view.indexed(&MemberRule::index_key())?.len() + 1,
+        )?;
+    }
+    // While a group is deleted, nothing keeps a user manager from making somebody match its rule.
+    let is_set = change.is_some() && record.done != ObjectChangeKind::Restored;
+    let pass = RulePass {
+        group: group.id,
+        after: ObjectId::from_bytes([0; 16]),
+        may_promote: is_set && is_operator(view, principal)?,
+    };
+    Ok(Some(StateChangeEvent::DeadlineStored(
+        DueTask::ApplyRule(pass).at(record.stamp.time),
+    )))
+}
+
+/// Lets a new, changed or restored person join and leave groups.
+fn follow_person<V: StateView>(
+    view: &V,
+    principal: &Principal,
+    person: &DirectoryObject,
+    record: &mut ChangeRecord,
+    events: &mut Vec<StateChangeEvent>,
+) -> Checked<(), V> {
+    let schema = view.schema();
+    let mut before = None;
+    if record.done == ObjectChangeKind::Changed {
+        let mut changed = record
+            .attributes
+            .keys()
+            .filter_map(|number| schema.by_number(*number));
+        if !changed.any(MemberRule::may_name) {
+            return Ok(());
+        }
+        before = view.object(&person.id)?;
+    }
+    for (id, rule) in view.rules()?.candidates(before.iter().chain([person])) {
+        let matches = rule.matches(&person.attributes);
+        if matches
+            == before
+                .as_ref()
+                .is_some_and(|before| rule.matches(&before.attributes))
+        {
+            continue;
+        }
+        let Some(mut group) = view.object(&id)? else {
+            continue;
+        };
+        let membership = membership(id, person.id);
+        if matches && !is_operator(view, principal)? && is_privileged(view, &id)? {
+            return refuse(view, SchemaViolation::RulePromotes);
+        }
+        if record.done != ObjectChangeKind::Created {
+            let current = CurrentGroupMembers::of(view, &id)?;
+            if matches == current.contains(&membership)? {
+                continue;
+            }
+            current.settle(&membership, events)?;
+        }
+        events.push(member_event(membership, matches));
+        if !matches && view.membership_end(&id, &person.id)?.is_some() {
+            events.push(StateChangeEvent::MembershipEndSet {
+                membership,
+                end: None,
+            });
+        }
+        record.groups.push(GroupWithChangedMembers {
+            group: id,
+            previous: group.version,
+            joined_by_rule: matches,
+        });
+        set_version(&mut group, person.version, record.stamp.clone());
+        events.push(StateChangeEvent::ObjectStored(group));
+    }
+    check_group_count(view, record)
+}
+
+/// Refuses a change by which rules would put a person into too many groups.
+fn check_group_count<V: StateView>(view: &V, record: &ChangeRecord) -> Checked<(), V> {
+    if !record.groups.iter().any(|change| change.joined_by_rule) {
+        return Ok(());
+    }
+    let mut groups = Vec::new();
+    if record.done != ObjectChangeKind::Created {
+        groups = all_groups_of(&record.id, |id| view.groups_of(id))?;
+    }
+    let rules = view.rules()?;
+    for (group, _) in record.own_memberships().filter(|(_, joined)| *joined) {
+        groups.push(group);
+        groups.extend(rules.outer_groups(view, &group)?);
+    }
+    groups.sort_unstable();
+    groups.dedup();
+    check_limit(DirectoryLimit::GroupsOfOne, groups.len())
+}
+
+/// Refuses to add or remove a person against the rule of her group, and to give her membership an end.
+pub(crate) fn check_agrees<V: StateView>(
+    view: &V,
+    rule: Option<&MemberRule>,
+    membership: &GroupMembership,
+    is_added: bool,
+    gets_end: bool,
+) -> Checked<(), V> {
+    let Some(rule) = rule.filter(|_| membership.kind == ObjectKind::Person) else {
+        return Ok(());
+    };
+    // An end from before the rule must be able to pass, or it would hold up all deadlines.
+    if !is_added
+        && view
+            .membership_end(&membership.group, &membership.member)?
+            .is_some()
+    {
+        return Ok(());
+    }
+    let matches = view
+        .object(&membership.member)?
+        .is_some_and(|person| rule.matches(&person.attributes));
+    if gets_end || matches != is_added {
+        return refuse(view, SchemaViolation::AgainstRule);
+    }
+    Ok(())
+}
+
+impl<V: StateView> OperationExecution<'_, V> {
+    /// Does one step of a pass. It is never refused: a person who is in too many groups is left out.
+    pub(crate) fn apply_rule(
+        self,
+        pass: RulePass,
+        mut events: Vec<StateChangeEvent>,
+    ) -> RuleResult<V> {
+        let view = self.view;
+        let Some((before, rule)) = ruled_group(view, &pass.group)? else {
+            return Ok(self.directory_result(None, events));
+        };
+        let step = self.retention.settled_members_max;
+        let objects = view.objects_after(&pass.after, step)?;
+        if let Some(last) = objects.last().filter(|_| objects.len() == step) {
+            let rest = DueTask::ApplyRule(RulePass {
+                after: last.id,
+                ..pass
+            });
+            events.push(StateChangeEvent::DeadlineStored(rest.at(self.stamp.time)));
+        }
+        let mut group = before.clone();
+        set_version(&mut group, self.revision, self.stamp.clone());
+        let mut record = ChangeRecord {
+            reason: REASON.to_owned(),
+            ..ChangeRecord::between(Some(&before), &group)
+        };
+        let may_add = pass.may_promote || !is_privileged(view, &group.id)?;
+        let current = CurrentGroupMembers::of(view, &group.id)?;
+        let mut validator = NewGroupMemberValidator::of(view, group.id);
+        for person in objects
+            .iter()
+            .filter(|object| object.kind == ObjectKind::Person)
+        {
+            let membership = membership(group.id, person.id);
+            let matches = rule.matches(&person.attributes);
+            if matches && !may_add {
+                continue;
+            }
+            let is_member = current.contains(&membership)?;
+            if is_member && let Some(end) = view.membership_end(&group.id, &person.id)? {
+                record.ends.push(EndChange {
+                    member: person.id,
+                    before: Some(end),
+                    after: None,
+                });
+                events.push(StateChangeEvent::MembershipEndSet {
+                    membership,
+                    end: None,
+                });
+            }
+            if matches == is_member {
+                continue;
+            }
+            if matches {
+                match validator.check_member(&membership) {
+                    Err(ExecutionError::Rejected(_)) => continue,
+                    checked => checked?,
+                }
+            }
+            current.settle(&membership, &mut events)?;
+            events.push(member_event(membership, matches));
+            record.members.push(GroupMemberChange {
+                kind: person.kind,
+                member: person.id,
+                added: matches,
+            });
+        }
+        if record.members.is_empty() && record.ends.is_empty() {
+            return Ok(self.directory_result(None, events));
+        }
+        events.push(StateChangeEvent::ObjectStored(group.clone()));
+        Ok(Execution::object(group, record, events))
+    }
+}
+
+fn ruled_group<V: StateView>(
+    view: &V,
+    id: &ObjectId,
+) -> Result<Option<(DirectoryObject, MemberRule)>, V::Error> {
+    let group = view.object(id)?;
+    let rule = group
+        .as_ref()
+        .and_then(|group| MemberRule::of_group(view.schema(), group));
+    Ok(group.zip(rule))
+}
+
+fn is_operator<V: StateView>(view: &V, principal: &Principal) -> Result<bool, V::Error> {
+    Ok(match principal.account() {
+        Some(account) => roles_of(view, &account)?.contains(&Role::Operator),
+        None => matches!(principal, Principal::Operator(_)),
+    })
+}
+
+fn membership(group: ObjectId, member: ObjectId) -> GroupMembership {
+    GroupMembership {
+        group,
+        kind: ObjectKind::Person,
+        member,
+    }
+}
+
+fn member_event(membership: GroupMembership, is_added: bool) -> StateChangeEvent {
+    if is_added {
+        StateChangeEvent::MemberAdded(membership)
+    } else {
+        StateChangeEvent::MemberRemoved(membership)
+    }
+}
+
+fn refuse<T, V: StateView>(view: &V, violation: SchemaViolation) -> Checked<T, V> {
+    reject(Rejection::SchemaViolation {
+        attribute: view.schema().name(MEMBER_RULE),
+        violation,
+    })
+}

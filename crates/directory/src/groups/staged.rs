@@ -1,0 +1,447 @@
+//! Staged changes: changes of more members of a group than one command may write.
+//!
+//! Several commands store the accounts to add and to remove as *staged members*, which have no effect yet. One command
+//! commits them, together with the rest of the group's change. From then on they override the stored memberships, so
+//! readers see the whole change at once. Further commands *settle* them: they move them into the stored memberships,
+//! and record them in the history.
+//!
+//! Only accounts are staged. Groups are added and removed by the commit, because they have to be checked for cycles.
+
+use crate::{
+    engine::{
+        command::{GroupMemberEdits, HashChange, ObjectSelector, Operation},
+        event::StateChangeEvent,
+        execute::{Execution, ExecutionError, OperationExecution, RuleResult, find, reject},
+        rejection::Rejection,
+        view::StateView,
+    },
+    groups::{
+        members::{
+            GroupMemberChanges, GroupMembership, NewGroupMemberValidator, check_is_group,
+            requested_memberships, set_version,
+        },
+        ruled_groups::check_agrees,
+        timed_members::EndChange,
+    },
+    history::{
+        change_record::{ChangeRecord, GroupMemberChange},
+        recorded::HistoryRecord,
+    },
+    model::{
+        ChangeMetadata, Revision,
+        edit::AttributeEdit,
+        filter::MemberRule,
+        id::ObjectId,
+        object::{DirectoryObject, ObjectKind},
+    },
+    permissions::Action,
+};
+
+/// Maximum number of staged changes at one time. Every lookup of an account's groups reads them all.
+const STAGED_CHANGES_MAX: usize = 16;
+
+/// Id of a staged change. A server generated it at random.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct StagedChangeId(pub u64);
+
+/// A change of one group's members that takes several commands.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct StagedChange {
+    /// Id of the staged change.
+    pub id: StagedChangeId,
+    /// Id of the group. Before the commit, the group need not exist.
+    pub group: ObjectId,
+    /// Time, author and client address of the last command that staged members or committed them.
+    pub stamp: ChangeMetadata,
+    /// Whether the staged members have an effect, or can still get one.
+    pub phase: StagedChangePhase,
+}
+
+/// Progress of a staged change.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum StagedChangePhase {
+    /// The change can get more members, and can be committed.
+    Open {
+        /// Number of commands that have staged members.
+        steps: u32,
+    },
+    /// The staged members override the stored memberships. The group exists, and has no other committed change.
+    Committed,
+    /// The change will never be committed, and its members are being removed.
+    Abandoned,
+}
+
+/// Position of a command in a staged change. A command is refused unless all earlier steps are still stored, so that a
+/// part of a change is never committed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct StagedChangeStep {
+    /// Id of the staged change.
+    pub change: StagedChangeId,
+    /// Id of the group whose members change.
+    pub group: ObjectId,
+    /// Number of commands that have staged members before this one.
+    pub earlier_steps: u32,
+}
+
+/// The last part of a staged change, which makes all of it effective.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct StagedChangeCommit {
+    /// The staged change to commit.
+    pub step: StagedChangeStep,
+    /// Whether the commit creates the group. Otherwise it changes an existing one.
+    pub creates_group: bool,
+    /// Refuse the commit unless the existing group has this version; `None` accepts any version.
+    pub expected_version: Option<Revision>,
+    /// Changes of the group's attributes.
+    pub edits: Vec<AttributeEdit>,
+    /// Members that were not staged, because they are groups.
+    pub subgroups: GroupMemberEdits,
+}
+
+impl StagedChangeCommit {
+    /// The creation or change of the group, without the staged members.
+    pub fn operation(&self) -> Operation {
+        if self.creates_group {
+            Operation::Create {
+                id: self.step.group,
+                kind: ObjectKind::Group,
+                edits: self.edits.clone(),
+                verifier: None,
+                members: self.subgroups.add.clone(),
+            }
+        } else {
+            Operation::Change {
+                target: ObjectSelector::GroupId(self.step.group),
+                expected_version: self.expected_version,
+                edits: self.edits.clone(),
+                verifier: HashChange::Keep,
+                members: Some(self.subgroups.clone()),
+            }
+        }
+    }
+}
+
+impl<V: StateView> OperationExecution<'_, V> {
+    /// Checks accounts that a group gets and loses, and stores those whose membership would change.
+    pub(crate) fn stage_members(
+        self,
+        step: &StagedChangeStep,
+        members: &GroupMemberEdits,
+    ) -> RuleResult<V> {
+        let (view, change, group) = (self.view, step.change, step.group);
+        match view.object(&group)? {
+            Some(group) => {
+                self.check_rights(Action::ChangeMembers(&group))?;
+                check_is_group(&group)?;
+            }
+            None => {
+                self.check_rights(Action::Create(ObjectKind::Group, &[]))?;
+                // A deleted group seems to have no members, so their removal would be lost if it is restored.
+                if view.tombstone(&group)?.is_some() {
+                    let object = ObjectSelector::GroupId(group);
+                    return reject(Rejection::NotFound { object });
+                }
+            }
+        }
+        let all = view.staged_changes()?;
+        let is_new = step.earlier_steps == 0 && all.iter().all(|it| it.id != change);
+        if !is_new {
+            check_open(&all, step)?;
+        } else if all.len() >= STAGED_CHANGES_MAX {
+            return reject(Rejection::StagingFailed { group });
+        }
+        let mut events = vec![StateChangeEvent::StagedChangeStored(StagedChange {
+            id: change,
+            group,
+            stamp: self.stamp.clone(),
+            phase: StagedChangePhase::Open {
+                steps: step.earlier_steps.saturating_add(1),
+            },
+        })];
+        let current = CurrentGroupMembers::of(view, &group)?;
+        let mut check = NewGroupMemberValidator::of(view, group);
+        let rule = view
+            .object(&group)?
+            .and_then(|group| MemberRule::of_group(view.schema(), &group));
+        for (membership, added) in
+            requested_memberships(view, group, &members.add, &members.remove)?
+        {
+            let GroupMembership { kind, member, .. } = membership;
+            if !kind.is_account() {
+                return reject(Rejection::WrongKind {
+                    id: member,
+                    expected: ObjectKind::Person,
+                    actual: kind,
+                });
+            }
+            if current.contains(&membership)? == added {
+                // A later step overrides an earlier one.
+                let staged = view.staged_member(change, kind, &member)?;
+                events.extend(
+                    staged.map(|member| StateChangeEvent::StagedMemberRemoved { change, member }),
+                );
+                continue;
+            }
+            check_agrees(view, rule.as_ref(), &membership, added, false)?;
+            if added {
+                check.check_member(&membership)?;
+            }
+            let member = GroupMemberChange {
+                kind,
+                member,
+                added,
+            };
+            events.push(StateChangeEvent::StagedMemberStored { change, member });
+        }
+        Ok(self.directory_result(None, events))
+    }
+
+    /// Creates or changes a group, makes its staged members effective, and settles the first ones.
+    pub(crate) fn commit_staged(self, commit: &StagedChangeCommit) -> RuleResult<V> {
+        let (view, StagedChangeStep { change, group, .. }) = (self.view, commit.step);
+        let executed = OperationExecution {
+            stamp: self.stamp.clone(),
+            ..self
+        }
+        .execute(&commit.operation())?;
+        check_open(&view.staged_changes()?, &commit.step)?;
+        CurrentGroupMembers::of(view, &group)?.check_settled()?;
+        let committed = StagedChange {
+            id: change,
+            group,
+            stamp: self.stamp.clone(),
+            phase: StagedChangePhase::Committed,
+        };
+        let (settled, are_left) = self.remove_next_members(&committed)?;
+        // Readers already see the members that are still staged, so the group needs a new version for them too.
+        let is_changed = are_left || !settled.changes.is_empty();
+        Ok(self.with_settled(executed, settled, is_changed))
+    }
+
+    /// Processes the next members of a staged change. If it is committed, they move into the stored memberships.
+    /// Otherwise they are discarded, and the change can no longer be committed.
+    pub(crate) fn finish_staged(mut self, id: StagedChangeId) -> RuleResult<V> {
+        let mut all = self.view.staged_changes()?.into_iter();
+        let Some(mut change) = all.find(|it| it.id == id) else {
+            return Ok(self.directory_result(None, Vec::new()));
+        };
+        if change.phase != StagedChangePhase::Committed {
+            change.phase = StagedChangePhase::Abandoned;
+            let (removed, _) = self.remove_next_members(&change)?;
+            return Ok(self.directory_result(None, removed.events));
+        }
+        let group = find(self.view, &ObjectSelector::GroupId(change.group))?;
+        let (settled, _) = self.remove_next_members(&change)?;
+        // The history names the client who asked for the change, not the server that settles it.
+        self.stamp = ChangeMetadata {
+            time: self.stamp.time,
+            ..change.stamp
+        };
+        let is_changed = !settled.changes.is_empty();
+        Ok(self.with_settled(Execution::unchanged(group), settled, is_changed))
+    }
+
+    /// Removes one step of staged members, and settles them if the change is committed. Stores the change if members
+    /// are left, and removes it otherwise. Also returns whether members are left.
+    fn remove_next_members(
+        &self,
+        change: &StagedChange,
+    ) -> Result<(GroupMemberChanges, bool), V::Error> {
+        let step = self.retention.settled_members_max;
+        let members = self.view.staged_members(change.id, step + 1)?;
+        let are_left = members.len() > step;
+        let mut removed = GroupMemberChanges::default();
+        for member in members.into_iter().take(step) {
+            let has_effect = remove_staged_member(self.view, change, member, &mut removed.events)?;
+            removed.changes.extend(has_effect.then_some(member));
+            let before = self.view.membership_end(&change.group, &member.member)?;
+            if has_effect && !member.added && before.is_some() {
+                let (member, after) = (member.member, None);
+                removed.ends.push(EndChange {
+                    member,
+                    before,
+                    after,
+                });
+            }
+        }
+        removed.events.push(if are_left {
+            StateChangeEvent::StagedChangeStored(change.clone())
+        } else {
+            StateChangeEvent::StagedChangeRemoved { change: change.id }
+        });
+        Ok((removed, are_left))
+    }
+
+    /// Adds settled members to the result of an operation on their group. With `is_changed`, the group gets a new
+    /// version and a history record even if the operation itself changed nothing.
+    fn with_settled(
+        self,
+        mut executed: Execution,
+        settled: GroupMemberChanges,
+        is_changed: bool,
+    ) -> Execution {
+        if let (true, None, Some((_, before))) = (is_changed, &executed.record, &executed.object) {
+            let mut after = before.clone();
+            set_version(&mut after, self.revision, self.stamp);
+            let record = ChangeRecord::between(Some(before), &after);
+            let events = vec![StateChangeEvent::ObjectStored(after.clone())];
+            executed = Execution::object(after, record, events);
+        }
+        if let Some(HistoryRecord::Object(record)) = executed.record.as_deref_mut() {
+            record.members.extend(settled.changes);
+            record.ends.extend(settled.ends);
+        }
+        executed.events.extend(settled.events);
+        executed
+    }
+}
+
+/// Refuses a step unless its change is open and has exactly the earlier steps.
+fn check_open<E>(all: &[StagedChange], step: &StagedChangeStep) -> Result<(), ExecutionError<E>> {
+    let open = StagedChangePhase::Open {
+        steps: step.earlier_steps,
+    };
+    let expected = (step.change, step.group, open);
+    if all.iter().any(|it| (it.id, it.group, it.phase) == expected) {
+        Ok(())
+    } else {
+        reject(Rejection::StagingFailed { group: step.group })
+    }
+}
+
+/// Adds the events that remove a staged member and, if its change is committed, settle it. Returns whether a stored
+/// membership changes.
+fn remove_staged_member<V: StateView>(
+    view: &V,
+    change: &StagedChange,
+    member: GroupMemberChange,
+    events: &mut Vec<StateChangeEvent>,
+) -> Result<bool, V::Error> {
+    events.push(StateChangeEvent::StagedMemberRemoved {
+        change: change.id,
+        member,
+    });
+    let membership = GroupMembership {
+        group: change.group,
+        kind: member.kind,
+        member: member.member,
+    };
+    // Another command may have added or removed the member between its staging and the commit.
+    if change.phase != StagedChangePhase::Committed || view.is_member(&membership)? == member.added
+    {
+        return Ok(false);
+    }
+    events.push(if member.added {
+        StateChangeEvent::MemberAdded(membership)
+    } else {
+        StateChangeEvent::MemberRemoved(membership)
+    });
+    if !member.added
+        && view
+            .membership_end(&change.group, &member.member)?
+            .is_some()
+    {
+        events.push(StateChangeEvent::MembershipEndSet {
+            membership,
+            end: None,
+        });
+    }
+    Ok(true)
+}
+
+/// Adds the events that must precede the deletion of an object: an account is removed from all staged changes, and
+/// settled in the committed ones. Returns the groups that it has left without a history record so far.
+///
+/// A group with a committed change cannot be deleted yet, because settling continues its history.
+pub(crate) fn prepare_deletion<V: StateView>(
+    view: &V,
+    object: &DirectoryObject,
+    events: &mut Vec<StateChangeEvent>,
+) -> Result<Vec<ObjectId>, ExecutionError<V::Error>> {
+    let mut left = Vec::new();
+    if !object.kind.is_account() {
+        CurrentGroupMembers::of(view, &object.id)?.check_settled()?;
+        return Ok(left);
+    }
+    for change in view.staged_changes()? {
+        if let Some(member) = view.staged_member(change.id, object.kind, &object.id)? {
+            let has_effect = remove_staged_member(view, &change, member, events)?;
+            left.extend((has_effect && !member.added).then_some(change.group));
+        }
+    }
+    Ok(left)
+}
+
+/// Whether a committed change has added or removed this object, which its history does not show yet.
+pub(crate) fn is_unsettled_member<V: StateView>(
+    view: &V,
+    object: &DirectoryObject,
+) -> Result<bool, V::Error> {
+    for change in view.staged_changes()? {
+        if change.phase == StagedChangePhase::Committed
+            && view
+                .staged_member(change.id, object.kind, &object.id)?
+                .is_some()
+        {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
+/// The direct members of one group as readers see them: the stored memberships, overridden by a committed change.
+pub(crate) struct CurrentGroupMembers<'v, V> {
+    view: &'v V,
+    committed: Option<StagedChange>,
+}
+
+impl<'v, V: StateView> CurrentGroupMembers<'v, V> {
+    pub(crate) fn of(view: &'v V, group: &ObjectId) -> Result<Self, V::Error> {
+        let mut all = view.staged_changes()?.into_iter();
+        let committed =
+            all.find(|it| it.group == *group && it.phase == StagedChangePhase::Committed);
+        Ok(Self { view, committed })
+    }
+
+    pub(crate) fn contains(&self, membership: &GroupMembership) -> Result<bool, V::Error> {
+        match self.staged(membership)? {
+            Some((_, member)) => Ok(member.added),
+            None => self.view.is_member(membership),
+        }
+    }
+
+    /// Adds the events that settle one member, if it is staged. They must precede another change of its membership.
+    pub(crate) fn settle(
+        &self,
+        membership: &GroupMembership,
+        events: &mut Vec<StateChangeEvent>,
+    ) -> Result<(), V::Error> {
+        if let Some((change, member)) = self.staged(membership)? {
+            remove_staged_member(self.view, change, member, events)?;
+        }
+        Ok(())
+    }
+
+    fn staged(
+        &self,
+        membership: &GroupMembership,
+    ) -> Result<Option<(&StagedChange, GroupMemberChange)>, V::Error> {
+        let Some(change) = &self.committed else {
+            return Ok(None);
+        };
+        let member = self
+            .view
+            .staged_member(change.id, membership.kind, &membership.member)?;
+        Ok(member.map(|member| (change, member)))
+    }
+
+    fn check_settled(&self) -> Result<(), ExecutionError<V::Error>> {
+        match &self.committed {
+            Some(StagedChange { id, group, .. }) => reject(Rejection::MembersNotSettled {
+                group: *group,
+                change: *id,
+            }),
+            None => Ok(()),
+        }
+    }
+}

@@ -1,0 +1,112 @@
+//! Suspended memberships: the accounts of a large group that was deleted.
+//!
+//! Ending every membership of a large group would take one command too long, and too much memory. So its deletion only
+//! marks the group. Its memberships stay stored, and `groups_of` leaves them out. Restoring the group removes the mark.
+//! Once the group can no longer be restored, each later command removes a few of them.
+
+use crate::{
+    engine::{event::StateChangeEvent, level::FeatureLevel, view::StateView},
+    groups::members::GroupMembership,
+    model::{
+        id::ObjectId,
+        object::{DirectoryObject, ObjectKind},
+    },
+};
+
+/// Maximum number of suspended memberships that one command removes besides its own work. It is small, because
+/// hundreds of commands may share one transaction.
+const REMOVED_MAX: usize = 16;
+
+/// Whether the deletion of an object suspends memberships: it is a group with more than `accounts_max` accounts as
+/// direct members.
+pub(crate) fn is_large_group<V: StateView>(
+    view: &V,
+    object: &DirectoryObject,
+    accounts_max: usize,
+) -> Result<bool, V::Error> {
+    if object.kind != ObjectKind::Group || view.level()? < FeatureLevel::SUSPENDED_MEMBERSHIPS {
+        return Ok(false);
+    }
+    let accounts = first_accounts(view, object.id, accounts_max.saturating_add(1))?;
+    Ok(accounts.len() > accounts_max)
+}
+
+/// The suspended memberships of an account.
+pub(crate) fn suspended_memberships<V: StateView>(
+    view: &V,
+    account: &DirectoryObject,
+) -> Result<Vec<GroupMembership>, V::Error> {
+    let mut found = Vec::new();
+    for group in view.suspended_groups()? {
+        let (kind, member) = (account.kind, account.id);
+        let membership = GroupMembership {
+            group,
+            kind,
+            member,
+        };
+        if view.is_member(&membership)? {
+            found.push(membership);
+        }
+    }
+    Ok(found)
+}
+
+/// The events that give a restored account a suspended membership in a group that is still deleted. `None` if the group
+/// is small: it has no suspended memberships, and fewer than `former_max` former ones.
+pub(crate) fn rejoin_large_group<V: StateView>(
+    view: &V,
+    membership: GroupMembership,
+    former_max: usize,
+) -> Result<Option<Vec<StateChangeEvent>>, V::Error> {
+    if !membership.kind.is_account() || view.level()? < FeatureLevel::SUSPENDED_MEMBERSHIPS {
+        return Ok(None);
+    }
+    let (group, added) = (membership.group, StateChangeEvent::MemberAdded(membership));
+    if view.suspended_groups()?.contains(&group) {
+        return Ok(Some(vec![added]));
+    }
+    let has_grown = view.former_memberships(&group)?.len() >= former_max;
+    Ok(has_grown.then(|| vec![StateChangeEvent::MembershipsSuspended { group }, added]))
+}
+
+/// Adds events that remove some suspended memberships of a group that can no longer be restored, and the group's mark
+/// with the last ones.
+pub(crate) fn remove_unrestorable<V: StateView>(
+    view: &V,
+    events: &mut Vec<StateChangeEvent>,
+) -> Result<(), V::Error> {
+    for group in view.suspended_groups()? {
+        if view.tombstone(&group)?.is_some() {
+            continue;
+        }
+        let memberships = first_accounts(view, group, REMOVED_MAX)?;
+        let are_last = memberships.len() < REMOVED_MAX;
+        for removal in memberships.into_iter().map(StateChangeEvent::MemberRemoved) {
+            // The command itself removes the membership if it deletes the account.
+            if !events.contains(&removal) {
+                events.push(removal);
+            }
+        }
+        events.extend(are_last.then_some(StateChangeEvent::SuspensionEnded { group }));
+        break;
+    }
+    Ok(())
+}
+
+/// The first memberships of accounts in a group, at most `limit`.
+fn first_accounts<V: StateView>(
+    view: &V,
+    group: ObjectId,
+    limit: usize,
+) -> Result<Vec<GroupMembership>, V::Error> {
+    let mut found = Vec::new();
+    for &kind in ObjectKind::ACCOUNTS {
+        let members = view.members(&group, kind, limit - found.len())?.into_iter();
+        found.extend(members.map(|member| GroupMembership {
+            group,
+            kind,
+            member,
+        }));
+    }
+    Ok(found)
+}

@@ -1,0 +1,308 @@
+//! Memberships that end, and groups that people may join for a while.
+//!
+//! **Invariant:** only [`TimedMembers`] without a duration makes a membership with an end permanent. Adding the member
+//! again keeps the end. So does a deletion of either side: at that time, the membership that a restore would add is removed.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::{
+    apps::access::Memberships,
+    authentication::{
+        factor::{LoginMethod, has_confirmed_factor},
+        token::TokenPurpose,
+    },
+    engine::{
+        command::{GroupMemberEdits, ObjectSelector, Principal},
+        event::StateChangeEvent,
+        execute::{
+            Execution, OperationExecution, RequestedObjectChanges, RuleResult, change,
+            check_version, find, reject,
+        },
+        level::FeatureLevel,
+        rejection::Rejection,
+        view::{ObjectView, StateView},
+    },
+    groups::{
+        delegation::Term,
+        members::{GroupMembership, all_groups_of},
+    },
+    history::recorded::HistoryRecord,
+    model::{
+        Revision, Time,
+        id::ObjectId,
+        object::DirectoryObject,
+        schema::{LONGEST_MEMBERSHIP, MAY_JOIN},
+        syntax::{AttributeSyntax, ValueError, referenced, token_lifetime_ms},
+    },
+    permissions::{Action, Role},
+    site::settings::DirectorySetting,
+};
+
+/// Maximum length of the reason for a membership, in bytes.
+pub(crate) const REASON_BYTES_MAX: usize = 256;
+/// Longest membership that people can give themselves in a group without `longest_membership`, in ms.
+const DEFAULT_LONGEST_MS: u64 = 60 * 60 * 1_000;
+
+/// Members that a group gets for a time. Those that it has already get the new end.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct TimedMembers {
+    /// The group to change.
+    pub group: ObjectSelector,
+    /// Refuse the change unless the group has this version; `None` accepts any version.
+    pub expected_version: Option<Revision>,
+    /// Accounts and groups.
+    pub members: Vec<ObjectSelector>,
+    /// Time from the command to the end, in ms. `None` makes the memberships permanent.
+    pub duration_ms: Option<u64>,
+    /// Text for the history. It may be empty.
+    pub reason: String,
+}
+
+/// A person's request to be a member of a group for a while.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Joining {
+    /// A group whose `may_join` names one of the person's groups.
+    pub group: ObjectId,
+    /// Time from the command to the end, in ms. It is shortened to [`latest_end`]. With 0, the person leaves early.
+    pub duration_ms: u64,
+    /// Text for the history.
+    pub reason: String,
+}
+
+/// The end of a membership before and after a change. It is `None` for a permanent member, and for no member.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct EndChange {
+    /// The account or group whose membership it is.
+    pub member: ObjectId,
+    /// The end before the change.
+    pub before: Option<Time>,
+    /// The end after the change.
+    pub after: Option<Time>,
+}
+
+/// Parses the reason for a membership: one line, which may be empty.
+pub fn parse_reason(text: &str) -> Result<String, ValueError> {
+    if text.trim().is_empty() {
+        return Ok(String::new());
+    }
+    let line = AttributeSyntax::Line {
+        bytes_max: REASON_BYTES_MAX,
+    };
+    Ok(line.parse(text)?.to_string())
+}
+
+/// A group that contains an object, by the path that lasts longest.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Reach {
+    pub(crate) group: ObjectId,
+    /// The direct member of the group on that path: the object, or another group.
+    pub(crate) member: ObjectId,
+    pub(crate) until: Time,
+}
+
+/// All groups that contain an object at this time, the nearest first. Below feature level 14, a membership counts until the
+/// leader has removed it.
+pub(crate) fn reached_groups<V: Memberships>(
+    view: &V,
+    object: &ObjectId,
+    now: Time,
+) -> Result<Vec<Reach>, V::Error> {
+    let has_ends = view.has_ends()?;
+    let mut memberships = Vec::new();
+    let order = all_groups_of(object, |&member| {
+        let mut groups = Vec::new();
+        for group in view.groups_of(&member)? {
+            let end = if has_ends {
+                view.end(&group, &member)?
+            } else {
+                None
+            };
+            let until = end.unwrap_or(Time::NEVER);
+            if now < until || view.level()? < FeatureLevel::STATED_ACCESS {
+                groups.push(group);
+                memberships.push(Reach {
+                    group,
+                    member,
+                    until,
+                });
+            }
+        }
+        Ok(groups)
+    })?;
+    // A member comes before its groups, but a longer path to it may be found later.
+    let mut best = BTreeMap::<ObjectId, Reach>::new();
+    let mut is_improved = true;
+    while std::mem::take(&mut is_improved) {
+        for mut reach in memberships.iter().copied() {
+            if let Some(inner) = best.get(&reach.member) {
+                reach.until = reach.until.min(inner.until);
+            }
+            if best
+                .get(&reach.group)
+                .is_none_or(|known| known.until < reach.until)
+            {
+                is_improved |= best.insert(reach.group, reach).is_some();
+            }
+        }
+    }
+    Ok(order.iter().map(|group| best[group]).collect())
+}
+
+/// The latest end of a membership that a person may give themselves now; `None` if they may not join the group. It is no
+/// later than the end of the membership that lets them join.
+pub fn latest_end<V: StateView>(
+    view: &V,
+    group: &DirectoryObject,
+    person: &ObjectId,
+    now: Time,
+) -> Result<Option<Time>, V::Error> {
+    let eligible: Vec<_> = group
+        .values(MAY_JOIN)
+        .iter()
+        .filter_map(referenced)
+        .collect();
+    let mut groups = reached_groups(view, person, now)?;
+    groups.retain(|reach| eligible.contains(&reach.group));
+    let until = groups.iter().map(|reach| reach.until).max();
+    let longest_ms =
+        token_lifetime_ms(group.text(LONGEST_MEMBERSHIP)).unwrap_or(DEFAULT_LONGEST_MS);
+    Ok(until
+        .filter(|it| *it > now)
+        .map(|it| it.min(now.after(longest_ms))))
+}
+
+/// Whether a login has used a second factor, and still counts as fresh.
+pub fn has_fresh_factor<O: ObjectView>(
+    objects: &O,
+    (logged_in, method): (Time, LoginMethod),
+    now: Time,
+) -> Result<bool, O::Error> {
+    Ok(method.used_factor()
+        && now < logged_in.after(objects.setting(DirectorySetting::FreshLogin)?))
+}
+
+impl<V: StateView> OperationExecution<'_, V> {
+    pub(crate) fn add_timed_members(self, timed: &TimedMembers) -> RuleResult<V> {
+        let group = find(self.view, &timed.group)?;
+        let members = GroupMemberEdits {
+            add: timed.members.clone(),
+            remove: Vec::new(),
+        };
+        if self.acts_as_owner(&group)? {
+            check_version(&group, timed.expected_version)?;
+            let term = timed.duration_ms.map_or(Term::Permanent, Term::For);
+            return self.change_as_owner(group, &members, term, &timed.reason);
+        }
+        self.check_rights(Action::ChangeMembers(&group))?;
+        check_version(&group, timed.expected_version)?;
+        let end = timed.duration_ms.map(|ms| self.stamp.time.after(ms));
+        let mut ends = BTreeMap::new();
+        for member in &timed.members {
+            ends.insert(find(self.view, member)?.id, end);
+        }
+        self.change_timed(group, &members, &ends, &timed.reason)
+    }
+
+    /// Adds the client to a group. A permanent membership stays permanent, and a longer one keeps its end.
+    pub(crate) fn join(self, joining: &Joining) -> RuleResult<V> {
+        let (view, now) = (self.view, self.stamp.time);
+        let Principal::Token { id, account } = self.principal else {
+            return reject(Rejection::OutOfScope { needed: None });
+        };
+        let named = ObjectSelector::AccountId(*account);
+        // Every valid session has this right on its own account.
+        self.check_rights(Action::RevokeTokens(&find(view, &named)?))?;
+        let Some(session) = view
+            .token(id)?
+            .filter(|it| it.purpose == TokenPurpose::Session)
+        else {
+            return reject(Rejection::OutOfScope { needed: None });
+        };
+        let group = view.object(&joining.group)?;
+        let latest = group.as_ref().map(|it| latest_end(view, it, account, now));
+        let (Some(latest), Some(group)) = (latest.transpose()?.flatten(), group) else {
+            let (attribute, role) = (None, Role::UserManager);
+            return reject(Rejection::NotPermitted { attribute, role });
+        };
+        let present = view.membership_end(&group.id, account)?;
+        if present.is_none() && view.groups_of(account)?.contains(&group.id) {
+            return Ok(Execution::unchanged(group));
+        }
+        let (mut members, mut ends) = (GroupMemberEdits::default(), BTreeMap::new());
+        if joining.duration_ms == 0 {
+            members.remove.push(named);
+        } else if has_fresh_factor(view, (session.created.time, session.login), now)?
+            && has_confirmed_factor(&view.tokens_at(account, None)?)
+        {
+            members.add.push(named);
+            ends.insert(
+                *account,
+                present.max(Some(latest.min(now.after(joining.duration_ms)))),
+            );
+        } else {
+            return reject(Rejection::SecondFactorNeeded { account: *account });
+        }
+        self.change_timed(group, &members, &ends, &joining.reason)
+    }
+
+    /// Ends memberships of a group whose time is over. The group or a member may be deleted.
+    pub(crate) fn end_memberships(
+        self,
+        group: ObjectId,
+        ended: &[GroupMembership],
+    ) -> RuleResult<V> {
+        let (view, existing) = (self.view, self.view.object(&group)?);
+        let of_group = BTreeSet::from_iter(view.former_memberships(&group)?);
+        let (mut events, mut members) = (Vec::new(), GroupMemberEdits::default());
+        for &membership in ended {
+            let GroupMembership { kind, member, .. } = membership;
+            events.push(StateChangeEvent::MembershipEndSet {
+                membership,
+                end: None,
+            });
+            if existing.is_some() && view.object(&member)?.is_some() {
+                members.remove.push(ObjectSelector::of(kind, member));
+            } else if of_group.contains(&membership) {
+                events.push(StateChangeEvent::FormerMembershipRemoved {
+                    gone: group,
+                    membership,
+                });
+            } else if view.former_memberships(&member)?.contains(&membership) {
+                events.push(StateChangeEvent::FormerMembershipRemoved {
+                    gone: member,
+                    membership,
+                });
+            } else if view.is_member(&membership)? {
+                // The membership is suspended.
+                events.push(StateChangeEvent::MemberRemoved(membership));
+            }
+        }
+        let mut executed = match existing {
+            Some(group) => {
+                self.change_timed(group, &members, &BTreeMap::new(), "the time is over")?
+            }
+            None => self.directory_result(None, Vec::new()),
+        };
+        executed.events.extend(events);
+        Ok(executed)
+    }
+
+    pub(crate) fn change_timed(
+        self,
+        group: DirectoryObject,
+        members: &GroupMemberEdits,
+        ends: &BTreeMap<ObjectId, Option<Time>>,
+        reason: &str,
+    ) -> RuleResult<V> {
+        let changes = RequestedObjectChanges {
+            members: Some(members),
+            ends,
+            ..RequestedObjectChanges::of_attributes(&[])
+        };
+        let mut executed = change(self.view, self.revision, self.stamp, group, &changes)?;
+        if let Some(HistoryRecord::Object(record)) = executed.record.as_deref_mut() {
+            reason[..reason.floor_char_boundary(REASON_BYTES_MAX)].clone_into(&mut record.reason);
+        }
+        Ok(executed)
+    }
+}

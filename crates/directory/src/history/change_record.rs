@@ -1,0 +1,322 @@
+//! Records of object changes: author, time, and the values before and after. They never contain a password or its hash.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::{
+    authentication::token::TokenEffect,
+    engine::event::ObjectChangeKind,
+    groups::timed_members::EndChange,
+    history::deleted::Tombstone,
+    model::{
+        ChangeAuthor, ChangeMetadata, ClientAddress, Revision,
+        id::ObjectId,
+        object::{DirectoryObject, ObjectKind},
+        schema::AttributeNumber,
+        value::AttributeValue,
+    },
+};
+
+/// Record of one change of an object, stored under the revision of the command that made the change. Commands that
+/// changed nothing have no record.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ChangeRecord {
+    /// Time, author and client address of the recorded change.
+    pub stamp: ChangeMetadata,
+    /// How the object changed: created, changed, deleted, restored or purged.
+    pub done: ObjectChangeKind,
+    /// Id of the changed object.
+    pub id: ObjectId,
+    /// Whether the changed object is a person, a service or a group.
+    pub kind: ObjectKind,
+    /// Login name or group name after the change; for a deletion, the name before it. Empty if the object was erased.
+    pub name: String,
+    /// Version of the object before the change. It is also the revision of the object's previous record, so these
+    /// fields link the whole history of an object.
+    pub previous: Option<Revision>,
+    /// Attributes of the object whose values changed.
+    pub attributes: BTreeMap<AttributeNumber, AttributeValuesChange>,
+    /// Whether the change set, removed or kept the object's password.
+    pub password: PasswordEffect,
+    /// Value of [`DirectoryObject::is_vouched`] before the change.
+    pub was_vouched: Option<bool>,
+    /// Members that were added to the group or removed from it.
+    pub members: Vec<GroupMemberChange>,
+    /// Members of the group whose membership got an end, another end, or had one.
+    pub ends: Vec<EndChange>,
+    /// The author's reason for a membership, or the deadline that caused the change. Usually it is empty.
+    pub reason: String,
+    /// Groups that this object left or joined: by its deletion, its restoration, or their rules.
+    pub groups: Vec<GroupWithChangedMembers>,
+    /// Services that got `open_to=groups`, because the changed group began or ceased to open them.
+    pub closed_apps: Vec<ClosedApp>,
+    /// Tokens of the account that were created or revoked. Tokens that ended because the account was deleted are not
+    /// included.
+    pub tokens: Vec<TokenEffect>,
+    /// For a deletion: time, author and client address of the object's creation and of its last change, so that the
+    /// object can be reconstructed.
+    pub origin: Option<Box<ObjectStamps>>,
+    /// Revision of the earlier change that this change undid; `None` for a change that is not a revert.
+    pub reverts: Option<Revision>,
+}
+
+/// Values of an attribute before and after a change.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct AttributeValuesChange {
+    /// Values of the attribute before the change; empty if the object did not have it.
+    pub before: Vec<AttributeValue>,
+    /// Values of the attribute after the change; empty if the object no longer has it.
+    pub after: Vec<AttributeValue>,
+}
+
+/// Effect of a change on an account's password, as the history records it. The record contains neither the password nor
+/// its hash.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum PasswordEffect {
+    /// The change did not affect the object's password.
+    Kept,
+    /// The change set or replaced the account's password.
+    Set {
+        /// Revision that set the previous password; `None` if the account had none.
+        before: Option<Revision>,
+    },
+    /// The change removed the account's password.
+    Removed {
+        /// Revision that set the removed password.
+        before: Revision,
+    },
+}
+
+/// A member that was added to a group or removed from it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct GroupMemberChange {
+    /// Whether the member is a person, a service or a group.
+    pub kind: ObjectKind,
+    /// Id of the member that was added or removed.
+    pub member: ObjectId,
+    /// Whether the member was added to the group. Otherwise it was removed.
+    pub added: bool,
+}
+
+/// A group whose members changed because one of them was deleted or restored, or began or ceased to match its rule.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct GroupWithChangedMembers {
+    /// Id of the group whose members changed.
+    pub group: ObjectId,
+    /// Version of the group before it lost or regained the member. Such a change gives the group a new version.
+    pub previous: Revision,
+    /// Whether the group's rule has added the member.
+    pub joined_by_rule: bool,
+}
+
+/// A service that got `open_to=groups`, and a new version, by the change of a group.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ClosedApp {
+    /// Id of the service.
+    pub app: ObjectId,
+    /// Its version before the change.
+    pub previous: Revision,
+    /// Its values of `open_to` before the change.
+    pub before: Vec<AttributeValue>,
+}
+
+/// Creation and last change of an object that was deleted.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ObjectStamps {
+    /// Time, author and client address of the object's creation.
+    pub created: ChangeMetadata,
+    /// Time, author and client address of the object's last change before its deletion.
+    pub changed: ChangeMetadata,
+}
+
+impl ChangeRecord {
+    /// Record of a change of an object, without names, values or other details.
+    fn bare(stamp: ChangeMetadata, done: ObjectChangeKind, object: &DirectoryObject) -> Self {
+        Self {
+            stamp,
+            done,
+            id: object.id,
+            kind: object.kind,
+            name: String::new(),
+            previous: None,
+            attributes: BTreeMap::new(),
+            password: PasswordEffect::Kept,
+            was_vouched: None,
+            members: Vec::new(),
+            ends: Vec::new(),
+            reason: String::new(),
+            groups: Vec::new(),
+            closed_apps: Vec::new(),
+            tokens: Vec::new(),
+            origin: None,
+            reverts: None,
+        }
+    }
+
+    /// Record of a change that turned the object `before` into `after`. `before` is `None` for a new object.
+    pub(crate) fn between(before: Option<&DirectoryObject>, after: &DirectoryObject) -> Self {
+        let password_before = before.and_then(|object| object.password_version);
+        let done = match before {
+            Some(_) => ObjectChangeKind::Changed,
+            None => ObjectChangeKind::Created,
+        };
+        Self {
+            name: after.name().to_owned(),
+            previous: before.map(|object| object.version),
+            attributes: difference(before, Some(after)),
+            password: match (password_before, after.password_version) {
+                (before, Some(after)) if before != Some(after) => PasswordEffect::Set { before },
+                (Some(before), None) => PasswordEffect::Removed { before },
+                (_, _) => PasswordEffect::Kept,
+            },
+            was_vouched: before.and_then(|object| object.is_vouched),
+            ..Self::bare(after.changed.clone(), done, after)
+        }
+    }
+
+    /// Record of the deletion of an object.
+    pub(crate) fn of_deletion(
+        stamp: ChangeMetadata,
+        object: &DirectoryObject,
+        groups: Vec<GroupWithChangedMembers>,
+    ) -> Self {
+        Self {
+            name: object.name().to_owned(),
+            previous: Some(object.version),
+            attributes: difference(Some(object), None),
+            password: match object.password_version {
+                Some(before) => PasswordEffect::Removed { before },
+                None => PasswordEffect::Kept,
+            },
+            groups,
+            origin: Some(Box::new(ObjectStamps {
+                created: object.created.clone(),
+                changed: object.changed.clone(),
+            })),
+            was_vouched: object.is_vouched,
+            ..Self::bare(stamp, ObjectChangeKind::Deleted, object)
+        }
+    }
+
+    /// Record of the purge of a deleted object. It contains no names or values.
+    pub(crate) fn of_purge(stamp: ChangeMetadata, tombstone: &Tombstone) -> Self {
+        Self {
+            previous: Some(tombstone.revision),
+            ..Self::bare(stamp, ObjectChangeKind::Purged, &tombstone.object)
+        }
+    }
+
+    /// Version that the object with this id had before the recorded change; `None` if the change created the object or
+    /// did not concern it.
+    pub fn previous_of(&self, id: &ObjectId) -> Option<Revision> {
+        if *id == self.id {
+            return self.previous;
+        }
+        let mut groups = self.groups.iter();
+        let left = groups.find(|left| left.group == *id);
+        left.map(|left| left.previous)
+            .or_else(|| Some(self.closed_app(id)?.previous))
+    }
+
+    /// The groups that the changed object has joined (`true`) or left: by its deletion, its restoration, or their rules.
+    pub fn own_memberships(&self) -> impl Iterator<Item = (ObjectId, bool)> {
+        let is_restored = self.done == ObjectChangeKind::Restored;
+        self.groups
+            .iter()
+            .map(move |change| (change.group, is_restored || change.joined_by_rule))
+    }
+
+    pub(crate) fn closed_app(&self, id: &ObjectId) -> Option<&ClosedApp> {
+        self.closed_apps.iter().find(|closed| closed.app == *id)
+    }
+
+    /// Whether the recorded change gave the object with this id a new version. It also gives one to groups that lost or
+    /// regained the object as a member, and to apps that it closed.
+    pub fn changed(&self, id: &ObjectId) -> bool {
+        *id == self.id || self.previous_of(id).is_some()
+    }
+
+    /// Objects whose history lists this change although it gave them no new version: members that were added or
+    /// removed, and a deleted or purged object.
+    pub fn mentions(&self) -> impl Iterator<Item = ObjectId> {
+        let members = self.members.iter().map(|change| change.member);
+        let ends = matches!(
+            self.done,
+            ObjectChangeKind::Deleted | ObjectChangeKind::Purged
+        );
+        members
+            .chain(self.with_other_end())
+            .chain(ends.then_some(self.id))
+    }
+
+    /// Members that were neither added nor removed, but got another end.
+    pub fn with_other_end(&self) -> BTreeSet<ObjectId> {
+        let mut members: BTreeSet<_> = self.ends.iter().map(|it| it.member).collect();
+        for change in &self.members {
+            members.remove(&change.member);
+        }
+        members
+    }
+
+    /// Approximate size of the history record on disk, in bytes. All servers must compute the same number, because the
+    /// size limit of the history depends on it.
+    pub fn bytes(&self) -> u64 {
+        let of_value = |value: &AttributeValue| match value {
+            AttributeValue::Text(text) => 4 + text.len(),
+            AttributeValue::Number(_) => 8,
+        };
+        let attributes = self.attributes.values().flat_map(|change| {
+            let values = change.before.iter().chain(&change.after);
+            values.map(of_value).chain([8])
+        });
+        let members = 24 * (self.members.len() * 2 + self.groups.len() + self.closed_apps.len());
+        let origin = self.origin.as_ref().map_or(0, |_| 96);
+        let tokens = self.tokens.iter().map(|it| 16 + it.label.as_str().len());
+        let timed = 40 * self.ends.len() + self.reason.len();
+        let of_others = members + tokens.sum::<usize>() + origin + timed;
+        let bytes = 96 + self.name.len() + attributes.sum::<usize>() + of_others;
+        bytes as u64
+    }
+
+    /// A copy of the history record without names and values, for an object that was erased. Time and kind of the
+    /// change remain. If the object itself was the author, its network address is removed too.
+    #[must_use]
+    pub fn redacted(&self) -> Self {
+        let mut stamp = self.stamp.clone();
+        if stamp.actor == ChangeAuthor::Account(self.id) {
+            stamp.client = ClientAddress::unknown();
+        }
+        Self {
+            stamp,
+            name: String::new(),
+            attributes: BTreeMap::new(),
+            tokens: Vec::new(),
+            origin: None,
+            reason: String::new(),
+            ..self.clone()
+        }
+    }
+
+    /// Whether names and values were removed from this history record.
+    pub fn is_redacted(&self) -> bool {
+        self.name.is_empty()
+    }
+}
+
+/// The attributes whose values differ between two versions of an object.
+fn difference(
+    before: Option<&DirectoryObject>,
+    after: Option<&DirectoryObject>,
+) -> BTreeMap<AttributeNumber, AttributeValuesChange> {
+    let mut changes: BTreeMap<AttributeNumber, AttributeValuesChange> = BTreeMap::new();
+    for (number, values) in before.iter().flat_map(|object| &object.attributes) {
+        if after.is_none_or(|object| object.values(*number) != values.as_slice()) {
+            changes.entry(*number).or_default().before = values.clone();
+        }
+    }
+    for (number, values) in after.iter().flat_map(|object| &object.attributes) {
+        if before.is_none_or(|object| object.values(*number) != values.as_slice()) {
+            changes.entry(*number).or_default().after = values.clone();
+        }
+    }
+    changes
+}

@@ -1,0 +1,510 @@
+//! Deleted objects and former login names.
+//!
+//! A deleted object leaves a tombstone for a limited time. Until the tombstone expires, no other object can get the
+//! unique values of the deleted one, and the object can be restored with its id, password, groups and POSIX number. An
+//! operator can erase it earlier. A login name that an account gives up also stays reserved for that account for a
+//! limited time, so that a new owner is not mistaken for the former one. The times in commands measure both periods,
+//! and later commands remove expired tombstones and reservations.
+
+use crate::{
+    apps::client,
+    engine::{
+        event::{ObjectChangeKind, ObjectChangeSummary, StateChangeEvent},
+        execute::{Execution, ExecutionError, OperationExecution, RuleResult, reject},
+        level::FeatureLevel,
+        planted::{PlantedBug, is_planted},
+        rejection::Rejection,
+        view::StateView,
+    },
+    groups::{
+        members::{
+            AddedGroupMemberships, DirectoryLimit, NewGroupMemberValidator, check_limit,
+            set_version,
+        },
+        suspended::rejoin_large_group,
+    },
+    history::{
+        change_record::{ChangeRecord, GroupWithChangedMembers},
+        recorded::DirectoryWideChange,
+        redaction::begin_redaction,
+        retention::Retention,
+        versions::placeholder_object,
+    },
+    model::{
+        ChangeMetadata, Revision, StoredHash, Time,
+        id::ObjectId,
+        name::LoginName,
+        object::{DirectoryObject, ObjectKind, UniqueValueKey},
+        schema::{DORMANCY_DEADLINE, LOGIN_NAME, MEMBER_RULE, SECOND_FACTORS},
+        spelling::aliases,
+    },
+    site::settings::DirectorySetting,
+};
+
+/// The data that is stored of a deleted object, so that it can be restored.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Tombstone {
+    /// The object as it was before its deletion.
+    pub object: DirectoryObject,
+    /// Password hash of the deleted account; a restored account gets it back.
+    pub verifier: Option<StoredHash>,
+    /// Time, author and client address of the deletion.
+    pub deleted: ChangeMetadata,
+    /// Revision of the command that deleted the object.
+    pub revision: Revision,
+    /// Time until which the deleted object can be restored.
+    pub until: Time,
+}
+
+/// A login name that is reserved for the account that had it last.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct LoginNameReservation {
+    /// Id of the account that had the login name last. The account may have been deleted.
+    pub owner: ObjectId,
+    /// The reserved login name, as a key of the index of unique values.
+    pub key: UniqueValueKey,
+}
+
+/// A tombstone of a deleted object or a reservation of a login name, with the time at which it expires.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct Expiry {
+    /// Time at which the tombstone or the reservation expires.
+    pub time: Time,
+    /// The tombstone or the login name reservation that expires.
+    pub item: ExpiringItem,
+}
+
+/// Stored data that expires: the tombstone of a deleted object or the reservation of a login name.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum ExpiringItem {
+    /// The tombstone of the object with this id.
+    Tombstone(ObjectId),
+    /// The reservation of a former login name.
+    Reservation(LoginNameReservation),
+}
+
+/// Maximum number of expired tombstones and reservations that one command removes, so that no command is slow. A
+/// maximum of one would never reduce a backlog.
+const ENDED_MAX: usize = 2;
+
+/// Creates the tombstone of an object that is being deleted. `None` if the directory keeps no deleted objects.
+pub(crate) fn tombstone<V: StateView>(
+    view: &V,
+    revision: Revision,
+    stamp: &ChangeMetadata,
+    object: &DirectoryObject,
+) -> Result<Option<Tombstone>, V::Error> {
+    let kept_ms = if view.level()? < FeatureLevel::TOMBSTONES {
+        0
+    } else {
+        view.setting(DirectorySetting::Tombstones)?
+    };
+    if kept_ms == 0 {
+        return Ok(None);
+    }
+    let verifier = match object.password_version {
+        Some(_) => view.verifier(&object.id)?,
+        None => None,
+    };
+    Ok(Some(Tombstone {
+        object: object.clone(),
+        verifier,
+        deleted: stamp.clone(),
+        revision,
+        until: Time(stamp.time.0.saturating_add(kept_ms)),
+    }))
+}
+
+/// Events that free the unique values of an object that can no longer be restored. Its login name stays reserved for a
+/// period that began with the deletion.
+pub(crate) fn free_unique_values<V: StateView>(
+    view: &V,
+    now: Time,
+    deleted: Time,
+    object: &DirectoryObject,
+) -> Result<Vec<StateChangeEvent>, V::Error> {
+    let schema = view.schema();
+    let mut events = Vec::new();
+    for (key, _) in object.unique_keys(schema) {
+        if key.is_never_reused(schema) {
+            continue;
+        }
+        let reserved_until = reserved_until(view, &key, deleted)?.filter(|until| *until > now);
+        events.push(match reserved_until {
+            Some(until) => StateChangeEvent::NameReserved {
+                reserved: LoginNameReservation {
+                    owner: object.id,
+                    key,
+                },
+                until,
+            },
+            None => StateChangeEvent::UniqueValueFreed { key },
+        });
+    }
+    Ok(events)
+}
+
+/// Time until which a unique value stays reserved that an object gave up at `since`; `None` if the value is free at
+/// once.
+fn reserved_until<V: StateView>(
+    view: &V,
+    key: &UniqueValueKey,
+    since: Time,
+) -> Result<Option<Time>, V::Error> {
+    if key.attribute != LOGIN_NAME || view.level()? < FeatureLevel::TOMBSTONES {
+        return Ok(None);
+    }
+    let ms = view.setting(DirectorySetting::ReservedNames)?;
+    Ok((ms > 0).then(|| Time(since.0.saturating_add(ms))))
+}
+
+/// The event that frees or reserves a unique value that an existing object gives up. `taken_back` is the number of
+/// reserved names that the same change assigns to the object again; they do not count towards the limit of reserved
+/// names.
+pub(crate) fn free_or_reserve<V: StateView>(
+    view: &V,
+    now: Time,
+    object: &DirectoryObject,
+    key: UniqueValueKey,
+    taken_back: usize,
+) -> Result<StateChangeEvent, ExecutionError<V::Error>> {
+    let Some(until) = reserved_until(view, &key, now)? else {
+        return Ok(StateChangeEvent::UniqueValueFreed { key });
+    };
+    let owner = object.id;
+    let reserved = view.reserved_of(&owner)?.len();
+    check_limit(
+        DirectoryLimit::ReservedNames,
+        (reserved + 1).saturating_sub(taken_back),
+    )?;
+    let reserved = LoginNameReservation { owner, key };
+    Ok(StateChangeEvent::NameReserved { reserved, until })
+}
+
+impl<V: StateView> OperationExecution<'_, V> {
+    /// Restores a deleted object with its password and its group memberships.
+    pub(crate) fn restore(self, tombstone: Tombstone) -> RuleResult<V> {
+        let mut object = tombstone.object;
+        client::check_change(self.view, None, &object)?;
+        let id = object.id;
+        object.version = self.revision;
+        object.changed = self.stamp.clone();
+        // The deletion removed all tokens of the account, and with them its second factors.
+        object.attributes.remove(&SECOND_FACTORS);
+        // Nobody could heed a warning meanwhile.
+        object.attributes.remove(&DORMANCY_DEADLINE);
+        let mut events = vec![
+            StateChangeEvent::ObjectStored(object.clone()),
+            StateChangeEvent::TombstoneRemoved { id },
+        ];
+        let verifier = tombstone.verifier;
+        events.extend(verifier.map(|verifier| StateChangeEvent::VerifierStored { id, verifier }));
+        let joined =
+            restore_memberships(self.view, self.retention, self.revision, &self.stamp, &id)?;
+        events.extend(joined.events);
+        if self.view.suspended_groups()?.contains(&id) {
+            events.push(StateChangeEvent::SuspensionEnded { group: id });
+        }
+        let record = ChangeRecord {
+            previous: Some(tombstone.revision),
+            done: ObjectChangeKind::Restored,
+            groups: joined.groups,
+            ..ChangeRecord::between(None, &object)
+        };
+        Ok(Execution::object(object, record, events))
+    }
+
+    /// Erases a deleted object: its tombstone, its reserved login names, and all names and values in its history.
+    pub(crate) fn purge(self, tombstone: &Tombstone) -> RuleResult<V> {
+        let view = self.view;
+        let object = &tombstone.object;
+        let id = object.id;
+        let schema = view.schema();
+        let mut events = vec![StateChangeEvent::TombstoneRemoved { id }];
+        for membership in view.former_memberships(&id)? {
+            let gone = id;
+            events.push(StateChangeEvent::FormerMembershipRemoved { gone, membership });
+        }
+        let keys = object.unique_keys(schema).map(|(key, _)| key);
+        let freed = keys.filter(|key| !key.is_never_reused(schema));
+        events.extend(freed.map(|key| StateChangeEvent::UniqueValueFreed { key }));
+        for (key, _) in view.reserved_of(&id)? {
+            events.extend(end_reservation(LoginNameReservation { owner: id, key }));
+        }
+        events.extend(begin_redaction(
+            self.retention,
+            view,
+            id,
+            tombstone.revision,
+        )?);
+        let record = ChangeRecord::of_purge(self.stamp, tombstone);
+        let erased = placeholder_object(&ObjectChangeSummary::of(ObjectChangeKind::Purged, object));
+        Ok(Execution::object(erased, record, events))
+    }
+
+    /// Ends the reservation of a login name, so that any account can have it.
+    pub(crate) fn free_name(self, name: &LoginName) -> RuleResult<V> {
+        let key = UniqueValueKey::login_name(name);
+        let exact = self.view.unique_value_owner(&key)?;
+        let exact = exact.map(|owner| (name.to_string(), owner));
+        let (mut change, mut events) = (None, Vec::new());
+        for (text, owner) in exact.into_iter().chain(aliases(self.view, &key)?) {
+            let key = key.with(&text);
+            let reserved = LoginNameReservation { owner, key };
+            if self.view.reserved_until(&reserved)?.is_some() {
+                change = Some(DirectoryWideChange::NameFreed { owner });
+                events.extend(end_reservation(reserved));
+            }
+        }
+        if change.is_none() {
+            return reject(Rejection::NotReserved { name: name.clone() });
+        }
+        Ok(self.directory_result(change, events))
+    }
+}
+
+struct RestoredGroupMemberships {
+    events: Vec<StateChangeEvent>,
+    groups: Vec<GroupWithChangedMembers>,
+}
+
+/// Restores the group memberships that ended when an object was deleted. If the group or the member at the other end is
+/// deleted too, its tombstone gets the membership, so that restoring that object restores the membership.
+fn restore_memberships<V: StateView>(
+    view: &V,
+    retention: &Retention,
+    revision: Revision,
+    stamp: &ChangeMetadata,
+    gone: &ObjectId,
+) -> Result<RestoredGroupMemberships, ExecutionError<V::Error>> {
+    let (mut events, mut groups) = (Vec::new(), Vec::new());
+    let (mut back, mut joining) = (Vec::new(), AddedGroupMemberships::default());
+    for membership in view.former_memberships(gone)? {
+        let other = if membership.group == *gone {
+            membership.member
+        } else {
+            membership.group
+        };
+        events.push(StateChangeEvent::FormerMembershipRemoved {
+            gone: *gone,
+            membership,
+        });
+        if let Some(mut other) = view.object(&other)? {
+            // The group's present rule decides whether a restored person joins.
+            if membership.kind == ObjectKind::Person && !other.values(MEMBER_RULE).is_empty() {
+                events.push(StateChangeEvent::MembershipEndSet {
+                    membership,
+                    end: None,
+                });
+                continue;
+            }
+            joining.add(&membership);
+            back.push(membership);
+            if membership.member == *gone {
+                groups.push(GroupWithChangedMembers {
+                    group: other.id,
+                    previous: other.version,
+                    joined_by_rule: false,
+                });
+                set_version(&mut other, revision, stamp.clone());
+                events.push(StateChangeEvent::ObjectStored(other));
+            }
+        } else if view.tombstone(&other)?.is_some() {
+            let suspended = if membership.group == other {
+                rejoin_large_group(view, membership, retention.ended_memberships_max)?
+            } else {
+                None
+            };
+            events.extend(suspended.unwrap_or_else(|| {
+                vec![StateChangeEvent::FormerMembershipStored {
+                    gone: other,
+                    membership,
+                }]
+            }));
+        }
+    }
+    let mut judge: Option<NewGroupMemberValidator<'_, V>> = None;
+    for membership in &back {
+        let group = membership.group;
+        let same = judge.take().filter(|judge| judge.group() == group);
+        let of_group =
+            same.unwrap_or_else(|| NewGroupMemberValidator::of_restored(view, group, &joining));
+        judge.insert(of_group).check_member(membership)?;
+    }
+    events.extend(back.into_iter().map(StateChangeEvent::MemberAdded));
+    Ok(RestoredGroupMemberships { events, groups })
+}
+
+pub(crate) fn end_reservation(reserved: LoginNameReservation) -> [StateChangeEvent; 2] {
+    let key = reserved.key.clone();
+    [
+        StateChangeEvent::ReservationEnded { reserved },
+        StateChangeEvent::UniqueValueFreed { key },
+    ]
+}
+
+/// Adds events that remove some expired tombstones and reservations, except those that the current command already
+/// ends.
+pub(crate) fn remove_expired<V: StateView>(
+    view: &V,
+    now: Time,
+    events: &mut Vec<StateChangeEvent>,
+) -> Result<(), V::Error> {
+    // Usually no tombstone or reservation has expired, so first read only the one that expires next.
+    if view.next_expirations(1)?.iter().all(|due| due.time > now) {
+        return Ok(());
+    }
+    let can_be_delayed = view.level()? < FeatureLevel::PUNCTUAL_EXPIRY;
+    for due in view.next_expirations(ENDED_MAX)? {
+        let is_left =
+            |event| ends(event, &due.item) || can_be_delayed && adds_membership(event, &due.item);
+        if due.time > now || events.iter().any(is_left) {
+            continue;
+        }
+        match due.item {
+            ExpiringItem::Reservation(reserved) => events.extend(end_reservation(reserved)),
+            ExpiringItem::Tombstone(id) => {
+                let Some(tombstone) = view.tombstone(&id)? else {
+                    continue;
+                };
+                // A suspended membership that the command adds is removed later, with the others of its group.
+                events.retain(|event| !stores_former_membership(event, &id));
+                events.push(StateChangeEvent::TombstoneRemoved { id });
+                // The command itself may have ticked off a line.
+                events.retain(|event| !matches!(event, StateChangeEvent::ChecklistSet { account, .. } if *account == id));
+                events.extend(crate::provisioning::forget_checklist(view, id)?);
+                // The command itself has removed those whose time is over.
+                events.retain(|event| !removes_former_membership(event, &id));
+                for membership in view.former_memberships(&id)? {
+                    let gone = id;
+                    events.push(StateChangeEvent::FormerMembershipRemoved { gone, membership });
+                }
+                let deleted = tombstone.deleted.time;
+                events.extend(free_unique_values(view, now, deleted, &tombstone.object)?);
+            }
+        }
+    }
+    Ok(())
+}
+
+fn ends(event: &StateChangeEvent, item: &ExpiringItem) -> bool {
+    match (event, item) {
+        (StateChangeEvent::TombstoneRemoved { id }, ExpiringItem::Tombstone(of)) => id == of,
+        (StateChangeEvent::ReservationEnded { reserved }, ExpiringItem::Reservation(of)) => {
+            reserved == of
+        }
+        _ => false,
+    }
+}
+
+/// Whether the event gives a deleted object a former or a suspended membership.
+fn adds_membership(event: &StateChangeEvent, item: &ExpiringItem) -> bool {
+    let ExpiringItem::Tombstone(id) = item else {
+        return false;
+    };
+    stores_former_membership(event, id)
+        || matches!(event, StateChangeEvent::MemberAdded(membership) if membership.group == *id)
+}
+
+fn stores_former_membership(event: &StateChangeEvent, id: &ObjectId) -> bool {
+    matches!(event, StateChangeEvent::FormerMembershipStored { gone, .. } if gone == id)
+}
+
+fn removes_former_membership(event: &StateChangeEvent, id: &ObjectId) -> bool {
+    matches!(event, StateChangeEvent::FormerMembershipRemoved { gone, .. } if gone == id)
+}
+
+/// Current owner of a unique value that a command wants to assign to an object.
+pub(crate) enum Ownership {
+    /// No object has the unique value.
+    Nobody,
+    /// The unique value already belongs to the object that requests it, or that object was its last
+    /// owner.
+    Same,
+    /// The unique value is free once these events are applied: its reservation has expired, or it
+    /// is a POSIX number that no object has any more.
+    Ended(Vec<StateChangeEvent>),
+    /// Another object has the unique value or has it reserved.
+    Other {
+        /// Id of the object that has the unique value.
+        id: ObjectId,
+        /// Whether the object that has the unique value is a person, a service or a group.
+        kind: ObjectKind,
+        /// Whether the value's owner exists, was deleted, or only has the value reserved.
+        held: OwnershipReason,
+    },
+}
+
+/// Reason why another object owns a unique value: it has the value, was deleted with it, or has it reserved.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum OwnershipReason {
+    /// The owner exists and has the unique value.
+    Current,
+    /// The owner was deleted with this unique value and can be restored.
+    Deleted,
+    /// The owner gave up the unique value, which stays reserved for it until this time.
+    Reserved(Time),
+}
+
+/// Determines whether an object can get a unique value, or which object owns the value.
+pub(crate) fn find_owner<V: StateView>(
+    view: &V,
+    now: Time,
+    object: &DirectoryObject,
+    key: &UniqueValueKey,
+) -> Result<Ownership, V::Error> {
+    let Some(id) = view.unique_value_owner(key)? else {
+        return Ok(Ownership::Nobody);
+    };
+    if id == object.id {
+        return Ok(Ownership::Same);
+    }
+    let schema = view.schema();
+    let has = |it: &DirectoryObject| it.unique_keys(schema).any(|(has, _)| has == *key);
+    let other = |kind, held| Ownership::Other { id, kind, held };
+    let there = view.object(&id)?;
+    if let Some(it) = there.as_ref().filter(|it| has(it)) {
+        return Ok(other(it.kind, OwnershipReason::Current));
+    }
+    let tombstone = view.tombstone(&id)?;
+    if let Some(it) = tombstone.filter(|it| has(&it.object)) {
+        if is_planted(PlantedBug::TombstoneFreesName) {
+            return Ok(Ownership::Ended(vec![StateChangeEvent::UniqueValueFreed {
+                key: key.clone(),
+            }]));
+        }
+        return Ok(other(it.object.kind, OwnershipReason::Deleted));
+    }
+    let reserved = LoginNameReservation {
+        owner: id,
+        key: key.clone(),
+    };
+    Ok(match view.reserved_until(&reserved)? {
+        Some(until) if until > now => {
+            let kind = there.map_or(object.kind, |it| it.kind);
+            other(kind, OwnershipReason::Reserved(until))
+        }
+        Some(_) => Ownership::Ended(end_reservation(reserved).to_vec()),
+        None if key.is_never_reused(schema) => {
+            Ownership::Ended(vec![StateChangeEvent::UniqueValueFreed {
+                key: key.clone(),
+            }])
+        }
+        None => other(object.kind, OwnershipReason::Current),
+    })
+}
+
+/// The event that ends the reservation of a unique value when its former owner gets the value again. `None` if the
+/// value was not reserved.
+pub(crate) fn end_own_reservation<V: StateView>(
+    view: &V,
+    object: &DirectoryObject,
+    key: &UniqueValueKey,
+) -> Result<Option<StateChangeEvent>, V::Error> {
+    let reserved = LoginNameReservation {
+        owner: object.id,
+        key: key.clone(),
+    };
+    let until = view.reserved_until(&reserved)?;
+    Ok(until.map(|_| StateChangeEvent::ReservationEnded { reserved }))
+}

@@ -1,0 +1,224 @@
+//! Reconstructs earlier versions of objects by undoing later changes in a copy of the current version.
+
+use crate::{
+    engine::{
+        event::{ObjectChangeKind, ObjectChangeSummary},
+        view::ObjectView,
+    },
+    history::{
+        change_record::{ChangeRecord, PasswordEffect},
+        recorded::HistoryRecord,
+    },
+    model::{
+        ChangeAuthor, ChangeMetadata, ClientAddress, Revision, Time,
+        id::ObjectId,
+        object::{DirectoryObject, ObjectKind},
+        schema::{AttributeNumber, OPEN_TO},
+        value::AttributeValue,
+    },
+};
+
+/// Read access to the history of the directory's changes.
+pub trait DirectoryHistoryReader: ObjectView {
+    /// The history record of the change with this revision; `None` if nothing changed at the revision, or if the record
+    /// has expired. The records of a purged object are redacted.
+    fn recorded(&self, revision: Revision) -> Result<Option<HistoryRecord>, Self::Error>;
+
+    /// The history record of an object's change with this revision. `None` also if the change concerned the directory
+    /// as a whole.
+    fn change(&self, revision: Revision) -> Result<Option<ChangeRecord>, Self::Error> {
+        let recorded = self.recorded(revision)?;
+        Ok(recorded.and_then(HistoryRecord::into_object))
+    }
+
+    /// Revisions of changes that belong to an object's history although they gave it no new version: changes of groups
+    /// that it joined or left, and its own deletion. The newest revision comes first. With `before`, only earlier
+    /// revisions are returned, at most `limit`.
+    fn mentions(
+        &self,
+        id: &ObjectId,
+        before: Option<Revision>,
+        limit: usize,
+    ) -> Result<Vec<Revision>, Self::Error>;
+}
+
+/// Maximum number of changes of an object that the server undoes to answer a retry. More changes are rare while the
+/// outcome of the request is stored, and the client should not wait longer.
+const UNDONE_MAX: usize = 1_000;
+
+/// Reconstructs the object as the first answer to a request contained it, to answer a retry. If the history no longer
+/// has all later changes, returns the current object, or the last version of a deleted one. If that is unknown too,
+/// returns an object with only the id, kind and version from the outcome.
+pub fn object_in_first_answer<H: DirectoryHistoryReader>(
+    history: &H,
+    change: &ObjectChangeSummary,
+) -> Result<DirectoryObject, H::Error> {
+    let now = history.object(&change.id)?;
+    let now = match now {
+        Some(object) => Some(object),
+        None => {
+            last_record_of_deleted(history, &change.id)?.and_then(|(_, record)| record.last_state())
+        }
+    };
+    let then = match now.clone() {
+        Some(object) => object_at_version(history, object, change.version)?,
+        None => None,
+    };
+    Ok(then.or(now).unwrap_or_else(|| placeholder_object(change)))
+}
+
+/// The object as it was at an earlier version; `None` if the history no longer has all later changes.
+pub fn object_at_version<H: DirectoryHistoryReader>(
+    history: &H,
+    mut object: DirectoryObject,
+    version: Revision,
+) -> Result<Option<DirectoryObject>, H::Error> {
+    for _ in 0..UNDONE_MAX {
+        if object.version == version {
+            return Ok(Some(object));
+        }
+        let Some(record) = history.change(object.version)? else {
+            return Ok(None);
+        };
+        let Some(previous) = record.previous_of(&object.id) else {
+            return Ok(None);
+        };
+        let Some(before) = history.change(previous)? else {
+            return Ok(None);
+        };
+        undo(&mut object, &record);
+        object.version = previous;
+        object.changed = before.stamp;
+    }
+    Ok(None)
+}
+
+/// History record of an object's deletion or purge, with its revision. `None` if the object never existed or the
+/// history no longer has the record.
+pub fn last_record_of_deleted<H: DirectoryHistoryReader>(
+    history: &H,
+    id: &ObjectId,
+) -> Result<Option<(Revision, ChangeRecord)>, H::Error> {
+    // The newest history record of a deleted object is that of its deletion or purge, because no
+    // later change can concern the object.
+    let Some(revision) = history.mentions(id, None, 1)?.pop() else {
+        return Ok(None);
+    };
+    let record = history.change(revision)?;
+    let its_own = record.filter(|record| record.id == *id);
+    Ok(its_own.map(|record| (revision, record)))
+}
+
+/// The attributes and the password version that the object with this id had before a change; `None` if it did not exist.
+/// An object that was purged has no attributes.
+pub(crate) fn object_before(
+    id: &ObjectId,
+    after: Option<DirectoryObject>,
+    record: &ChangeRecord,
+) -> Option<DirectoryObject> {
+    if record.id != *id || record.done == ObjectChangeKind::Changed {
+        let mut object = after?;
+        undo(&mut object, record);
+        return Some(object);
+    }
+    let purged = || {
+        placeholder_object(&ObjectChangeSummary {
+            change_kind: record.done,
+            kind: record.kind,
+            id: record.id,
+            version: Revision(0),
+        })
+    };
+    (record.done == ObjectChangeKind::Deleted).then(|| record.last_state().unwrap_or_else(purged))
+}
+
+/// Resets the attributes and the password version of an object to those before the recorded change.
+fn undo(object: &mut DirectoryObject, record: &ChangeRecord) {
+    let mut reset = |number, before: &[AttributeValue]| {
+        if before.is_empty() {
+            object.attributes.remove(&number);
+        } else {
+            object.attributes.insert(number, before.to_vec());
+        }
+    };
+    if record.id != object.id {
+        // A group that only lost or regained a member has kept its attributes.
+        if let Some(closed) = record.closed_app(&object.id) {
+            reset(OPEN_TO, &closed.before);
+        }
+        return;
+    }
+    for (number, change) in &record.attributes {
+        reset(*number, &change.before);
+    }
+    object.is_vouched = record.was_vouched;
+    object.password_version = match record.password {
+        PasswordEffect::Kept => object.password_version,
+        PasswordEffect::Set { before } => before,
+        PasswordEffect::Removed { before } => Some(before),
+    };
+}
+
+impl ChangeRecord {
+    /// The object as it was before the recorded change deleted it; `None` if the change was no deletion.
+    pub fn last_state(&self) -> Option<DirectoryObject> {
+        let origin = self.origin.as_deref()?;
+        let mut object = DirectoryObject {
+            id: self.id,
+            kind: self.kind,
+            created: origin.created.clone(),
+            changed: origin.changed.clone(),
+            version: self.previous?,
+            password_version: None,
+            is_vouched: None,
+            attributes: std::collections::BTreeMap::new(),
+        };
+        undo(&mut object, self);
+        Some(object)
+    }
+}
+
+/// An object without attributes, for a change whose object is no longer in the history.
+pub(crate) fn placeholder_object(change: &ObjectChangeSummary) -> DirectoryObject {
+    let stamp = ChangeMetadata {
+        time: Time(0),
+        actor: ChangeAuthor::Unauthenticated,
+        client: ClientAddress::unknown(),
+    };
+    DirectoryObject {
+        id: change.id,
+        kind: change.kind,
+        created: stamp.clone(),
+        changed: stamp,
+        version: change.version,
+        password_version: None,
+        is_vouched: None,
+        attributes: std::collections::BTreeMap::new(),
+    }
+}
+
+impl DirectoryObject {
+    /// A service that is not stored, for asking the rules about its attributes.
+    pub fn draft_service(
+        attributes: std::collections::BTreeMap<AttributeNumber, Vec<AttributeValue>>,
+    ) -> Self {
+        let creation = ObjectChangeSummary {
+            change_kind: ObjectChangeKind::Created,
+            kind: ObjectKind::Service,
+            id: ObjectId::from_bytes([0; 16]),
+            version: Revision(0),
+        };
+        Self {
+            attributes,
+            ..placeholder_object(&creation)
+        }
+    }
+
+    /// Login name of an account, or name of a group.
+    pub fn name(&self) -> &str {
+        match self.kind {
+            ObjectKind::Person | ObjectKind::Service => self.login_name(),
+            ObjectKind::Group => self.group_name(),
+        }
+    }
+}

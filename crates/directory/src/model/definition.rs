@@ -1,0 +1,215 @@
+//! Definitions of custom attributes, which operators add to the schema.
+
+use std::borrow::Cow;
+
+use crate::{
+    engine::level::FeatureLevel,
+    model::{
+        object::ObjectKind,
+        schema::{AttributeNumber, ReadAccess, SchemaAttribute, WriteAccess},
+        syntax::AttributeSyntax,
+    },
+};
+
+/// A valid definition of a new attribute, without the attribute's number. The state machine assigns the number when it
+/// applies the command.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Definition {
+    row: SchemaAttribute,
+}
+
+/// The properties that an operator chooses for a new custom attribute.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct AttributeProperties {
+    /// Name of the attribute: `[a-z][a-z0-9_]{0,62}`.
+    pub name: String,
+    /// Whether accounts can have the attribute.
+    pub accounts: bool,
+    /// Whether groups can have the attribute.
+    pub groups: bool,
+    /// Name of the syntax of the attribute's values; [`AttributeSyntax::for_site_attributes`] lists the possible names.
+    pub syntax: String,
+    /// Highest number of values that one object can have for the attribute.
+    pub values_max: usize,
+    /// Whether two objects can never have the same value of the attribute.
+    pub unique: bool,
+    /// Whether searches for a value of the attribute use an index instead of reading all objects.
+    pub indexed: bool,
+    /// Clients that can change the attribute: the account's owner, managers or operators.
+    pub changed_by: WriteAccess,
+    /// Clients that can read the attribute: all, or only operators, accounts with a role and the account itself.
+    pub read_by: ReadAccess,
+}
+
+impl Definition {
+    /// Highest `values_max` of a custom attribute.
+    pub const VALUES_MAX: usize = 256;
+    const NAME_BYTES_MAX: usize = 63;
+    /// Maximum length in bytes of attribute values that can be unique or indexed.
+    const KEY_BYTES_MAX: usize = 512;
+
+    /// Checks the properties of a new attribute and returns its definition.
+    pub fn new(asked: AttributeProperties) -> Result<Self, InvalidAttributeDefinition> {
+        if !is_name(&asked.name) {
+            let name = asked.name.chars().take(Self::NAME_BYTES_MAX).collect();
+            return Err(InvalidAttributeDefinition::Name { name });
+        }
+        let syntax =
+            AttributeSyntax::for_site_attributes().find(|syntax| syntax.name() == asked.syntax);
+        let syntax = syntax.ok_or_else(|| InvalidAttributeDefinition::Syntax {
+            syntax: asked.syntax.chars().take(Self::NAME_BYTES_MAX).collect(),
+        })?;
+        if !(1..=Self::VALUES_MAX).contains(&asked.values_max) {
+            let values_max = asked.values_max;
+            return Err(InvalidAttributeDefinition::ValuesMax { values_max });
+        }
+        if matches!(syntax, AttributeSyntax::Text { .. }) && asked.values_max > 1 {
+            return Err(InvalidAttributeDefinition::ManyTexts);
+        }
+        if (asked.unique || asked.indexed) && syntax.bytes_max() > Self::KEY_BYTES_MAX {
+            return Err(InvalidAttributeDefinition::TooLong {
+                syntax: syntax.name(),
+            });
+        }
+        let kinds = match (asked.accounts, asked.groups) {
+            (true, true) => ObjectKind::ALL,
+            (true, false) => ObjectKind::ACCOUNTS,
+            (false, true) => ObjectKind::GROUPS,
+            (false, false) => return Err(InvalidAttributeDefinition::Kinds),
+        };
+        let row = SchemaAttribute {
+            number: AttributeNumber(0),
+            level: FeatureLevel::SITE_ATTRIBUTES,
+            name: Cow::Owned(asked.name),
+            ldap: &[],
+            scim: "",
+            kinds,
+            required: false,
+            syntax,
+            values_max: asked.values_max,
+            unique: asked.unique,
+            indexed: asked.indexed,
+            never_reused: false,
+            changed_by: asked.changed_by,
+            read_by: asked.read_by,
+        };
+        Ok(Self { row })
+    }
+
+    /// Name of the attribute.
+    pub fn name(&self) -> &str {
+        &self.row.name
+    }
+
+    /// The attribute properties from which this definition was made.
+    pub fn properties(&self) -> AttributeProperties {
+        AttributeProperties::of(&self.row)
+    }
+
+    /// The complete attribute: this definition with a number.
+    pub fn numbered(self, number: AttributeNumber) -> SchemaAttribute {
+        SchemaAttribute { number, ..self.row }
+    }
+}
+
+impl AttributeProperties {
+    /// The properties of an existing attribute.
+    pub fn of(row: &SchemaAttribute) -> Self {
+        Self {
+            name: row.name.to_string(),
+            accounts: row.kinds.contains(&ObjectKind::Person),
+            groups: row.kinds.contains(&ObjectKind::Group),
+            syntax: row.syntax.name().to_owned(),
+            values_max: row.values_max,
+            unique: row.unique,
+            indexed: row.indexed,
+            changed_by: row.changed_by,
+            read_by: row.read_by,
+        }
+    }
+}
+
+fn is_name(name: &str) -> bool {
+    name.len() <= Definition::NAME_BYTES_MAX
+        && name.starts_with(|c: char| c.is_ascii_lowercase())
+        && name
+            .chars()
+            .all(|c| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '_')
+}
+
+/// Reason why a custom attribute cannot have these properties.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum InvalidAttributeDefinition {
+    /// The requested name is not valid for an attribute.
+    #[error(
+        "`{}` cannot be the name of an attribute; give up to 63 of the characters a-z, 0-9 and `_`, \
+         with a letter first, such as badge_number",
+        name.escape_debug()
+    )]
+    Name {
+        /// The invalid attribute name, truncated if it is long.
+        name: String,
+    },
+    /// The syntax of the new attribute does not exist or is reserved for built-in attributes.
+    #[error(
+        "a custom attribute cannot have the syntax `{}`; there are {}",
+        syntax.escape_debug(),
+        syntaxes()
+    )]
+    Syntax {
+        /// Name of the refused syntax, truncated if it is long.
+        syntax: String,
+    },
+    /// The highest number of values that an object may have for the attribute is out of range.
+    #[error(
+        "an attribute cannot have {values_max} values; give a number from 1 to {}",
+        Definition::VALUES_MAX
+    )]
+    ValuesMax {
+        /// The requested maximum number of attribute values, which is out of range.
+        values_max: usize,
+    },
+    /// Several values were requested for an attribute with the syntax `text`. It can have only one, because import
+    /// files separate values by line breaks.
+    #[error(
+        "an attribute with the syntax text can have only one value, because its values may have several lines; use line"
+    )]
+    ManyTexts,
+    /// Values of this attribute syntax can be too long for an index.
+    #[error(
+        "values of the syntax {syntax} may be too long to be unique or indexed; leave that out, or \
+         use a shorter syntax such as line"
+    )]
+    TooLong {
+        /// Name of the attribute syntax.
+        syntax: &'static str,
+    },
+    /// The definition allows the attribute for neither accounts nor groups.
+    #[error("the attribute must apply to a kind of object; give accounts, groups or both")]
+    Kinds,
+    /// The request names an unknown kind of object.
+    #[error("there is no kind of object `{}`; give account, group or both", kind.escape_debug())]
+    Kind {
+        /// The unknown object kind, truncated if it is long.
+        kind: String,
+    },
+    /// The request has an unknown value for the clients that can change the attribute.
+    #[error("an attribute is changed by owner, manager or operator, not by `{}`", text.escape_debug())]
+    ChangedBy {
+        /// The unknown value of `changed_by`, truncated if it is long.
+        text: String,
+    },
+    /// The request has an unknown value for the clients that can read the attribute.
+    #[error("an attribute is read by everyone or staff, not by `{}`", text.escape_debug())]
+    ReadBy {
+        /// The unknown value of `read_by`, truncated if it is long.
+        text: String,
+    },
+}
+
+fn syntaxes() -> String {
+    let names: Vec<_> = AttributeSyntax::for_site_attributes()
+        .map(AttributeSyntax::name)
+        .collect();
+    names.join(", ")
+}

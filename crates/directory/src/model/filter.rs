@@ -1,0 +1,483 @@
+//! Search filters, and the evaluation of objects against them.
+
+mod rule;
+mod text;
+
+use std::{borrow::Cow, collections::BTreeSet, ops::RangeInclusive};
+
+pub use rule::{InvalidRule, MemberRule};
+pub use text::InvalidSearchFilter;
+use unicode_normalization::UnicodeNormalization as _;
+
+use crate::{
+    engine::view::{ObjectView, StateView},
+    groups::members::all_groups_of,
+    model::{
+        Revision, Time,
+        id::ObjectId,
+        object::{DirectoryObject, ObjectKind, SearchKey, UniqueValueKey},
+        reference::referenced_account,
+        schema::{AttributeNumber, REAL_NAME, Schema},
+        spelling::aliases,
+        syntax::AttributeSyntax,
+        value::AttributeValue,
+    },
+};
+
+/// A search condition on objects. LDAP, SCIM and the other interfaces parse their query languages into it. Comparisons
+/// of text ignore case: an extra search result is better than a missing one.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum SearchFilter {
+    /// Matches an object if all of these conditions match it.
+    And(Vec<SearchFilter>),
+    /// Matches an object if at least one of these conditions matches it.
+    Or(Vec<SearchFilter>),
+    /// Matches an object if this condition does not match it.
+    Not(Box<SearchFilter>),
+    /// Matches if one value of the attribute equals this value.
+    Equal {
+        /// The attribute whose values are compared.
+        attribute: AttributeNumber,
+        /// The attribute value to search for.
+        value: AttributeValue,
+        /// Text of the value in lower case, for comparisons that ignore case.
+        folded: String,
+    },
+    /// Matches if one value of the attribute matches a text pattern.
+    Like {
+        /// The attribute whose values are compared.
+        attribute: AttributeNumber,
+        /// The text pattern that a value must match.
+        like: WildcardTextPattern,
+    },
+    /// Matches if one value of the attribute is within a range. Numbers are compared as numbers, text by its
+    /// characters.
+    Between {
+        /// The attribute whose values are compared.
+        attribute: AttributeNumber,
+        /// Lowest value in the range; `None` for no lower bound.
+        from: Option<AttributeValue>,
+        /// Highest value in the range; `None` for no upper bound.
+        to: Option<AttributeValue>,
+    },
+    /// Matches if the object has at least one value of the attribute.
+    Present {
+        /// The attribute that must have a value.
+        attribute: AttributeNumber,
+    },
+    /// Matches objects of these kinds: persons, services or groups.
+    Kinds(&'static [ObjectKind]),
+    /// Matches objects that were created within this time range.
+    Created(RangeInclusive<Time>),
+    /// Matches objects whose last change was within this time range.
+    Changed(RangeInclusive<Time>),
+    /// Matches accounts whose last login was on the day that begins at this time, or later.
+    LoggedInSince(Time),
+    /// Matches objects whose version is within this range of revisions.
+    Version(RangeInclusive<Revision>),
+    /// Matches objects whose id is in this set.
+    Ids(BTreeSet<ObjectId>),
+    /// Matches members of a group.
+    MemberOf {
+        /// Id of the group whose members match.
+        group: ObjectId,
+        /// Whether the condition also matches members of nested groups.
+        at_any_depth: bool,
+    },
+    /// Matches objects that are a member of at least one group.
+    InAnyGroup,
+    /// Matches objects that are a member of one of these groups, directly or through other groups.
+    InAnyOf(BTreeSet<ObjectId>),
+    /// Matches groups that have a given member.
+    HasMember {
+        /// Id of the member that the matching groups have.
+        member: ObjectId,
+        /// Whether the condition also matches groups that contain the member through nested groups.
+        at_any_depth: bool,
+    },
+    /// A condition that cannot be evaluated: neither the condition nor its negation matches. This is the value
+    /// `Undefined` of LDAP filters.
+    Undefined,
+}
+
+/// A text pattern with wildcards: a beginning, middle parts in a given order, and an end, all in lower case.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct WildcardTextPattern {
+    derivation: DerivedAttributeTextRule,
+    begins: String,
+    then: Vec<String>,
+    ends: String,
+    /// Whether the pattern has no wildcards, so that no other text may follow its beginning.
+    is_whole: bool,
+}
+
+/// How LDAP or SCIM derives the text of one of its attributes from a stored attribute. For example,
+/// LDAP shows the last word of the real name as `sn`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum DerivedAttributeTextRule {
+    /// An interface such as LDAP shows the text of the stored attribute unchanged.
+    Unchanged,
+    /// An interface such as LDAP shows the last word of the stored attribute's text.
+    LastWord,
+    /// An interface such as LDAP shows the text of the stored attribute without its last word.
+    WithoutLastWord,
+    /// An interface such as LDAP shows a fixed prefix, such as `/home/`, followed by the text of the stored attribute.
+    WithPrefix(&'static str),
+}
+
+impl DerivedAttributeTextRule {
+    /// Derives the text that an interface shows from the text of the stored attribute.
+    pub fn of(self, text: &str) -> Cow<'_, str> {
+        match self {
+            Self::Unchanged => text.into(),
+            Self::LastWord => text.split_whitespace().last().unwrap_or_default().into(),
+            Self::WithoutLastWord => text.rsplit_once(' ').unwrap_or_default().0.into(),
+            Self::WithPrefix(first) => format!("{first}{text}").into(),
+        }
+    }
+}
+
+impl WildcardTextPattern {
+    /// A pattern for texts that begin with `begins`, then contain the parts of `then` in order, and end with `ends`. An
+    /// empty string matches any text.
+    pub fn new(begins: &str, then: &[&str], ends: &str) -> Self {
+        let folded = |text: &str| lower(text).collect();
+        Self {
+            derivation: DerivedAttributeTextRule::Unchanged,
+            begins: folded(begins),
+            then: then.iter().map(|text| folded(text)).collect(),
+            ends: folded(ends),
+            is_whole: false,
+        }
+    }
+
+    /// A pattern that matches only this text, in upper or lower case.
+    pub fn exactly(text: &str) -> Self {
+        Self {
+            is_whole: true,
+            ..Self::new(text, &[], "")
+        }
+    }
+
+    /// Returns this pattern, changed to match a text that is derived from the stored attribute,
+    /// such as its last word, instead of the stored text.
+    pub fn derived_by(self, made: DerivedAttributeTextRule) -> Self {
+        Self {
+            derivation: made,
+            ..self
+        }
+    }
+
+    /// Whether the text that an interface shows for this attribute value matches this pattern.
+    pub fn matches(&self, text: &str) -> bool {
+        let text: String = lower(&self.derivation.of(text)).collect();
+        let begun = text.strip_prefix(self.begins.as_str());
+        let rest = self.then.iter().try_fold(begun, |rest, part| {
+            let (_, after) = rest?.split_once(part.as_str())?;
+            Some(Some(after))
+        });
+        rest.flatten()
+            .is_some_and(|rest| rest.ends_with(&self.ends) && (rest.is_empty() || !self.is_whole))
+    }
+}
+
+impl SearchFilter {
+    /// A condition that matches objects which have this value of the attribute.
+    pub fn equal(attribute: AttributeNumber, value: AttributeValue) -> Self {
+        let text = value.to_string();
+        Self::Equal {
+            attribute,
+            folded: lower(&plain_form(attribute, &text).unwrap_or(text)).collect(),
+            value,
+        }
+    }
+
+    /// Whether the object matches this filter.
+    pub fn matches<O: ObjectView>(
+        &self,
+        objects: &O,
+        object: &DirectoryObject,
+    ) -> Result<bool, O::Error> {
+        Ok(self.evaluate(objects, object)? == Some(true))
+    }
+
+    /// Whether the object matches this filter; `None` if the filter is undefined for it.
+    fn evaluate<O: ObjectView>(
+        &self,
+        objects: &O,
+        object: &DirectoryObject,
+    ) -> Result<Option<bool>, O::Error> {
+        // Combines conditions with three-valued logic: a single result equal to `decisive` decides the whole filter.
+        // Without such a result, one undefined condition makes the whole filter undefined.
+        let all = |filters: &[Self], decisive: bool| {
+            let mut whole = Some(!decisive);
+            for filter in filters {
+                match filter.evaluate(objects, object)? {
+                    Some(said) if said == decisive => return Ok(Some(decisive)),
+                    Some(_) => {}
+                    None => whole = None,
+                }
+            }
+            Ok(whole)
+        };
+        Ok(Some(match self {
+            Self::And(filters) => return all(filters, false),
+            Self::Or(filters) => return all(filters, true),
+            Self::Not(filter) => return Ok(filter.evaluate(objects, object)?.map(|it| !it)),
+            Self::Undefined => return Ok(None),
+            Self::Equal {
+                attribute, folded, ..
+            } => any(object, *attribute, |text| lower(text).eq(folded.chars())),
+            Self::Like { attribute, like } => {
+                // A pattern with a beginning may use an index, which has the stored spelling only.
+                let row = objects.schema().by_number(*attribute);
+                let row = row.filter(|_| like.begins.is_empty());
+                any(object, *attribute, |text| {
+                    let mut others = row.iter().flat_map(|row| row.syntax.respell(text));
+                    like.matches(text) || others.any(|it| like.matches(&it))
+                })
+            }
+            Self::Between {
+                attribute,
+                from,
+                to,
+            } => object.values(*attribute).iter().any(|value| {
+                let after = from.as_ref().is_none_or(|from| !is_before(value, from));
+                after && to.as_ref().is_none_or(|to| !is_before(to, value))
+            }),
+            Self::Present { attribute } => !object.values(*attribute).is_empty(),
+            Self::Kinds(kinds) => kinds.contains(&object.kind),
+            Self::Created(times) => times.contains(&object.created.time),
+            Self::Changed(times) => times.contains(&object.changed.time),
+            Self::LoggedInSince(day) => objects.last_login(&object.id)? >= Some(*day),
+            Self::Version(revisions) => revisions.contains(&object.version),
+            Self::Ids(ids) => ids.contains(&object.id),
+            Self::MemberOf {
+                group,
+                at_any_depth,
+            } => groups(objects, &object.id, *at_any_depth)?.contains(group),
+            Self::InAnyGroup => !objects.groups_of(&object.id)?.is_empty(),
+            Self::InAnyOf(wanted) => groups(objects, &object.id, true)?
+                .iter()
+                .any(|it| wanted.contains(it)),
+            Self::HasMember {
+                member,
+                at_any_depth,
+            } => groups(objects, member, *at_any_depth)?.contains(&object.id),
+        }))
+    }
+
+    /// Replaces login names in references by account ids, and conditions on the members of groups by the ids of the
+    /// matching groups. After that, the evaluation of an object compares ids only. Adds other spellings of values.
+    pub fn resolved<O: StateView>(self, objects: &O) -> Result<Self, O::Error> {
+        let all = |filters: Vec<Self>| {
+            let filters = filters.into_iter().map(|filter| filter.resolved(objects));
+            filters.collect::<Result<Vec<_>, _>>()
+        };
+        Ok(match self {
+            Self::And(filters) => Self::And(all(filters)?),
+            Self::Or(filters) => Self::Or(all(filters)?),
+            Self::Not(filter) => Self::Not(Box::new(filter.resolved(objects)?)),
+            Self::Equal {
+                attribute,
+                value,
+                folded,
+            } => {
+                let row = objects.schema().by_number(attribute);
+                let refers = row.is_some_and(|row| row.syntax == AttributeSyntax::Reference);
+                let id = if refers {
+                    referenced_account(objects, &value)?
+                } else {
+                    None
+                };
+                match id {
+                    Some(id) => Self::equal(attribute, id),
+                    None => {
+                        let others = Self::other_spellings(objects, attribute, &value)?;
+                        let exact = Self::Equal {
+                            attribute,
+                            value,
+                            folded,
+                        };
+                        if others.is_empty() {
+                            exact
+                        } else {
+                            Self::Or([exact].into_iter().chain(others).collect())
+                        }
+                    }
+                }
+            }
+            Self::HasMember {
+                member,
+                at_any_depth,
+            } => {
+                let groups = groups(objects, &member, at_any_depth)?;
+                Self::Ids(groups.into_iter().collect())
+            }
+            Self::Like { .. }
+            | Self::Between { .. }
+            | Self::Present { .. }
+            | Self::Kinds(_)
+            | Self::Created(_)
+            | Self::Changed(_)
+            | Self::LoggedInSince(_)
+            | Self::Version(_)
+            | Self::Ids(_)
+            | Self::MemberOf { .. }
+            | Self::InAnyGroup
+            | Self::InAnyOf(_)
+            | Self::Undefined => self,
+        })
+    }
+
+    /// Conditions for the other spellings of a value. For a unique value they match no second object, because programs
+    /// search for a name or an address and log the person in as the result.
+    fn other_spellings<O: StateView>(
+        objects: &O,
+        attribute: AttributeNumber,
+        value: &AttributeValue,
+    ) -> Result<Vec<Self>, O::Error> {
+        let (Some(row), Some(text)) = (objects.schema().by_number(attribute), value.as_text())
+        else {
+            return Ok(Vec::new());
+        };
+        let equal = |text| Self::equal(attribute, AttributeValue::Text(text));
+        if !row.unique {
+            return Ok(row.syntax.respell(text).into_iter().map(equal).collect());
+        }
+        let key = row.syntax.key(value);
+        let aliases = aliases(objects, &UniqueValueKey { attribute, key })?;
+        let of_owner = |(text, owner)| Self::And(vec![Self::Ids([owner].into()), equal(text)]);
+        Ok(aliases.into_iter().map(of_owner).collect())
+    }
+
+    /// A unique value that every object must have to match this filter. At most one object has it, so at most one
+    /// matches.
+    pub fn unique_key(&self, schema: &Schema) -> Option<UniqueValueKey> {
+        self.find_required(&|filter| {
+            let Self::Equal {
+                attribute,
+                value,
+                folded,
+            } = filter
+            else {
+                return None;
+            };
+            let row = schema.by_number(*attribute).filter(|row| row.unique)?;
+            // The index of unique values ignores the case of ASCII letters only, so do not use it
+            // for other text. Login names are an exception, because they are stored in lower case.
+            if !folded.is_ascii() && row.syntax != AttributeSyntax::LoginName {
+                return None;
+            }
+            Some(UniqueValueKey {
+                attribute: *attribute,
+                key: row.syntax.key(value),
+            })
+        })
+    }
+
+    /// An indexed value that every object must have to match this filter. Only ASCII values use the index: for others,
+    /// the index cannot find the values that differ only in case.
+    pub fn index_key(&self, schema: &Schema) -> Option<SearchKey> {
+        self.find_required(&|filter| {
+            let Self::Equal {
+                attribute,
+                value,
+                folded,
+            } = filter
+            else {
+                return None;
+            };
+            let row = schema.by_number(*attribute)?;
+            let found = row.has_index_rows() && folded.is_ascii();
+            found.then(|| SearchKey::of(*attribute, value))
+        })
+    }
+
+    /// An indexed attribute that every object must have to match this filter; `None` if the filter
+    /// requires none.
+    pub fn indexed_attribute(&self, schema: &Schema) -> Option<AttributeNumber> {
+        self.find_required(&|filter| {
+            let Self::Present { attribute } = filter else {
+                return None;
+            };
+            let row = schema.by_number(*attribute)?;
+            row.has_index_rows().then_some(*attribute)
+        })
+    }
+
+    /// An attribute with an index, and the prefix that one of its keys must have in every object that matches this
+    /// condition. `None` unless the condition is a pattern that begins with ASCII text.
+    pub fn index_prefix(&self, schema: &Schema) -> Option<(AttributeNumber, &str)> {
+        let Self::Like { attribute, like } = self else {
+            return None;
+        };
+        let row = schema.by_number(*attribute)?;
+        let has_keys = row.has_index_rows() || row.unique && row.syntax.has_lower_case_keys();
+        // Keys have only their ASCII letters in lower case. The lower case of `İ` begins with an `i`, so a final `i` is
+        // dropped from the prefix.
+        let ascii = like.begins.split(|it: char| !it.is_ascii()).next()?;
+        let prefix = ascii.strip_suffix('i').unwrap_or(ascii);
+        let is_stored = like.derivation == DerivedAttributeTextRule::Unchanged;
+        (has_keys && is_stored && !prefix.is_empty()).then_some((*attribute, prefix))
+    }
+
+    /// The set of object ids to which this filter limits the result; `None` if it does not limit them.
+    pub fn required_ids(&self) -> Option<&BTreeSet<ObjectId>> {
+        self.find_required(&|filter| {
+            let Self::Ids(ids) = filter else {
+                return None;
+            };
+            Some(ids)
+        })
+    }
+
+    /// Applies `found` to each condition that every matching object must meet, and returns the first result.
+    fn find_required<'f, T>(&'f self, found: &impl Fn(&'f Self) -> Option<T>) -> Option<T> {
+        if let Self::And(filters) = self {
+            return filters
+                .iter()
+                .find_map(|filter| filter.find_required(found));
+        }
+        found(self)
+    }
+}
+
+fn groups<O: ObjectView>(
+    objects: &O,
+    member: &ObjectId,
+    at_any_depth: bool,
+) -> Result<Vec<ObjectId>, O::Error> {
+    if at_any_depth {
+        all_groups_of(member, |id| objects.groups_of(id))
+    } else {
+        objects.groups_of(member)
+    }
+}
+
+fn any(object: &DirectoryObject, attribute: AttributeNumber, fits: impl Fn(&str) -> bool) -> bool {
+    object.values(attribute).iter().any(|value| match value {
+        AttributeValue::Text(text) => {
+            fits(text) || plain_form(attribute, text).is_some_and(|it| fits(&it))
+        }
+        AttributeValue::Number(number) => fits(&number.to_string()),
+    })
+}
+
+/// A real name in Unicode form KC, in which `Mª` equals `Ma`. Version 0.2 stored real names in that form.
+fn plain_form(attribute: AttributeNumber, text: &str) -> Option<String> {
+    (attribute == REAL_NAME && !text.is_ascii()).then(|| text.nfkc().collect())
+}
+
+fn is_before(value: &AttributeValue, other: &AttributeValue) -> bool {
+    match (value, other) {
+        (AttributeValue::Text(text), AttributeValue::Text(other)) => lower(text).lt(lower(other)),
+        (AttributeValue::Number(_), _) | (_, AttributeValue::Number(_)) => value < other,
+    }
+}
+
+/// The text in lower case, mapped one character at a time. `str::to_lowercase` maps a Greek sigma by its neighbours, so
+/// a prefix of a text could differ from the beginning of the whole text.
+fn lower(text: &str) -> impl Iterator<Item = char> {
+    text.chars().flat_map(char::to_lowercase)
+}

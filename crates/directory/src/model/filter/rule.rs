@@ -1,0 +1,171 @@
+//! The rule of a group: a filter that every server evaluates alike, because it uses no Unicode tables.
+//!
+//! **Invariant:** a rule names no attribute that can yield its name. Its grammar is part of the stored format.
+
+use std::collections::BTreeMap;
+
+use super::{InvalidSearchFilter, SearchFilter};
+use crate::model::{
+    object::{DirectoryObject, ObjectKind, SearchKey},
+    schema::{
+        AttributeLabel, AttributeNumber, DISABLED, FAMILY_NAME, GIVEN_NAME, HOME, LOCKED_UNTIL,
+        MAIL, MEMBER_RULE, POSIX_NUMBER, Schema, SchemaAttribute, WriteAccess,
+    },
+    syntax::{AttributeSyntax, referenced},
+    value::AttributeValue,
+};
+
+/// Attributes of managers that others influence: a provider, a renaming, wrong passwords, a counter, or dormancy.
+const INFLUENCED: [AttributeNumber; 7] = [
+    DISABLED,
+    GIVEN_NAME,
+    FAMILY_NAME,
+    MAIL,
+    HOME,
+    LOCKED_UNTIL,
+    POSIX_NUMBER,
+];
+
+type Attributes = BTreeMap<AttributeNumber, Vec<AttributeValue>>;
+
+/// A condition on persons, such as `department=Sales and not title=Intern*`. It ignores the case of ASCII letters only.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum MemberRule {
+    /// All of these rules match.
+    And(Vec<Self>),
+    /// One of these rules matches.
+    Or(Vec<Self>),
+    /// This rule does not match.
+    Not(Box<Self>),
+    /// The attribute has this value.
+    Equal(AttributeNumber, String),
+    /// A value of the attribute begins with this text, which may be empty.
+    Begins(AttributeNumber, String),
+}
+
+/// Error for a text that is no rule.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum InvalidRule {
+    /// The text is no filter.
+    #[error(transparent)]
+    Filter(#[from] InvalidSearchFilter),
+    /// The filter has a condition that managers do not decide alone.
+    #[error(
+        "`{0}` cannot be in a rule: a rule takes only attributes of persons that managers alone set, such as department and title"
+    )]
+    Attribute(String),
+    /// A value is not in the form in which accounts store it.
+    #[error("{0} needs {1} in a rule")]
+    Value(AttributeLabel, &'static str),
+}
+
+impl MemberRule {
+    /// Parses the text of a search filter.
+    pub fn parse(schema: &Schema, text: &str) -> Result<Self, InvalidRule> {
+        Self::from_filter(schema, SearchFilter::parse_verbatim(schema, text)?)
+    }
+
+    /// The stored rule of a group.
+    pub(crate) fn of_group(schema: &Schema, group: &DirectoryObject) -> Option<Self> {
+        Self::parse(schema, group.texts(MEMBER_RULE).next()?).ok()
+    }
+
+    /// Whether rules may name an attribute. One that can yield its name may not, or a stored rule could change its meaning.
+    pub fn may_name(row: &SchemaAttribute) -> bool {
+        matches!(row.changed_by, WriteAccess::Manager | WriteAccess::Operator)
+            && row.kinds.contains(&ObjectKind::Person)
+            && !row.number.yields_name()
+            && !INFLUENCED.contains(&row.number)
+    }
+
+    /// Whether a person with these attributes is a member.
+    pub fn matches(&self, person: &Attributes) -> bool {
+        let texts = |attribute| {
+            person
+                .get(attribute)
+                .into_iter()
+                .flatten()
+                .filter_map(AttributeValue::as_text)
+        };
+        match self {
+            Self::And(rules) => rules.iter().all(|rule| rule.matches(person)),
+            Self::Or(rules) => rules.iter().any(|rule| rule.matches(person)),
+            Self::Not(rule) => !rule.matches(person),
+            Self::Equal(attribute, value) => {
+                texts(attribute).any(|text| text.eq_ignore_ascii_case(value))
+            }
+            Self::Begins(attribute, prefix) => texts(attribute)
+                .filter_map(|text| text.get(..prefix.len()))
+                .any(|head| head.eq_ignore_ascii_case(prefix)),
+        }
+    }
+
+    #[allow(
+        clippy::wildcard_enum_match_arm,
+        reason = "a text has only one other condition"
+    )]
+    fn from_filter(schema: &Schema, filter: SearchFilter) -> Result<Self, InvalidRule> {
+        let all = |filters: Vec<SearchFilter>| -> Result<Vec<Self>, InvalidRule> {
+            filters
+                .into_iter()
+                .map(|filter| Self::from_filter(schema, filter))
+                .collect()
+        };
+        let usable = |number| {
+            let row = schema.by_number(number).filter(|row| Self::may_name(row));
+            row.ok_or_else(|| InvalidRule::Attribute(schema.name(number).name.into_owned()))
+        };
+        Ok(match filter {
+            SearchFilter::And(filters) => Self::And(all(filters)?),
+            SearchFilter::Or(filters) => Self::Or(all(filters)?),
+            SearchFilter::Not(filter) => Self::Not(Box::new(Self::from_filter(schema, *filter)?)),
+            SearchFilter::Present { attribute } => {
+                Self::Begins(usable(attribute)?.number, String::new())
+            }
+            SearchFilter::Like { attribute, like } => {
+                Self::Begins(usable(attribute)?.number, like.begins)
+            }
+            SearchFilter::Equal {
+                attribute, value, ..
+            } => {
+                let syntax = usable(attribute)?.syntax;
+                let text = value.to_string();
+                if syntax == AttributeSyntax::Flag && !["true", "false"].contains(&text.as_str()) {
+                    return Err(InvalidRule::Value(
+                        schema.name(attribute),
+                        "`true` or `false`",
+                    ));
+                }
+                if syntax.is_reference() && referenced(&value).is_none() {
+                    return Err(InvalidRule::Value(
+                        schema.name(attribute),
+                        "the id of an account",
+                    ));
+                }
+                Self::Equal(attribute, text)
+            }
+            _ => return Err(InvalidRule::Attribute("last_login".to_owned())),
+        })
+    }
+
+    /// Values of which each member has one; `None` if the rule demands no particular value.
+    pub(crate) fn required_values(&self) -> Option<Vec<(AttributeNumber, &str)>> {
+        match self {
+            Self::And(rules) => rules.iter().find_map(Self::required_values),
+            Self::Or(rules) => {
+                let each: Option<Vec<_>> = rules.iter().map(Self::required_values).collect();
+                Some(each?.concat())
+            }
+            Self::Not(_) | Self::Begins(..) => None,
+            Self::Equal(attribute, value) => Some(vec![(*attribute, value)]),
+        }
+    }
+
+    /// The key under which the index has all groups with a rule. It is part of the stored format.
+    pub(crate) fn index_key() -> SearchKey {
+        SearchKey {
+            attribute: MEMBER_RULE,
+            key: b"all".to_vec(),
+        }
+    }
+}

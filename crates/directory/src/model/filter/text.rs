@@ -1,0 +1,316 @@
+//! Parser for search filters that users write, such as `department=Sales and not title=*`.
+
+use super::{SearchFilter, WildcardTextPattern};
+use crate::model::{
+    Time,
+    object::unix_ms,
+    schema::{Schema, SchemaAttribute, UnknownAttributeError},
+    syntax::ValueError,
+    value::AttributeValue,
+};
+
+impl SearchFilter {
+    /// Maximum length of a search filter's text, in bytes.
+    pub const BYTES_MAX: usize = 4096;
+    /// Maximum number of conditions in a search filter.
+    pub const TERMS_MAX: usize = 32;
+    /// Maximum nesting depth of parentheses and `not` in a search filter.
+    pub const DEPTH_MAX: usize = 16;
+
+    /// Parses a search filter such as `department=Sales and not (title=Head* or phone=*)`.
+    ///
+    /// `attribute=value` matches objects that have the value, `attribute=begin*` those with a value that begins with
+    /// the text, and `attribute=*` those with any value. A value needs double quotes if it has spaces, parentheses or a
+    /// literal `*`. Inside quotes, `\"` stands for `"` and `\\` for `\`. `not` binds more tightly than `and`, and `and`
+    /// more tightly than `or`. `last_login>=2026-10-01` matches accounts that have logged in since that day.
+    pub fn parse(schema: &Schema, text: &str) -> Result<Self, InvalidSearchFilter> {
+        Self::read(schema, text, false)
+    }
+
+    /// Like [`parse`](Self::parse), with values and beginnings as they are written.
+    pub(super) fn parse_verbatim(schema: &Schema, text: &str) -> Result<Self, InvalidSearchFilter> {
+        Self::read(schema, text, true)
+    }
+
+    fn read(schema: &Schema, text: &str, is_verbatim: bool) -> Result<Self, InvalidSearchFilter> {
+        if text.len() > Self::BYTES_MAX {
+            return Err(InvalidSearchFilter::TooLong { bytes: text.len() });
+        }
+        let mut reader = SearchFilterParser {
+            schema,
+            text,
+            at: 0,
+            terms: 0,
+            is_verbatim,
+        };
+        let filter = reader.either(0)?;
+        match reader.peek() {
+            None => Ok(filter),
+            Some(_) => Err(reader.unexpected("`and`, `or` or the end")),
+        }
+    }
+}
+
+/// Error for a text that is not a valid search filter.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum InvalidSearchFilter {
+    /// The text of the search filter is too long.
+    #[error(
+        "the filter has {bytes} bytes; it may have {} at most",
+        SearchFilter::BYTES_MAX
+    )]
+    TooLong {
+        /// Length of the search filter's text in bytes.
+        bytes: usize,
+    },
+    /// Parentheses or `not` are nested too deeply in the search filter.
+    #[error(
+        "the filter is nested more than {} deep at position {position}",
+        SearchFilter::DEPTH_MAX
+    )]
+    TooDeep {
+        /// Byte position in the search filter's text, counted from 1.
+        position: usize,
+    },
+    /// The search filter has too many conditions.
+    #[error(
+        "the filter has more than {} conditions; search for some of them at a time",
+        SearchFilter::TERMS_MAX
+    )]
+    TooMany,
+    /// Syntax error in a search filter: the parser expected something else at this position.
+    #[error(
+        "at position {position} of the filter there must be {expected}; \
+         for example: department=\"Field Sales\" and not title=*"
+    )]
+    Syntax {
+        /// Byte position in the search filter's text, counted from 1.
+        position: usize,
+        /// Description of the text that the filter parser expected.
+        expected: &'static str,
+    },
+    /// The search filter names an attribute that the schema does not have.
+    #[error(transparent)]
+    Attribute(#[from] UnknownAttributeError),
+    /// The search filter compares an attribute with a text that is not a valid value of it.
+    #[error("{}: {why}", attribute.replace('_', " "))]
+    Value {
+        /// Name of the attribute with the invalid value.
+        attribute: String,
+        /// Reason why the value is not valid for the attribute.
+        why: ValueError,
+    },
+}
+
+struct SearchFilterParser<'t> {
+    schema: &'t Schema,
+    text: &'t str,
+    /// Byte offset of the parser in the filter text.
+    at: usize,
+    terms: usize,
+    is_verbatim: bool,
+}
+
+/// The right side of a filter condition `attribute=value`.
+enum SearchFilterOperand {
+    Any,
+    Begins(String),
+    Equal(String),
+}
+
+impl<'t> SearchFilterParser<'t> {
+    fn either(&mut self, depth: usize) -> Result<SearchFilter, InvalidSearchFilter> {
+        let mut filters = vec![self.both(depth)?];
+        while self.word("or") {
+            filters.push(self.both(depth)?);
+        }
+        Ok(one_or(filters, SearchFilter::Or))
+    }
+
+    fn both(&mut self, depth: usize) -> Result<SearchFilter, InvalidSearchFilter> {
+        let mut filters = vec![self.single(depth)?];
+        while self.word("and") {
+            filters.push(self.single(depth)?);
+        }
+        Ok(one_or(filters, SearchFilter::And))
+    }
+
+    fn single(&mut self, depth: usize) -> Result<SearchFilter, InvalidSearchFilter> {
+        if depth > SearchFilter::DEPTH_MAX {
+            let position = self.at + 1;
+            return Err(InvalidSearchFilter::TooDeep { position });
+        }
+        if self.word("not") {
+            return Ok(SearchFilter::Not(Box::new(self.single(depth + 1)?)));
+        }
+        if self.peek() != Some('(') {
+            return self.condition();
+        }
+        self.at += 1;
+        let filter = self.either(depth + 1)?;
+        match self.peek() {
+            Some(')') => {
+                self.at += 1;
+                Ok(filter)
+            }
+            _ => Err(self.unexpected("`)`, `and` or `or`")),
+        }
+    }
+
+    fn condition(&mut self) -> Result<SearchFilter, InvalidSearchFilter> {
+        self.terms += 1;
+        if self.terms > SearchFilter::TERMS_MAX {
+            return Err(InvalidSearchFilter::TooMany);
+        }
+        self.peek();
+        let rest = self.rest();
+        let length = rest
+            .find(|c: char| !c.is_alphanumeric() && !"_-".contains(c))
+            .unwrap_or(rest.len());
+        let name = &rest[..length];
+        if name.is_empty() {
+            return Err(self.unexpected("the name of an attribute"));
+        }
+        self.at += length;
+        if name == "last_login" && self.peek() == Some('>') {
+            return self.logged_in_since();
+        }
+        if self.peek() != Some('=') {
+            return Err(self.unexpected("`=` and a value"));
+        }
+        self.at += 1;
+        let attribute = self.schema.by_name(name)?;
+        let pattern = self.pattern()?;
+        let number = attribute.number;
+        Ok(match pattern {
+            SearchFilterOperand::Any => SearchFilter::Present { attribute: number },
+            SearchFilterOperand::Begins(begins) if self.is_verbatim => SearchFilter::Like {
+                attribute: number,
+                like: WildcardTextPattern {
+                    begins,
+                    ..WildcardTextPattern::new("", &[], "")
+                },
+            },
+            SearchFilterOperand::Equal(text) if self.is_verbatim => {
+                SearchFilter::equal(number, AttributeValue::Text(text))
+            }
+            SearchFilterOperand::Begins(begin) => SearchFilter::Like {
+                attribute: number,
+                like: WildcardTextPattern::new(&begin, &[], ""),
+            },
+            SearchFilterOperand::Equal(text) => {
+                let value = value(attribute, &text)?;
+                SearchFilter::equal(number, value)
+            }
+        })
+    }
+
+    fn logged_in_since(&mut self) -> Result<SearchFilter, InvalidSearchFilter> {
+        const DAY_BYTES: usize = "2026-10-01".len();
+        let rest = self.rest().strip_prefix(">=").map(str::trim_start);
+        let parsed = rest.and_then(|rest| {
+            let (day, rest) = rest.split_at_checked(DAY_BYTES)?;
+            Some((unix_ms(&format!("{day}T00:00:00Z"))?, rest))
+        });
+        let (day, rest) =
+            parsed.ok_or_else(|| self.unexpected("`>=` and a day such as 2026-10-01"))?;
+        self.at = self.text.len() - rest.len();
+        Ok(SearchFilter::LoggedInSince(Time(day)))
+    }
+
+    fn pattern(&mut self) -> Result<SearchFilterOperand, InvalidSearchFilter> {
+        if self.peek() == Some('"') {
+            return self.quoted().map(SearchFilterOperand::Equal);
+        }
+        let rest = self.rest();
+        let ends = |c: char| c.is_whitespace() || "()\"".contains(c);
+        let word = &rest[..rest.find(ends).unwrap_or(rest.len())];
+        let pattern = match word.strip_suffix('*') {
+            _ if word.is_empty() => return Err(self.unexpected("a value, `*` or a quoted text")),
+            Some("") => SearchFilterOperand::Any,
+            Some(begin) if !begin.contains('*') => SearchFilterOperand::Begins(begin.to_owned()),
+            None if !word.contains('*') => SearchFilterOperand::Equal(word.to_owned()),
+            Some(_) | None => {
+                return Err(self.unexpected("a value with `*` at its end only, or in quotes"));
+            }
+        };
+        self.at += word.len();
+        Ok(pattern)
+    }
+
+    fn quoted(&mut self) -> Result<String, InvalidSearchFilter> {
+        let mut text = String::new();
+        let mut characters = self.rest().char_indices().skip(1);
+        while let Some((offset, c)) = characters.next() {
+            match c {
+                '"' => {
+                    self.at += offset + 1;
+                    return Ok(text);
+                }
+                '\\' => match characters.next() {
+                    Some((_, c @ ('"' | '\\'))) => text.push(c),
+                    _ => {
+                        self.at += offset;
+                        return Err(self.unexpected("`\\\"` or `\\\\`"));
+                    }
+                },
+                c => text.push(c),
+            }
+        }
+        self.at = self.text.len();
+        Err(self.unexpected("`\"`"))
+    }
+
+    /// Consumes this keyword if the filter text continues with it, in upper or lower case. Returns whether it did.
+    fn word(&mut self, word: &str) -> bool {
+        self.peek();
+        let rest = self.rest();
+        let here = rest
+            .get(..word.len())
+            .is_some_and(|begin| begin.eq_ignore_ascii_case(word));
+        let ends = rest.get(word.len()..).is_some_and(|after| {
+            after.starts_with(|c: char| c.is_whitespace() || c == '(') || after.is_empty()
+        });
+        if here && ends {
+            self.at += word.len();
+        }
+        here && ends
+    }
+
+    /// Skips white space in the filter text and returns the next character without consuming it.
+    fn peek(&mut self) -> Option<char> {
+        let rest = self.rest();
+        let trimmed = rest.trim_start();
+        self.at += rest.len() - trimmed.len();
+        trimmed.chars().next()
+    }
+
+    fn rest(&self) -> &'t str {
+        &self.text[self.at..]
+    }
+
+    fn unexpected(&self, expected: &'static str) -> InvalidSearchFilter {
+        let position = self.at + 1;
+        InvalidSearchFilter::Syntax { position, expected }
+    }
+}
+
+fn one_or(
+    mut filters: Vec<SearchFilter>,
+    many: fn(Vec<SearchFilter>) -> SearchFilter,
+) -> SearchFilter {
+    match filters.len() {
+        1 => filters.swap_remove(0),
+        _ => many(filters),
+    }
+}
+
+fn value(attribute: &SchemaAttribute, text: &str) -> Result<AttributeValue, InvalidSearchFilter> {
+    attribute
+        .syntax
+        .parse(text)
+        .map_err(|why| InvalidSearchFilter::Value {
+            attribute: attribute.name.to_string(),
+            why,
+        })
+}

@@ -1,0 +1,87 @@
+//! Assigns POSIX numbers to accounts and groups. The directory assigns no number twice.
+
+use crate::{
+    engine::{
+        event::StateChangeEvent,
+        execute::{ExecutionError, reject},
+        planted::{PlantedBug, is_planted},
+        rejection::Rejection,
+        view::StateView,
+    },
+    groups::members::DirectoryLimit,
+    model::{
+        edit::{AttributeEdit, EditAction},
+        object::{DirectoryObject, UniqueValueKey},
+        schema::POSIX_NUMBER,
+        syntax::AttributeSyntax,
+        value::AttributeValue,
+    },
+};
+
+/// First POSIX number that the directory assigns. Operating systems use lower numbers for their own accounts.
+pub const NUMBERS_FROM: u64 = 65_536;
+
+/// If an operator chooses a POSIX number at most this far above the counter for automatic numbers,
+/// the counter advances past it.
+const NEAR: u64 = 100_000;
+
+/// The next POSIX number that no object has or had. `None` if no edit assigns one.
+pub(crate) fn next_number<V: StateView>(
+    view: &V,
+    object: &DirectoryObject,
+    edits: &[AttributeEdit],
+) -> Result<Option<AttributeValue>, ExecutionError<V::Error>> {
+    let assigns = |edit: &AttributeEdit| edit.action == EditAction::Assign;
+    let of_number = || edits.iter().filter(|edit| edit.attribute == POSIX_NUMBER);
+    // The object keeps an existing POSIX number unless another edit removes it.
+    let has_one = !object.values(POSIX_NUMBER).is_empty() && of_number().all(assigns);
+    if has_one || !of_number().any(assigns) {
+        return Ok(None);
+    }
+    let mut next = view.next_number()?.max(NUMBERS_FROM);
+    if is_planted(PlantedBug::NumberGivenTwice) {
+        next = NUMBERS_FROM;
+    }
+    while is_taken(view, next)? {
+        next += 1;
+    }
+    let limit = DirectoryLimit::Numbers;
+    match usize::try_from(next) {
+        Ok(number) if number <= limit.max() => Ok(Some(AttributeValue::Number(next))),
+        Ok(_) | Err(_) => reject(Rejection::LimitExceeded { limit }),
+    }
+}
+
+/// The event that advances the counter of POSIX numbers after an object got a number; `None` if the
+/// counter stays. A number that an operator chose slightly above the counter advances it too, so
+/// that later searches for a free number need not skip many used ones.
+pub(crate) fn advance_counter<V: StateView>(
+    view: &V,
+    object: &DirectoryObject,
+    given: Option<&AttributeValue>,
+) -> Result<Option<StateChangeEvent>, V::Error> {
+    let value = object.values(POSIX_NUMBER).first();
+    let Some(AttributeValue::Number(number)) = value else {
+        return Ok(None);
+    };
+    let from = view.next_number()?.max(NUMBERS_FROM);
+    let near = (from..from.saturating_add(NEAR)).contains(number);
+    let counts = near || (value == given && *number >= from);
+    Ok(counts.then_some(StateChangeEvent::NumberCounterAdvanced { next: number + 1 }))
+}
+
+/// Whether an object has this POSIX number or had it before.
+fn is_taken<V: StateView>(view: &V, number: u64) -> Result<bool, V::Error> {
+    let holder = view.unique_value_owner(&key(number))?;
+    match holder {
+        Some(id) if is_planted(PlantedBug::NumberGivenTwice) => Ok(view.object(&id)?.is_some()),
+        Some(_) | None => Ok(holder.is_some()),
+    }
+}
+
+fn key(number: u64) -> UniqueValueKey {
+    UniqueValueKey {
+        attribute: POSIX_NUMBER,
+        key: AttributeSyntax::PosixNumber.key(&AttributeValue::Number(number)),
+    }
+}

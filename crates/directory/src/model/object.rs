@@ -1,0 +1,605 @@
+//! Objects of the directory: accounts and groups, with their attributes.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt,
+};
+
+use crate::{
+    apps::{claim::check_claims, client::check_removed_flows},
+    engine::level::FeatureLevel,
+    model::{
+        ChangeMetadata, Revision, Time,
+        edit::{AttributeEdit, EditAction},
+        filter::MemberRule,
+        id::ObjectId,
+        schema::{
+            AttributeLabel, AttributeNumber, DEFAULT_HOME_PREFIX, DISABLED, EXPIRES, GROUP_NAME,
+            HOME, LOCKED_UNTIL, LOGIN_NAME, MAIL, POSIX_NUMBER, Schema, SchemaAttribute,
+            VALID_FROM,
+        },
+        syntax::{AttributeSyntax, referenced},
+        value::AttributeValue,
+    },
+};
+
+/// Kind of an object: the account of a person, the account of a program, or a group.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum ObjectKind {
+    /// An account of a person.
+    Person,
+    /// A group of accounts and other groups.
+    Group,
+    /// An account of a program.
+    Service,
+}
+
+impl ObjectKind {
+    /// All kinds of objects: person, group and service.
+    pub const ALL: &[Self] = &[Self::Person, Self::Group, Self::Service];
+    /// The kinds of objects that can log in: persons and services.
+    pub const ACCOUNTS: &[Self] = &[Self::Person, Self::Service];
+    /// List of object kinds that contains only `Person`.
+    pub const PERSONS: &[Self] = &[Self::Person];
+    /// List of object kinds that contains only `Group`.
+    pub const GROUPS: &[Self] = &[Self::Group];
+    /// List of object kinds that contains only `Service`.
+    pub const SERVICES: &[Self] = &[Self::Service];
+
+    /// Whether objects of this kind can log in. Persons and services share one set of login names.
+    pub fn is_account(self) -> bool {
+        Self::ACCOUNTS.contains(&self)
+    }
+
+    /// Code of this object kind in stored keys and in fingerprints. A code is never reused for another kind.
+    pub fn byte(self) -> u8 {
+        match self {
+            Self::Person => 1,
+            Self::Group => 2,
+            Self::Service => 3,
+        }
+    }
+
+    /// The object kind that has this code.
+    pub fn of_byte(byte: u8) -> Option<Self> {
+        Self::ALL.iter().copied().find(|kind| kind.byte() == byte)
+    }
+}
+
+impl fmt::Display for ObjectKind {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Person => "account",
+            Self::Group => "group",
+            Self::Service => "service account",
+        })
+    }
+}
+
+/// An account or a group in the state that it has at one revision.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub struct DirectoryObject {
+    /// Id of the object. It never changes.
+    pub id: ObjectId,
+    /// Kind of the object: person, service or group. It never changes.
+    pub kind: ObjectKind,
+    /// Time, author and client address of the object's creation.
+    pub created: ChangeMetadata,
+    /// Time, author and client address of the object's last change; those of its creation if it never changed.
+    pub changed: ChangeMetadata,
+    /// Revision of the object's last change.
+    pub version: Revision,
+    /// Revision that set the account's password; `None` if the object has no password.
+    pub password_version: Option<Revision>,
+    /// `Some(false)` if a stranger has created the account or set its password, and `Some(true)` once a manager has
+    /// replaced that password. `None` if neither is recorded.
+    pub is_vouched: Option<bool>,
+    /// The object's values by attribute, in the order in which they were added. Attributes that this program version
+    /// does not know are kept unchanged.
+    pub attributes: BTreeMap<AttributeNumber, Vec<AttributeValue>>,
+}
+
+/// Index key of an attribute value that only one object may have, such as a login name.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct UniqueValueKey {
+    /// The attribute to which the unique value belongs.
+    pub attribute: AttributeNumber,
+    /// The unique value in the form that comparisons use, from [`AttributeSyntax::key`](crate::AttributeSyntax::key).
+    pub key: Vec<u8>,
+}
+
+impl UniqueValueKey {
+    /// The unique index key of a login name.
+    pub fn login_name(name: &crate::LoginName) -> Self {
+        Self {
+            attribute: LOGIN_NAME,
+            key: name.as_str().as_bytes().to_vec(),
+        }
+    }
+
+    /// The key of the same attribute with another text.
+    pub(crate) fn with(&self, text: &str) -> Self {
+        Self {
+            attribute: self.attribute,
+            key: text.into(),
+        }
+    }
+
+    /// Whether the unique value stays assigned to its last owner forever. This applies to POSIX numbers, so that no
+    /// number is assigned twice.
+    pub fn is_never_reused(&self, schema: &Schema) -> bool {
+        let attribute = schema.by_number(self.attribute);
+        attribute.is_some_and(|attribute| attribute.never_reused)
+    }
+
+    /// The unique index key of a group name.
+    pub fn group_name(name: &crate::GroupName) -> Self {
+        Self {
+            attribute: GROUP_NAME,
+            key: AttributeSyntax::GroupName.key(&AttributeValue::Text(name.as_str().to_owned())),
+        }
+    }
+}
+
+/// Index key of an attribute value by which searches find objects. Several objects may have the same value.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct SearchKey {
+    /// The attribute to which the indexed value belongs.
+    pub attribute: AttributeNumber,
+    /// Text of the indexed value, with ASCII letters in lower case. Other letters are unchanged, because servers with
+    /// different Unicode tables would map them differently.
+    pub key: Vec<u8>,
+}
+
+impl SearchKey {
+    /// The index key of a value.
+    pub fn of(attribute: AttributeNumber, value: &AttributeValue) -> Self {
+        let key = value.to_string().to_ascii_lowercase().into_bytes();
+        Self { attribute, key }
+    }
+}
+
+/// Reason why the schema forbids an edit of an object.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum SchemaViolation {
+    /// The edit names an attribute that a newer program version added.
+    #[error("this server does not know it; update the servers first")]
+    Unknown,
+    /// Objects of this kind cannot have the edited attribute.
+    #[error("objects of this kind do not have it")]
+    Kind,
+    /// The edit would remove the last value of a required attribute.
+    #[error("it must have a value")]
+    Required,
+    /// The edit would give an attribute too many values.
+    #[error("it may have {values_max} values at most")]
+    TooMany {
+        /// Maximum number of values that the attribute can have.
+        values_max: usize,
+    },
+    /// An attribute value in the edit has the wrong type or is too long.
+    #[error("a value has the wrong type or length")]
+    Value,
+    /// The object has a POSIX number, but its name is not valid on POSIX systems.
+    #[error(
+        "an object with a POSIX number needs a name of up to 32 of the characters a-z, 0-9, `_`, `-` and, \
+         from feature level 13, `.`, that begins with a letter or `_`"
+    )]
+    PosixName,
+    /// The group to delete is the only one with access to an app.
+    #[error(
+        "this group is the only one that may open an app; first let another group open the app, or remove the app"
+    )]
+    OnlyGroupOfApp,
+    /// No client can change the edited attribute.
+    #[error("it is read-only, because the servers maintain it")]
+    ReadOnly,
+    /// A claim names an attribute that accounts do not have.
+    #[error("accounts have no attribute with the name after `=`")]
+    ClaimWithoutSource,
+    /// A claim would reveal an attribute that only staff read.
+    #[error("only staff read that attribute; to put it into tokens anyway, use staff_claim")]
+    ClaimForStaff,
+    /// A reference names a group that does not exist.
+    #[error("no group has that name or id")]
+    NoSuchGroup,
+    /// A provider's claim would decide who has a role.
+    #[error("the group has a role or leads to one, so no provider may change its members")]
+    PrivilegedGroup,
+    /// Groups and workloads that name the provider would silently lose it.
+    #[error("a provider keeps its name, which its redirect URI, groups and workloads have")]
+    ProviderRenamed,
+    /// A service would be a provider and a client at once.
+    #[error("a provider cannot also be an app, an API or a machine; give one of them another name")]
+    ProviderAndClient,
+    /// The removal of a flow would leave no list, which allows all flows.
+    #[error(
+        "without a value every flow is allowed; set the flows that the client needs, or disable it"
+    )]
+    NoFlowLeft,
+    /// A group would own itself.
+    #[error(
+        "the group would own itself, directly or through other groups, or more than 1,000 would own it; name other owners"
+    )]
+    OwnerCycle,
+    /// The text is no rule. The cause is not stored, because it depends on the attributes that a server's version knows.
+    #[error(
+        "a rule is a filter such as department=Sales, over attributes of persons that only managers set"
+    )]
+    InvalidRule,
+    /// A group would have a rule and another source of members.
+    #[error(
+        "a group with a rule cannot have follows_claim, may_join, takes_requests or review_period; make it a member of another group instead"
+    )]
+    RuleAndOtherSource,
+    /// A change of members contradicts the group's rule.
+    #[error(
+        "the group's rule decides which persons are in it, and for how long; change the person or the rule, or add a group of exceptions"
+    )]
+    AgainstRule,
+    /// Somebody other than an operator would make a person match the rule of a privileged group.
+    #[error(
+        "the person would match the rule of a group that has a role or leads to one; only an operator can make this change"
+    )]
+    RulePromotes,
+}
+
+impl SchemaViolation {
+    /// The message of a rejection. A rule also refuses changes that do not touch it.
+    pub(crate) fn describe(&self, attribute: &AttributeLabel) -> String {
+        if matches!(
+            self,
+            Self::AgainstRule | Self::RulePromotes | Self::RuleAndOtherSource
+        ) {
+            self.to_string()
+        } else {
+            format!("{attribute} cannot be changed like that: {self}")
+        }
+    }
+}
+
+/// State of an account that prevents all its logins.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum AccountBar {
+    /// The attribute `disabled` is set.
+    Disabled,
+    /// The time in `expires` has passed.
+    Expired,
+    /// The time in `valid_from` has not come.
+    NotYetValid,
+}
+
+impl AccountBar {
+    /// Decides for an account of which `text` gives the value of each attribute, or an empty text.
+    pub fn of<'a>(text: impl Fn(AttributeNumber) -> &'a str, now: Time) -> Option<Self> {
+        let time = |attribute, none| match text(attribute) {
+            "" => Some(none),
+            text => unix_ms(text),
+        };
+        let from = time(VALID_FROM, 0).is_some_and(|from| from <= now.0);
+        let until = time(EXPIRES, u64::MAX).is_some_and(|until| now.0 < until);
+        if text(DISABLED) == "true" {
+            Some(Self::Disabled)
+        } else if !until {
+            Some(Self::Expired)
+        } else {
+            (!from).then_some(Self::NotYetValid)
+        }
+    }
+}
+
+impl DirectoryObject {
+    /// Whether this is one of the object's mail addresses, in any case and spelling.
+    pub fn has_address(&self, address: &AttributeValue) -> bool {
+        let key = |value| AttributeSyntax::Mail.folded_key(value);
+        self.values(MAIL).iter().any(|it| key(it) == key(address))
+    }
+
+    /// The object's values of an attribute; empty if the object does not have the attribute.
+    pub fn values(&self, attribute: AttributeNumber) -> &[AttributeValue] {
+        self.attributes.get(&attribute).map_or(&[], Vec::as_slice)
+    }
+
+    /// The text of a single-valued attribute; empty if the object does not have the attribute.
+    pub fn text(&self, attribute: AttributeNumber) -> &str {
+        let value = self.values(attribute).first();
+        value.and_then(AttributeValue::as_text).unwrap_or_default()
+    }
+
+    /// The texts of an attribute.
+    pub fn texts(&self, attribute: AttributeNumber) -> impl Iterator<Item = &str> {
+        self.values(attribute)
+            .iter()
+            .filter_map(AttributeValue::as_text)
+    }
+
+    /// Login name of the account; empty for a group.
+    pub fn login_name(&self) -> &str {
+        self.text(LOGIN_NAME)
+    }
+
+    /// Name of the group; empty for an account.
+    pub fn group_name(&self) -> &str {
+        self.text(GROUP_NAME)
+    }
+
+    /// Whether the account may log in at this time: it is not disabled, and the time is between the attributes
+    /// `valid_from` and `expires`. If one of these cannot be parsed, the account may not log in.
+    pub fn may_log_in(&self, now: Time) -> bool {
+        self.bar(now).is_none()
+    }
+
+    /// The reason why the account [may not log in](Self::may_log_in) at this time, if there is one.
+    pub fn bar(&self, now: Time) -> Option<AccountBar> {
+        AccountBar::of(|attribute| self.text(attribute), now)
+    }
+
+    /// The time in `expires`, or [`Time::NEVER`].
+    pub fn expires(&self) -> Time {
+        self.texts(EXPIRES)
+            .find_map(unix_ms)
+            .map_or(Time::NEVER, Time)
+    }
+
+    /// Whether the account is locked at this time because of too many wrong passwords. A locked account still accepts
+    /// logins from addresses with an earlier successful login, unlike an account that [may not log
+    /// in](Self::may_log_in).
+    pub fn is_locked(&self, now: Time) -> bool {
+        match self.text(LOCKED_UNTIL) {
+            "" => false,
+            text => unix_ms(text).is_none_or(|until| now.0 < until),
+        }
+    }
+
+    /// The edit that stores the default home directory of this account, if `edits` rename it to `after`. The default
+    /// follows the login name, but the files stay where they are. `None` if the edits decide the home directory, as
+    /// those do that undo a renaming.
+    pub(crate) fn home_to_keep(
+        &self,
+        after: &Self,
+        edits: &[AttributeEdit],
+    ) -> Option<AttributeEdit> {
+        let has_default = !self.values(POSIX_NUMBER).is_empty() && self.values(HOME).is_empty();
+        let keeps = has_default
+            && self.login_name() != after.login_name()
+            && edits.iter().all(|edit| edit.attribute != HOME);
+        let home = || AttributeValue::Text(format!("{DEFAULT_HOME_PREFIX}{}", self.login_name()));
+        keeps.then(|| AttributeEdit::set(HOME, home()))
+    }
+
+    /// The object's values of unique attributes, each with its index key.
+    pub fn unique_keys<'a>(
+        &'a self,
+        schema: &'a Schema,
+    ) -> impl Iterator<Item = (UniqueValueKey, &'a AttributeValue)> {
+        let known = self.attributes.iter().filter_map(|(number, values)| {
+            let attribute = schema.by_number(*number).filter(|row| row.unique)?;
+            Some((attribute, values))
+        });
+        known.flat_map(|(attribute, values)| {
+            values.iter().map(|value| {
+                let key = UniqueValueKey {
+                    attribute: attribute.number,
+                    key: attribute.syntax.key(value),
+                };
+                (key, value)
+            })
+        })
+    }
+
+    /// The object's values of indexed attributes. Unique attributes are not included, because they have their own
+    /// index. All groups with a rule share one more key.
+    pub fn index_keys(&self, schema: &Schema) -> BTreeSet<SearchKey> {
+        let indexed = self.attributes.iter().filter(|(number, _)| {
+            let row = schema.by_number(**number);
+            row.is_some_and(SchemaAttribute::has_index_rows)
+        });
+        let keys = indexed.flat_map(|(number, values)| {
+            let key = |value| SearchKey::of(*number, value);
+            values.iter().map(key)
+        });
+        let rule = self.attributes.get(&crate::MEMBER_RULE);
+        keys.chain(rule.map(|_| MemberRule::index_key())).collect()
+    }
+
+    /// The objects to which attributes of this one such as `manager` refer. They may have been deleted since.
+    pub fn references<'a>(
+        &'a self,
+        schema: &'a Schema,
+    ) -> impl Iterator<Item = (AttributeNumber, ObjectId)> {
+        let values = self.attributes.iter().filter(|(number, _)| {
+            let row = schema.by_number(**number);
+            row.is_some_and(|row| row.syntax.is_reference())
+        });
+        values.flat_map(|(number, values)| {
+            let ids = values.iter().filter_map(referenced);
+            ids.map(|id| (*number, id))
+        })
+    }
+
+    /// Approximate size of the object's attributes, in bytes. All servers must compute the same number, because the
+    /// size limit of objects depends on it.
+    pub(crate) fn attribute_bytes(&self) -> usize {
+        let bytes = |value: &AttributeValue| match value {
+            AttributeValue::Text(text) => text.len(),
+            AttributeValue::Number(_) => 8,
+        };
+        let values = self.attributes.values().flatten();
+        values.map(|value| bytes(value) + 8).sum()
+    }
+
+    /// The first violation of the schema in this object. Edits never cause one. The check is for objects that were read
+    /// from a file or a snapshot.
+    pub fn violation(&self, schema: &Schema) -> Option<(AttributeNumber, SchemaViolation)> {
+        let of = |(number, values): (&AttributeNumber, &Vec<AttributeValue>)| {
+            let violation = match schema.by_number(*number) {
+                None => values.is_empty().then_some(SchemaViolation::Value),
+                Some(attribute) => self.violates(attribute, values),
+            };
+            violation.map(|violation| (*number, violation))
+        };
+        let broken = self.attributes.iter().find_map(of);
+        broken.or_else(|| self.check_combinations(schema, FeatureLevel::SUPPORTED))
+    }
+
+    fn violates(
+        &self,
+        attribute: &SchemaAttribute,
+        values: &[AttributeValue],
+    ) -> Option<SchemaViolation> {
+        let values_max = attribute.values_max;
+        if !attribute.kinds.contains(&self.kind) {
+            return Some(SchemaViolation::Kind);
+        }
+        if values.len() > values_max {
+            return Some(SchemaViolation::TooMany { values_max });
+        }
+        let fits = |value| attribute.syntax.can_store(value);
+        (values.is_empty() || !values.iter().all(fits)).then_some(SchemaViolation::Value)
+    }
+
+    /// Checks the rules that concern several attributes: required attributes, and the name of an object with a POSIX
+    /// number.
+    fn check_combinations(
+        &self,
+        schema: &Schema,
+        level: FeatureLevel,
+    ) -> Option<(AttributeNumber, SchemaViolation)> {
+        self.missing_attribute(schema)
+            .or_else(|| self.has_no_posix_name(level))
+    }
+
+    fn has_no_posix_name(&self, level: FeatureLevel) -> Option<(AttributeNumber, SchemaViolation)> {
+        let attribute = match self.kind {
+            ObjectKind::Person | ObjectKind::Service => LOGIN_NAME,
+            ObjectKind::Group => GROUP_NAME,
+        };
+        let fits =
+            self.values(POSIX_NUMBER).is_empty() || is_posix_name(self.text(attribute), level);
+        (!fits).then_some((attribute, SchemaViolation::PosixName))
+    }
+
+    /// The first required attribute that the object does not have.
+    fn missing_attribute(&self, schema: &Schema) -> Option<(AttributeNumber, SchemaViolation)> {
+        let lacks = |row: &&SchemaAttribute| {
+            row.required
+                && row.kinds.contains(&self.kind)
+                && !self.attributes.contains_key(&row.number)
+        };
+        let row = schema.rows().iter().find(lacks)?;
+        Some((row.number, SchemaViolation::Required))
+    }
+
+    /// Applies edits to the object in their order. `next` is the POSIX number for an edit that assigns one. After an
+    /// error, the object is partly edited and must be discarded.
+    pub(crate) fn edit(
+        &mut self,
+        schema: &Schema,
+        level: FeatureLevel,
+        edits: &[AttributeEdit],
+        next: Option<&AttributeValue>,
+    ) -> Result<(), (AttributeNumber, SchemaViolation)> {
+        for edit in edits {
+            let attribute = self
+                .editable(schema, edit)
+                .map_err(|why| (edit.attribute, why))?;
+            let mut values = self.attributes.remove(&edit.attribute).unwrap_or_default();
+            apply(attribute, &mut values, &edit.action, next);
+            if values.len() > attribute.values_max {
+                let values_max = attribute.values_max;
+                return Err((edit.attribute, SchemaViolation::TooMany { values_max }));
+            }
+            if !values.is_empty() {
+                self.attributes.insert(edit.attribute, values);
+            }
+        }
+        check_removed_flows(self, edits)?;
+        self.check_combinations(schema, level).map_or(Ok(()), Err)
+    }
+
+    fn editable<'s>(
+        &self,
+        schema: &'s Schema,
+        edit: &AttributeEdit,
+    ) -> Result<&'s SchemaAttribute, SchemaViolation> {
+        let attribute = schema.by_number(edit.attribute);
+        let attribute = attribute.ok_or(SchemaViolation::Unknown)?;
+        if !attribute.kinds.contains(&self.kind) {
+            return Err(SchemaViolation::Kind);
+        }
+        if edit.action == EditAction::Assign && !attribute.never_reused {
+            return Err(SchemaViolation::Value);
+        }
+        check_claims(schema, edit)?;
+        let fits = |value| attribute.syntax.accepts(value);
+        if edit.action.values().iter().all(fits) {
+            Ok(attribute)
+        } else {
+            Err(SchemaViolation::Value)
+        }
+    }
+}
+
+/// Applies an edit to the values of one attribute. The values are an ordered set: adding an existing value changes
+/// nothing, nor does removing a missing one.
+fn apply(
+    attribute: &SchemaAttribute,
+    values: &mut Vec<AttributeValue>,
+    action: &EditAction,
+    next: Option<&AttributeValue>,
+) {
+    let same =
+        |a: &AttributeValue, b: &AttributeValue| attribute.syntax.key(a) == attribute.syntax.key(b);
+    let add = |values: &mut Vec<AttributeValue>, added: &[AttributeValue]| {
+        for value in added {
+            if !values.iter().any(|there| same(there, value)) {
+                values.push(value.clone());
+            }
+        }
+    };
+    match action {
+        EditAction::Add(added) => add(values, added),
+        EditAction::Remove(removed) => {
+            values.retain(|there| !removed.iter().any(|value| same(there, value)));
+        }
+        EditAction::Replace(replacing) => {
+            values.clear();
+            add(values, replacing);
+        }
+        EditAction::Clear => values.clear(),
+        EditAction::Assign => {
+            if values.is_empty() {
+                values.extend(next.cloned());
+            }
+        }
+    }
+}
+
+pub(crate) fn unix_ms(text: &str) -> Option<u64> {
+    let time = humantime::parse_rfc3339(text).ok()?;
+    let since = time.duration_since(std::time::UNIX_EPOCH).ok()?;
+    u64::try_from(since.as_millis()).ok()
+}
+
+/// Converts a time to an attribute value, rounded up to whole seconds.
+pub(crate) fn time_value(time: Time) -> AttributeValue {
+    /// Last second of the year 9999 in Unix time. RFC 3339 has no later years.
+    const LAST: u64 = 253_402_300_799;
+    let seconds = time.0.div_ceil(1_000).min(LAST);
+    let at = std::time::UNIX_EPOCH + std::time::Duration::from_secs(seconds);
+    AttributeValue::Text(humantime::format_rfc3339_seconds(at).to_string())
+}
+
+/// The rule for the first character excludes `.` and `..`, whose default home directories would be `/home` and `/`.
+fn is_posix_name(name: &str, level: FeatureLevel) -> bool {
+    let marks = if level >= FeatureLevel::POSIX_DOTS {
+        "_-."
+    } else {
+        "_-"
+    };
+    let mut characters = name.chars();
+    let first = characters.next();
+    first.is_some_and(|c| c.is_ascii_lowercase() || c == '_')
+        && characters.all(|c| c.is_ascii_lowercase() || c.is_ascii_digit() || marks.contains(c))
+        && name.len() <= 32
+}

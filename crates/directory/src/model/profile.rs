@@ -1,0 +1,319 @@
+//! Normalises names by the PRECIS profiles of the crate `precis-profiles`, and corrects these cases:
+//!
+//! - Greek: the crate maps every capital sigma to σ, so ΣΟΦΟΣ and σοφος would be two names. Here, a sigma becomes ς at
+//!   the end of a word.
+//! - Cherokee: the crate maps capital letters to small ones that its tables (Unicode 6.3) do not have. Here, names keep
+//!   the capital letters, as in Unicode's case folding.
+//! - The crate checks a name before it maps its case. It would refuse `L·L` but allow `l·l`, and refuse the Kelvin sign
+//!   but allow `k`. Here, the mapped name is checked.
+//! - The crate's bidi rule refuses vocalised Hebrew and Arabic, because a vowel mark ends the name. Here, such marks
+//!   are ignored, as RFC 5893 requires.
+//! - The crate refuses Hangul in separate letters, as macOS writes it in file names. Here, the letters are composed
+//!   first.
+//! - The crate does not repeat UsernameCaseMapped until the result is stable (RFC 8264, section 7). Here, it is
+//!   repeated.
+//! - The profile Nickname has Unicode form KC, which turns `Mª` into `Ma`. Real names are only shown, so they get form C.
+
+use std::borrow::Cow;
+
+use precis_core::profile::{PrecisFastInvocation, Rules};
+use precis_core::{
+    CodepointInfo, DerivedPropertyValue, Error, FreeformClass, IdentifierClass, StringClass,
+    UnexpectedError,
+};
+use precis_profiles::{Nickname, UsernameCaseMapped};
+use unicode_normalization::UnicodeNormalization as _;
+use uuid::Uuid;
+
+use crate::model::{
+    invalid_name::{CharacterError, InvalidNameReason, NameKind},
+    name::LoginName,
+};
+
+/// Mark in the names of the guests of Microsoft Entra ID: `ana_example.com#EXT#@example.onmicrosoft.com`.
+const GUEST_MARK: &str = "#ext#";
+const GUEST_PLACEHOLDER: &str = "_ext_";
+
+/// Normalises a login name.
+pub(crate) fn login_name(text: &str) -> Result<String, InvalidNameReason> {
+    const KIND: NameKind = NameKind::Login;
+    within_input_bounds(KIND, text)?;
+    // The mark of a guest has a reserved character, so a placeholder stands for it while the rest is checked.
+    let guest = replace_before_domain(text, GUEST_MARK, GUEST_PLACEHOLDER);
+    let text = guest.as_deref().unwrap_or(text);
+    let mut normal = match ascii_login_name(text) {
+        Some(normal) => normal,
+        None => until_stable(text, enforce_login_name)?
+            .ok_or(InvalidNameReason::Unstable { kind: KIND })?,
+    };
+    if guest.is_some() {
+        normal = replace_before_domain(&normal, GUEST_PLACEHOLDER, GUEST_MARK)
+            .ok_or(InvalidNameReason::Unstable { kind: KIND })?;
+    }
+    within_bounds(KIND, &normal)?;
+    if Uuid::try_parse(&normal).is_ok() {
+        return Err(InvalidNameReason::ObjectId);
+    }
+    Ok(normal)
+}
+
+/// Replaces the text directly before the last `@` of a name. `None` if that is not `old`, in any case, or if the name
+/// begins with it.
+fn replace_before_domain(name: &str, old: &str, new: &str) -> Option<String> {
+    let (local, domain) = name.rsplit_once('@')?;
+    let (stem, end) = local.split_at_checked(local.len().checked_sub(old.len())?)?;
+    (end.eq_ignore_ascii_case(old) && !stem.is_empty()).then(|| format!("{stem}{new}@{domain}"))
+}
+
+/// Normalises a real name.
+pub(crate) fn real_name(text: &str) -> Result<String, InvalidNameReason> {
+    const KIND: NameKind = NameKind::Real;
+    within_input_bounds(KIND, text)?;
+    let normal = match ascii_real_name(text) {
+        Some(normal) => normal,
+        None => until_stable(text, enforce_real_name)?
+            .ok_or(InvalidNameReason::Unstable { kind: KIND })?,
+    };
+    within_bounds(KIND, &normal)?;
+    Ok(normal)
+}
+
+/// Checks the length of a normalised name.
+pub(crate) fn within_bounds(kind: NameKind, normal: &str) -> Result<(), InvalidNameReason> {
+    if normal.is_empty() {
+        return Err(InvalidNameReason::Empty { kind });
+    }
+    let chars = normal.chars().count();
+    if chars > kind.chars_max() {
+        return Err(InvalidNameReason::TooLong { kind, chars });
+    }
+    Ok(())
+}
+
+/// Checks the length of a name before it is normalised, because normalising a long text would be slow.
+fn within_input_bounds(kind: NameKind, text: &str) -> Result<(), InvalidNameReason> {
+    if text.len() > kind.input_bytes_max() {
+        let bytes = text.len();
+        return Err(InvalidNameReason::Oversized { kind, bytes });
+    }
+    Ok(())
+}
+
+/// Applies a PRECIS profile repeatedly until the text no longer changes, at most four times (RFC 8264, section 7).
+/// Returns `None` if the fourth result still differs.
+pub(crate) fn until_stable<E>(
+    text: &str,
+    apply: impl Fn(&str) -> Result<String, E>,
+) -> Result<Option<String>, E> {
+    let mut before = apply(text)?;
+    for _ in 0..3 {
+        let after = apply(&before)?;
+        if after == before {
+            return Ok(Some(after));
+        }
+        before = after;
+    }
+    Ok(None)
+}
+
+/// Normalises login names of visible ASCII only. A fast path with the same result as [`enforce_login_name`].
+fn ascii_login_name(text: &str) -> Option<String> {
+    let plain = |byte: u8| byte.is_ascii_graphic() && !is_reserved(char::from(byte));
+    (!text.is_empty() && text.bytes().all(plain)).then(|| text.to_ascii_lowercase())
+}
+
+/// Normalises real names of ASCII words with single spaces between them. A fast path with the same result as
+/// [`enforce_real_name`].
+fn ascii_real_name(text: &str) -> Option<String> {
+    let word = |word: &str| !word.is_empty() && word.bytes().all(|byte| byte.is_ascii_graphic());
+    text.split(' ').all(word).then(|| text.to_owned())
+}
+
+fn is_reserved(character: char) -> bool {
+    LoginName::RESERVED.contains(character)
+}
+
+fn enforce_login_name(text: &str) -> Result<String, InvalidNameReason> {
+    const KIND: NameKind = NameKind::Login;
+    let profile = UsernameCaseMapped::new();
+    let class = IdentifierClass::default();
+
+    let composed = compose_hangul(text);
+    let wide = profile
+        .width_mapping_rule(composed.as_ref())
+        .map_err(|error| refused(KIND, &composed, error))?;
+    if wide.is_empty() {
+        return Err(InvalidNameReason::Empty { kind: KIND });
+    }
+    if let Some((index, reserved)) = wide.chars().enumerate().find(|(_, c)| is_reserved(*c)) {
+        return Err(InvalidNameReason::Character {
+            kind: KIND,
+            code_point: reserved.into(),
+            position: index + 1,
+            fault: CharacterError::Reserved,
+        });
+    }
+    let lower = lower_case(&wide);
+    if let Err(error) = class.allows(&lower) {
+        // If the name is invalid before the case mapping too, the error names the original character, not its lower
+        // case.
+        class
+            .allows(&wide)
+            .map_err(|error| refused(KIND, &wide, error))?;
+        return Err(refused(KIND, &lower, error));
+    }
+    let normal = profile
+        .normalization_rule(lower.as_str())
+        .map_err(|error| refused(KIND, &lower, error))?;
+    if !directions_fit(&profile, &normal) {
+        return Err(InvalidNameReason::Direction { kind: KIND });
+    }
+    Ok(normal.into_owned())
+}
+
+fn enforce_real_name(text: &str) -> Result<String, InvalidNameReason> {
+    const KIND: NameKind = NameKind::Real;
+    let composed = compose_hangul(text);
+    let prepared = Nickname::prepare(composed.as_ref());
+    match prepared.and_then(|text| Nickname::new().additional_mapping_rule(text)) {
+        Ok(spaced) if !spaced.is_empty() => Ok(spaced.nfc().collect()),
+        Ok(_) | Err(Error::Invalid) => Err(InvalidNameReason::Empty { kind: KIND }),
+        Err(error) => Err(refused(KIND, &composed, error)),
+    }
+}
+
+/// Composes separate Hangul letters into syllables. Other text is unchanged.
+pub(crate) fn compose_hangul(text: &str) -> Cow<'_, str> {
+    let conjoining = |character: char| matches!(character, '\u{1100}'..='\u{11FF}');
+    if !text.contains(conjoining) {
+        return Cow::Borrowed(text);
+    }
+    UsernameCaseMapped::new()
+        .normalization_rule(text)
+        .unwrap_or(Cow::Borrowed(text))
+}
+
+/// Converts a name to lower case. Cherokee letters become capitals, and a sigma at the end of a word becomes ς.
+fn lower_case(text: &str) -> String {
+    let mut lower = String::with_capacity(text.len());
+    let mut has_sigma = false;
+    for character in text.chars() {
+        if matches!(character, 'Σ' | 'σ' | 'ς') {
+            has_sigma = true;
+            lower.push('Σ');
+        } else if matches!(character, '\u{13A0}'..='\u{13FD}' | '\u{AB70}'..='\u{ABBF}') {
+            lower.extend(character.to_uppercase());
+        } else {
+            lower.extend(character.to_lowercase());
+        }
+    }
+    if has_sigma {
+        place_sigmas(&lower)
+    } else {
+        lower
+    }
+}
+
+/// Replaces each capital sigma in a name by ς at the end of a word, and by σ elsewhere.
+fn place_sigmas(text: &str) -> String {
+    let placed = text.to_lowercase();
+    let mut sigmas = placed.chars().filter(|c| matches!(c, 'σ' | 'ς'));
+    text.chars()
+        .map(|character| match character {
+            'Σ' => sigmas.next().expect("each capital sigma gives a small one"),
+            other => other,
+        })
+        .collect()
+}
+
+/// Checks the bidi rule for login names (RFC 5893, section 2). Nonspacing marks are ignored, except at the beginning of
+/// the name.
+fn directions_fit(profile: &UsernameCaseMapped, name: &str) -> bool {
+    if profile.directionality_rule(name).is_ok() {
+        return true;
+    }
+    let mut seen = false;
+    let without_marks: String = name
+        .chars()
+        .filter(|character| {
+            let first = !seen;
+            seen = true;
+            first || !is_nonspacing_mark(profile, *character)
+        })
+        .collect();
+    profile.directionality_rule(without_marks).is_ok()
+}
+
+/// Whether the character has the bidi class NSM (nonspacing mark). The table of the crate `precis-profiles` is private,
+/// so this function derives the class from the crate's bidi rule: after a right-to-left letter, the rule allows
+/// right-to-left letters, digits and marks, but before one only letters.
+fn is_nonspacing_mark(profile: &UsernameCaseMapped, character: char) -> bool {
+    const ALEF: char = '\u{5D0}';
+    let fits = |pair: [char; 2]| profile.directionality_rule(String::from_iter(pair)).is_ok();
+    fits([ALEF, character]) && !fits([character, ALEF]) && !character.is_numeric()
+}
+
+/// Converts an error of the crate `precis-core` to the reason why a name is invalid.
+fn refused(kind: NameKind, text: &str, error: Error) -> InvalidNameReason {
+    let info = match error {
+        Error::BadCodepoint(info)
+        | Error::Unexpected(
+            UnexpectedError::ContextRuleNotApplicable(info)
+            | UnexpectedError::MissingContextRule(info),
+        ) => info,
+        // The crate `precis-core` reports no position for a contextual character at the start or the end of the text.
+        Error::Unexpected(
+            UnexpectedError::Undefined | UnexpectedError::ProfileRuleNotApplicable,
+        ) => {
+            let position = first_contextual(text) - 1;
+            let code_point = text.chars().nth(position).map_or(0, u32::from);
+            CodepointInfo::new(code_point, position, DerivedPropertyValue::ContextJ)
+        }
+        Error::Invalid => return InvalidNameReason::Unstable { kind },
+    };
+    InvalidNameReason::Character {
+        kind,
+        code_point: info.cp,
+        position: info.position + 1,
+        fault: fault(&info),
+    }
+}
+
+fn fault(info: &CodepointInfo) -> CharacterError {
+    let character = char::from_u32(info.cp);
+    if character.is_some_and(char::is_control) {
+        return CharacterError::Control;
+    }
+    if character.is_some_and(char::is_whitespace) {
+        return CharacterError::Space;
+    }
+    match info.property {
+        DerivedPropertyValue::Unassigned => CharacterError::Unknown,
+        DerivedPropertyValue::ContextJ | DerivedPropertyValue::ContextO => CharacterError::Context,
+        DerivedPropertyValue::PValid
+        | DerivedPropertyValue::SpecClassPval
+        | DerivedPropertyValue::SpecClassDis
+        | DerivedPropertyValue::Disallowed => CharacterError::Class,
+    }
+}
+
+/// Position of the first character that PRECIS allows only in some contexts, counted from 1. Returns 1 if there is
+/// none.
+pub(crate) fn first_contextual(text: &str) -> usize {
+    let class = FreeformClass::default();
+    let contextual = |character: char| {
+        matches!(
+            class.get_value_from_char(character),
+            DerivedPropertyValue::ContextJ | DerivedPropertyValue::ContextO
+        )
+    };
+    text.chars()
+        .position(contextual)
+        .map_or(1, |index| index + 1)
+}
+
+#[cfg(test)]
+mod tests;
+
+#[cfg(test)]
+mod properties;

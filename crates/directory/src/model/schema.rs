@@ -1,0 +1,403 @@
+//! The schema of the directory: one row for each attribute that accounts and groups can have.
+
+mod builtin;
+mod numbers;
+
+use std::{
+    borrow::Cow,
+    fmt,
+    sync::{Arc, LazyLock},
+};
+
+pub use numbers::*;
+use strum::IntoStaticStr;
+
+use crate::{
+    engine::level::FeatureLevel,
+    model::{object::ObjectKind, syntax::AttributeSyntax},
+};
+
+/// Number by which stored data and the log identify an attribute. A number is never reused for another attribute.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct AttributeNumber(pub u32);
+
+impl AttributeNumber {
+    /// Lowest number of a custom attribute. Built-in attributes have lower numbers.
+    pub const FIRST_SITE_NUMBER: Self = Self(1000);
+
+    /// Whether this is a custom attribute, which an operator has added. Otherwise it is built in.
+    pub fn is_site_attribute(self) -> bool {
+        self >= Self::FIRST_SITE_NUMBER
+    }
+
+    /// Whether this is a built-in attribute that gives up its name to a custom one. Only those of version 0.1.0 do not:
+    /// no site could ever use their names.
+    pub fn yields_name(self) -> bool {
+        self > LOCKED_UNTIL && !self.is_site_attribute()
+    }
+}
+
+/// Number and name of an attribute, for answers and error messages.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct AttributeLabel {
+    /// Number of the attribute.
+    pub number: AttributeNumber,
+    /// Name of the attribute, such as `login_name`.
+    pub name: Cow<'static, str>,
+}
+
+/// Formats the attribute's name for sentences: `login name` instead of `login_name`.
+impl fmt::Display for AttributeLabel {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.name.replace('_', " "))
+    }
+}
+
+/// Finds the name of a built-in attribute.
+impl From<AttributeNumber> for AttributeLabel {
+    fn from(number: AttributeNumber) -> Self {
+        Schema::builtin().name(number)
+    }
+}
+
+/// All attributes that objects can have: the built-in ones and the custom ones, which operators have added. Cloning a
+/// schema is cheap.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Schema {
+    /// The attributes of the schema, in the order of their numbers.
+    rows: Arc<[SchemaAttribute]>,
+}
+
+impl Schema {
+    /// The built-in attributes, which every directory has.
+    pub fn builtin() -> &'static Self {
+        static BUILTIN: LazyLock<Schema> = LazyLock::new(|| Schema {
+            rows: builtin::rows().into(),
+        });
+        &BUILTIN
+    }
+
+    /// All attributes of the schema, in the order of their numbers.
+    pub fn rows(&self) -> &[SchemaAttribute] {
+        &self.rows
+    }
+
+    /// The attribute with this number.
+    pub fn by_number(&self, number: AttributeNumber) -> Option<&SchemaAttribute> {
+        // Most numbers have no gaps before them.
+        let guess = self.rows.get((number.0 as usize).wrapping_sub(1));
+        if let Some(row) = guess.filter(|row| row.number == number) {
+            return Some(row);
+        }
+        let row = self.rows.binary_search_by_key(&number, |row| row.number);
+        row.ok().map(|row| &self.rows[row])
+    }
+
+    /// The attribute with this name, such as `mail`.
+    pub fn by_name(&self, name: &str) -> Result<&SchemaAttribute, UnknownAttributeError> {
+        let found = self.rows.iter().find(|row| row.name == name);
+        found.ok_or_else(|| UnknownAttributeError {
+            name: name
+                .chars()
+                .take(UnknownAttributeError::SHOWN_CHARS)
+                .collect(),
+            of_site: self.site_attributes().len(),
+        })
+    }
+
+    /// The built-in attribute with this [usual name](SchemaAttribute::usual_name), whatever it is called at this site.
+    pub fn by_usual_name(&self, name: &str) -> Option<&SchemaAttribute> {
+        self.by_number(Self::builtin().by_name(name).ok()?.number)
+    }
+
+    /// The attribute that keeps a new custom one from having this name.
+    pub fn name_holder(&self, name: &str) -> Option<&SchemaAttribute> {
+        self.by_name(name)
+            .ok()
+            .filter(|row| !row.number.yields_name())
+    }
+
+    /// The attributes with this LDAP name, such as `uid`, without regard to case. There may be two: `cn` is the real
+    /// name of an account and the name of a group.
+    pub fn by_ldap_name(&self, name: &str) -> impl Iterator<Item = &SchemaAttribute> {
+        let is_it =
+            |row: &&SchemaAttribute| row.ldap_names().any(|it| it.eq_ignore_ascii_case(name));
+        self.rows.iter().filter(is_it)
+    }
+
+    /// The custom attributes, which operators have added, in the order of their numbers.
+    pub fn site_attributes(&self) -> &[SchemaAttribute] {
+        let builtin = self
+            .rows
+            .partition_point(|row| !row.number.is_site_attribute());
+        &self.rows[builtin..]
+    }
+
+    /// A copy of the schema with one more custom attribute. A built-in one that [yields](AttributeNumber::yields_name)
+    /// the name gets the prefix `quorid_`, repeated until its name is free.
+    ///
+    /// # Panics
+    /// If the number of the new attribute is not higher than all others.
+    #[must_use]
+    pub fn with(&self, row: SchemaAttribute) -> Self {
+        assert!(row.number.is_site_attribute());
+        assert!(self.rows.iter().all(|there| there.number < row.number));
+        let mut rows: Vec<_> = self.rows.iter().cloned().chain([row]).collect();
+        let (builtin, custom) = rows.split_at_mut(self.rows.len() - self.site_attributes().len());
+        let is_taken = |name: &str| custom.iter().any(|it| it.name.eq_ignore_ascii_case(name));
+        for row in builtin.iter_mut().filter(|it| it.number.yields_name()) {
+            while is_taken(&row.name) {
+                row.name = format!("quorid_{}", row.name).into();
+            }
+            if row.ldap.iter().any(|it| is_taken(&it.replace('-', "_"))) {
+                row.ldap = &[];
+            }
+        }
+        Self { rows: rows.into() }
+    }
+
+    /// Number for the next custom attribute. No attribute had it before.
+    pub(crate) fn next_of_site(&self) -> AttributeNumber {
+        let last = self.site_attributes().last();
+        last.map_or(AttributeNumber::FIRST_SITE_NUMBER, |last| {
+            AttributeNumber(last.number.0 + 1)
+        })
+    }
+
+    /// Name of the attribute, or a placeholder such as `attribute_1007` if the schema does not have it.
+    pub fn name(&self, number: AttributeNumber) -> AttributeLabel {
+        let name = match self.by_number(number) {
+            Some(row) => row.name.clone(),
+            None => Cow::Owned(format!("attribute_{}", number.0)),
+        };
+        AttributeLabel { number, name }
+    }
+}
+
+/// The schema of a new directory, which has the built-in attributes only.
+impl Default for Schema {
+    fn default() -> Self {
+        Self::builtin().clone()
+    }
+}
+
+/// Definition of an attribute: its names and syntax, and the clients that may read and change it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct SchemaAttribute {
+    /// Number that identifies the attribute in the state and the log.
+    pub number: AttributeNumber,
+    /// Lowest feature level at which objects can have the attribute.
+    pub level: FeatureLevel,
+    /// Name of the attribute in the API, in command-line options, in files and in JSON.
+    pub name: Cow<'static, str>,
+    /// Standard LDAP names of the attribute, the preferred one first. If there is none, LDAP uses `name` with hyphens:
+    /// see [`ldap_names`](Self::ldap_names).
+    pub ldap: &'static [&'static str],
+    /// Path of the attribute in the SCIM schemas (RFC 7643), such as `name.givenName`. If it is empty, the attribute is
+    /// in Quorid's extension schema, under `name`.
+    pub scim: &'static str,
+    /// Kinds of objects that can have the attribute.
+    pub kinds: &'static [ObjectKind],
+    /// Whether every object that can have the attribute must have a value of it.
+    pub required: bool,
+    /// Syntax of the attribute's values.
+    pub syntax: AttributeSyntax,
+    /// Maximum number of values that one object can have for the attribute.
+    pub values_max: usize,
+    /// Whether two objects can never have the same value of the attribute. Values with the same [`AttributeSyntax::key`] are
+    /// equal.
+    pub unique: bool,
+    /// Whether an index finds the objects with a given value of the attribute, so that a search need not read all
+    /// objects.
+    pub indexed: bool,
+    /// Whether a value stays assigned to its last owner forever, even after the owner's deletion. This is for POSIX
+    /// numbers.
+    pub never_reused: bool,
+    /// Clients that can change the attribute: the account's owner, managers or operators.
+    pub changed_by: WriteAccess,
+    /// Clients that can read the attribute, among those that can read the directory.
+    pub read_by: ReadAccess,
+}
+
+impl SchemaAttribute {
+    /// Name of a built-in attribute at sites that have not taken it. `None` for a custom attribute.
+    pub fn usual_name(&self) -> Option<&'static str> {
+        Schema::builtin()
+            .by_number(self.number)
+            .map(|row| &*row.name)
+    }
+
+    /// LDAP names of the attribute, the preferred one first.
+    pub fn ldap_names(&self) -> impl Iterator<Item = Cow<'static, str>> {
+        let own = || Cow::Owned(self.name.replace('_', "-"));
+        let own = self.ldap.is_empty().then(own);
+        self.ldap.iter().map(|name| Cow::Borrowed(*name)).chain(own)
+    }
+
+    /// Whether only the servers change the attribute. Exports leave such an attribute out, and imports ignore it.
+    pub fn is_read_only(&self) -> bool {
+        self.changed_by == WriteAccess::Server
+    }
+
+    /// Whether the attribute only describes a person. An invalid value of it is left out of an import or of a new
+    /// account, instead of keeping the person out. No attribute that identifies an account or limits its logins is
+    /// descriptive, and neither is a custom one with free text or a flag, whose meaning is unknown.
+    pub fn is_descriptive(&self) -> bool {
+        use AttributeSyntax::{Gecos, Language, Mail, Phone, SshKey, Zone};
+        const NAMES: [&str; 6] = [
+            "given_name",
+            "family_name",
+            "title",
+            "department",
+            "description",
+            "manager",
+        ];
+        [Gecos, Language, Mail, Phone, SshKey, Zone].contains(&self.syntax)
+            || self.usual_name().is_some_and(|name| NAMES.contains(&name))
+    }
+
+    /// Whether the index for searches has rows of this attribute. Unique values have their own index.
+    pub(crate) fn has_index_rows(&self) -> bool {
+        self.indexed && !self.unique
+    }
+}
+
+/// The clients that can change an attribute.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, IntoStaticStr)]
+#[strum(serialize_all = "snake_case")]
+pub enum WriteAccess {
+    /// The account itself, user managers and operators can change the attribute.
+    Owner,
+    /// User managers and operators can change the attribute.
+    Manager,
+    /// Only operators can change the attribute.
+    Operator,
+    /// No client can change the attribute. The servers derive it from other data.
+    Server,
+}
+
+impl WriteAccess {
+    /// All values of `changed_by` that a custom attribute can have.
+    pub const ALL: [Self; 3] = [Self::Owner, Self::Manager, Self::Operator];
+
+    /// Name of the `changed_by` value in the API, in files and on the command line.
+    pub fn as_str(self) -> &'static str {
+        self.into()
+    }
+
+    /// Parses a `changed_by` value from the name that [`as_str`](Self::as_str) returns.
+    pub fn parse(text: &str) -> Option<Self> {
+        Self::ALL.into_iter().find(|it| it.as_str() == text)
+    }
+}
+
+impl ReadAccess {
+    /// All values of `read_by`, for listings such as error messages.
+    pub const ALL: [Self; 2] = [Self::Everyone, Self::Staff];
+
+    /// Name of the `read_by` value in the API, in files and on the command line.
+    pub const fn as_str(self) -> &'static str {
+        match self {
+            Self::Everyone => "everyone",
+            Self::Staff => "staff",
+        }
+    }
+
+    /// Parses a `read_by` value from the name that [`as_str`](Self::as_str) returns.
+    pub fn parse(text: &str) -> Option<Self> {
+        Self::ALL.into_iter().find(|it| it.as_str() == text)
+    }
+}
+
+/// The clients that can read an attribute if the servers have `access = "closed"`. With `access = "open"`, every client
+/// can read every attribute.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ReadAccess {
+    /// Every client that can read the directory can read the attribute.
+    Everyone,
+    /// The account itself, every account with a role, and operators can read the attribute.
+    Staff,
+}
+
+/// Error for an attribute name that the schema does not have.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error("there is no attribute `{}`; there are {}", name.escape_debug(), names(*of_site))]
+pub struct UnknownAttributeError {
+    /// The unknown attribute name, truncated if it is long.
+    pub name: String,
+    /// Number of custom attributes, which operators have added. The error message gives only this number, because there
+    /// may be many.
+    pub of_site: usize,
+}
+
+impl UnknownAttributeError {
+    const SHOWN_CHARS: usize = 64;
+}
+
+fn names(of_site: usize) -> String {
+    let rows = Schema::builtin().rows().iter();
+    let names: Vec<&str> = rows.map(|row| &*row.name).collect();
+    let names = names.join(", ");
+    match of_site {
+        0 => names,
+        _ => format!("{names}, and {of_site} that this site has added"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use super::{builtin::owners, *};
+
+    #[test]
+    fn rows_are_found_by_number_and_by_name() {
+        let schema = Schema::builtin();
+        for row in schema.rows() {
+            assert_eq!(schema.by_number(row.number), Some(row));
+            assert_eq!(schema.by_name(&row.name), Ok(row));
+        }
+        let names: BTreeSet<_> = schema.rows().iter().map(|row| &row.name).collect();
+        assert_eq!(names.len(), schema.rows().len());
+    }
+
+    #[test]
+    fn a_standard_ldap_name_of_a_new_attribute_yields_too() {
+        let photo = SchemaAttribute {
+            ldap: &["jpegPhoto"],
+            ..owners(999, "photo", AttributeSyntax::Path)
+        };
+        let schema = Schema {
+            rows: [photo].into(),
+        };
+        let schema = schema.with(owners(1000, "jpegphoto", AttributeSyntax::Path));
+        for (name, number) in [("jpegPhoto", 1000), ("photo", 999)] {
+            assert!(
+                schema
+                    .by_ldap_name(name)
+                    .map(|row| row.number.0)
+                    .eq([number]),
+                "{name}"
+            );
+        }
+    }
+
+    #[test]
+    fn unknown_name_is_an_error_that_lists_the_known_ones() {
+        let error = Schema::builtin()
+            .by_name("e-mail\n")
+            .expect_err("unknown")
+            .to_string();
+        assert!(
+            error.contains("`e-mail\\n`") && error.contains("employee_number"),
+            "{error}"
+        );
+    }
+
+    #[test]
+    fn unique_attributes_have_values_that_can_be_keys() {
+        for row in Schema::builtin().rows().iter().filter(|row| row.unique) {
+            assert!(row.syntax.bytes_max() <= 512, "{}", row.name);
+        }
+    }
+}

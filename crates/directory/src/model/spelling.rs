@@ -1,0 +1,211 @@
+//! Values with several spellings: a login name with `i` or with the lower case of `İ`, and a mail address whose domain
+//! is in Unicode or in Punycode.
+//!
+//! Values are stored and indexed as they were given, because a directory may have two spellings with different owners
+//! from before [`FeatureLevel::SPELLINGS`]. Nothing here uses Unicode tables: Punycode is arithmetic (RFC 3492).
+
+use std::borrow::Cow;
+
+use idna::punycode;
+
+use crate::{
+    engine::{level::FeatureLevel, view::StateView},
+    model::{
+        edit::{AttributeEdit, EditAction},
+        id::ObjectId,
+        object::{DirectoryObject, UniqueValueKey},
+        schema::Schema,
+        syntax::AttributeSyntax,
+        value::AttributeValue,
+    },
+};
+
+const DOT_ABOVE: char = '\u{307}';
+/// The lower case of `İ`. It looks like `i`.
+const DOTTED_I: &str = "i\u{307}";
+const ACE_PREFIX: &str = "xn--";
+
+/// Maximum number of other spellings that a look-up follows at once. It bounds the rows that a command reads, and covers
+/// all spellings of a name with six `i`.
+const BRANCHES_MAX: usize = 64;
+
+impl AttributeSyntax {
+    /// The text that all spellings of a value share: a login name with plain `i`, a mail address with a Unicode domain.
+    pub fn fold(self, text: &str) -> String {
+        let parts = parts(self, text);
+        let is_mail = self == Self::Mail;
+        parts.iter().map(|it| it.spelled(!is_mail)).collect()
+    }
+
+    /// Like [`key`](Self::key), but equal for all spellings of a value.
+    pub fn folded_key(self, value: &AttributeValue) -> Vec<u8> {
+        match value {
+            AttributeValue::Text(text) => self.key(&AttributeValue::Text(self.fold(text))),
+            AttributeValue::Number(_) => self.key(value),
+        }
+    }
+
+    /// The spellings of a value that people type, other than `text`: the folded one, and the one in ASCII.
+    pub(crate) fn respell(self, text: &str) -> Vec<String> {
+        if text.is_ascii() && !text.contains(ACE_PREFIX) {
+            return Vec::new();
+        }
+        let parts = parts(self, text);
+        let ascii = parts.iter().map(|it| it.spelled(true)).collect();
+        let mut all = vec![self.fold(text), ascii];
+        all.dedup();
+        all.retain(|it| it != text);
+        all
+    }
+}
+
+/// The other spellings of a unique value that stand for it, and their owner. The owner of the exact spelling comes first,
+/// even a deleted or former one. Without one, the other spellings count only if they all have the same owner.
+pub fn aliases<V: StateView>(
+    view: &V,
+    key: &UniqueValueKey,
+) -> Result<Vec<(String, ObjectId)>, V::Error> {
+    let mut others = stored_spellings(view, key)?;
+    let Some(&(_, first)) = others.first() else {
+        return Ok(others);
+    };
+    match view.unique_value_owner(key)? {
+        Some(exact) => others.retain(|(_, owner)| *owner == exact),
+        None if others.iter().any(|(_, owner)| *owner != first) => others.clear(),
+        None => {}
+    }
+    Ok(others)
+}
+
+/// The other spellings of a unique value that the index has, each with its owner.
+pub(crate) fn stored_spellings<V: StateView>(
+    view: &V,
+    key: &UniqueValueKey,
+) -> Result<Vec<(String, ObjectId)>, V::Error> {
+    let row = view.schema().by_number(key.attribute);
+    let (Some(row), Ok(text)) = (row, str::from_utf8(&key.key)) else {
+        return Ok(Vec::new());
+    };
+    let parts = parts(row.syntax, text);
+    if parts.iter().all(|it| it.other.is_none()) || view.level()? < FeatureLevel::SPELLINGS {
+        return Ok(Vec::new());
+    }
+    // Each part doubles the possible spellings, so only beginnings that the index has are followed. The first is `key`.
+    let mut branches = vec![String::new()];
+    for part in &parts {
+        for index in 0..branches.len() {
+            if let Some(other) = &part.other {
+                let branch = format!("{}{other}", branches[index]);
+                if branches.len() <= BRANCHES_MAX && view.has_unique_prefix(&key.with(&branch))? {
+                    branches.push(branch);
+                }
+            }
+            branches[index].push_str(part.text);
+        }
+    }
+    let mut found = Vec::new();
+    for branch in branches.into_iter().skip(1) {
+        let owner = view.unique_value_owner(&key.with(&branch))?;
+        found.extend(owner.map(|owner| (branch, owner)));
+    }
+    Ok(found)
+}
+
+/// Makes edits that remove a value remove the object's spelling of it, unless the object has the given one.
+pub(crate) fn respell_removals(
+    schema: &Schema,
+    object: &DirectoryObject,
+    edits: &mut Cow<'_, [AttributeEdit]>,
+) {
+    let removes = |it: &AttributeEdit| matches!(it.action, EditAction::Remove(_));
+    if !edits.iter().any(removes) {
+        return;
+    }
+    for edit in edits.to_mut() {
+        let syntax = AttributeSyntax::Mail;
+        let row = schema.by_number(edit.attribute);
+        if let EditAction::Remove(removed) = &mut edit.action
+            && row.is_some_and(|row| row.syntax == syntax)
+        {
+            let stored = object.values(edit.attribute);
+            let keys: Vec<_> = stored.iter().map(|it| syntax.key(it)).collect();
+            let missing = removed.iter().filter(|it| !keys.contains(&syntax.key(it)));
+            let missing: Vec<_> = missing.map(|it| syntax.folded_key(it)).collect();
+            let is_meant = |it: &&AttributeValue| missing.contains(&syntax.folded_key(it));
+            removed.extend(stored.iter().filter(is_meant).cloned());
+        }
+    }
+}
+
+/// A piece of a value. If it has another spelling, exactly one of the two is ASCII.
+struct Part<'a> {
+    text: &'a str,
+    other: Option<Cow<'static, str>>,
+}
+
+impl<'a> Part<'a> {
+    fn fixed(text: &'a str) -> Self {
+        Self { text, other: None }
+    }
+
+    fn spelled(&self, in_ascii: bool) -> &str {
+        let other = self.other.as_deref();
+        other
+            .filter(|it| it.is_ascii() == in_ascii)
+            .unwrap_or(self.text)
+    }
+}
+
+fn parts(syntax: AttributeSyntax, text: &str) -> Vec<Part<'_>> {
+    if syntax == AttributeSyntax::LoginName {
+        name_parts(text)
+    } else if syntax == AttributeSyntax::Mail {
+        address_parts(text)
+    } else {
+        vec![Part::fixed(text)]
+    }
+}
+
+fn name_parts(mut name: &str) -> Vec<Part<'_>> {
+    let mut parts = Vec::new();
+    while let Some(at) = name.find('i') {
+        let rest = name[at + 1..].trim_start_matches(DOT_ABOVE);
+        let text = &name[at..name.len() - rest.len()];
+        let other = match text {
+            "i" => Some(DOTTED_I.into()),
+            DOTTED_I => Some("i".into()),
+            _ => None,
+        };
+        parts.extend([Part::fixed(&name[..at]), Part { text, other }]);
+        name = rest;
+    }
+    parts.push(Part::fixed(name));
+    parts
+}
+
+fn address_parts(address: &str) -> Vec<Part<'_>> {
+    // Punycode takes quadratic time, and searches bring texts of any length.
+    let fits = address.len() <= AttributeSyntax::Mail.bytes_max();
+    let Some(at) = address.rfind('@').filter(|_| fits) else {
+        return vec![Part::fixed(address)];
+    };
+    let (local, domain) = address.split_at(at + 1);
+    let mut parts = vec![Part::fixed(local)];
+    for text in domain.split('.') {
+        let other = other_label(text).map(Cow::Owned);
+        parts.extend([Part { text, other }, Part::fixed(".")]);
+    }
+    parts.pop();
+    parts
+}
+
+/// Converts a label of a domain from Unicode to Punycode or back. `None` if it has one spelling only.
+fn other_label(label: &str) -> Option<String> {
+    if !label.is_ascii() {
+        return Some(format!("{ACE_PREFIX}{}", punycode::encode_str(label)?));
+    }
+    let encoded = label.strip_prefix(ACE_PREFIX)?;
+    let decoded = punycode::decode_to_string(encoded)?;
+    // `xn--example-` decodes to `example`, which is another domain.
+    (!decoded.is_ascii() && punycode::encode_str(&decoded)? == encoded).then_some(decoded)
+}

@@ -1,0 +1,446 @@
+//! Syntaxes for APIs, their scopes, and the claims and credentials of OAuth clients.
+
+use base64::{Engine as _, prelude::BASE64_STANDARD};
+use strum::IntoStaticStr;
+
+use super::{AttributeSyntax, ValueError, all, app_tokens, provider, shape, uri, within};
+use crate::{
+    apps::{
+        access::{EVERYBODY, GROUPS, entitlements::split_condition},
+        claim::{Subject, claim_path},
+        client::{Flow, KEYCLOAK},
+    },
+    model::name::LoginName,
+    provisioning::{Feature, UserName},
+};
+
+const API_ADDRESS: &str = "an address such as https://billing.example.org, without `#` and `*`";
+const SCOPE: &str = "a name such as billing:read, without spaces, `=`, `\"` and `\\`";
+const OWN_SCOPE: &str = "a name that is not a scope of OpenID Connect, such as billing:read";
+const GRANT: &str = "an API and its scope, or an app and its role, such as billing:read";
+const CLAIM: &str = "a claim and an attribute, such as badge=employee_number";
+const OWN_CLAIM: &str = "a claim whose name has no meaning in tokens yet, such as badge or mail";
+const SAML_ATTRIBUTE: &str =
+    "a name and a value with at most one claim in braces, such as mail={email}";
+const MAPPED_CLAIM: &str = "a name of up to 8 parts, and a value with at most one claim in braces, such as realm_access.roles={roles}";
+const FREE_CLAIM: &str = "a claim that has no meaning in tokens yet, or one of preferred_username, name, given_name, family_name, groups and roles";
+const FLOW: &str =
+    "authorization_code, refresh_token, device_code, client_credentials or token_exchange";
+const SCIM_FEATURE: &str = "groups, patch, put, read, external_id_filter, name_filter, mail_filter, active_path, \
+    user_paths, group_path, pathless_patch, member_filter or member_list";
+const CLIENT_ID: &str = "a client id of ASCII characters without spaces";
+const PUBLIC_KEY: &str = "a public key of RSA (2,048 to 8,192 bits) or P-256 in PEM form, \
+    as `openssl pkey -in key.pem -pubout` prints it";
+const NOT_PRIVATE: &str =
+    "the public key, never the private one: `openssl pkey -in key.pem -pubout` prints it";
+
+/// Scopes that clients of OpenID Connect send, and that no API can have.
+pub const IDENTITY_SCOPES: [&str; 8] = [
+    "openid",
+    "profile",
+    "email",
+    "phone",
+    "address",
+    "groups",
+    "roles",
+    "offline_access",
+];
+
+/// Claims that a standard or Quorid gives a meaning, separated by spaces.
+const REGISTERED_CLAIMS: &str = "iss sub aud exp nbf iat jti typ azp nonce at_hash c_hash s_hash acr amr auth_time sid \
+    events client_id scope scp act may_act cnf authorization_details rev grant_id credential_id account_id roles groups \
+    entitlements active token_type username name given_name family_name preferred_username email email_verified \
+    phone_number phone_number_verified address locale zoneinfo updated_at sub_jwk _claim_names _claim_sources";
+
+/// Those of them that only describe a person. `email` is none, because `email_verified` vouches for it.
+const REPLACEABLE_CLAIMS: [&str; 6] = [
+    "preferred_username",
+    "name",
+    "given_name",
+    "family_name",
+    "groups",
+    "roles",
+];
+/// Maximum number of parts in the name of a nested claim.
+const PATH_MAX: usize = 8;
+
+/// Beginning of the `SubjectPublicKeyInfo` of a P-256 key with an uncompressed point (RFC 5480).
+const P256_PREFIX: &[u8] =
+    b"\x30\x59\x30\x13\x06\x07\x2a\x86\x48\xce\x3d\x02\x01\x06\x08\x2a\x86\x48\xce\x3d\x03\x01\x07\x03\x42\x00\x04";
+/// Algorithm identifier of an RSA key (RFC 3279).
+const RSA_ALGORITHM: &[u8] = b"\x30\x0d\x06\x09\x2a\x86\x48\x86\xf7\x0d\x01\x01\x01\x05\x00";
+
+/// Syntax of an attribute for OAuth.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, IntoStaticStr)]
+#[strum(serialize_all = "snake_case")]
+pub enum OauthSyntax {
+    /// The audience of an API: an absolute URI without a fragment (RFC 8707, section 2).
+    ApiAddress,
+    /// A scope of an API.
+    Scope,
+    /// The login name of a service, a colon, and a scope or a role.
+    Grant,
+    /// The name of a claim, `=`, and the name of an attribute.
+    Claim,
+    /// The name of a [`Subject`].
+    Subject,
+    /// A client id. Its case matters.
+    ClientId,
+    /// A public key, stored as the base64 of its `SubjectPublicKeyInfo`.
+    PublicKey,
+    /// The name of an attribute in SAML, `=`, and its value, which may have one claim in braces.
+    SamlAttribute,
+    /// The name of a preset for providers.
+    ProviderPreset,
+    /// The name of a provider's claim, `=`, and a value.
+    ClaimValue,
+    /// The name of a provider's claim, `=`, and the name of a SCIM client.
+    LinkingClaim,
+    /// The login name of a provider, a colon, and a [`ClaimValue`](Self::ClaimValue).
+    ProviderClaim,
+    /// The login name of a provider, a colon, and a subject. Its case matters.
+    Workload,
+    /// A [`Link`](crate::providers::Link).
+    #[strum(serialize = "provider_link")]
+    Link,
+    /// The name of a [`Flow`].
+    Flow,
+    /// `everybody` or `groups`.
+    OpenTo,
+    /// The name of a [`UserName`].
+    ScimUserName,
+    /// The name of a [`Feature`].
+    ScimFeature,
+    /// An index, `=`, and a redirect URI.
+    SamlConsumer,
+    /// A domain, in small letters.
+    SamlScope,
+    /// A way in which a provider differs from others.
+    ProviderQuirk,
+    /// Minutes, hours or days, up to ten years.
+    RefreshLifetime,
+    /// The path of a claim, `=`, and its value, which may have one claim in braces.
+    MappedClaim,
+    /// A URL with `https`.
+    SecureAddress,
+    /// `keycloak`.
+    TokenFormat,
+    /// A line whose case and spelling matter.
+    Verbatim,
+}
+
+impl OauthSyntax {
+    pub(super) const ALL: [Self; 26] = [
+        Self::ApiAddress,
+        Self::Scope,
+        Self::Grant,
+        Self::Claim,
+        Self::Subject,
+        Self::ClientId,
+        Self::PublicKey,
+        Self::SamlAttribute,
+        Self::ProviderPreset,
+        Self::ClaimValue,
+        Self::LinkingClaim,
+        Self::ProviderClaim,
+        Self::Workload,
+        Self::Link,
+        Self::Flow,
+        Self::OpenTo,
+        Self::ScimUserName,
+        Self::ScimFeature,
+        Self::SamlConsumer,
+        Self::SamlScope,
+        Self::ProviderQuirk,
+        Self::RefreshLifetime,
+        Self::MappedClaim,
+        Self::SecureAddress,
+        Self::TokenFormat,
+        Self::Verbatim,
+    ];
+
+    pub(super) fn name(self) -> &'static str {
+        self.into()
+    }
+
+    pub(super) const fn bytes_max(self) -> usize {
+        match self {
+            Self::Subject
+            | Self::ProviderPreset
+            | Self::OpenTo
+            | Self::ScimUserName
+            | Self::TokenFormat
+            | Self::RefreshLifetime => 16,
+            Self::Scope | Self::Flow | Self::ScimFeature | Self::ProviderQuirk => 64,
+            Self::ApiAddress
+            | Self::Grant
+            | Self::Claim
+            | Self::ClientId
+            | Self::SamlAttribute
+            | Self::MappedClaim
+            | Self::ClaimValue
+            | Self::LinkingClaim
+            | Self::ProviderClaim
+            | Self::Workload
+            | Self::Verbatim
+            | Self::Link => 512,
+            Self::SamlScope => 127,
+            Self::PublicKey | Self::SamlConsumer | Self::SecureAddress => 2048,
+        }
+    }
+
+    pub(super) fn normal(self, text: &str) -> Result<String, ValueError> {
+        let text = super::invisible::trim(text);
+        shape(
+            self != Self::PublicKey || !text.contains("PRIVATE KEY"),
+            NOT_PRIVATE,
+        )?;
+        within(text, self.bytes_max())?;
+        match self {
+            Self::ApiAddress => uri::absolute(text, API_ADDRESS),
+            Self::Scope => {
+                all(text, SCOPE, is_scope_character)?;
+                shape(!IDENTITY_SCOPES.contains(&text), OWN_SCOPE)?;
+                Ok(text.to_owned())
+            }
+            Self::Grant => {
+                let (service, name) = text.split_once(':').unwrap_or_default();
+                let fits = (1..=Self::Scope.bytes_max()).contains(&name.len());
+                shape(fits && name.chars().all(is_scope_character), GRANT)?;
+                Ok(format!("{}:{name}", LoginName::parse(service)?.as_str()))
+            }
+            Self::Claim => {
+                all(text, CLAIM, |c| c.is_ascii_graphic())?;
+                let (name, attribute) = text.split_once('=').unwrap_or_default();
+                shape(!name.is_empty() && !attribute.is_empty(), CLAIM)?;
+                shape(!is_registered(name), OWN_CLAIM)?;
+                Ok(text.to_owned())
+            }
+            Self::Subject => {
+                shape(
+                    Subject::parse(text).is_some(),
+                    "id, mail, login_name or former_subject",
+                )?;
+                Ok(text.to_owned())
+            }
+            Self::ClientId => {
+                all(text, CLIENT_ID, |c| c.is_ascii_graphic())?;
+                Ok(text.to_owned())
+            }
+            Self::OpenTo => {
+                shape([EVERYBODY, GROUPS].contains(&text), "everybody or groups")?;
+                Ok(text.to_owned())
+            }
+            Self::Flow => {
+                shape(Flow::ALL.map(Flow::as_str).contains(&text), FLOW)?;
+                Ok(text.to_owned())
+            }
+            Self::ScimUserName => {
+                shape(text.parse::<UserName>().is_ok(), "login_name or mail")?;
+                Ok(text.to_owned())
+            }
+            Self::ScimFeature => {
+                shape(text.parse::<Feature>().is_ok(), SCIM_FEATURE)?;
+                Ok(text.to_owned())
+            }
+            Self::SamlConsumer => {
+                let (index, address) = text.split_once('=').unwrap_or_default();
+                let expected = "an index and a consumer, such as 1=https://wiki.example.org/acs";
+                let index: u16 = index.parse().or(Err(ValueError::Shape { expected }))?;
+                Ok(format!(
+                    "{index}={}",
+                    AttributeSyntax::RedirectUri.normal(address)?
+                ))
+            }
+            Self::SamlScope => {
+                let is_domain = text.starts_with(|c: char| c.is_ascii_alphanumeric())
+                    && text
+                        .bytes()
+                        .all(|byte| byte.is_ascii_alphanumeric() || b".-".contains(&byte));
+                shape(is_domain, "a domain, such as example.org")?;
+                Ok(text.to_ascii_lowercase())
+            }
+            Self::RefreshLifetime => app_tokens::refresh_lifetime(text),
+            Self::MappedClaim => {
+                all(text, MAPPED_CLAIM, |c| !c.is_control())?;
+                let (_, claim) = split_condition(text);
+                let (name, _) = claim.split_once('=').unwrap_or_default();
+                let path = claim_path(name);
+                let is_path = name.bytes().all(|byte| byte.is_ascii_graphic())
+                    && path.len() <= PATH_MAX
+                    && !path.contains(&String::new());
+                shape(is_path && is_template(claim), MAPPED_CLAIM)?;
+                shape(
+                    !is_registered(&path[0]) || REPLACEABLE_CLAIMS.contains(&name),
+                    FREE_CLAIM,
+                )?;
+                Ok(text.to_owned())
+            }
+            Self::TokenFormat => {
+                shape(text == KEYCLOAK, KEYCLOAK)?;
+                Ok(text.to_owned())
+            }
+            Self::Verbatim => {
+                all(text, "one line of text", |c| !c.is_control())?;
+                Ok(text.to_owned())
+            }
+            Self::SecureAddress => {
+                let address = AttributeSyntax::WebAddress.normal(text)?;
+                shape(
+                    address.starts_with("https://"),
+                    "an address that begins with https://",
+                )?;
+                Ok(address)
+            }
+            Self::PublicKey => public_key(text),
+            Self::ProviderPreset => provider::preset(text),
+            Self::ProviderQuirk => provider::quirk(text),
+            Self::ClaimValue => provider::claim_value(text),
+            Self::LinkingClaim => provider::linking_claim(text),
+            Self::ProviderClaim => provider::provider_claim(text),
+            Self::Workload => provider::workload(text),
+            Self::Link => provider::link(text),
+            Self::SamlAttribute => {
+                all(text, SAML_ATTRIBUTE, |c| c == ' ' || c.is_ascii_graphic())?;
+                shape(is_template(text), SAML_ATTRIBUTE)?;
+                Ok(text.to_owned())
+            }
+        }
+    }
+
+    /// Comparison key of a value. Clients normalise the address of an API in different ways, and the label of a link does not
+    /// identify it.
+    pub(super) fn key(self, text: &str) -> Vec<u8> {
+        if self == Self::Link {
+            return text.split(' ').next().unwrap_or_default().into();
+        }
+        let parts = text.split_once("://").filter(|_| self == Self::ApiAddress);
+        let Some((scheme, rest)) = parts else {
+            return text.into();
+        };
+        let (host, path) = rest.split_at(rest.find(['/', '?']).unwrap_or(rest.len()));
+        let origin = format!("{scheme}://{host}").to_ascii_lowercase();
+        (origin + if path == "/" { "" } else { path }).into_bytes()
+    }
+}
+
+/// Some libraries read the names of claims without regard to case.
+fn is_registered(claim: &str) -> bool {
+    REGISTERED_CLAIMS
+        .split(' ')
+        .any(|name| name.eq_ignore_ascii_case(claim))
+}
+
+/// Whether a text has a name, `=`, and a value with at most one claim in braces.
+fn is_template(text: &str) -> bool {
+    let (name, value) = text.split_once('=').unwrap_or_default();
+    let braces: String = text.matches(['{', '}']).collect();
+    !name.is_empty()
+        && !name.contains(['{', '}'])
+        && !value.is_empty()
+        && ["", "{}"].contains(&braces.as_str())
+}
+
+/// The characters of RFC 6749, section 3.3, except `=`, which follows a scope on the command line.
+fn is_scope_character(c: char) -> bool {
+    c.is_ascii_graphic() && !"\"\\=".contains(c)
+}
+
+fn public_key(text: &str) -> Result<String, ValueError> {
+    let armoured = text.strip_prefix("-----BEGIN PUBLIC KEY-----");
+    let body = armoured.and_then(|it| it.strip_suffix("-----END PUBLIC KEY-----"));
+    let body: String = body.unwrap_or(text).split_ascii_whitespace().collect();
+    let der = BASE64_STANDARD.decode(&body).unwrap_or_default();
+    let is_p256 = der.len() == 91 && der.starts_with(P256_PREFIX);
+    let is_rsa = matches!(der.split_first_chunk(), Some((&[0x30, 0x82, high, low], content))
+        if usize::from(u16::from_be_bytes([high, low])) == content.len()
+            && (288..=1060).contains(&content.len())
+            && content.starts_with(RSA_ALGORITHM));
+    shape(is_p256 || is_rsa, PUBLIC_KEY)?;
+    Ok(body)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::OauthSyntax::{ApiAddress, Claim, ClientId, Grant, PublicKey, Scope, Subject};
+
+    const KEY: [&str; 2] = [
+        "MFkwEwYHKoZIzj0CAQYIKoZIzj0DAQcDQgAEf83OJ3D2xF1Bg8vub9tLe1gHMzV7",
+        "6e8Tus9uPHvRVEXH8UTNG72bfocs3+257rn0s2ldbqkLJK2KRiMohYjlrQ==",
+    ];
+
+    #[test]
+    fn values_have_one_normal_form_or_are_refused() {
+        let pem = format!(
+            "\u{feff}-----BEGIN PUBLIC KEY-----\r\n{}\r\n-----END PUBLIC KEY-----\r\n",
+            KEY.join("\r\n")
+        );
+        let key = KEY.concat();
+        for (syntax, text, expected) in [
+            (
+                ApiAddress,
+                " https://Billing.example.org/",
+                Ok("https://Billing.example.org/"),
+            ),
+            (ApiAddress, "urn:example:billing", Ok("urn:example:billing")),
+            (ApiAddress, "billing", Err("https://billing")),
+            (
+                ApiAddress,
+                "https://billing.example.org#a",
+                Err("position 28"),
+            ),
+            (Scope, "billing:read", Ok("billing:read")),
+            (Scope, "read write", Err("position 5")),
+            (Scope, "openid", Err("OpenID Connect")),
+            (Grant, "Billing:Read:all", Ok("billing:Read:all")),
+            (Grant, "billing", Err("billing:read")),
+            (Grant, "billing:", Err("billing:read")),
+            (
+                Claim,
+                "https://example.org/badge=title",
+                Ok("https://example.org/badge=title"),
+            ),
+            (Claim, "badge", Err("badge=employee_number")),
+            (Claim, "sub=mail", Err("no meaning")),
+            (Claim, "Email=phone", Err("no meaning")),
+            (Subject, "mail", Ok("mail")),
+            (Subject, "phone", Err("login_name")),
+            (ClientId, "CloudDesktop", Ok("CloudDesktop")),
+            (ClientId, "a b", Err("position 2")),
+            (PublicKey, &pem, Ok(key.as_str())),
+            (PublicKey, KEY[0], Err("P-256")),
+            (
+                PublicKey,
+                "-----BEGIN EC PRIVATE KEY-----",
+                Err("never the private"),
+            ),
+        ] {
+            match (syntax.normal(text), expected) {
+                (Ok(normal), Ok(expected)) => {
+                    assert_eq!(normal, expected);
+                    assert_eq!(syntax.normal(&normal), Ok(normal));
+                }
+                (Err(error), Err(part)) => {
+                    assert!(error.to_string().contains(part), "{text}: {error}")
+                }
+                (found, _) => panic!("{text}: {found:?}"),
+            }
+        }
+    }
+
+    #[test]
+    fn addresses_of_apis_differ_only_by_what_a_client_cannot_normalise() {
+        for (one, other, are_equal) in [
+            ("https://a.example", "HTTPS://A.example/", true),
+            ("https://a.example/mcp", "https://a.example/MCP", false),
+            ("https://a.example/mcp", "https://a.example/mcp/", false),
+            ("https://a.example", "https://a.example:8443", false),
+        ] {
+            assert_eq!(
+                ApiAddress.key(one) == ApiAddress.key(other),
+                are_equal,
+                "{other}"
+            );
+        }
+    }
+}

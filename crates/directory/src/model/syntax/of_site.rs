@@ -1,0 +1,197 @@
+//! Parsers for the syntaxes that custom attributes can have. Each parser returns the normalised text.
+
+use base64::{Engine as _, engine::general_purpose::STANDARD};
+use unicode_normalization::{UnicodeNormalization as _, char::is_combining_mark};
+
+use super::{AttributeSyntax, ValueError, all, shape, within};
+use crate::model::{id::ObjectId, name::LoginName, value::AttributeValue};
+
+const FLAG: &str = "true or false";
+const TIME: &str = "a time in UTC such as 2026-12-31T18:00:00Z, or a day such as 2026-12-31";
+const PATH: &str = "an absolute path such as /home/ana, without `:`";
+const GECOS: &str = "printable ASCII without `:`";
+const MAIL: &str = "a mail address such as ana@example.org";
+const PHONE: &str = "a telephone number such as +351 21 000 0000";
+/// Texts that stand between a telephone number and its extension.
+const EXTENSION_MARKS: [&str; 6] = ["extension", "ext.", "ext=", "ext", "x", "#"];
+const LANGUAGE: &str = "a language tag such as pt-BR";
+const ZONE: &str = "a time zone such as Europe/Lisbon";
+const REFERENCE: &str = "the login name or the id of an account";
+const SSH_KEY: &str = "a public key such as `ssh-ed25519 AAAA... ana@laptop`, without options";
+
+/// Parses a mail address: a Mailbox of RFC 5321 without quoted strings and address literals, but with the letters of
+/// RFC 6531. The domain is checked after its conversion to lower case, which may change its length and characters.
+pub(super) fn mail(text: &str) -> Result<String, ValueError> {
+    let text = match text.rsplit_once('@') {
+        Some((local, domain)) => format!("{local}@{}", domain.to_lowercase().nfc()),
+        None => return Err(ValueError::Shape { expected: MAIL }),
+    };
+    within(&text, AttributeSyntax::Mail.bytes_max())?;
+    // Indic scripts and Thai write vowels and tones as combining marks.
+    let is_letter = |c: char| c.is_alphanumeric() || is_combining_mark(c);
+    let local = |c: char| is_letter(c) || "!#$%&'*+-/=?^_`{|}~.@".contains(c);
+    all(&text, MAIL, local)?;
+    let (local, domain) = text.rsplit_once('@').unwrap_or_default();
+    let label = |label: &str| {
+        (1..=63).contains(&label.len())
+            && label.chars().all(|c| is_letter(c) || c == '-')
+            && !label.starts_with(|c| c == '-' || is_combining_mark(c))
+            && !label.ends_with('-')
+    };
+    let atoms = local.split('.').all(|atom| !atom.is_empty());
+    let fits = local.len() <= 64 && atoms && !local.contains('@') && domain.split('.').all(label);
+    shape(fits, MAIL)?;
+    Ok(text)
+}
+
+pub(super) fn flag(text: &str) -> Result<String, ValueError> {
+    let text = text.to_ascii_lowercase();
+    shape(["true", "false"].contains(&text.as_str()), FLAG)?;
+    Ok(text)
+}
+
+/// Parses a time in UTC. A date without a time means the start of that day.
+pub(super) fn time(text: &str) -> Result<String, ValueError> {
+    let whole = match text.len() {
+        10 => format!("{text}T00:00:00Z"),
+        _ => text.to_owned(),
+    };
+    match humantime::parse_rfc3339(&whole) {
+        Ok(time) => Ok(humantime::format_rfc3339_seconds(time).to_string()),
+        Err(_) => Err(ValueError::Shape { expected: TIME }),
+    }
+}
+
+pub(super) fn path(text: String) -> Result<String, ValueError> {
+    all(&text, PATH, |c| c != ':')?;
+    shape(text.starts_with('/'), PATH)?;
+    Ok(text)
+}
+
+pub(super) fn gecos(text: String) -> Result<String, ValueError> {
+    all(&text, GECOS, |c| {
+        (c.is_ascii_graphic() || c == ' ') && c != ':'
+    })?;
+    Ok(text)
+}
+
+/// Parses a telephone number, also as a `tel:` URI (RFC 3966). An extension is stored as ` x12`, however it is written.
+pub(super) fn phone(text: String) -> Result<String, ValueError> {
+    let ascii = text.chars().map(|c| match c {
+        '\u{2010}'..='\u{2015}' => '-',
+        c if c.is_whitespace() => ' ',
+        c => c.to_ascii_lowercase(),
+    });
+    let text: String = ascii.collect();
+    let text = text.strip_prefix("tel:").unwrap_or(&text).trim_start();
+    let (number, extension) = split_extension(text).unwrap_or((text, ""));
+    all(number, PHONE, |c| {
+        c.is_ascii_digit() || "+ -.()/".contains(c)
+    })?;
+    let digits = number.chars().filter(char::is_ascii_digit).count();
+    let plus = number.rfind('+').is_none_or(|position| position == 0);
+    shape(digits >= 2 && plus, PHONE)?;
+    let normal = match extension {
+        "" => number.to_owned(),
+        _ => format!("{number} x{extension}"),
+    };
+    within(&normal, AttributeSyntax::Phone.bytes_max())?;
+    Ok(normal)
+}
+
+/// Splits a telephone number in lower case into the number and the digits of its extension. `None` if it has none.
+fn split_extension(text: &str) -> Option<(&str, &str)> {
+    let before = text.trim_end_matches(|c: char| c.is_ascii_digit());
+    let extension = &text[before.len()..];
+    let mut marks = EXTENSION_MARKS.iter();
+    let number = marks.find_map(|mark| before.trim_end().strip_suffix(mark))?;
+    (!extension.is_empty()).then(|| (number.trim_end_matches([' ', ',', ';']), extension))
+}
+
+/// Returns the language with the highest weight in a list such as `da, en;q=0.8`, which SCIM sends (RFC 7643, 4.1.1).
+fn most_preferred(list: &str) -> &str {
+    let weighted = list.split(',').map(|item| {
+        let (language, weight) = item.split_once(';').unwrap_or((item, "q=1"));
+        let weight = weight.trim().strip_prefix("q=");
+        let weight = weight.and_then(|it| it.parse::<f32>().ok());
+        (language.trim(), weight.unwrap_or_default())
+    });
+    // `max_by` returns the last of several equal weights, so the list is read backwards.
+    let best = weighted.rev().max_by(|(_, a), (_, b)| a.total_cmp(b));
+    best.map_or(list, |(language, _)| language)
+}
+
+/// Parses a language tag and applies the case conventions of RFC 5646, section 2.1.1: `pt-BR`, `zh-Hant-TW`. Also
+/// accepts a POSIX locale such as `pt_BR.UTF-8`, and a list of languages.
+pub(super) fn language(text: &str) -> Result<String, ValueError> {
+    let text = most_preferred(text);
+    let text = text.split_once('.').map_or(text, |(locale, _)| locale);
+    within(text, AttributeSyntax::Language.bytes_max())?;
+    let text = &text.replace('_', "-");
+    all(text, LANGUAGE, |c| c.is_ascii_alphanumeric() || c == '-')?;
+    let mut subtags = text.split('-');
+    let first = subtags.next().unwrap_or_default().to_ascii_lowercase();
+    let letters = first.chars().all(|c| c.is_ascii_alphabetic());
+    shape((2..=8).contains(&first.len()) && letters, LANGUAGE)?;
+    let mut tag = first;
+    for subtag in subtags {
+        shape((1..=8).contains(&subtag.len()), LANGUAGE)?;
+        let small = subtag.to_ascii_lowercase();
+        let alphabetic = small.chars().all(|c| c.is_ascii_alphabetic());
+        tag.push('-');
+        match small.len() {
+            2 if alphabetic => tag.push_str(&small.to_ascii_uppercase()),
+            4 if alphabetic => {
+                tag.push_str(&small[..1].to_ascii_uppercase());
+                tag.push_str(&small[1..]);
+            }
+            _ => tag.push_str(&small),
+        }
+    }
+    Ok(tag)
+}
+
+pub(super) fn zone(text: String) -> Result<String, ValueError> {
+    all(&text, ZONE, |c| {
+        c.is_ascii_alphanumeric() || "_+-/".contains(c)
+    })?;
+    let begins = |part: &str| part.starts_with(|c: char| c.is_ascii_alphabetic());
+    shape(text.split('/').all(begins), ZONE)?;
+    Ok(text)
+}
+
+/// Parses an SSH public key. The key data begins with the key type (RFC 4253, section 6.6), which must match the key
+/// type before the data.
+pub(super) fn ssh_key(text: String) -> Result<String, ValueError> {
+    let mut fields = text.split_ascii_whitespace();
+    let (name, key) = (
+        fields.next().unwrap_or_default(),
+        fields.next().unwrap_or_default(),
+    );
+    let blob = STANDARD.decode(key).unwrap_or_default();
+    let inner = blob
+        .split_first_chunk::<4>()
+        .and_then(|(length, rest)| rest.get(..usize::try_from(u32::from_be_bytes(*length)).ok()?));
+    shape(!name.is_empty() && inner == Some(name.as_bytes()), SSH_KEY)?;
+    Ok(text)
+}
+
+/// Parses the id or the login name of an account. The two cannot be confused, because a UUID is not a valid login name.
+pub(super) fn reference(text: &str) -> Result<String, ValueError> {
+    let text = text.trim();
+    within(text, AttributeSyntax::Reference.bytes_max())?;
+    match (text.parse::<ObjectId>(), LoginName::parse(text)) {
+        (Ok(id), _) => Ok(id.to_string()),
+        (Err(_), Ok(name)) => Ok(name.as_str().to_owned()),
+        (Err(_), Err(_)) => Err(ValueError::Shape {
+            expected: REFERENCE,
+        }),
+    }
+}
+
+/// The account id in a stored reference; `None` if the value is not an id in its normalised form.
+pub(crate) fn referenced(value: &AttributeValue) -> Option<ObjectId> {
+    let text = value.as_text()?;
+    let id: ObjectId = text.parse().ok()?;
+    (id.to_string() == text).then_some(id)
+}

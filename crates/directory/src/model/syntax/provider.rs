@@ -1,0 +1,134 @@
+//! Syntaxes for providers, their claims, and workloads.
+
+use super::{ValueError, all, shape};
+use crate::{model::name::LoginName, providers::Link};
+
+const PRESETS: [&str; 4] = ["google", "entra", "gitlab", "github"];
+const QUIRKS: [&str; 5] = [
+    "no_userinfo",
+    "no_auth_time",
+    "no_profile_scope",
+    "no_email_scope",
+    "form_post",
+];
+const CLAIM_VALUE: &str = "a claim and its value, such as email_domain=example.org";
+const LINKING_CLAIM: &str = "a claim and a SCIM client, such as oid=entra-scim";
+const LASTING_CLAIM: &str =
+    "a claim that people cannot choose, such as sub; a name or a mail address never links accounts";
+const PROVIDER_CLAIM: &str = "a provider, a claim and its value, such as gitlab:groups=acme/web";
+const WORKLOAD: &str = "a provider and a subject, such as k8s:system:serviceaccount:shop:billing";
+const EXACT_SUBJECT: &str = "one exact subject, without `*`";
+
+/// Claims that people can change at their provider, or that pass to somebody else.
+const CHANGEABLE_CLAIMS: [&str; 11] = [
+    "email",
+    "email_domain",
+    "emails",
+    "mail",
+    "name",
+    "nickname",
+    "phone_number",
+    "preferred_username",
+    "unique_name",
+    "upn",
+    "username",
+];
+
+pub(super) fn preset(text: &str) -> Result<String, ValueError> {
+    shape(PRESETS.contains(&text), "google, entra, gitlab or github")?;
+    Ok(text.to_owned())
+}
+
+pub(super) fn quirk(text: &str) -> Result<String, ValueError> {
+    shape(
+        QUIRKS.contains(&text),
+        "no_userinfo, no_auth_time, no_profile_scope, no_email_scope or form_post",
+    )?;
+    Ok(text.to_owned())
+}
+
+pub(super) fn claim_value(text: &str) -> Result<String, ValueError> {
+    pair(text, CLAIM_VALUE)
+}
+
+pub(super) fn linking_claim(text: &str) -> Result<String, ValueError> {
+    let text = pair(text, LINKING_CLAIM)?;
+    let claim = text.split('=').next().unwrap_or_default();
+    let is_changeable = CHANGEABLE_CLAIMS
+        .iter()
+        .any(|it| it.eq_ignore_ascii_case(claim));
+    shape(!is_changeable, LASTING_CLAIM)?;
+    Ok(text)
+}
+
+pub(super) fn provider_claim(text: &str) -> Result<String, ValueError> {
+    let (provider, claim) = of_provider(text, PROVIDER_CLAIM)?;
+    Ok(format!("{provider}:{}", pair(claim, PROVIDER_CLAIM)?))
+}
+
+pub(super) fn workload(text: &str) -> Result<String, ValueError> {
+    let (provider, subject) = of_provider(text, WORKLOAD)?;
+    shape(!subject.contains('*'), EXACT_SUBJECT)?;
+    Ok(format!("{provider}:{subject}"))
+}
+
+pub(super) fn link(text: &str) -> Result<String, ValueError> {
+    shape(
+        Link::parse(text).is_some(),
+        "nothing: people link their accounts by a login",
+    )?;
+    Ok(text.to_owned())
+}
+
+/// Splits the name of a provider from the text after its colon.
+fn of_provider<'a>(
+    text: &'a str,
+    expected: &'static str,
+) -> Result<(LoginName, &'a str), ValueError> {
+    all(text, expected, |c| !c.is_control())?;
+    let (provider, rest) = text.split_once(':').unwrap_or_default();
+    shape(!rest.is_empty(), expected)?;
+    Ok((LoginName::parse(provider)?, rest))
+}
+
+fn pair(text: &str, expected: &'static str) -> Result<String, ValueError> {
+    all(text, expected, |c| !c.is_control())?;
+    let (claim, value) = text.split_once('=').unwrap_or_default();
+    let (claim, value) = (claim.trim(), value.trim());
+    let is_claim = !claim.is_empty() && claim.bytes().all(|it| it.is_ascii_graphic());
+    shape(is_claim && !value.is_empty(), expected)?;
+    Ok(format!("{claim}={value}"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn names_of_providers_lose_their_case_and_values_keep_it() {
+        assert_eq!(
+            provider_claim("GitLab:groups = Acme/Web").unwrap(),
+            "gitlab:groups=Acme/Web"
+        );
+        assert_eq!(
+            workload("CI:repo:Acme/web:ref:main").unwrap(),
+            "ci:repo:Acme/web:ref:main"
+        );
+    }
+
+    #[test]
+    fn incomplete_values_patterns_and_changeable_claims_are_refused() {
+        for refused in [
+            claim_value("example.org"),
+            claim_value("hd="),
+            provider_claim("groups=staff"),
+            workload("k8s"),
+            workload("ci:repo:acme/*"),
+            linking_claim("Email=okta"),
+            linking_claim("upn=entra"),
+            preset("okta"),
+        ] {
+            assert!(refused.is_err(), "{refused:?}");
+        }
+    }
+}

@@ -1,0 +1,707 @@
+//! Rights of clients. Groups grant roles to their members, and roles grant rights. The check uses the groups and roles
+//! in the state to which a command is applied, so a revoked right has no effect on later commands.
+//!
+//! An object is *privileged* if it is a group with a role, or a member of one, directly or through other groups. So
+//! are the groups that may join a privileged one, their members, and its [owners](crate::groups::delegation). All other objects are *ordinary*.
+//!
+//! | | operator | user manager | help desk | the account itself | anyone |
+//! | --- | --- | --- | --- | --- | --- |
+//! | create an account | yes | yes | | | in an open directory |
+//! | create a group | yes | yes | | | |
+//! | attributes that the owner changes | yes | of ordinary accounts | | yes | of ordinary accounts without a password |
+//! | attributes that managers change | yes | of ordinary objects | | | |
+//! | attributes that operators change | yes | | | | |
+//! | a password: set, or a link to set it | yes | of ordinary accounts | of ordinary accounts | yes | of ordinary accounts without one |
+//! | invite, cancel an invitation | yes | ordinary accounts | ordinary accounts | | |
+//! | a password: remove | yes | of ordinary accounts | | yes | |
+//! | delete | yes | ordinary objects | | yes | ordinary accounts without a password |
+//! | restore what was deleted | yes | what was ordinary | | | what was an ordinary account without a password |
+//! | erase what was deleted, free a name | yes | | | | |
+//! | members of a group | yes | of ordinary groups | | | |
+//! | a token: create | yes | of ordinary services | | yes | |
+//! | a client secret: create | yes | | | | |
+//! | tokens: revoke | yes | of ordinary accounts | of ordinary accounts | yes | |
+//! | second factors: add | | | | in a browser | |
+//! | second factors: remove | yes | of ordinary accounts | of ordinary accounts | in a browser | |
+//! | read changes | yes | yes | | of itself | |
+//! | change the cluster | yes | | | | |
+//!
+//! An auditor reads changes as a user manager does, and has no other right in this table.
+//!
+//! An account with a second factor or a link to a provider counts as having a password. One with a second factor cannot
+//! delete itself. Links are removed like second factors.
+//!
+//! Only operators give a first password or a token to an account that is [bound](crate::providers::bound_to) to a provider.
+//!
+//! In the first and the last column, an account is a person: user managers create services, and unauthenticated clients
+//! cannot change them.
+//!
+//! Only operators change the login name of a privileged account, although its owner can change other attributes of that
+//! kind. A directory is open if the server's configuration has `access = "open"`. In a closed directory, the server
+//! itself refuses what the last column allows, because the state does not contain that configuration.
+//!
+//! A client with a token has the rights of the token's account, as far as the token's scope allows. No token can change
+//! the password of its own account, create other tokens or delete its own account, because the effect would outlive the
+//! token. But a person without a password sets one, and creates tokens, in a session that has just begun.
+
+mod by_token;
+mod joining;
+pub(crate) mod privacy;
+mod vouching;
+
+use std::{collections::BTreeSet, convert::Infallible, fmt};
+
+use by_token::check_token;
+use strum::IntoStaticStr;
+pub use vouching::is_held_by_stranger;
+pub(crate) use vouching::vouched_after;
+
+use self::privacy::VisibleAttributes;
+use crate::{
+    apps::{api::is_api, sso::is_app},
+    authentication::{
+        factor::{has_credential, has_second_factor},
+        token::TokenPurpose,
+    },
+    engine::{
+        command::{HashChange, Principal},
+        execute::{ExecutionError, reject},
+        rejection::Rejection,
+        view::ObjectView,
+    },
+    groups::members::{DirectoryLimit, all_groups_of},
+    model::{
+        Time,
+        edit::AttributeEdit,
+        id::ObjectId,
+        object::{DirectoryObject, ObjectKind, SchemaViolation, SearchKey},
+        schema::{AttributeLabel, CLIENT_ALIAS, LOGIN_NAME, MAIL, ROLE, Schema, WriteAccess},
+        value::AttributeValue,
+    },
+    providers::{check_new_credential, is_provider},
+    provisioning::Protocol,
+    site::settings::DirectorySetting,
+};
+
+/// A role that a group grants to its members, including members of nested groups.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, IntoStaticStr)]
+#[strum(serialize_all = "snake_case")]
+pub enum Role {
+    /// The role whose members can read attributes with the `read_by` value `staff`.
+    Reader,
+    /// The role whose members can also read the history, logins and reports about access. It changes nothing.
+    Auditor,
+    /// The role whose members can set the passwords of accounts that have no role.
+    HelpDesk,
+    /// The role whose members can create, change and delete accounts and groups that have no role.
+    UserManager,
+    /// The role whose members can do every operation, including changes of the cluster.
+    Operator,
+}
+
+impl Role {
+    /// All roles that a group can grant.
+    pub const ALL: [Self; 5] = [
+        Self::Reader,
+        Self::Auditor,
+        Self::HelpDesk,
+        Self::UserManager,
+        Self::Operator,
+    ];
+
+    /// Whether this role has all rights of another.
+    pub fn includes(self, other: Self) -> bool {
+        self >= other && (self, other) != (Self::HelpDesk, Self::Auditor)
+    }
+
+    /// Name of the role, as the attribute `role` contains it.
+    pub fn as_str(self) -> &'static str {
+        self.into()
+    }
+
+    /// The role with this name, as the attribute `role` contains it; `None` if no role has the name.
+    pub fn parse(text: &str) -> Option<Self> {
+        Self::ALL.into_iter().find(|role| role.as_str() == text)
+    }
+}
+
+/// Formats all roles that include the rights of this role, such as `user managers and operators`.
+impl fmt::Display for Role {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Reader => "those who have a role",
+            Self::Auditor => "auditors, user managers and operators",
+            Self::HelpDesk => "the help desk, user managers and operators",
+            Self::UserManager => "user managers and operators",
+            Self::Operator => "operators",
+        })
+    }
+}
+
+/// An operation for which the client's rights are checked.
+#[derive(Debug, Clone, Copy)]
+pub enum Action<'a> {
+    /// Creating an object of this kind with these attributes.
+    Create(ObjectKind, &'a [AttributeEdit]),
+    /// Changing attributes or the password of this account or group.
+    Change(&'a DirectoryObject, &'a [AttributeEdit], PasswordAction),
+    /// Deleting this account or group.
+    Delete(&'a DirectoryObject),
+    /// Restoring this deleted account or group.
+    Restore(&'a DirectoryObject),
+    /// Changing the members of this group.
+    ChangeMembers(&'a DirectoryObject),
+    /// Creating a token with this purpose for this account.
+    CreateToken(&'a DirectoryObject, TokenPurpose),
+    /// Revoking tokens of this account.
+    RevokeTokens(&'a DirectoryObject),
+    /// Remove second factors of this account, or add some to the client's own account.
+    ChangeFactors(&'a DirectoryObject),
+    /// Reading the history of the object with this id, or of all objects if it is `None`.
+    ReadHistory(Option<ObjectId>),
+    /// Reading the present access of one account, and the reasons for its refusals.
+    ExplainAccess,
+    /// Requesting or cancelling invitations. Each account also needs the right to create a password link for it.
+    Invite,
+    /// Reading the invitations of all accounts.
+    ReadInvitations,
+    /// Changing the cluster, or reading its internal state.
+    Operate,
+}
+
+/// How an operation changes the password of an account.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum PasswordAction {
+    /// The operation does not change the password.
+    Keep,
+    /// The operation sets a new password.
+    Set,
+    /// The operation removes the password.
+    Remove,
+}
+
+impl From<&HashChange> for PasswordAction {
+    fn from(change: &HashChange) -> Self {
+        match change {
+            HashChange::Keep => Self::Keep,
+            HashChange::Set(_) | HashChange::Rehash(_) => Self::Set,
+            HashChange::Remove => Self::Remove,
+        }
+    }
+}
+
+/// Checks whether `principal` has the right to do `action` in the current state. `now` is the time on the directory's
+/// clock. The outer error means that the state could not be read; the inner error is the rejection.
+pub fn authorize<O: ObjectView>(
+    objects: &O,
+    now: Time,
+    principal: &Principal,
+    action: Action<'_>,
+) -> Result<Result<(), Rejection>, O::Error> {
+    match check_rights(objects, now, principal, action) {
+        Ok(()) => Ok(Ok(())),
+        Err(ExecutionError::Rejected(rejection)) => Ok(Err(rejection)),
+        Err(ExecutionError::ReadFailed(error)) => Err(error),
+    }
+}
+
+/// The roles of an object: those that the groups which contain it grant, directly or through other groups, and for a
+/// group also those that it grants itself.
+///
+/// A user manager can add an account to very many groups, which must not make every request of that account slow. So
+/// for members of many groups, the search starts from the groups with roles and follows their nested groups. Only
+/// operators create groups with roles, so there are few.
+pub fn roles_of<O: ObjectView>(objects: &O, id: &ObjectId) -> Result<BTreeSet<Role>, O::Error> {
+    let groups = match few_groups_of(objects, id) {
+        Ok(groups) => groups,
+        Err(GroupRoleLookupError::Many) => return roles_from_above(objects, id),
+        Err(GroupRoleLookupError::Unreadable(error)) => return Err(error),
+    };
+    let mut roles = BTreeSet::new();
+    for id in std::iter::once(*id).chain(groups) {
+        let object = objects.object(&id)?;
+        roles.extend(object.iter().flat_map(own_roles));
+    }
+    Ok(roles)
+}
+
+/// Reason why the search for the groups of an object ended early.
+enum GroupRoleLookupError<E> {
+    Unreadable(E),
+    Many,
+}
+
+/// All groups that contain an object, or an error if there are more than [`DirectoryLimit::GroupsOfOne`].
+fn few_groups_of<O: ObjectView>(
+    objects: &O,
+    id: &ObjectId,
+) -> Result<Vec<ObjectId>, GroupRoleLookupError<O::Error>> {
+    let mut looked_at = 0;
+    all_groups_of(id, |id| {
+        let groups = objects
+            .groups_of(id)
+            .map_err(GroupRoleLookupError::Unreadable)?;
+        looked_at += groups.len();
+        if looked_at <= DirectoryLimit::GroupsOfOne.max() {
+            Ok(groups)
+        } else {
+            Err(GroupRoleLookupError::Many)
+        }
+    })
+}
+
+fn roles_from_above<O: ObjectView>(objects: &O, id: &ObjectId) -> Result<BTreeSet<Role>, O::Error> {
+    let near: BTreeSet<_> = objects.groups_of(id)?.into_iter().chain([*id]).collect();
+    let mut roles = BTreeSet::new();
+    for role in Role::ALL {
+        let value = AttributeValue::Text(role.as_str().to_owned());
+        let groups = objects.indexed(&SearchKey::of(ROLE, &value))?;
+        if contain_any_of(objects, groups, &near)? {
+            roles.insert(role);
+        }
+    }
+    Ok(roles)
+}
+
+/// Whether an object is a member of one of these groups, directly or through other groups. The
+/// search starts from the given groups, because the object may be in very many groups.
+pub(crate) fn is_member_of_any<O: ObjectView>(
+    objects: &O,
+    member: &ObjectId,
+    groups: Vec<ObjectId>,
+) -> Result<bool, O::Error> {
+    let near = objects.groups_of(member)?.into_iter().collect();
+    contain_any_of(objects, groups, &near)
+}
+
+/// Whether one of the objects in `wanted` is among these groups and the groups nested in them.
+fn contain_any_of<O: ObjectView>(
+    objects: &O,
+    mut groups: Vec<ObjectId>,
+    wanted: &BTreeSet<ObjectId>,
+) -> Result<bool, O::Error> {
+    let mut known: BTreeSet<_> = groups.iter().copied().collect();
+    while let Some(group) = groups.pop() {
+        if wanted.contains(&group) {
+            return Ok(true);
+        }
+        let within = objects.nested_groups(&group)?.into_iter();
+        groups.extend(within.filter(|group| known.insert(*group)));
+    }
+    Ok(false)
+}
+
+pub(crate) fn own_roles(group: &DirectoryObject) -> impl Iterator<Item = Role> {
+    let values = group.values(ROLE).iter();
+    values.filter_map(|value| Role::parse(value.as_text()?))
+}
+
+/// Like [`authorize`], but returns both kinds of errors in one type, so that `?` works.
+pub(crate) fn check_rights<O: ObjectView>(
+    objects: &O,
+    now: Time,
+    principal: &Principal,
+    action: Action<'_>,
+) -> Result<(), ExecutionError<O::Error>> {
+    check_roles(objects, now, principal, action)?;
+    check_new_credential(objects, principal, action)
+}
+
+fn check_roles<O: ObjectView>(
+    objects: &O,
+    now: Time,
+    principal: &Principal,
+    action: Action<'_>,
+) -> Result<(), ExecutionError<O::Error>> {
+    if let Principal::Token { id, account } = principal {
+        check_token(objects, now, (id, account), action)?;
+    }
+    let asking = ClientWithRoles::of(objects, now, principal)?;
+    let level = |target| asking.level(objects, target);
+    let schema = objects.schema();
+    match action {
+        Action::Create(_, edits) if asking.has(Role::UserManager) => {
+            check_edits(schema, asking.most(), edits)
+        }
+        // A server proposes the creation of an account by an unauthenticated client only if its configuration has
+        // `access = "open"`.
+        Action::Create(ObjectKind::Person, edits) if asking == ClientWithRoles::Anyone => {
+            check_edits(schema, ObjectAccessLevel::Owner, edits)
+        }
+        Action::Create(..) => Err(role_needed(Role::UserManager)),
+        Action::Change(target, edits, password) => {
+            let level = level(target)?;
+            let least = match password {
+                PasswordAction::Set => ObjectAccessLevel::Password,
+                // The lowest access level is enough here, because `check_edits` checks the right to
+                // change each attribute.
+                PasswordAction::Keep if !edits.is_empty() => ObjectAccessLevel::Password,
+                PasswordAction::Keep | PasswordAction::Remove => ObjectAccessLevel::Owner,
+            };
+            if level < least {
+                return Err(refused(objects, &asking, target, Role::UserManager)?);
+            }
+            let renames = edits.iter().any(|edit| edit.attribute == LOGIN_NAME);
+            if level == ObjectAccessLevel::Owner && renames && is_privileged(objects, &target.id)? {
+                return Err(needed_for(schema.name(LOGIN_NAME), Role::Operator));
+            }
+            // Groups grant scopes and roles by the name of the service. One that its clients know by an address or an
+            // alias would keep working under the name of another, with the grants for that one.
+            let has_other_name = is_api(target) || !target.values(CLIENT_ALIAS).is_empty();
+            if level < ObjectAccessLevel::Operator && renames && has_other_name {
+                return Err(needed_for(schema.name(LOGIN_NAME), Role::Operator));
+            }
+            check_edits(schema, level, edits)
+        }
+        // A restored account has no second factors, so its password alone must not be enough to delete it.
+        Action::Delete(target)
+            if has_second_factor(target) && principal.account() == Some(target.id) =>
+        {
+            Err(role_needed(Role::UserManager))
+        }
+        Action::Delete(target) | Action::ChangeMembers(target) => match level(target)? {
+            ObjectAccessLevel::Nothing | ObjectAccessLevel::Password => {
+                Err(refused(objects, &asking, target, Role::UserManager)?)
+            }
+            ObjectAccessLevel::Owner | ObjectAccessLevel::Manager | ObjectAccessLevel::Operator => {
+                Ok(())
+            }
+        },
+        Action::CreateToken(target, purpose) => {
+            let is_itself = principal.account() == Some(target.id);
+            let (least, role) = match target.kind {
+                ObjectKind::Service => (ObjectAccessLevel::Manager, Role::UserManager),
+                ObjectKind::Person | ObjectKind::Group => {
+                    (ObjectAccessLevel::Operator, Role::Operator)
+                }
+            };
+            match purpose {
+                // An unauthenticated client may request a password reset link, but never sees it: a server sends the
+                // link to the account's mail address.
+                TokenPurpose::PasswordLink
+                    if asking == ClientWithRoles::Anyone
+                        && target.kind == ObjectKind::Person
+                        && !target.values(MAIL).is_empty() =>
+                {
+                    if is_privileged(objects, &target.id)? {
+                        Err(role_needed(Role::Operator))
+                    } else {
+                        Ok(())
+                    }
+                }
+                // Creating a password reset link needs the same right as setting the password.
+                TokenPurpose::PasswordLink => {
+                    let set = Action::Change(target, &[], PasswordAction::Set);
+                    check_rights(objects, now, principal, set)
+                }
+                TokenPurpose::Program | TokenPurpose::Session | TokenPurpose::Grant
+                    if is_itself =>
+                {
+                    Ok(())
+                }
+                // Only operators create client secrets, because whoever has an app's secret can
+                // receive people's logins to the app.
+                TokenPurpose::ClientSecret if asking.has(Role::Operator) => Ok(()),
+                TokenPurpose::ClientSecret => Err(role_needed(Role::Operator)),
+                // Any client may start an OAuth device login for an app, because the device gets no
+                // access until a person approves it.
+                TokenPurpose::DeviceLogin if is_app(target) => Ok(()),
+                TokenPurpose::DeviceLogin => Err(role_needed(Role::Operator)),
+                // No client can log in to the web console or to an app as another account.
+                TokenPurpose::Session
+                | TokenPurpose::Grant
+                | TokenPurpose::SecondFactor(_)
+                | TokenPurpose::RememberedDevice
+                | TokenPurpose::ProviderSecret => {
+                    reject(Rejection::PasswordNeeded { account: target.id })
+                }
+                TokenPurpose::Program if level(target)? >= least => Ok(()),
+                TokenPurpose::Program => Err(refused(objects, &asking, target, role)?),
+            }
+        }
+        Action::RevokeTokens(target) | Action::ChangeFactors(target) => {
+            if asking != ClientWithRoles::Anyone && level(target)? >= ObjectAccessLevel::Password {
+                return Ok(());
+            }
+            Err(refused(objects, &asking, target, Role::HelpDesk)?)
+        }
+        Action::Restore(gone) => {
+            let privileged = was_privileged(objects, gone)?;
+            let Ok(level) = asking.level_of(gone, || Ok::<_, Infallible>(privileged));
+            match level {
+                ObjectAccessLevel::Nothing | ObjectAccessLevel::Password => Err(role_needed(
+                    if privileged && asking.may_learn_roles(objects)? {
+                        Role::Operator
+                    } else {
+                        Role::UserManager
+                    },
+                )),
+                ObjectAccessLevel::Owner
+                | ObjectAccessLevel::Manager
+                | ObjectAccessLevel::Operator => Ok(()),
+            }
+        }
+        Action::ReadHistory(_) | Action::ExplainAccess
+            if asking.has(Role::UserManager) || asking.has(Role::Auditor) =>
+        {
+            Ok(())
+        }
+        Action::ExplainAccess if asking.has(Role::HelpDesk) => Ok(()),
+        Action::ExplainAccess => Err(role_needed(Role::HelpDesk)),
+        Action::ReadHistory(Some(of)) if asking.is(&of) => Ok(()),
+        Action::ReadHistory(_) => Err(role_needed(Role::UserManager)),
+        Action::Invite | Action::ReadInvitations
+            if asking.has(Role::HelpDesk) || asking.has(Role::UserManager) =>
+        {
+            Ok(())
+        }
+        Action::Invite | Action::ReadInvitations => Err(role_needed(Role::HelpDesk)),
+        Action::Operate if asking.has(Role::Operator) => Ok(()),
+        Action::Operate => Err(role_needed(Role::Operator)),
+    }
+}
+
+/// Whether an account may log in, and has the roles to set the password of `target`.
+pub(crate) fn may_set_password<O: ObjectView>(
+    objects: &O,
+    now: Time,
+    account: &ObjectId,
+    target: &DirectoryObject,
+) -> Result<bool, O::Error> {
+    let is_active = objects
+        .object(account)?
+        .is_some_and(|it| it.may_log_in(now));
+    let client = ClientWithRoles::of_account(objects, *account)?;
+    Ok(is_active && client.level(objects, target)? >= ObjectAccessLevel::Password)
+}
+
+/// The client of a request, with the roles that it has in the current state.
+#[derive(Debug, PartialEq, Eq)]
+enum ClientWithRoles {
+    Anyone,
+    /// A client with an operator's certificate, or an account with the role `operator`.
+    Operator,
+    Account(ObjectId, BTreeSet<Role>),
+}
+
+/// Rights of a client on one object. Each level includes the rights of the levels before it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum ObjectAccessLevel {
+    Nothing,
+    /// The client can set the password of the object.
+    Password,
+    /// The client can change the attributes that owners change, set or remove the password, and delete the object.
+    Owner,
+    /// The client can also change the attributes that user managers change.
+    Manager,
+    /// The client can change all attributes of the object.
+    Operator,
+}
+
+impl ClientWithRoles {
+    /// Determines the roles of `principal`. Rejects an account whose password has changed since the server checked it,
+    /// or that is disabled, expired or not valid yet. Tokens must be checked before this call.
+    fn of<O: ObjectView>(
+        objects: &O,
+        now: Time,
+        principal: &Principal,
+    ) -> Result<Self, ExecutionError<O::Error>> {
+        let (account, ended) = match principal {
+            Principal::Unauthenticated => return Ok(Self::Anyone),
+            Principal::Operator(_) => return Ok(Self::Operator),
+            Principal::Account { id, .. } => (*id, Rejection::PasswordChanged { account: *id }),
+            Principal::Token { id, account } => (*account, Rejection::TokenEnded { token: *id }),
+        };
+        let object = objects.object(&account)?;
+        let has_password = |object: &DirectoryObject| match principal {
+            Principal::Account { password, .. } => object.password_version == Some(*password),
+            Principal::Unauthenticated | Principal::Operator(_) | Principal::Token { .. } => true,
+        };
+        let is_as_checked = |object: &DirectoryObject| {
+            object.kind.is_account() && has_password(object) && object.may_log_in(now)
+        };
+        if !object.as_ref().is_some_and(is_as_checked) {
+            return reject(ended);
+        }
+        Ok(Self::of_account(objects, account)?)
+    }
+
+    fn of_account<O: ObjectView>(objects: &O, account: ObjectId) -> Result<Self, O::Error> {
+        let roles = roles_of(objects, &account)?;
+        Ok(if roles.contains(&Role::Operator) {
+            Self::Operator
+        } else {
+            Self::Account(account, roles)
+        })
+    }
+
+    fn has(&self, role: Role) -> bool {
+        match self {
+            Self::Anyone => false,
+            Self::Operator => true,
+            Self::Account(_, roles) => roles.contains(&role),
+        }
+    }
+
+    fn is(&self, id: &ObjectId) -> bool {
+        match self {
+            Self::Anyone | Self::Operator => false,
+            Self::Account(own, _) => own == id,
+        }
+    }
+
+    /// The access level that the client has on objects that it creates.
+    fn most(&self) -> ObjectAccessLevel {
+        match self {
+            Self::Operator => ObjectAccessLevel::Operator,
+            Self::Anyone | Self::Account(..) => ObjectAccessLevel::Manager,
+        }
+    }
+
+    fn level<O: ObjectView>(
+        &self,
+        objects: &O,
+        target: &DirectoryObject,
+    ) -> Result<ObjectAccessLevel, O::Error> {
+        self.level_of(target, || is_privileged(objects, &target.id))
+    }
+
+    /// Whether a refusal may reveal that its target has a role, and so is in a group that the client may not see.
+    fn may_learn_roles<O: ObjectView>(&self, objects: &O) -> Result<bool, O::Error> {
+        Ok(match self {
+            Self::Account(_, roles) if roles.is_empty() => {
+                VisibleAttributes(objects.setting(DirectorySetting::VisibleAttributes)?)
+                    .includes_all_groups()
+            }
+            Self::Anyone | Self::Operator | Self::Account(..) => true,
+        })
+    }
+
+    fn level_of<E>(
+        &self,
+        target: &DirectoryObject,
+        is_privileged: impl FnOnce() -> Result<bool, E>,
+    ) -> Result<ObjectAccessLevel, E> {
+        let person = target.kind == ObjectKind::Person;
+        let account = target.kind.is_account();
+        let by_role = match self {
+            Self::Operator => return Ok(ObjectAccessLevel::Operator),
+            // Otherwise the app, or a user manager, could end its deliveries unnoticed, or enable a provider.
+            _ if is_for_operators(target) && self.is(&target.id) => {
+                return Ok(ObjectAccessLevel::Password);
+            }
+            _ if is_for_operators(target) => return Ok(ObjectAccessLevel::Nothing),
+            Self::Account(id, _) if *id == target.id => return Ok(ObjectAccessLevel::Owner),
+            Self::Anyone if person && !has_credential(target) => ObjectAccessLevel::Owner,
+            Self::Account(..) if self.has(Role::UserManager) => ObjectAccessLevel::Manager,
+            Self::Account(..) if account && self.has(Role::HelpDesk) => ObjectAccessLevel::Password,
+            Self::Anyone | Self::Account(..) => ObjectAccessLevel::Nothing,
+        };
+        if by_role > ObjectAccessLevel::Nothing && is_privileged()? {
+            return Ok(ObjectAccessLevel::Nothing);
+        }
+        Ok(by_role)
+    }
+}
+
+/// Whether a service is a provider, or has a receiver.
+fn is_for_operators(object: &DirectoryObject) -> bool {
+    is_provider(object)
+        || Protocol::ALL
+            .iter()
+            .any(|it| !object.values(it.address()).is_empty())
+}
+
+/// Whether an object has a role, or can get one by joining groups. Only operators change such an object.
+pub fn is_privileged<O: ObjectView>(objects: &O, id: &ObjectId) -> Result<bool, O::Error> {
+    joining::can_reach_role(objects, id)
+}
+
+/// Whether a deleted object would have a role after a restore. Roles of its former groups count even if these groups
+/// are deleted, because they may be restored later. An object with too many former groups is treated as if it had one.
+fn was_privileged<O: ObjectView>(objects: &O, gone: &DirectoryObject) -> Result<bool, O::Error> {
+    let mut next = vec![gone.clone()];
+    let mut known = BTreeSet::from([gone.id]);
+    while let Some(gone) = next.pop() {
+        if own_roles(&gone).next().is_some()
+            || known.len() > DirectoryLimit::GroupsOfOne.max()
+            || is_privileged(objects, &gone.id)?
+        {
+            return Ok(true);
+        }
+        for former in objects.former_memberships(&gone.id)? {
+            let group = former.group;
+            if former.member != gone.id || !known.insert(group) {
+                continue;
+            }
+            if is_privileged(objects, &group)? {
+                return Ok(true);
+            }
+            next.extend(objects.tombstone(&group)?.map(|tombstone| tombstone.object));
+        }
+    }
+    Ok(false)
+}
+
+fn check_edits<E>(
+    schema: &Schema,
+    level: ObjectAccessLevel,
+    edits: &[AttributeEdit],
+) -> Result<(), ExecutionError<E>> {
+    for edit in edits {
+        // An unknown attribute needs only the owner's rights here, because the schema check rejects
+        // the edit later.
+        let row = schema.by_number(edit.attribute);
+        let (least, role) = match row.map(|row| row.changed_by) {
+            None | Some(WriteAccess::Owner) => (ObjectAccessLevel::Owner, Role::UserManager),
+            Some(WriteAccess::Manager) => (ObjectAccessLevel::Manager, Role::UserManager),
+            Some(WriteAccess::Operator) => (ObjectAccessLevel::Operator, Role::Operator),
+            Some(WriteAccess::Server) => {
+                return reject(Rejection::SchemaViolation {
+                    attribute: schema.name(edit.attribute),
+                    violation: SchemaViolation::ReadOnly,
+                });
+            }
+        };
+        if level < least {
+            return Err(needed_for(schema.name(edit.attribute), role));
+        }
+    }
+    Ok(())
+}
+
+/// The rejection for a client without rights on an object. An unauthenticated client is asked for the password, if the
+/// account has one. For any other client, the rejection names the missing role.
+fn refused<O: ObjectView>(
+    objects: &O,
+    asking: &ClientWithRoles,
+    target: &DirectoryObject,
+    role: Role,
+) -> Result<ExecutionError<O::Error>, O::Error> {
+    let guarded = target.kind.is_account() && target.password_version.is_some();
+    if *asking == ClientWithRoles::Anyone && guarded {
+        let account = target.id;
+        return Ok(ExecutionError::Rejected(Rejection::PasswordNeeded {
+            account,
+        }));
+    }
+    Ok(
+        if asking.may_learn_roles(objects)?
+            && (is_for_operators(target) || is_privileged(objects, &target.id)?)
+        {
+            role_needed(Role::Operator)
+        } else {
+            role_needed(role)
+        },
+    )
+}
+
+fn role_needed<E>(role: Role) -> ExecutionError<E> {
+    let attribute = None;
+    ExecutionError::Rejected(Rejection::NotPermitted { attribute, role })
+}
+
+fn needed_for<E>(attribute: AttributeLabel, role: Role) -> ExecutionError<E> {
+    let attribute = Some(attribute);
+    ExecutionError::Rejected(Rejection::NotPermitted { attribute, role })
+}

@@ -1,0 +1,148 @@
+//! Restrictions of what a client can do with a token, in addition to the rights of the token's account.
+
+use super::{Action, PasswordAction, Role, is_privileged, roles_of};
+use crate::{
+    authentication::{
+        factor::{LoginRequirement, replaces_password},
+        token::{AccountToken, TokenId, TokenPurpose, TokenScope},
+    },
+    engine::{
+        execute::{ExecutionError, reject},
+        rejection::Rejection,
+        view::ObjectView,
+    },
+    model::{ChangeAuthor, Time, id::ObjectId},
+};
+
+/// Checks that a client's token is still valid and allows this operation.
+pub(super) fn check_token<O: ObjectView>(
+    objects: &O,
+    now: Time,
+    (id, account): (&TokenId, &ObjectId),
+    action: Action<'_>,
+) -> Result<(), ExecutionError<O::Error>> {
+    let token = match objects.token(id)? {
+        Some(token) if token.account == *account && !token.has_ended(objects, now)? => token,
+        Some(_) | None => return reject(Rejection::TokenEnded { token: *id }),
+    };
+    match token.purpose {
+        TokenPurpose::Program => check_scope(&token, action),
+        TokenPurpose::Session => {
+            check_session(objects, &token, action)?;
+            let needs_password = matches!(
+                action,
+                Action::CreateToken(_, TokenPurpose::Program | TokenPurpose::ClientSecret)
+            ) || matches!(action, Action::Change(target, _, PasswordAction::Set) if target.id == *account);
+            if needs_password && replaces_password(objects, &token, now)? {
+                return Ok(());
+            }
+            check_scope(&token, action)
+        }
+        TokenPurpose::PasswordLink => check_link(objects, &token, action),
+        // Client secrets, app grants and device logins are valid only at the single sign-on
+        // endpoints. They authorize no command.
+        TokenPurpose::ClientSecret
+        | TokenPurpose::Grant
+        | TokenPurpose::DeviceLogin
+        | TokenPurpose::SecondFactor(_)
+        | TokenPurpose::RememberedDevice
+        | TokenPurpose::ProviderSecret => reject(Rejection::OutOfScope { needed: None }),
+    }
+}
+
+/// Checks an operation in a session. A person who needs a second factor but logged in without one can only add a factor
+/// and log out.
+fn check_session<O: ObjectView>(
+    objects: &O,
+    session: &AccountToken,
+    action: Action<'_>,
+) -> Result<(), ExecutionError<O::Error>> {
+    let account = session.account;
+    let is_always_allowed = matches!(
+        action,
+        Action::ChangeFactors(target) | Action::RevokeTokens(target) if target.id == account
+    );
+    let is_allowed = is_always_allowed
+        || session.login.is_multi_factor()
+        || !LoginRequirement::SecondFactor.applies_to(objects, &account)?;
+    if is_allowed {
+        Ok(())
+    } else {
+        reject(Rejection::SecondFactorNeeded { account })
+    }
+}
+
+/// Checks an operation with a password reset link. The link allows setting the password of its account. The same
+/// request can also change attributes that owners change, such as the account's name.
+fn check_link<O: ObjectView>(
+    objects: &O,
+    token: &AccountToken,
+    action: Action<'_>,
+) -> Result<(), ExecutionError<O::Error>> {
+    let sets = matches!(action, Action::Change(target, _, PasswordAction::Set) if target.id == token.account);
+    if !sets {
+        return reject(Rejection::OutOfScope { needed: None });
+    }
+    if has_entitled_maker(objects, token)? {
+        Ok(())
+    } else {
+        reject(Rejection::TokenEnded { token: token.id })
+    }
+}
+
+/// Whether the creator of a password reset link still has the right to set the account's password.
+/// If the account has gained a role since, a help desk member could use the link to get that role.
+fn has_entitled_maker<O: ObjectView>(objects: &O, link: &AccountToken) -> Result<bool, O::Error> {
+    Ok(match &link.created.actor {
+        ChangeAuthor::Operator(_) => true,
+        ChangeAuthor::Account(id) if *id == link.account => true,
+        ChangeAuthor::Account(id) if roles_of(objects, id)?.contains(&Role::Operator) => true,
+        ChangeAuthor::Account(_) | ChangeAuthor::Unauthenticated => {
+            !is_privileged(objects, &link.account)?
+        }
+    })
+}
+
+/// Whether the scope of a token allows this operation. The rights of the token's account are checked separately.
+fn check_scope<E>(token: &AccountToken, action: Action<'_>) -> Result<(), ExecutionError<E>> {
+    let needed = match action {
+        Action::ReadHistory(_) | Action::ExplainAccess | Action::ReadInvitations => {
+            Some(TokenScope::Read)
+        }
+        // Creating a password reset link also needs the right to set the password, which is checked separately.
+        Action::CreateToken(_, TokenPurpose::PasswordLink) => Some(TokenScope::Write),
+        // Only a browser session can authorize a login to an app; a program's access token cannot.
+        Action::CreateToken(_, TokenPurpose::Grant) => {
+            (token.purpose == TokenPurpose::Session).then_some(TokenScope::Read)
+        }
+        Action::CreateToken(
+            _,
+            TokenPurpose::Program
+            | TokenPurpose::Session
+            | TokenPurpose::ClientSecret
+            | TokenPurpose::DeviceLogin
+            | TokenPurpose::SecondFactor(_)
+            | TokenPurpose::RememberedDevice
+            | TokenPurpose::ProviderSecret,
+        ) => None,
+        Action::Change(target, _, password)
+            if target.id == token.account && password != PasswordAction::Keep =>
+        {
+            None
+        }
+        Action::Delete(target) if target.id == token.account => None,
+        Action::Create(..)
+        | Action::Change(..)
+        | Action::Delete(_)
+        | Action::Restore(_)
+        | Action::ChangeMembers(_)
+        | Action::RevokeTokens(_)
+        | Action::ChangeFactors(_)
+        | Action::Invite
+        | Action::Operate => Some(TokenScope::Write),
+    };
+    match needed {
+        Some(needed) if token.scope >= needed => Ok(()),
+        needed => reject(Rejection::OutOfScope { needed }),
+    }
+}

@@ -1,0 +1,198 @@
+//! Other providers, by which people log in and workloads prove their identity.
+//!
+//! A provider is a service account with a `provider_issuer`. A server verifies its tokens, and proposes a [`Step`] with the
+//! provider's secret as the principal. The rules decide which account that opens.
+//!
+//! **Invariant:** only a [`Link`] leads from a provider to an account. No step compares names or mail addresses.
+//!
+//! **Invariant:** only an operator gives an account that a provider has created a way to log in without it
+//! (`provider/binding.rs`). A name that a stranger chose gets no SSH key before it is confirmed (`name_confirmation.rs`).
+//! docs/decisions/sso.md has the reasons.
+
+mod binding;
+mod link;
+mod rules;
+
+use crate::{
+    authentication::{
+        factor::ProviderLogin,
+        token::{NewTokenSpec, TokenId},
+    },
+    engine::{command::ObjectSelector, level::FeatureLevel},
+    model::{
+        edit::AttributeEdit,
+        id::ObjectId,
+        object::{DirectoryObject, ObjectKind},
+        schema::{
+            AttributeNumber, FOLLOWS_CLAIM, PROVIDER_ALLOWS_GUESTS, PROVIDER_ALLOWS_LOCAL_LOGINS,
+            PROVIDER_CONFIRMS_NAMES, PROVIDER_ISSUER,
+        },
+    },
+};
+
+pub use binding::bound_to;
+pub(crate) use binding::{check_new_credential, check_way_in, creating_provider};
+pub(crate) use link::has_usable_link;
+pub use link::{Link, has_link, links};
+pub(crate) use rules::{check_edits, check_linked};
+
+/// A change that concerns a provider or a link.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[expect(
+    clippy::large_enum_variant,
+    reason = "an operation has the step in a box"
+)]
+pub enum Step {
+    /// An operator replaces the directory's client secret at a provider.
+    SetSecret {
+        /// The provider's service account.
+        provider: ObjectId,
+        /// Random id of the token that stores the secret.
+        token: TokenId,
+        /// The secret, encrypted with the cluster secret.
+        secret: Vec<u8>,
+    },
+    /// A person links the own account, in a fresh session or by a password link.
+    Link(Link),
+    /// A provider links the account that a SCIM client has created.
+    Adopt {
+        /// The new link.
+        link: Link,
+        /// Value of the claim in `provider_links_by`.
+        external_id: String,
+    },
+    /// A provider creates a person with a link.
+    Create {
+        /// The new link.
+        link: Link,
+        /// Random id of the account.
+        id: ObjectId,
+        /// Names and mail address.
+        edits: Vec<AttributeEdit>,
+    },
+    /// A provider adds a person to a group that follows its claims, or removes them.
+    Follow {
+        /// The person's link.
+        link: Link,
+        /// The group.
+        group: ObjectId,
+        /// Whether the person has a claim of the group.
+        is_member: bool,
+    },
+    /// A provider begins a session without a second factor of this directory.
+    LogIn {
+        /// The person's link.
+        link: Link,
+        /// The person.
+        account: ObjectId,
+        /// The new session.
+        session: NewTokenSpec,
+        /// The provider's report.
+        login: ProviderLogin,
+    },
+    /// A person or the help desk removes a link, which ends the person's other sessions.
+    Unlink {
+        /// The person.
+        account: ObjectSelector,
+        /// The provider, which may have been deleted.
+        provider: ObjectId,
+    },
+    /// A provider no longer admits a linked person, which ends their logins. A bound account also loses its tokens for
+    /// programs and its SSH keys.
+    Revoke(Link),
+}
+
+impl Step {
+    pub(crate) fn level(&self) -> FeatureLevel {
+        if matches!(self, Self::Revoke(_)) {
+            FeatureLevel::BOUND_ACCOUNTS
+        } else {
+            FeatureLevel::PROVIDERS
+        }
+    }
+}
+
+/// A flag of a provider by which an operator lifts a restriction.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Permission {
+    /// The accounts that it has created are not [bound](bound_to) to it.
+    LocalLogins,
+    /// It admits the guests of its tenant of Entra ID.
+    Guests,
+    /// The login names of its new accounts are confirmed.
+    Names,
+}
+
+impl Permission {
+    /// All permissions.
+    pub const ALL: [Self; 3] = [Self::LocalLogins, Self::Guests, Self::Names];
+
+    /// The attribute that stores the flag.
+    pub const fn attribute(self) -> AttributeNumber {
+        match self {
+            Self::LocalLogins => PROVIDER_ALLOWS_LOCAL_LOGINS,
+            Self::Guests => PROVIDER_ALLOWS_GUESTS,
+            Self::Names => PROVIDER_CONFIRMS_NAMES,
+        }
+    }
+
+    /// Whether a provider has the flag.
+    pub fn is_set_on(self, provider: &DirectoryObject) -> bool {
+        provider.text(self.attribute()) == "true"
+    }
+}
+
+/// Reason why a [`Step`] is rejected, or a change of an account that comes from outside.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+pub enum Refusal {
+    /// The provider is disabled or deleted, or has another issuer or secret by now.
+    #[error("the provider is disabled, or was changed during the login")]
+    ProviderOff,
+    /// No account has the link.
+    #[error("no account is linked to this account at the provider")]
+    NotLinked,
+    /// The account is disabled, expired or not valid yet.
+    #[error("the linked account is disabled, has expired or is not valid yet")]
+    AccountOff,
+    /// The account has a link to another account at the same provider.
+    #[error("the account is linked to another account at this provider; remove that link first")]
+    LinkedOtherwise,
+    /// The settings of the provider or the group do not allow the step.
+    #[error("the provider may not do this")]
+    NotAllowed,
+    /// The account or the group has a role, or leads to one.
+    #[error(
+        "an account with a role is linked only by its owner, and no provider adds to a group with a role"
+    )]
+    Privileged,
+    /// The person would lock themselves out.
+    #[error("this link is the last way to log in; set a password or add a passkey first")]
+    LastWayIn,
+    /// The account would get in without the provider that has created it.
+    #[error(
+        "this account logs in only by the provider that created it, unless an operator allows local logins for that provider"
+    )]
+    Bound,
+    /// SSH keys would belong to a login name that a stranger has chosen.
+    #[error(
+        "SSH keys need a confirmed login name; ask a user manager to set confirmed_login_name to this name, or remove the keys"
+    )]
+    UnconfirmedName,
+}
+
+/// Whether an object is a provider.
+pub fn is_provider(object: &DirectoryObject) -> bool {
+    object.kind == ObjectKind::Service && !object.values(PROVIDER_ISSUER).is_empty()
+}
+
+/// The claims of a provider that a group follows, each with its value.
+pub fn followed_claims<'a>(
+    group: &'a DirectoryObject,
+    provider: &'a DirectoryObject,
+) -> impl Iterator<Item = (&'a str, &'a str)> {
+    group.texts(FOLLOWS_CLAIM).filter_map(|it| {
+        it.strip_prefix(provider.login_name())?
+            .strip_prefix(':')?
+            .split_once('=')
+    })
+}

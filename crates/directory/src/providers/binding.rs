@@ -1,0 +1,132 @@
+//! An account that a provider has created is *bound* to it: it gets no way to log in that avoids the provider's restriction.
+//!
+//! The binding follows from the account's creator, which no edit, revert or restore changes.
+
+use super::{Permission, Refusal, is_provider, links};
+use crate::{
+    authentication::{factor::has_passkey, token::TokenPurpose},
+    engine::{
+        command::Principal,
+        execute::{ExecutionError, reject},
+        level::FeatureLevel,
+        rejection::Rejection,
+        view::ObjectView,
+    },
+    model::{
+        ChangeAuthor,
+        id::ObjectId,
+        object::{DirectoryObject, ObjectKind},
+    },
+    permissions::{Action, PasswordAction, Role, roles_of},
+};
+
+/// Id of the provider to which an account is bound. A deleted provider allows nothing, so its accounts are bound.
+pub fn bound_to<O: ObjectView>(
+    objects: &O,
+    account: &DirectoryObject,
+) -> Result<Option<ObjectId>, O::Error> {
+    if objects.level()? < FeatureLevel::BOUND_ACCOUNTS {
+        return Ok(None);
+    }
+    let Some(id) = creating_provider(objects, account)? else {
+        return Ok(None);
+    };
+    let is_released = objects
+        .object(&id)?
+        .is_some_and(|provider| Permission::LocalLogins.is_set_on(&provider));
+    Ok((!is_released).then_some(id))
+}
+
+/// Id of the provider that has created a person. Once that is purged, only a link shows that it was a provider.
+pub(crate) fn creating_provider<O: ObjectView>(
+    objects: &O,
+    account: &DirectoryObject,
+) -> Result<Option<ObjectId>, O::Error> {
+    let ChangeAuthor::Account(id) = account.created.actor else {
+        return Ok(None);
+    };
+    if account.kind != ObjectKind::Person {
+        return Ok(None);
+    }
+    if links(account).any(|link| link.provider == id) {
+        return Ok(Some(id));
+    }
+    let creator = match objects.object(&id)? {
+        Some(creator) => Some(creator),
+        None => objects.tombstone(&id)?.map(|tombstone| tombstone.object),
+    };
+    Ok(creator.filter(is_provider).map(|provider| provider.id))
+}
+
+/// Refuses a way in that does not lead through the provider of a bound account. `through` is `None` for a way without any
+/// provider. An account with a password has such a way already.
+pub(crate) fn check_way_in<O: ObjectView>(
+    objects: &O,
+    account: &DirectoryObject,
+    through: Option<ObjectId>,
+) -> Result<(), ExecutionError<O::Error>> {
+    if account.password_version.is_none()
+        && bound_to(objects, account)?.is_some_and(|provider| Some(provider) != through)
+    {
+        return reject(Rejection::Provider(Refusal::Bound));
+    }
+    Ok(())
+}
+
+/// Whether an account, whoever has created it, has no way in but by providers that allow no local logins.
+fn depends_on_provider<O: ObjectView>(
+    objects: &O,
+    account: &DirectoryObject,
+) -> Result<bool, O::Error> {
+    if account.password_version.is_some()
+        || has_passkey(account)
+        || objects.level()? < FeatureLevel::BOUND_ACCOUNTS
+    {
+        return Ok(false);
+    }
+    let mut providers = Vec::new();
+    for link in links(account) {
+        providers.extend(objects.object(&link.provider)?);
+    }
+    let allows = |provider| Permission::LocalLogins.is_set_on(provider);
+    Ok(!providers.is_empty() && !providers.iter().any(allows))
+}
+
+/// Refuses a first password, a link for one, and a token for programs, unless an operator gives them to the bound account.
+/// A link that is requested by mail is refused even if the account has a password.
+pub(crate) fn check_new_credential<O: ObjectView>(
+    objects: &O,
+    principal: &Principal,
+    action: Action<'_>,
+) -> Result<(), ExecutionError<O::Error>> {
+    let (Action::Change(account, _, PasswordAction::Set)
+    | Action::CreateToken(account, TokenPurpose::PasswordLink | TokenPurpose::Program)) = action
+    else {
+        return Ok(());
+    };
+    let is_mailed =
+        *principal == Principal::Unauthenticated && matches!(action, Action::CreateToken(..));
+    if is_mailed && depends_on_provider(objects, account)? {
+        return reject(Rejection::Provider(Refusal::Bound));
+    }
+    if bound_to(objects, account)?.is_none() {
+        return Ok(());
+    }
+    // A link counts for its creator.
+    let mut author = principal.actor();
+    if let Principal::Token { id, .. } = principal
+        && let Some(token) = objects.token(id)?
+        && token.purpose == TokenPurpose::PasswordLink
+    {
+        author = token.created.actor;
+    }
+    let is_allowed = if let ChangeAuthor::Account(id) = &author {
+        account.password_version.is_some() || roles_of(objects, id)?.contains(&Role::Operator)
+    } else {
+        matches!(author, ChangeAuthor::Operator(_))
+    };
+    if !is_allowed {
+        return reject(Rejection::Provider(Refusal::Bound));
+    }
+    Ok(())
+}

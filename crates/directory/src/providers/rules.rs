@@ -1,0 +1,404 @@
+//! Rules for making, using and removing links.
+
+use super::{
+    Link, Permission, Refusal, Step, bound_to, check_way_in, followed_claims, has_usable_link,
+    is_provider, links,
+};
+use crate::{
+    accounts::name_confirmation::confirmation,
+    authentication::{
+        factor::{
+            FactorCredential, LoginMethod, ProviderLogin, check_own_change, end_other_logins,
+            has_credential, has_passkey, has_second_factor,
+        },
+        token::{
+            AccountToken, NewTokenSpec, TokenEffect, TokenId, TokenLabel, TokenPurpose, TokenScope,
+            TokenSecretDigest, end_sessions, end_tokens, new_token_events,
+        },
+    },
+    engine::{
+        command::{GroupMemberEdits, ObjectSelector, Principal},
+        event::StateChangeEvent,
+        execute::{
+            Execution, ExecutionError, OperationExecution, RequestedObjectChanges, RuleResult,
+            change, create, find, reject,
+        },
+        level::FeatureLevel,
+        rejection::Rejection,
+        view::{ObjectView, StateView},
+    },
+    groups::members::set_version,
+    history::change_record::ChangeRecord,
+    model::{
+        Revision, Time,
+        edit::{AttributeEdit, EditAction},
+        id::ObjectId,
+        object::{DirectoryObject, ObjectKind, SchemaViolation, UniqueValueKey},
+        schema::{
+            EXTERNAL_ID, FAMILY_NAME, FOLLOWS_CLAIM, GIVEN_NAME, LOGIN_NAME, MAIL, PROVIDER_ADMITS,
+            PROVIDER_CREATES, PROVIDER_LINK, PROVIDER_LINKS_BY, PROVIDER_TRUSTED_AMR, REAL_NAME,
+            ROLE, SSH_PUBLIC_KEY,
+        },
+        value::AttributeValue,
+    },
+    permissions::{Action, PasswordAction, is_privileged},
+};
+
+type Checked<T, V> = Result<T, ExecutionError<<V as ObjectView>::Error>>;
+
+impl<V: StateView> OperationExecution<'_, V> {
+    pub(crate) fn provider_step(self, step: &Step) -> RuleResult<V> {
+        match step {
+            Step::SetSecret {
+                provider,
+                token,
+                secret,
+            } => self.set_provider_secret(*provider, *token, secret),
+            Step::Link(link) => self.link_own(link),
+            Step::Adopt { link, external_id } => self.adopt(link, external_id),
+            Step::Create { link, id, edits } => self.create_linked(link, *id, edits),
+            Step::Follow {
+                link,
+                group,
+                is_member,
+            } => self.follow_claim(link, *group, *is_member),
+            Step::LogIn {
+                link,
+                account,
+                session,
+                login,
+            } => self.log_in_by_link(link, *account, session, *login),
+            Step::Unlink { account, provider } => self.unlink(account, *provider),
+            Step::Revoke(link) => self.revoke_access(link),
+        }
+    }
+
+    fn set_provider_secret(self, provider: ObjectId, id: TokenId, secret: &[u8]) -> RuleResult<V> {
+        self.check_rights(Action::Operate)?;
+        let provider = find(self.view, &ObjectSelector::AccountId(provider))?;
+        require(is_provider(&provider), Refusal::NotAllowed)?;
+        let is_secret = |it: &AccountToken| it.purpose == TokenPurpose::ProviderSecret;
+        let mut events = end_tokens(self.view, self.stamp.time, &provider.id, is_secret)?;
+        let token = AccountToken {
+            id,
+            account: provider.id,
+            purpose: TokenPurpose::ProviderSecret,
+            scope: TokenScope::Read,
+            label: TokenLabel::default(),
+            // No text has this digest, so nobody can present the token.
+            digest: TokenSecretDigest::from_bytes([0; 32]),
+            created: self.stamp.clone(),
+            expires: None,
+            used: None,
+            idle_max_ms: None,
+            grant: None,
+            api: None,
+            login: LoginMethod::Password,
+            credential: Some(FactorCredential {
+                verifier: secret.to_vec(),
+                ..FactorCredential::default()
+            }),
+            epoch: Revision(0),
+        };
+        let effects = vec![TokenEffect::of(&token, true)];
+        events.push(StateChangeEvent::TokenStored(Box::new(token)));
+        Ok(self.recorded(provider, effects, events))
+    }
+
+    /// A password link makes only a first way in, so that it bypasses no factor. The change uses it up.
+    fn link_own(self, link: &Link) -> RuleResult<V> {
+        let (view, now) = (self.view, self.stamp.time);
+        let Principal::Token { id, account } = self.principal else {
+            return reject(Rejection::OutOfScope { needed: None });
+        };
+        let account = find(view, &ObjectSelector::AccountId(*account))?;
+        let is_invited = view
+            .token(id)?
+            .is_some_and(|it| it.purpose == TokenPurpose::PasswordLink);
+        if is_invited {
+            self.check_rights(Action::Change(&account, &[], PasswordAction::Set))?;
+            require(!has_credential(&account), Refusal::NotAllowed)?;
+        } else {
+            check_own_change(view, now, self.principal, &account)?;
+            // That check lets a session pass that still lacks a required factor.
+            self.check_rights(Action::Change(&account, &[], PasswordAction::Keep))?;
+        }
+        let provider = link
+            .active_provider(view, now)?
+            .ok_or(refused(Refusal::ProviderOff))?;
+        self.add_link(account, link, &provider)
+    }
+
+    fn adopt(self, link: &Link, external_id: &str) -> RuleResult<V> {
+        let view = self.view;
+        let provider = check_provider(view, self.stamp.time, self.principal, link)?;
+        let client = provider.text(PROVIDER_LINKS_BY).split_once('=');
+        let (_, client) = client.ok_or(refused(Refusal::NotAllowed))?;
+        let external_id = format!("{client}:{external_id}");
+        let key = UniqueValueKey {
+            attribute: EXTERNAL_ID,
+            key: external_id.to_ascii_lowercase().into_bytes(),
+        };
+        let owner = view
+            .unique_value_owner(&key)?
+            .ok_or(refused(Refusal::NotLinked))?;
+        let account = view.object(&owner)?.ok_or(refused(Refusal::AccountOff))?;
+        // The index ignores case, and subjects do not.
+        let is_exact = account.texts(EXTERNAL_ID).any(|it| it == external_id);
+        require(
+            is_exact && account.kind == ObjectKind::Person,
+            Refusal::NotLinked,
+        )?;
+        require(account.may_log_in(self.stamp.time), Refusal::AccountOff)?;
+        require(!is_privileged(view, &account.id)?, Refusal::Privileged)?;
+        self.add_link(account, link, &provider)
+    }
+
+    /// Adds a link, in place of one to a former issuer of its provider. Password links end: they were made for an account
+    /// without this way in.
+    fn add_link(
+        self,
+        account: DirectoryObject,
+        link: &Link,
+        provider: &DirectoryObject,
+    ) -> RuleResult<V> {
+        check_way_in(self.view, &account, Some(provider.id))?;
+        let present = links(&account).find(|it| it.is_to(provider));
+        if let Some(present) = present {
+            require(present.key() == link.key(), Refusal::LinkedOtherwise)?;
+            return Ok(Execution::unchanged(account));
+        }
+        let kept = links(&account).filter(|it| it.provider != provider.id);
+        let edits = [replace_links(kept.chain([link.clone()]))];
+        let is_link = |it: &AccountToken| it.purpose == TokenPurpose::PasswordLink;
+        let ended = end_tokens(self.view, self.stamp.time, &account.id, is_link)?;
+        self.change_links(account, &edits, ended)
+    }
+
+    fn create_linked(self, link: &Link, id: ObjectId, edits: &[AttributeEdit]) -> RuleResult<V> {
+        let provider = check_provider(self.view, self.stamp.time, self.principal, link)?;
+        let is_name = |it: &AttributeEdit| {
+            [LOGIN_NAME, REAL_NAME, GIVEN_NAME, FAMILY_NAME, MAIL].contains(&it.attribute)
+        };
+        let may_create = provider.text(PROVIDER_CREATES) == "true"
+            && !provider.values(PROVIDER_ADMITS).is_empty();
+        require(may_create && edits.iter().all(is_name), Refusal::NotAllowed)?;
+        let mut edits = [edits, &[replace_links([link.clone()])]].concat();
+        if Permission::Names.is_set_on(&provider) {
+            edits.extend(confirmation(&edits));
+        }
+        let person = self.new_object(id, ObjectKind::Person);
+        create(self.view, person, &edits, None, &[])
+    }
+
+    fn follow_claim(self, link: &Link, group: ObjectId, is_member: bool) -> RuleResult<V> {
+        let view = self.view;
+        // A person who may not log in leaves the group too, or enabling the account would bring the membership back.
+        let (provider, account) = if is_member || view.level()? < FeatureLevel::BOUND_ACCOUNTS {
+            check_linked(view, self.stamp.time, self.principal, link)?
+        } else {
+            find_linked(view, self.stamp.time, self.principal, link)?
+        };
+        let group = find(view, &ObjectSelector::GroupId(group))?;
+        require(
+            followed_claims(&group, &provider).next().is_some(),
+            Refusal::NotAllowed,
+        )?;
+        require(
+            !is_member || !is_privileged(view, &group.id)?,
+            Refusal::Privileged,
+        )?;
+        let mut members = GroupMemberEdits::default();
+        let list = if is_member {
+            &mut members.add
+        } else {
+            &mut members.remove
+        };
+        list.push(ObjectSelector::AccountId(account.id));
+        let changes = RequestedObjectChanges {
+            members: Some(&members),
+            ..RequestedObjectChanges::of_attributes(&[])
+        };
+        change(view, self.revision, self.stamp, group, &changes)
+    }
+
+    fn log_in_by_link(
+        self,
+        link: &Link,
+        id: ObjectId,
+        session: &NewTokenSpec,
+        mut login: ProviderLogin,
+    ) -> RuleResult<V> {
+        let (provider, account) = check_linked(self.view, self.stamp.time, self.principal, link)?;
+        require(account.id == id, Refusal::NotLinked)?;
+        require(
+            session.purpose == TokenPurpose::Session,
+            Refusal::NotAllowed,
+        )?;
+        login.is_trusted &= !provider.values(PROVIDER_TRUSTED_AMR).is_empty();
+        if has_second_factor(&account) && !login.is_trusted {
+            return reject(Rejection::SecondFactorNeeded { account: id });
+        }
+        let method = LoginMethod::Provider(login);
+        let events = new_token_events(self.view, &self.stamp, &account, session, method)?;
+        Ok(self.directory_result(None, events))
+    }
+
+    fn unlink(self, account: &ObjectSelector, provider: ObjectId) -> RuleResult<V> {
+        let (view, now) = (self.view, self.stamp.time);
+        let account = find(view, account)?;
+        let (removed, kept): (Vec<_>, Vec<_>) =
+            links(&account).partition(|it| it.provider == provider);
+        let mut own_session = None;
+        if self.principal.account() == Some(account.id) {
+            own_session = Some(check_own_change(view, now, self.principal, &account)?);
+            require(bound_to(view, &account)? != Some(provider), Refusal::Bound)?;
+            let has_other_way = account.password_version.is_some()
+                || has_passkey(&account)
+                || has_usable_link(view, now, kept.clone())?;
+            require(
+                has_other_way || !has_usable_link(view, now, removed.clone())?,
+                Refusal::LastWayIn,
+            )?;
+        } else {
+            self.check_rights(Action::ChangeFactors(&account))?;
+        }
+        if removed.is_empty() {
+            return Ok(Execution::unchanged(account));
+        }
+        let ended = end_other_logins(view, now, &account.id, own_session)?;
+        self.change_links(account, &[replace_links(kept)], ended)
+    }
+
+    /// The account always gets a new version, which ends the logins that wait for a second factor.
+    fn revoke_access(self, link: &Link) -> RuleResult<V> {
+        let view = self.view;
+        let (provider, before) = find_linked(view, self.stamp.time, self.principal, link)?;
+        let mut events = end_sessions(view, self.stamp.time, &before.id)?;
+        let mut tokens = view.tokens_of(&before.id)?;
+        let is_bound = bound_to(view, &before)? == Some(provider.id);
+        tokens.retain(|token| is_bound && token.purpose == TokenPurpose::Program);
+        let mut after = before.clone();
+        if is_bound {
+            after.attributes.remove(&SSH_PUBLIC_KEY);
+        }
+        set_version(&mut after, self.revision, self.stamp);
+        events.push(StateChangeEvent::ObjectStored(after.clone()));
+        let mut record = ChangeRecord::between(Some(&before), &after);
+        if record.attributes.is_empty() {
+            "the provider has refused the person".clone_into(&mut record.reason);
+        }
+        for token in &tokens {
+            events.push(StateChangeEvent::TokenRemoved { id: token.id });
+            record.tokens.push(TokenEffect::of(token, false));
+        }
+        Ok(Execution::object(after, record, events))
+    }
+
+    fn change_links(
+        self,
+        account: DirectoryObject,
+        edits: &[AttributeEdit],
+        ended: Vec<StateChangeEvent>,
+    ) -> RuleResult<V> {
+        // The change itself ends all logins of an account that may not log in.
+        let is_active = account.may_log_in(self.stamp.time);
+        let changes = RequestedObjectChanges::of_attributes(edits);
+        let mut executed = change(self.view, self.revision, self.stamp, account, &changes)?;
+        executed
+            .events
+            .extend(ended.into_iter().filter(|_| is_active));
+        Ok(executed)
+    }
+}
+
+/// Checks that the link's provider is active, and that its present secret is the principal.
+fn check_provider<V: ObjectView>(
+    view: &V,
+    now: Time,
+    principal: &Principal,
+    link: &Link,
+) -> Checked<DirectoryObject, V> {
+    let Principal::Token { id, .. } = principal else {
+        return reject(Rejection::OutOfScope { needed: None });
+    };
+    let is_secret = view.token(id)?.is_some_and(|it| {
+        it.purpose == TokenPurpose::ProviderSecret && it.account == link.provider
+    });
+    let provider = link.active_provider(view, now)?.filter(|_| is_secret);
+    provider.ok_or(refused(Refusal::ProviderOff))
+}
+
+/// Returns the provider that vouches for a link, and the person who has the link and may log in.
+pub(crate) fn check_linked<V: ObjectView>(
+    view: &V,
+    now: Time,
+    principal: &Principal,
+    link: &Link,
+) -> Checked<(DirectoryObject, DirectoryObject), V> {
+    let (provider, account) = find_linked(view, now, principal, link)?;
+    require(account.may_log_in(now), Refusal::AccountOff)?;
+    check_way_in(view, &account, Some(provider.id))?;
+    Ok((provider, account))
+}
+
+/// Like [`check_linked`], also for a person who may not log in.
+fn find_linked<V: ObjectView>(
+    view: &V,
+    now: Time,
+    principal: &Principal,
+    link: &Link,
+) -> Checked<(DirectoryObject, DirectoryObject), V> {
+    let provider = check_provider(view, now, principal, link)?;
+    let owner = link.owner(view)?.ok_or(refused(Refusal::NotLinked))?;
+    let account = view.object(&owner)?;
+    Ok((provider, account.ok_or(refused(Refusal::AccountOff))?))
+}
+
+/// Refuses edits that let a privileged group follow a claim, or that rename a provider. `former_name` is empty for a new
+/// object.
+pub(crate) fn check_edits<V: ObjectView>(
+    view: &V,
+    former_name: &str,
+    object: &DirectoryObject,
+    edits: &[AttributeEdit],
+) -> Checked<(), V> {
+    let follows = edits.iter().any(|it| it.attribute == FOLLOWS_CLAIM)
+        && !object.values(FOLLOWS_CLAIM).is_empty();
+    let (attribute, violation) =
+        if follows && (!object.values(ROLE).is_empty() || is_privileged(view, &object.id)?) {
+            (FOLLOWS_CLAIM, SchemaViolation::PrivilegedGroup)
+        } else if is_provider(object) && !["", object.login_name()].contains(&former_name) {
+            (LOGIN_NAME, SchemaViolation::ProviderRenamed)
+        } else {
+            return Ok(());
+        };
+    reject(Rejection::SchemaViolation {
+        attribute: view.schema().name(attribute),
+        violation,
+    })
+}
+
+fn replace_links(links: impl IntoIterator<Item = Link>) -> AttributeEdit {
+    let values: Vec<AttributeValue> = links.into_iter().map(|it| it.value()).collect();
+    AttributeEdit {
+        attribute: PROVIDER_LINK,
+        action: if values.is_empty() {
+            EditAction::Clear
+        } else {
+            EditAction::Replace(values)
+        },
+    }
+}
+
+fn require<E>(condition: bool, otherwise: Refusal) -> Result<(), ExecutionError<E>> {
+    if condition {
+        Ok(())
+    } else {
+        Err(refused(otherwise))
+    }
+}
+
+fn refused<E>(why: Refusal) -> ExecutionError<E> {
+    ExecutionError::Rejected(Rejection::Provider(why))
+}

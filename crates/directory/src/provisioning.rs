@@ -1,0 +1,348 @@
+//! Deliveries of changes to apps, by SCIM and by webhooks.
+//!
+//! An app with a `scim_address` or a `webhook_address` has a [`Receiver`] for each. There is no queue: the leader reads the
+//! history after the receiver's cursor. For SCIM, it compares the directory with the [`RemoteCopy`] of each object.
+//!
+//! **Invariant:** a copy is stored as [`CopyState::Unknown`] before a request can change it at the receiver. So whatever a
+//! leader had begun, the next one finds it, and a copy in another state is what the receiver has confirmed.
+//!
+//! A leader that finds an unknown copy sends the object at once and again after a minute, because no sender can keep a
+//! deposed leader's request from arriving late.
+//!
+//! **Invariant:** a receipt says that a person is out only if her copy is `checked` after her departure and after the
+//! last restore. That takes an answer that shows her user inactive or absent, and searches that find no other. A receipt
+//! follows from the copies and her checklist alone, so every server can give it.
+
+mod checklist;
+mod consequences;
+mod options;
+mod rules;
+mod scim;
+pub(crate) mod secret_path;
+
+use std::fmt;
+
+use crate::{
+    engine::{command::ObjectSelector, level::FeatureLevel},
+    model::{
+        Revision, Time,
+        id::ObjectId,
+        schema::{AttributeNumber, SCIM_ADDRESS, WEBHOOK_ADDRESS},
+    },
+};
+
+pub use checklist::{Checklist, Departure, Line, Tick, has_left};
+pub(crate) use checklist::{follow_departure, forget as forget_checklist, note_login};
+pub use consequences::{Consequences, brakes, ended_members, is_urgent};
+pub use options::{Feature, Features, OauthClient, Options, UserName};
+pub(crate) use rules::follow_addresses;
+pub use scim::{Person, Plan, Scope, Step, Wanted};
+
+/// The way in which an app gets changes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Protocol {
+    /// The present state of the persons and groups that may open the app (RFC 7644).
+    Scim,
+    /// Every change of the directory, in order (Standard Webhooks).
+    Webhook,
+}
+
+impl Protocol {
+    /// Both protocols.
+    pub const ALL: [Self; 2] = [Self::Scim, Self::Webhook];
+
+    /// Name in the API, in metrics and on the command line.
+    pub const fn as_str(self) -> &'static str {
+        match self {
+            Self::Scim => "scim",
+            Self::Webhook => "webhook",
+        }
+    }
+
+    /// The protocol with this name.
+    pub fn parse(name: &str) -> Option<Self> {
+        Self::ALL.into_iter().find(|it| it.as_str() == name)
+    }
+
+    /// The attribute of apps with the receiver's URL.
+    pub const fn address(self) -> AttributeNumber {
+        match self {
+            Self::Scim => SCIM_ADDRESS,
+            Self::Webhook => WEBHOOK_ADDRESS,
+        }
+    }
+}
+
+impl fmt::Display for Protocol {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.as_str())
+    }
+}
+
+/// Identifies a receiver.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub struct ReceiverId {
+    /// The service account that has the address.
+    pub app: ObjectId,
+    /// The protocol of that address.
+    pub protocol: Protocol,
+}
+
+/// The state of the deliveries to one address.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Receiver {
+    /// App and protocol.
+    pub id: ReceiverId,
+    /// Revision that added the receiver. Its copies are stored under it, so another SCIM address begins without any.
+    pub since: Revision,
+    /// Revision of the last change by an operator. The leader begins its work anew after one.
+    pub version: Revision,
+    /// Revision of the last change of any kind.
+    pub revision: Revision,
+    /// Reason why nothing is sent.
+    pub pause: Option<Pause>,
+    /// The bearer token or signing key, and the one that it has replaced, both encrypted with the cluster secret.
+    pub secrets: Vec<Vec<u8>>,
+    /// Time at which the first secret was set.
+    pub secret_set: Time,
+    /// The part that the leader reports.
+    pub progress: Progress,
+    /// Number of persons whose copy is active.
+    pub accounts: u64,
+    /// Number of copies with an error.
+    pub failed: u64,
+    /// Number of persons with a [namesake](RemoteCopy::namesake).
+    pub namesakes: u64,
+    /// A header of each webhook, as `name: value` and encrypted like the secrets; empty for none.
+    pub header: Vec<u8>,
+    /// Revision of the last [`Question`]. It wakes the leader's sender.
+    pub asked: Revision,
+}
+
+/// Reason why a receiver gets nothing until an operator resumes it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Pause {
+    /// An operator has paused it.
+    Operator,
+    /// The cluster was restored from a backup, perhaps as a test.
+    Restored,
+    /// It has answered a webhook with `410 Gone`.
+    Gone,
+}
+
+/// How far the deliveries to a receiver have come.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Progress {
+    /// Last change that the receiver has confirmed. For SCIM, objects of earlier changes may still have failed copies.
+    pub cursor: Revision,
+    /// All changes that were not sent as webhooks are after this revision.
+    pub lost_after: Revision,
+    /// The last of those changes.
+    pub lost_until: Revision,
+    /// Whether all objects have to be compared with their copies.
+    pub is_comparing: bool,
+    /// Time at which the receiver's own lists were last read; `None` if that is due.
+    pub read: Option<Time>,
+    /// Number of deactivations that wait for an operator.
+    pub held: u64,
+    /// Number of deactivations that an operator has allowed to the next comparison.
+    pub allowed: u64,
+    /// Time of the first request that has failed since the last success.
+    pub failing_since: Option<Time>,
+    /// The last error that concerned the receiver as a whole.
+    pub error: String,
+    /// Time of that error.
+    pub error_time: Time,
+    /// Features for which another request has worked instead.
+    pub lacks: Features,
+    /// Whether a comparison has ended. The brake holds no creation before that.
+    pub is_synchronized: bool,
+    /// Number of creations that wait for an operator.
+    pub held_creations: u64,
+    /// Number of creations that an operator has allowed to the next comparison.
+    pub allowed_creations: u64,
+    /// Revision of the backup from which the cluster was restored. The former cluster may have sent more afterwards.
+    pub restored: Revision,
+}
+
+impl Progress {
+    /// Moves the cursor of webhooks over changes that are not sent.
+    pub fn skip_to(&mut self, revision: Revision) {
+        if self.lost_until <= self.lost_after {
+            self.lost_after = self.cursor;
+        }
+        (self.lost_until, self.cursor) = (self.lost_until.max(revision), revision);
+    }
+}
+
+/// A person, a group, or a person's membership of a group.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Item {
+    /// The person or the group.
+    pub object: ObjectId,
+    /// The group of a membership.
+    pub group: Option<ObjectId>,
+}
+
+impl From<ObjectId> for Item {
+    fn from(object: ObjectId) -> Self {
+        Self {
+            object,
+            group: None,
+        }
+    }
+}
+
+/// Known state of an [`Item`] at a SCIM receiver.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct RemoteCopy {
+    /// Whether the item is a group.
+    pub is_group: bool,
+    /// The receiver's id of the user or group; empty if it has none.
+    pub id: String,
+    /// The receiver's id of a membership's group.
+    pub group: String,
+    /// The content that the receiver has confirmed.
+    pub state: CopyState,
+    /// Time at which the item is sent again, even without a change.
+    pub due: Option<Time>,
+    /// Number of consecutive failures.
+    pub failures: u32,
+    /// The last of these failures.
+    pub error: String,
+    /// Revision after which the receiver has shown that the person has no active user; 0 if it has not.
+    pub checked: Revision,
+    /// The receiver's id of an active user with the person's name or address that is not managed from here, or empty.
+    pub namesake: String,
+    /// Whether the receiver has refused the creation with 409, so that it has somebody whom searches may not find.
+    pub has_conflict: bool,
+    /// A name that was free at the receiver when a creation with an unknown outcome was sent, or empty. It identifies the
+    /// result where `externalId` is not kept.
+    pub claim: String,
+    /// A bit for each attribute whose value at the receiver is not from here: none was sent, or the receiver ignores it.
+    pub unowned: u32,
+}
+
+impl RemoteCopy {
+    /// The copy of a person of whom the receiver has got nothing.
+    pub fn absent() -> Self {
+        Self {
+            state: CopyState::Inactive,
+            ..Self::default()
+        }
+    }
+
+    /// Whether the copy only records what was read: the receiver has no user from here, and no request is open.
+    fn is_only_noted(&self) -> bool {
+        self.id.is_empty() && self.state == CopyState::Inactive && self.due.is_none()
+    }
+}
+
+/// The content of a [`RemoteCopy`].
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum CopyState {
+    /// A request may be on its way, or has failed.
+    #[default]
+    Unknown,
+    /// The receiver has the item, with the content of this digest.
+    Active(u64),
+    /// The user is deactivated, or the receiver does not have the item.
+    Inactive,
+}
+
+impl CopyState {
+    /// The receiver's lists show the item with a content that was not sent.
+    pub const DIFFERENT: Self = Self::Active(0);
+}
+
+/// An operator's change of a receiver.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Control {
+    /// Stops the deliveries.
+    Pause,
+    /// Continues them, and tries failed objects again at once.
+    Resume,
+    /// Reads a SCIM receiver's lists now, and repairs the differences.
+    Compare,
+    /// Allows the deactivations and creations that the brake holds, if they are no more than this number.
+    Approve(u64),
+    /// Sets the cursor of webhooks. Changes after it are sent again, or those before it skipped.
+    Rewind(Revision),
+    /// Sets the secret, which is encrypted with the cluster secret.
+    SetSecret(Vec<u8>),
+    /// Sets the [header](Receiver::header) of webhooks.
+    SetHeader(Vec<u8>),
+}
+
+/// The leader's work for a receiver since its last report.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Report {
+    /// The receiver.
+    pub receiver: ReceiverId,
+    /// The report has no effect unless this is the receiver's `revision`.
+    pub after: Revision,
+    /// Replaces the stored progress.
+    pub progress: Progress,
+    /// Whether the receiver has answered `410 Gone`.
+    pub is_gone: bool,
+    /// Copies to store or to remove.
+    pub copies: Vec<CopyChange>,
+}
+
+impl Report {
+    /// Removes what servers below the level [`EVIDENCE`](FeatureLevel::EVIDENCE) would not store.
+    pub fn remove_evidence(&mut self) {
+        let progress = &mut self.progress;
+        progress.lacks = Features::default();
+        progress.is_synchronized = false;
+        progress.held_creations = 0;
+        progress.allowed_creations = 0;
+        progress.restored = Revision(0);
+        for copy in self.copies.iter_mut().flat_map(|change| &mut change.copy) {
+            copy.checked = Revision(0);
+            copy.namesake.clear();
+            copy.has_conflict = false;
+            copy.claim.clear();
+            copy.unowned = 0;
+        }
+    }
+
+    pub(crate) fn level(&self) -> FeatureLevel {
+        let mut plain = self.clone();
+        plain.remove_evidence();
+        if plain == *self {
+            FeatureLevel::DELIVERIES
+        } else {
+            FeatureLevel::EVIDENCE
+        }
+    }
+}
+
+/// Lets the leader ask SCIM receivers anew whether a person is out.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Question {
+    /// The person, who may be deleted.
+    pub account: ObjectId,
+    /// The apps of the receivers.
+    pub apps: Vec<ObjectId>,
+}
+
+/// A new value of a copy.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct CopyChange {
+    /// The item that the copy is of.
+    pub item: Item,
+    /// `None` removes the copy.
+    pub copy: Option<RemoteCopy>,
+}
+
+/// An operator's request to change a receiver. It changes nothing if the app has no address for the protocol.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ControlRequest {
+    /// The app's service account.
+    pub app: ObjectSelector,
+    /// The protocol of the receiver.
+    pub protocol: Protocol,
+    /// The change.
+    pub control: Control,
+}

@@ -1,0 +1,214 @@
+//! The apps in which a person may have an account or a session. When she leaves, each must confirm, or be ticked off.
+//!
+//! The list is stored, because what it follows from does not last: logins expire, and leavers are taken out of their groups.
+
+use super::consequences::may_bar;
+use crate::{
+    engine::{
+        command::ObjectSelector,
+        event::{ObjectChangeKind, StateChangeEvent},
+        execute::{OperationExecution, RuleResult, find},
+        level::FeatureLevel,
+        view::StateView,
+    },
+    groups::timed_members::reached_groups,
+    history::change_record::ChangeRecord,
+    model::{
+        ChangeMetadata, Revision, Time,
+        id::ObjectId,
+        object::{AccountBar, DirectoryObject, ObjectKind},
+        schema::OPENS_APP,
+        syntax::referenced,
+    },
+    permissions::Action,
+};
+
+/// Maximum number of lines. The oldest line gives way to a new one.
+const LINES_MAX: usize = 1_000;
+
+/// The stored list of one person.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Checklist {
+    /// The change by which she has left; `None` while she may log in.
+    pub departure: Option<Departure>,
+    /// At most one line for each app.
+    pub lines: Vec<Line>,
+}
+
+/// The change that has disabled or deleted a person, or has recorded her expiry.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Departure {
+    /// Its revision. An answer of an app is evidence only if it is newer.
+    pub revision: Revision,
+    /// Its time.
+    pub time: Time,
+}
+
+/// An app of a [`Checklist`].
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Line {
+    /// The app's service account.
+    pub app: ObjectId,
+    /// Whether a login of the person to the app is known.
+    pub has_login: bool,
+    /// Beginning of the last day (UTC) on which she logged in to the app, or the app refreshed her tokens.
+    pub last_opened: Option<Time>,
+    /// Author and time of the statement that she is out there.
+    pub tick: Option<ChangeMetadata>,
+}
+
+/// A request to tick off a line of a person who has left. It changes nothing for any other account.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Tick {
+    /// The person, who may be deleted.
+    pub account: ObjectId,
+    /// The app.
+    pub app: ObjectId,
+    /// `false` opens the line again.
+    pub is_done: bool,
+}
+
+impl Checklist {
+    /// The line of an app.
+    pub fn line(&self, app: &ObjectId) -> Option<&Line> {
+        self.lines.iter().find(|line| line.app == *app)
+    }
+
+    /// Returns the line of an app, which is added if it is missing.
+    pub fn add(&mut self, app: ObjectId) -> &mut Line {
+        if let Some(at) = self.lines.iter().position(|line| line.app == app) {
+            return &mut self.lines[at];
+        }
+        if self.lines.len() == LINES_MAX {
+            self.lines.remove(0);
+        }
+        self.lines.push_mut(Line {
+            app,
+            has_login: false,
+            last_opened: None,
+            tick: None,
+        })
+    }
+
+    /// Adds the apps of the person's stored logins, and those that her groups open.
+    pub fn add_present<V: StateView>(
+        &mut self,
+        view: &V,
+        person: &ObjectId,
+        now: Time,
+    ) -> Result<(), V::Error> {
+        for token in view.tokens_of(person)? {
+            if let Some(app) = token.app() {
+                self.add(*app).has_login = true;
+            }
+        }
+        for reach in reached_groups(view, person, now)? {
+            if let Some(group) = view.object(&reach.group)? {
+                for app in group.values(OPENS_APP).iter().filter_map(referenced) {
+                    self.add(app);
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn stored_for(self, account: ObjectId) -> StateChangeEvent {
+        StateChangeEvent::ChecklistSet {
+            account,
+            checklist: Some(self),
+        }
+    }
+}
+
+/// Whether an account that is not deleted is a person who has left.
+pub fn has_left(account: &DirectoryObject, now: Time) -> bool {
+    account.kind == ObjectKind::Person
+        && matches!(
+            account.bar(now),
+            Some(AccountBar::Disabled | AccountBar::Expired)
+        )
+}
+
+/// The event that notes an app in a person's list, at her first use of it on a day.
+pub(crate) fn note_login<V: StateView>(
+    view: &V,
+    account: &DirectoryObject,
+    app: ObjectId,
+    now: Time,
+) -> Result<Option<StateChangeEvent>, V::Error> {
+    if account.kind != ObjectKind::Person || view.level()? < FeatureLevel::EVIDENCE {
+        return Ok(None);
+    }
+    let mut checklist = view.checklist(&account.id)?.unwrap_or_default();
+    let line = checklist.add(app);
+    line.has_login = true;
+    let is_known = line.last_opened.replace(now.day()) == Some(now.day());
+    Ok((!is_known).then(|| checklist.stored_for(account.id)))
+}
+
+/// The event that removes the list of an account that can no longer be restored.
+pub(crate) fn forget<V: StateView>(
+    view: &V,
+    account: ObjectId,
+) -> Result<Option<StateChangeEvent>, V::Error> {
+    Ok(view
+        .checklist(&account)?
+        .map(|_| StateChangeEvent::ChecklistSet {
+            account,
+            checklist: None,
+        }))
+}
+
+/// The event that completes the list of a person who leaves, or removes the ticks of one who returns. `events` are those of
+/// the change.
+pub(crate) fn follow_departure<V: StateView>(
+    view: &V,
+    revision: Revision,
+    record: &ChangeRecord,
+    account: &DirectoryObject,
+    events: &[StateChangeEvent],
+) -> Result<Option<StateChangeEvent>, V::Error> {
+    if account.kind != ObjectKind::Person || view.level()? < FeatureLevel::EVIDENCE {
+        return Ok(None);
+    }
+    let time = record.stamp.time;
+    let is_buried = |event: &StateChangeEvent| matches!(event, StateChangeEvent::TombstoneStored(tombstone) if tombstone.object.id == account.id);
+    let is_out = match record.done {
+        ObjectChangeKind::Deleted if events.iter().any(is_buried) => true,
+        ObjectChangeKind::Deleted | ObjectChangeKind::Purged => return forget(view, account.id),
+        ObjectChangeKind::Restored => has_left(account, time),
+        ObjectChangeKind::Changed if may_bar(record) => has_left(account, time),
+        ObjectChangeKind::Created | ObjectChangeKind::Changed => return Ok(None),
+    };
+    let before = view.checklist(&account.id)?.unwrap_or_default();
+    let mut checklist = before.clone();
+    if !is_out {
+        checklist.departure = None;
+        checklist.lines.iter_mut().for_each(|line| line.tick = None);
+    } else if checklist.departure.is_none() {
+        checklist.departure = Some(Departure { revision, time });
+        checklist.add_present(view, &account.id, time)?;
+    }
+    Ok((checklist != before).then(|| checklist.stored_for(account.id)))
+}
+
+impl<V: StateView> OperationExecution<'_, V> {
+    /// Sets or removes a tick. It needs the right to delete or restore the person.
+    pub(crate) fn tick_off(self, tick: &Tick) -> RuleResult<V> {
+        let is_out = match self.view.tombstone(&tick.account)? {
+            Some(tombstone) => {
+                self.check_rights(Action::Restore(&tombstone.object))?;
+                tombstone.object.kind == ObjectKind::Person
+            }
+            None => {
+                let account = find(self.view, &ObjectSelector::AccountId(tick.account))?;
+                self.check_rights(Action::Delete(&account))?;
+                has_left(&account, self.stamp.time)
+            }
+        };
+        let mut checklist = self.view.checklist(&tick.account)?.unwrap_or_default();
+        checklist.add(tick.app).tick = tick.is_done.then(|| self.stamp.clone());
+        let event = is_out.then(|| checklist.stored_for(tick.account));
+        Ok(self.directory_result(None, event.into_iter().collect()))
+    }
+}

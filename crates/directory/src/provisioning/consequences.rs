@@ -1,0 +1,172 @@
+//! Finds the objects that a change concerns at a SCIM receiver, and those that the brake must not hold.
+
+use std::collections::BTreeSet;
+
+use super::{Options, Scope};
+use crate::{
+    engine::{event::ObjectChangeKind, view::StateView},
+    history::change_record::{ChangeRecord, GroupMemberChange},
+    model::{
+        id::ObjectId,
+        object::ObjectKind,
+        schema::{
+            DISABLED, EXPIRES, MAIL, NEEDS_CONFIRMED_NAME, OPEN_TO, OPENS_APP, SUBJECT, VALID_FROM,
+        },
+        value::AttributeValue,
+    },
+};
+
+/// Number of deactivations or creations that never wait for an operator.
+const FEW: usize = 10;
+
+/// The work that one change causes for a receiver.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub struct Consequences {
+    /// Objects that may differ now.
+    pub changed: Vec<ObjectId>,
+    /// Persons who may have come or gone, and pass the brake: they are few, or their time is over.
+    pub exempt: Vec<ObjectId>,
+    /// Groups whose membership has ended. The persons in them, at any depth, pass the brake too.
+    pub ended_groups: Vec<ObjectId>,
+    /// Whether any number of other objects may differ.
+    pub needs_comparison: bool,
+    /// Whether members have changed, so that the brake may hold other persons now.
+    pub has_members: bool,
+}
+
+/// Whether so many deactivations or creations wait for an operator: more than ten, and a fifth of all accounts.
+pub fn brakes(count: u64, accounts: u64) -> bool {
+    count > FEW as u64 && count * 5 > accounts
+}
+
+/// Whether a change may have taken access away from a few persons. Such a change overtakes other deliveries.
+pub fn is_urgent(record: &ChangeRecord) -> bool {
+    let removed = record.members.iter().filter(|member| !member.added).count();
+    record.kind.is_account() && may_bar(record)
+        || record.kind == ObjectKind::Person && record.own_memberships().any(|(_, joined)| !joined)
+        || (1..=FEW).contains(&removed) && !record.is_rule_step()
+        || ended_members(record).next().is_some()
+}
+
+/// Whether a change may have deleted an account, or decided whether it can log in.
+pub(super) fn may_bar(record: &ChangeRecord) -> bool {
+    match record.done {
+        ObjectChangeKind::Deleted => true,
+        // Only the passing of time, dormancy, or the refusal of a provider, gives the change of an account a reason.
+        ObjectChangeKind::Changed => {
+            let bars = [DISABLED, EXPIRES, VALID_FROM];
+            !record.reason.is_empty() || bars.iter().any(|bar| record.attributes.contains_key(bar))
+        }
+        ObjectChangeKind::Created | ObjectChangeKind::Restored | ObjectChangeKind::Purged => false,
+    }
+}
+
+/// The members that a change has removed because their time was over.
+pub fn ended_members(record: &ChangeRecord) -> impl Iterator<Item = &GroupMemberChange> {
+    let over = record.ends.iter().filter(|end| {
+        end.after.is_none() && end.before.is_some_and(|time| time <= record.stamp.time)
+    });
+    let over = BTreeSet::from_iter(over.map(|end| end.member));
+    let removed = record.members.iter().filter(|member| !member.added);
+    removed.filter(move |member| over.contains(&member.member))
+}
+
+impl<V: StateView> Scope<'_, V> {
+    /// The app's groups, and those within them at any depth. `ended` are former memberships that count too, each as a group
+    /// and its member.
+    pub fn groups_at_any_depth(
+        &self,
+        ended: &[(ObjectId, ObjectId)],
+    ) -> Result<BTreeSet<ObjectId>, V::Error> {
+        let mut found = BTreeSet::new();
+        let mut next = self.opening_groups.clone();
+        while let Some(group) = next.pop() {
+            if found.insert(group) {
+                next.extend(self.view.nested_groups(&group)?);
+                let former = ended.iter().filter(|(outer, _)| *outer == group);
+                next.extend(former.map(|(_, member)| *member));
+            }
+        }
+        Ok(found)
+    }
+
+    /// The work that a change causes. `groups` are the [`groups_at_any_depth`](Self::groups_at_any_depth) with the memberships
+    /// that have ended since. Any other change by which a group has left them causes a comparison, which covers the group's
+    /// earlier changes.
+    pub fn consequences(&self, groups: &BTreeSet<ObjectId>, record: &ChangeRecord) -> Consequences {
+        let mut found = Consequences::default();
+        match record.kind {
+            ObjectKind::Person => {
+                let mail = record.attributes.get(&MAIL);
+                let is_exempt = record.done != ObjectChangeKind::Changed
+                    || may_bar(record)
+                    || record
+                        .groups
+                        .iter()
+                        .any(|change| groups.contains(&change.group))
+                    || mail.is_some_and(|mail| mail.after.is_empty());
+                if is_exempt {
+                    found.exempt.push(record.id);
+                } else {
+                    found.changed.push(record.id);
+                }
+            }
+            ObjectKind::Service => {
+                let mut options = [SUBJECT, OPEN_TO, NEEDS_CONFIRMED_NAME]
+                    .iter()
+                    .chain(&Options::ATTRIBUTES);
+                found.needs_comparison = record.id == self.app.id
+                    && options.any(|option| record.attributes.contains_key(option));
+            }
+            ObjectKind::Group => {
+                found.changed.push(record.id);
+                let app = AttributeValue::Text(self.app.id.to_string());
+                let opened = record.attributes.get(&OPENS_APP);
+                found.needs_comparison = record.is_redacted()
+                    || opened.is_some_and(|apps| {
+                        apps.before.contains(&app) != apps.after.contains(&app)
+                    })
+                    || record
+                        .groups
+                        .iter()
+                        .any(|outer| groups.contains(&outer.group));
+                if groups.contains(&record.id) {
+                    found.add_members(record);
+                }
+            }
+        }
+        found
+    }
+}
+
+impl Consequences {
+    fn add_members(&mut self, record: &ChangeRecord) {
+        let ended = BTreeSet::from_iter(ended_members(record).map(|member| member.member));
+        let mut added = Vec::new();
+        let mut removed = Vec::new();
+        for member in &record.members {
+            let id = member.member;
+            match member.kind {
+                ObjectKind::Person if ended.contains(&id) => self.exempt.push(id),
+                ObjectKind::Person if member.added => added.push(id),
+                ObjectKind::Person => removed.push(id),
+                ObjectKind::Group if ended.contains(&id) => self.ended_groups.push(id),
+                ObjectKind::Group => self.needs_comparison = true,
+                ObjectKind::Service => {}
+            }
+        }
+        self.has_members = !record.members.is_empty();
+        // The steps of a rule may each have few members, and many together.
+        let exempt_max = if record.is_rule_step() { 0 } else { FEW };
+        if removed.len() > exempt_max {
+            self.needs_comparison = true;
+        } else {
+            self.exempt.extend(removed);
+        }
+        if added.len() > exempt_max {
+            self.changed.extend(added);
+        } else {
+            self.exempt.extend(added);
+        }
+    }
+}

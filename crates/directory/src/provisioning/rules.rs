@@ -1,0 +1,239 @@
+//! The commands that change receivers. They leave no record in the history, which would have to be delivered in turn.
+
+use std::collections::BTreeMap;
+
+use super::{
+    Control, ControlRequest, CopyState, Feature, Item, Pause, Progress, Protocol, Question,
+    Receiver, ReceiverId, RemoteCopy, Report, Scope, Wanted,
+};
+use crate::{
+    engine::{
+        deadline::DueTask,
+        event::StateChangeEvent,
+        execute::{OperationExecution, RuleResult, find},
+        level::FeatureLevel,
+        view::StateView,
+    },
+    history::change_record::ChangeRecord,
+    model::{Revision, Time},
+    permissions::Action,
+};
+
+/// The events that add, restart or remove the receivers of an app whose addresses have changed.
+pub(crate) fn follow_addresses<V: StateView>(
+    view: &V,
+    revision: Revision,
+    record: &ChangeRecord,
+) -> Result<Vec<StateChangeEvent>, V::Error> {
+    let mut events = Vec::new();
+    for protocol in Protocol::ALL {
+        let Some(address) = record.attributes.get(&protocol.address()) else {
+            continue;
+        };
+        let id = ReceiverId {
+            app: record.id,
+            protocol,
+        };
+        let stored = view.receiver(&id)?;
+        if let (Protocol::Scim, Some(stored)) = (protocol, &stored) {
+            let forget = DueTask::ForgetCopies(stored.since).at(record.stamp.time);
+            events.push(StateChangeEvent::DeadlineStored(forget));
+        }
+        let new = Receiver::new(id, revision);
+        let receiver = match (protocol, stored) {
+            _ if address.after.is_empty() => {
+                events.push(StateChangeEvent::ReceiverRemoved(id));
+                continue;
+            }
+            (_, None) => new,
+            // The chain of webhooks continues at the new address.
+            (Protocol::Webhook, Some(stored)) => Receiver {
+                version: revision,
+                revision,
+                ..stored
+            },
+            // Ids of one SCIM server may be those of other people at the next.
+            (
+                Protocol::Scim,
+                Some(Receiver {
+                    pause,
+                    secrets,
+                    secret_set,
+                    ..
+                }),
+            ) => Receiver {
+                pause,
+                secrets,
+                secret_set,
+                ..new
+            },
+        };
+        events.push(StateChangeEvent::ReceiverStored(Box::new(receiver)));
+    }
+    Ok(events)
+}
+
+impl Receiver {
+    fn new(id: ReceiverId, revision: Revision) -> Self {
+        Self {
+            id,
+            since: revision,
+            version: revision,
+            revision,
+            pause: None,
+            secrets: Vec::new(),
+            secret_set: Time(0),
+            progress: Progress {
+                cursor: revision,
+                is_comparing: id.protocol == Protocol::Scim,
+                ..Progress::default()
+            },
+            accounts: 0,
+            failed: 0,
+            namesakes: 0,
+            header: Vec::new(),
+            asked: Revision(0),
+        }
+    }
+
+    /// Pauses a receiver of a restored cluster. The former cluster may have changed it after the backup, which has
+    /// this revision and level.
+    pub fn pause_after_restore(&mut self, revision: Revision, level: FeatureLevel) {
+        self.pause.get_or_insert(Pause::Restored);
+        self.progress.read = None;
+        if level >= FeatureLevel::EVIDENCE {
+            self.progress.restored = revision;
+        }
+    }
+
+    /// Keeps the counters in step with a change of a copy.
+    fn count(&mut self, item: Item, before: Option<&RemoteCopy>, after: Option<&RemoteCopy>) {
+        let adjust = |counter: &mut u64, counts: &dyn Fn(&RemoteCopy) -> bool| {
+            *counter += u64::from(after.is_some_and(counts));
+            *counter = counter.saturating_sub(before.is_some_and(counts).into());
+        };
+        adjust(&mut self.accounts, &|copy| {
+            item.group.is_none() && !copy.is_group && matches!(copy.state, CopyState::Active(_))
+        });
+        adjust(&mut self.failed, &|copy| !copy.error.is_empty());
+        adjust(&mut self.namesakes, &|copy| !copy.namesake.is_empty());
+    }
+}
+
+impl<V: StateView> OperationExecution<'_, V> {
+    pub(crate) fn control_receiver(self, request: &ControlRequest) -> RuleResult<V> {
+        self.check_rights(Action::Operate)?;
+        let (app, protocol) = (find(self.view, &request.app)?.id, request.protocol);
+        let Some(mut receiver) = self.view.receiver(&ReceiverId { app, protocol })? else {
+            return Ok(self.directory_result(None, Vec::new()));
+        };
+        let progress = &mut receiver.progress;
+        match (&request.control, protocol) {
+            (Control::Pause, _) => receiver.pause = Some(Pause::Operator),
+            (Control::Resume, _) => receiver.pause = None,
+            (Control::Compare, Protocol::Scim) => {
+                (progress.read, progress.is_comparing) = (None, true);
+                // The app may have been upgraded. Hidden members would count as lost, and reading notices if they appear.
+                let lacks = progress.lacks.iter();
+                progress.lacks = lacks
+                    .filter(|feature| *feature == Feature::MemberList)
+                    .collect();
+            }
+            (Control::Approve(count), Protocol::Scim) => {
+                (progress.allowed, progress.is_comparing) = (*count, true);
+                if progress.held_creations > 0 {
+                    progress.allowed_creations = count.saturating_sub(progress.held);
+                    progress.allowed = progress.held.min(*count);
+                }
+            }
+            (Control::Rewind(to), Protocol::Webhook) => {
+                let to = self.revision.min(*to);
+                if to > progress.cursor {
+                    progress.skip_to(to);
+                } else if to <= progress.lost_after {
+                    progress.lost_until = progress.lost_after;
+                }
+                progress.cursor = to;
+            }
+            (Control::SetSecret(secret), _) => {
+                receiver.secrets.insert(0, secret.clone());
+                receiver
+                    .secrets
+                    .truncate(if protocol == Protocol::Webhook { 2 } else { 1 });
+                receiver.secret_set = self.stamp.time;
+            }
+            (Control::SetHeader(header), Protocol::Webhook) => receiver.header.clone_from(header),
+            (Control::Compare | Control::Approve(_), Protocol::Webhook)
+            | (Control::Rewind(_) | Control::SetHeader(_), Protocol::Scim) => {}
+        }
+        (receiver.version, receiver.revision) = (self.revision, self.revision);
+        Ok(self.directory_result(
+            None,
+            vec![StateChangeEvent::ReceiverStored(Box::new(receiver))],
+        ))
+    }
+
+    pub(crate) fn report_deliveries(self, report: &Report) -> RuleResult<V> {
+        let stored = self.view.receiver(&report.receiver)?;
+        let Some(mut receiver) = stored.filter(|it| it.revision == report.after) else {
+            return Ok(self.directory_result(None, Vec::new()));
+        };
+        let (mut events, since) = (Vec::new(), receiver.since);
+        let is_scim = receiver.id.protocol == Protocol::Scim;
+        let copies = report.copies.iter().filter(|_| is_scim);
+        for (item, copy) in BTreeMap::from_iter(copies.map(|it| (it.item, it.copy.clone()))) {
+            let before = self.view.copies_of(since, &item.object)?.remove(&item);
+            receiver.count(item, before.as_ref(), copy.as_ref());
+            events.push(StateChangeEvent::CopySet { since, item, copy });
+        }
+        receiver.progress = report.progress.clone();
+        receiver.pause = receiver.pause.or(report.is_gone.then_some(Pause::Gone));
+        receiver.revision = self.revision;
+        events.push(StateChangeEvent::ReceiverStored(Box::new(receiver)));
+        Ok(self.directory_result(None, events))
+    }
+
+    /// Makes the copies of a person who must be out due now, and discards their evidence. The receivers keep their `revision`,
+    /// so their senders go on.
+    pub(crate) fn ask_receivers(self, question: &Question) -> RuleResult<V> {
+        let now = self.stamp.time;
+        let mut events = Vec::new();
+        for &app in &question.apps {
+            let id = ReceiverId {
+                app,
+                protocol: Protocol::Scim,
+            };
+            let (Some(mut receiver), Some(app)) =
+                (self.view.receiver(&id)?, self.view.object(&app)?)
+            else {
+                continue;
+            };
+            let plan = Scope::of(self.view, &app, &receiver, now)?.plan(&question.account)?;
+            let Some(step) = plan
+                .own()
+                .filter(|step| matches!(step.wanted, Wanted::Inactive { .. }))
+            else {
+                continue;
+            };
+            let mut copy = step.copy.clone().unwrap_or_else(RemoteCopy::absent);
+            // A due copy would pass the brake.
+            if matches!(copy.state, CopyState::Active(_)) {
+                continue;
+            }
+            // An unknown copy is repeated again, so a repetition that was pending is not lost.
+            if copy.due.is_some_and(|due| due > now) {
+                copy.state = CopyState::Unknown;
+            }
+            copy.due = Some(now);
+            copy.checked = Revision(0);
+            receiver.asked = self.revision;
+            events.push(StateChangeEvent::CopySet {
+                since: receiver.since,
+                item: step.item,
+                copy: Some(copy),
+            });
+            events.push(StateChangeEvent::ReceiverStored(Box::new(receiver)));
+        }
+        Ok(self.directory_result(None, events))
+    }
+}

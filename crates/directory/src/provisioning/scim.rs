@@ -1,0 +1,342 @@
+//! Decides what a SCIM receiver should have, and compares that with its copies.
+//!
+//! The receiver gets everybody who may open the app, and the groups that open it. Groups are flat there: their members are
+//! the active persons in them at any depth.
+
+use sha2::{Digest as _, Sha256};
+
+use super::{CopyState, Feature, Item, Options, Receiver, RemoteCopy, UserName};
+use crate::{
+    apps::access::{self, Applicant, Refusal, Target},
+    engine::{level::FeatureLevel, view::StateView},
+    model::{
+        Revision, Time,
+        id::ObjectId,
+        object::{DirectoryObject, ObjectKind},
+        schema::{FAMILY_NAME, GIVEN_NAME, LOCALE, MAIL, REAL_NAME, TITLE, ZONE},
+    },
+};
+
+/// The persons and groups of one app, in one state of the directory.
+pub struct Scope<'v, V> {
+    pub(super) view: &'v V,
+    pub(super) app: &'v DirectoryObject,
+    receiver: &'v Receiver,
+    user_name: UserName,
+    has_groups: bool,
+    now: Time,
+    /// The groups that open the app, in order.
+    pub(super) opening_groups: Vec<ObjectId>,
+}
+
+/// The attributes of a person that a receiver gets. Missing ones are empty.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[allow(missing_docs, reason = "they have the meanings of RFC 7643")]
+pub struct Person {
+    pub user_name: String,
+    pub display_name: String,
+    pub given_name: String,
+    pub family_name: String,
+    pub mail: String,
+    pub title: String,
+    pub language: String,
+    pub zone: String,
+}
+
+/// The state that an item should have at the receiver.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Wanted {
+    /// An active user.
+    Person(Box<Person>),
+    /// No active user.
+    Inactive {
+        /// The names by which the receiver may know the person: her user name and her addresses.
+        names: Vec<String>,
+        /// Whether she would get in if she could log in. Only then may a user with her name be adopted.
+        is_admitted: bool,
+    },
+    /// A group with this name.
+    Group(String),
+    /// A membership, by the receiver's ids of the group and the user. The user may not have one yet.
+    Member(String, String),
+    /// No membership.
+    NoMember,
+    /// The object can no longer be restored. The receiver deletes or deactivates it, and its copy is forgotten.
+    Gone,
+    /// The receiver gets no groups. The copy is forgotten without a request.
+    Unmanaged,
+}
+
+/// An item with its copy, and the state that it should have.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Step {
+    /// The person, group or membership.
+    pub item: Item,
+    /// The stored copy.
+    pub copy: Option<RemoteCopy>,
+    /// The state that follows from the directory.
+    pub wanted: Wanted,
+}
+
+/// All items of one object, its own first. There are none for an object that does not concern the receiver.
+#[derive(Debug, Default)]
+pub struct Plan {
+    /// The items, whether they differ or not.
+    pub steps: Vec<Step>,
+    /// Whether the object is a person who can log in, but not to this app. One mistake can do that to many.
+    pub is_outside: bool,
+    /// Whether the object is a person who has left, and whom the receiver never got. Only her receipt needs the step.
+    pub is_for_receipt: bool,
+    /// Revision after which the receiver must have shown that a person is out; `None` if nothing has to be shown.
+    pub evidence_after: Option<Revision>,
+}
+
+impl Plan {
+    /// The step of the person or the group itself.
+    pub fn own(&self) -> Option<&Step> {
+        self.steps.first().filter(|step| step.item.group.is_none())
+    }
+
+    /// Whether the person must be out, and no answer that is new enough shows it.
+    pub fn lacks_evidence(&self) -> bool {
+        let copy = self.own().and_then(|step| step.copy.as_ref());
+        let checked = copy.map_or(Revision(0), |copy| copy.checked);
+        self.evidence_after.is_some_and(|after| checked <= after)
+    }
+
+    /// Whether the receiver would get a further active user.
+    pub fn activates(&self) -> bool {
+        self.own().is_some_and(|step| {
+            let is_out = |copy: &RemoteCopy| copy.state == CopyState::Inactive;
+            matches!(step.wanted, Wanted::Person(_)) && step.copy.as_ref().is_none_or(is_out)
+        })
+    }
+}
+
+impl Wanted {
+    /// The state of the copy once the receiver has confirmed this.
+    pub fn state(&self) -> CopyState {
+        let texts = match self {
+            Self::Inactive { .. } | Self::NoMember | Self::Gone | Self::Unmanaged => {
+                return CopyState::Inactive;
+            }
+            Self::Group(name) => vec![name],
+            Self::Member(group, user) => vec![group, user],
+            Self::Person(it) => vec![
+                &it.user_name,
+                &it.display_name,
+                &it.given_name,
+                &it.family_name,
+                &it.mail,
+                &it.title,
+                &it.language,
+                &it.zone,
+            ],
+        };
+        let hash = texts.iter().fold(Sha256::new(), |hash, text| {
+            hash.chain_update(text).chain_update([0])
+        });
+        let digest = hash.finalize();
+        CopyState::Active(u64::from_be_bytes(std::array::from_fn(|at| digest[at])) | 1)
+    }
+}
+
+impl Step {
+    /// Whether the receiver has confirmed the wanted state.
+    pub fn is_confirmed(&self) -> bool {
+        self.copy
+            .as_ref()
+            .is_some_and(|it| it.state == self.wanted.state())
+    }
+
+    /// Whether there is something to send or to forget at this time.
+    pub fn is_needed(&self, now: Time) -> bool {
+        let due = self.copy.as_ref().and_then(|it| it.due);
+        !self.is_confirmed()
+            || self.wanted == Wanted::Unmanaged
+            || due.map_or(self.wanted == Wanted::Gone, |due| due <= now)
+    }
+
+    /// Whether the step takes an access away that the receiver may still give.
+    pub fn revokes(&self) -> bool {
+        self.wanted.state() == CopyState::Inactive && self.copy.is_some() && !self.is_confirmed()
+    }
+
+    /// Whether the step deactivates a user whom the receiver has confirmed as active.
+    pub fn deactivates(&self) -> bool {
+        let is_active_user =
+            |it: &RemoteCopy| !it.is_group && matches!(it.state, CopyState::Active(_));
+        self.item.group.is_none()
+            && self.revokes()
+            && self.copy.as_ref().is_some_and(is_active_user)
+    }
+}
+
+impl<'v, V: StateView> Scope<'v, V> {
+    /// Reads the scope of an app's SCIM receiver.
+    pub fn of(
+        view: &'v V,
+        app: &'v DirectoryObject,
+        receiver: &'v Receiver,
+        now: Time,
+    ) -> Result<Self, V::Error> {
+        let options = Options::of(app);
+        let lacks = options.lacks.union(receiver.progress.lacks);
+        Ok(Self {
+            view,
+            app,
+            receiver,
+            user_name: options.user_name,
+            has_groups: !lacks.contains(Feature::Groups),
+            now,
+            opening_groups: access::open_to(view, app)?.groups().to_vec(),
+        })
+    }
+
+    /// The groups that the receiver gets, in order.
+    pub fn groups(&self) -> &[ObjectId] {
+        if self.has_groups {
+            &self.opening_groups
+        } else {
+            &[]
+        }
+    }
+
+    /// Compares an object with its copies.
+    pub fn plan(&self, id: &ObjectId) -> Result<Plan, V::Error> {
+        let mut copies = self.view.copies_of(self.receiver.since, id)?;
+        let own = copies.remove(&Item::from(*id));
+        let mut plan = Plan::default();
+        let mut groups = Vec::new();
+        let wanted = match self.view.object(id)? {
+            _ if !self.has_groups && own.as_ref().is_some_and(|copy| copy.is_group) => {
+                Some(Wanted::Unmanaged)
+            }
+            Some(person) if person.kind == ObjectKind::Person => {
+                let applicant = Applicant::without_grants(self.view, person, self.now)?;
+                let person = &applicant.account;
+                match access::decide(self.view, &applicant, Target::Receiver(self.app), self.now)? {
+                    Ok(admission) => {
+                        let last = admission.paths.iter().filter_map(|path| path.last());
+                        groups.extend(last.filter(|_| self.has_groups));
+                        Some(Wanted::Person(Box::new(Person::of(
+                            person,
+                            self.user_name(person),
+                        ))))
+                    }
+                    // Somebody who is barred before the first delivery may have an account there already.
+                    Err(Refusal::Barred(_)) => Some(self.inactive(person, true)),
+                    Err(_) if super::has_left(person, self.now) => {
+                        plan.is_for_receipt = own.is_none();
+                        Some(self.inactive(person, false))
+                    }
+                    Err(refusal) => {
+                        plan.is_outside =
+                            refusal != Refusal::Stranger && person.may_log_in(self.now);
+                        let was_sent = own.as_ref().is_some_and(|copy| !copy.is_only_noted());
+                        was_sent.then(|| self.inactive(person, false))
+                    }
+                }
+            }
+            Some(group) if own.is_some() || self.groups().binary_search(id).is_ok() => {
+                Some(Wanted::Group(group.group_name().to_owned()))
+            }
+            Some(_) => None,
+            None => match self.view.tombstone(id)?.map(|tombstone| tombstone.object) {
+                Some(person) if person.kind == ObjectKind::Person => {
+                    plan.is_for_receipt = own.is_none();
+                    Some(self.inactive(&person, false))
+                }
+                _ if own.is_none() => None,
+                Some(group) => Some(Wanted::Group(group.group_name().to_owned())),
+                None => Some(Wanted::Gone),
+            },
+        };
+        if matches!(wanted, Some(Wanted::Inactive { .. })) {
+            plan.evidence_after = self.evidence_after(id)?;
+        }
+        let user = own.as_ref().map(|copy| copy.id.clone()).unwrap_or_default();
+        let item = Item::from(*id);
+        plan.steps.extend(wanted.map(|wanted| Step {
+            item,
+            copy: own,
+            wanted,
+        }));
+        for group in groups {
+            let item = Item {
+                object: *id,
+                group: Some(group),
+            };
+            let remote = self
+                .view
+                .copies_of(self.receiver.since, &group)?
+                .into_values()
+                .next();
+            // The creation of the group causes a comparison, which adds its members.
+            if let Some(remote) = remote.filter(|it| !it.id.is_empty()) {
+                let wanted = Wanted::Member(remote.id, user.clone());
+                plan.steps.push(Step {
+                    item,
+                    copy: copies.remove(&item),
+                    wanted,
+                });
+            }
+        }
+        let left = copies.into_iter();
+        plan.steps.extend(left.map(|(item, copy)| Step {
+            item,
+            copy: Some(copy),
+            wanted: if self.has_groups {
+                Wanted::NoMember
+            } else {
+                Wanted::Unmanaged
+            },
+        }));
+        Ok(plan)
+    }
+
+    /// An answer counts if it has come after the person has left, and after the cluster was restored.
+    fn evidence_after(&self, person: &ObjectId) -> Result<Option<Revision>, V::Error> {
+        if self.view.level()? < FeatureLevel::EVIDENCE {
+            return Ok(None);
+        }
+        let departure = self.view.checklist(person)?.and_then(|list| list.departure);
+        let left = departure.map_or(Revision(0), |departure| departure.revision);
+        Ok(Some(left.max(self.receiver.progress.restored)))
+    }
+
+    fn user_name(&self, person: &DirectoryObject) -> String {
+        match self.user_name {
+            UserName::LoginName => person.login_name().to_owned(),
+            UserName::Mail => person.text(MAIL).to_owned(),
+        }
+    }
+
+    fn inactive(&self, person: &DirectoryObject, is_admitted: bool) -> Wanted {
+        let login_name = (self.user_name == UserName::LoginName).then(|| person.login_name());
+        let mut names = Vec::from_iter(
+            login_name
+                .into_iter()
+                .chain(person.texts(MAIL))
+                .map(str::to_owned),
+        );
+        names.dedup();
+        Wanted::Inactive { names, is_admitted }
+    }
+}
+
+impl Person {
+    fn of(person: &DirectoryObject, user_name: String) -> Self {
+        let text = |attribute| person.text(attribute).to_owned();
+        Self {
+            user_name,
+            display_name: text(REAL_NAME),
+            given_name: text(GIVEN_NAME),
+            family_name: text(FAMILY_NAME),
+            mail: text(MAIL),
+            title: text(TITLE),
+            language: text(LOCALE),
+            zone: text(ZONE),
+        }
+    }
+}

@@ -1,0 +1,363 @@
+//! Settings of the directory. They are replicated, so that all servers use the same values. A changed setting applies
+//! to all later commands.
+
+use std::fmt;
+use std::ops::RangeInclusive;
+
+use crate::{engine::level::FeatureLevel, permissions::privacy::VisibleAttributes};
+
+/// Defines [`DirectorySetting`], with one row for each setting: its name in the API, the description that users see,
+/// its values, and the feature level from which it can be changed.
+macro_rules! settings {
+    ($($(#[$doc:meta])* $Setting:ident: $name:literal, $description:literal,
+        unit: $unit:ident, default: $default:expr, range: $range:expr, level: $level:ident;)*) => {
+        /// A replicated setting of the directory.
+        #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+        pub enum DirectorySetting {
+            $($(#[$doc])* $Setting,)*
+        }
+
+        const DEFINITIONS: &[SettingDefinition] = &[$(SettingDefinition {
+            name: $name,
+            stored_name: concat!("setting_", $name),
+            description: $description,
+            unit: SettingValueUnit::$unit,
+            default: $default,
+            range: $range,
+            level: FeatureLevel::$level,
+        }),*];
+
+        impl DirectorySetting {
+            /// All settings of the directory.
+            pub const ALL: [Self; DEFINITIONS.len()] = [$(Self::$Setting),*];
+        }
+    };
+}
+
+settings! {
+    /// Maximum age of history records, in ms. It is at least an hour, because servers reconstruct the answers to
+    /// retried requests from the history.
+    History: "history", "how long changes are kept",
+        unit: Milliseconds, default: 400 * DAY_MS, range: HOUR_MS..=36_500 * DAY_MS, level: SETTINGS;
+    /// Maximum total size of the history records, in bytes.
+    HistoryBytes: "history_bytes", "how much space the kept changes may take",
+        unit: Bytes, default: 1024 * MIB, range: MIB..=1024 * 1024 * MIB, level: SETTINGS;
+    /// Time for which deleted objects can be restored, in ms; 0 disables restoring.
+    Tombstones: "tombstones", "how long deleted accounts and groups can be restored",
+        unit: Milliseconds, default: 30 * DAY_MS, range: 0..=36_500 * DAY_MS, level: SETTINGS;
+    /// Time for which a former login name stays reserved for its account, in ms; 0 disables reservations.
+    ReservedNames: "reserved_names", "how long a login name stays reserved that its account no longer has",
+        unit: Milliseconds, default: 90 * DAY_MS, range: 0..=36_500 * DAY_MS, level: SETTINGS;
+    /// Time for which an account stays locked after too many wrong passwords, in ms. The count of wrong passwords is
+    /// also reset after this time.
+    Lockout: "lockout", "how long an account stays locked after too many wrong passwords",
+        unit: Milliseconds, default: 15 * MINUTE_MS, range: MINUTE_MS..=DAY_MS, level: LOCKS;
+    /// Number of wrong passwords after which an account is locked; 0 disables locks.
+    LockoutFailures: "lockout_failures", "wrong passwords after which an account is locked",
+        unit: Count, default: 10, range: 0..=1_000, level: LOCKS;
+    /// Time without a request after which a session in a browser ends, in ms.
+    SessionIdle: "session_idle", "how long a session in a browser lasts without a request",
+        unit: Milliseconds, default: HOUR_MS, range: SESSION_MIN_MS..=90 * DAY_MS, level: SSO;
+    /// Maximum duration of a session in a browser, in ms.
+    SessionLifetime: "session_lifetime", "how long a session in a browser lasts at most",
+        unit: Milliseconds, default: 12 * HOUR_MS, range: SESSION_MIN_MS..=90 * DAY_MS, level: SSO;
+    /// Time for which a remembered browser needs no second factor, in ms; 0 remembers no browsers.
+    RememberedDevices: "remembered_devices", "how long a remembered browser needs no second factor",
+        unit: Milliseconds, default: 30 * DAY_MS, range: 0..=365 * DAY_MS, level: SECOND_FACTORS;
+    /// Time for which a login counts as fresh, in ms.
+    FreshLogin: "fresh_login", "how long a login counts as fresh",
+        unit: Milliseconds, default: 5 * MINUTE_MS, range: MINUTE_MS..=DAY_MS, level: SECOND_FACTORS;
+    /// 1 if every person with a role needs a second factor, otherwise 0.
+    RolesNeedSecondFactor: "roles_need_second_factor", "1: persons with a role need a second factor",
+        unit: Count, default: 0, range: 0..=1, level: SECOND_FACTORS;
+    /// 1 if every person with a role needs a fresh login to open an app, otherwise 0.
+    RolesNeedFreshLogin: "roles_need_fresh_login", "1: persons with a role need a fresh login for each app",
+        unit: Count, default: 0, range: 0..=1, level: SECOND_FACTORS;
+    /// The [`VisibleAttributes`]: the data of other persons that a person without a role sees.
+    VisibleAttributes: "visible_attributes", "what persons without a role see of others, besides names",
+        unit: Categories, default: VisibleAttributes::NONE.0, range: 0..=VisibleAttributes::ALL.0, level: PRIVACY;
+    /// 1 if the command line needs `--yes` for a command that cannot be undone when there is no terminal, otherwise 0.
+    Confirmations: "confirmations", "1: commands that cannot be undone need --yes in scripts",
+        unit: Count, default: 0, range: 0..=1, level: PRIVACY;
+    /// 1 if every person needs a second factor, otherwise 0.
+    EverybodyNeedsSecondFactor: "everybody_needs_second_factor", "1: all persons need a second factor",
+        unit: Count, default: 0, range: 0..=1, level: FACTOR_FOR_EVERYBODY;
+    /// Longest lifetime of an access token that a client or an API can have, in ms.
+    AccessTokenLimit: "access_token_limit", "how long an access token lasts at most",
+        unit: Milliseconds, default: DAY_MS, range: 10 * MINUTE_MS..=DAY_MS, level: APP_OPTIONS;
+    /// Longest time after a login for which its tokens can be refreshed, in ms; 0 sets no limit.
+    RefreshTokenLimit: "refresh_token_limit", "how long after a login an app can refresh its tokens at most",
+        unit: Milliseconds, default: 0, range: 0..=3_650 * DAY_MS, level: APP_OPTIONS;
+    /// Time without a login after which a person is warned, in ms; 0 warns and disables nobody.
+    DormantAfter: "dormant_after", "how long without a login until a person is warned, and disabled 14 days later",
+        unit: Milliseconds, default: 0, range: 0..=3_650 * DAY_MS, level: LIFECYCLE;
+    /// Number of dormant accounts above which none is warned or disabled.
+    DormantLimit: "dormant_limit", "with more dormant accounts than this, none is warned or disabled",
+        unit: Count, default: 20, range: 0..=10_000_000, level: LIFECYCLE;
+    /// Length of a read lease, in ms; 0 gives none. A change may wait that long.
+    ReadLease: "read_lease", "how long a server may answer without asking the others",
+        unit: Milliseconds, default: 0, range: 0..=3_000, level: LIFECYCLE;
+}
+
+/// Properties of a setting. [`DEFINITIONS`] has them in the order of the variants of [`DirectorySetting`].
+struct SettingDefinition {
+    name: &'static str,
+    stored_name: &'static str,
+    description: &'static str,
+    unit: SettingValueUnit,
+    default: u64,
+    range: RangeInclusive<u64>,
+    level: FeatureLevel,
+}
+
+/// Unit of a directory setting's value.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum SettingValueUnit {
+    /// The value of the setting is a duration in milliseconds.
+    Milliseconds,
+    /// The value of the setting is a size in bytes.
+    Bytes,
+    /// The value of the setting is a number without a unit.
+    Count,
+    /// The value of the setting is a [`VisibleAttributes`], with a bit for each category.
+    Categories,
+}
+
+const HOUR_MS: u64 = 60 * 60 * 1_000;
+const MINUTE_MS: u64 = 60 * 1_000;
+const DAY_MS: u64 = 24 * HOUR_MS;
+const MIB: u64 = 1024 * 1024;
+/// Lowest time limit of sessions. A session's last use is stored with a resolution of five minutes.
+const SESSION_MIN_MS: u64 = 10 * MINUTE_MS;
+
+impl DirectorySetting {
+    /// Name of the setting in the API and on the command line.
+    pub const fn as_str(self) -> &'static str {
+        DEFINITIONS[self as usize].name
+    }
+
+    /// Finds a setting by its name.
+    pub fn parse(name: &str) -> Result<Self, InvalidSettingChangeReason> {
+        let found = Self::ALL.into_iter().find(|it| it.as_str() == name);
+        found.ok_or_else(|| InvalidSettingChangeReason::Unknown {
+            name: name
+                .chars()
+                .take(InvalidSettingChangeReason::SHOWN_CHARS)
+                .collect(),
+        })
+    }
+
+    /// Description of the setting that users see.
+    pub const fn description(self) -> &'static str {
+        DEFINITIONS[self as usize].description
+    }
+
+    /// Unit of the setting's value.
+    pub const fn unit(self) -> SettingValueUnit {
+        DEFINITIONS[self as usize].unit
+    }
+
+    /// Value of the setting until an operator changes it.
+    pub const fn default_value(self) -> u64 {
+        DEFINITIONS[self as usize].default
+    }
+
+    /// The default in a directory of this feature level. Level 12 has another one for `confirmations`.
+    pub fn default_at(self, level: FeatureLevel) -> u64 {
+        if self == Self::Confirmations
+            && (self.level()..FeatureLevel::OPTIONAL_CONFIRMATIONS).contains(&level)
+        {
+            1
+        } else {
+            self.default_value()
+        }
+    }
+
+    /// Value of the setting in a directory of this feature level, if `stored` is its value in the state.
+    pub fn value_at(self, level: FeatureLevel, stored: Option<u64>) -> u64 {
+        let mut kept = SettingChange::for_existing_directory(level, FeatureLevel::SUPPORTED);
+        kept.find(|it| it.setting == self)
+            .and_then(|it| it.value)
+            .or(stored)
+            .unwrap_or(self.default_at(level))
+    }
+
+    /// Lowest value that the setting can have.
+    pub const fn min_value(self) -> u64 {
+        *DEFINITIONS[self as usize].range.start()
+    }
+
+    /// Highest value that the setting can have.
+    pub const fn max_value(self) -> u64 {
+        *DEFINITIONS[self as usize].range.end()
+    }
+
+    /// Name under which the state stores the setting's value.
+    pub const fn stored_name(self) -> &'static str {
+        DEFINITIONS[self as usize].stored_name
+    }
+
+    /// Feature level from which the setting can be changed.
+    pub(crate) const fn level(self) -> FeatureLevel {
+        DEFINITIONS[self as usize].level
+    }
+}
+
+impl fmt::Display for DirectorySetting {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.as_str())
+    }
+}
+
+/// A valid new value for a directory setting, or its reset to the default.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct SettingChange {
+    setting: DirectorySetting,
+    value: Option<u64>,
+}
+
+impl SettingChange {
+    /// Creates a change of a setting if the value is in range. `None` resets the setting to its default.
+    pub fn new(
+        setting: DirectorySetting,
+        value: Option<u64>,
+    ) -> Result<Self, InvalidSettingChangeReason> {
+        match value {
+            Some(value) if value < setting.min_value() || value > setting.max_value() => {
+                Err(InvalidSettingChangeReason::OutOfBounds { setting, value })
+            }
+            Some(_) | None => Ok(Self { setting, value }),
+        }
+    }
+
+    /// The values with which an existing directory keeps its behaviour when its feature level rises, because the defaults
+    /// of these settings are stricter than the behaviour without them.
+    pub fn for_existing_directory(
+        from: FeatureLevel,
+        to: FeatureLevel,
+    ) -> impl Iterator<Item = Self> {
+        let kept = [
+            (
+                DirectorySetting::VisibleAttributes,
+                VisibleAttributes::ALL.0,
+            ),
+            (DirectorySetting::Confirmations, 0),
+        ];
+        let kept = kept
+            .into_iter()
+            .filter(move |(it, _)| from < it.level() && it.level() <= to);
+        kept.map(|(setting, value)| Self {
+            setting,
+            value: Some(value),
+        })
+    }
+
+    /// The defaults of the feature level `from` that `to` no longer has. A directory that uses them keeps them.
+    pub(crate) fn former_defaults(
+        from: FeatureLevel,
+        to: FeatureLevel,
+    ) -> impl Iterator<Item = Self> {
+        let differs = move |it: &DirectorySetting| {
+            it.level() <= from && it.default_at(from) != it.default_at(to)
+        };
+        DirectorySetting::ALL
+            .into_iter()
+            .filter(differs)
+            .map(move |setting| Self {
+                setting,
+                value: Some(setting.default_at(from)),
+            })
+    }
+
+    /// The setting that this change concerns.
+    pub const fn setting(&self) -> DirectorySetting {
+        self.setting
+    }
+
+    /// The new value of the setting; `None` resets it to its default.
+    pub const fn value(&self) -> Option<u64> {
+        self.value
+    }
+}
+
+/// Reason why a directory setting cannot be changed as requested.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum InvalidSettingChangeReason {
+    /// No setting has the requested name.
+    #[error("there is no setting `{}`; there are {}", name.escape_debug(), names())]
+    Unknown {
+        /// The unknown name of a setting, truncated if it is long.
+        name: String,
+    },
+    /// The requested value is below the minimum or above the maximum of the setting.
+    #[error(
+        "{setting} cannot be {}; give {} to {}",
+        shown(*setting, *value),
+        shown(*setting, setting.min_value()),
+        shown(*setting, setting.max_value())
+    )]
+    OutOfBounds {
+        /// The setting whose change was requested.
+        setting: DirectorySetting,
+        /// The requested value of the setting, which is out of range.
+        value: u64,
+    },
+}
+
+impl InvalidSettingChangeReason {
+    const SHOWN_CHARS: usize = 64;
+}
+
+fn names() -> String {
+    DirectorySetting::ALL
+        .map(DirectorySetting::as_str)
+        .join(", ")
+}
+
+fn shown(setting: DirectorySetting, value: u64) -> String {
+    match setting.unit() {
+        SettingValueUnit::Milliseconds => format!("{value} ms"),
+        SettingValueUnit::Bytes => format!("{value} bytes"),
+        SettingValueUnit::Count | SettingValueUnit::Categories => value.to_string(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_setting_takes_its_default_and_its_bounds_and_nothing_beyond() {
+        for setting in DirectorySetting::ALL {
+            assert_eq!(DirectorySetting::parse(setting.as_str()), Ok(setting));
+            let within = [
+                setting.min_value(),
+                setting.default_value(),
+                setting.max_value(),
+            ];
+            for value in within {
+                let change = SettingChange::new(setting, Some(value)).expect("within bounds");
+                assert_eq!((change.setting(), change.value()), (setting, Some(value)));
+            }
+            let below = setting.min_value().checked_sub(1);
+            for value in below.into_iter().chain([setting.max_value() + 1]) {
+                let refused = SettingChange::new(setting, Some(value));
+                assert_eq!(
+                    refused,
+                    Err(InvalidSettingChangeReason::OutOfBounds { setting, value })
+                );
+            }
+        }
+    }
+
+    #[test]
+    fn unknown_setting_is_an_error_that_lists_the_known_ones() {
+        let error = DirectorySetting::parse("histories\n").expect_err("unknown");
+        let text = error.to_string();
+        assert!(text.contains("`histories\\n`"), "{text}");
+        assert!(
+            text.contains("history, history_bytes, tombstones, reserved_names, lockout"),
+            "{text}"
+        );
+    }
+}
