@@ -7,51 +7,20 @@
 //!
 //! This crate is internal: its public items may change in any version.
 
-mod account_invitation;
-mod assertion;
-mod change;
-mod checklist;
+mod accounts;
+mod apps;
+mod authentication;
 mod codec;
-mod command;
-mod counts;
-mod deadline;
-mod delegation;
-mod delivery;
-#[cfg(any(test, feature = "model"))]
-mod difference;
-mod dry_run;
-mod expirations;
-mod factor;
+mod engine;
 mod field;
-mod index;
-mod last_login;
-mod level;
-mod lookups;
-mod member;
-mod membership;
-mod object;
-mod outcome;
-mod provider;
-mod read_view;
-mod redaction;
-mod rejection;
-mod revocation;
-mod rule_cache;
+mod groups;
+mod history;
+mod model;
+mod providers;
+mod provisioning;
 mod scan;
-mod schema;
-mod search_source;
-mod settle;
-mod single_values;
-mod sso;
-mod staged;
 #[cfg(test)]
 mod tests;
-mod token;
-mod tokens_by_app;
-mod tombstone;
-mod unique;
-mod verifier;
-mod write_batch;
 
 use std::{
     ops::Deref,
@@ -71,17 +40,28 @@ use tokio::sync::watch;
 #[cfg(any(test, feature = "fuzzing"))]
 pub mod fuzzing;
 
-pub use command::{PartlyDecodedLogCommand, decode_command, encode_command};
-pub use level::first_level;
-pub use level::level_of_membership;
-pub use member::GroupMembersStep;
-pub use membership::MembershipServerIds;
-pub use object::SearchPageLimits;
-pub use outcome::{decode_reply, encode_reply};
-pub use read_view::{ApiTokenCursor, ObjectHistoryCursor, ObjectHistoryPage, ReadView};
-pub use search_source::SearchCandidateSource;
-pub use settle::settle_committed_changes;
-pub use write_batch::StateWriteBatch;
+use self::{
+    accounts::{account_invitation, last_login},
+    apps::{assertion, sso},
+    authentication::{revocation, token, tokens_by_app, verifier},
+    engine::{deadline, outcome, single_values},
+    groups::{delegation, member, rule_cache, staged},
+    history::{change, expirations, redaction, tombstone},
+    model::{counts, index, object, schema, unique},
+    provisioning::checklist,
+};
+pub use self::{
+    engine::{
+        command::{PartlyDecodedLogCommand, decode_command, encode_command},
+        level::{first_level, level_of_membership},
+        membership::MembershipServerIds,
+        outcome::{decode_reply, encode_reply},
+        read_view::{ApiTokenCursor, ObjectHistoryCursor, ObjectHistoryPage, ReadView},
+        write_batch::StateWriteBatch,
+    },
+    groups::{member::GroupMembersStep, settle::settle_committed_changes},
+    model::{object::SearchPageLimits, search_source::SearchCandidateSource},
+};
 
 /// All tables of the directory's state on disk, in the order in which a snapshot sends them. The
 /// check of a row may use only the tables before its own.
@@ -119,9 +99,9 @@ const TABLES: StateTableDefinitions = &[
     &account_invitation::FAILED,
     &deadline::ENDS,
     &deadline::TABLE,
-    &delivery::TABLE,
-    &delivery::COPIES,
-    &delivery::DUE,
+    &provisioning::TABLE,
+    &provisioning::COPIES,
+    &provisioning::DUE,
     &tokens_by_app::TABLE,
     &checklist::TABLE,
     &delegation::REQUESTS,

@@ -17,8 +17,10 @@ use quorid_storage::{
 
 use super::{api_commands, factor_commands};
 use crate::{
-    DirectoryStore, change, command::PartlyDecodedLogCommand, decode_command, encode_command,
-    object, outcome,
+    DirectoryStore, decode_command, encode_command,
+    engine::{command::PartlyDecodedLogCommand, outcome},
+    history::change,
+    model::object,
 };
 
 /// Maximum number of commands in one fuzz input. Longer inputs reach no new code.

@@ -17,8 +17,14 @@ use super::{
     store,
 };
 use crate::{
-    DirectoryStore, change, codec, encode_command, expirations, index, member, object, outcome,
-    proto, schema, single_values, token, tombstone, unique, verifier,
+    DirectoryStore,
+    authentication::{token, verifier},
+    codec, encode_command,
+    engine::{outcome, single_values},
+    groups::member,
+    history::{change, expirations, tombstone},
+    model::{index, object, schema, unique},
+    proto,
 };
 
 pub(super) fn chunks(store: &StateStore) -> (Vec<SnapshotChunk>, SnapshotTotals) {

@@ -1,0 +1,204 @@
+//! Table of the accounts' invitations, and an index for each stage without an answer. Separate tables give the number of
+//! invitations in a stage without a scan.
+
+use prost::Message as _;
+use quorid_directory::{
+    AccountInvitation, DeliveryOutcome, InvitationDelivery, InvitationFailure, InvitationLink,
+    InvitationStage, InvitationState, InvitationStep, ObjectId,
+};
+use quorid_storage::{
+    Fault, IntoStorageFault as _, StateReadView, StateTable, StateTableReader, TableWriteBatch,
+};
+
+use crate::{
+    ReadView,
+    codec::{ProtobufFieldCodec, encode_as, stored_oneof, stored_struct},
+    field::{inconsistent, invalid_row, missing, object_id},
+    model::object,
+    proto,
+    scan::first_rows,
+    table,
+};
+
+/// Invitations. Key: account id (16 bytes). Value: `AccountInvitation`.
+pub(crate) const TABLE: StateTable = StateTable {
+    check_whole,
+    ..table(30, "invitations", check_row)
+};
+
+// Indexes. Key: account id (16 bytes). Value: empty.
+pub(crate) const WAITING: StateTable = table(31, "invitations_waiting", |batch, key, value| {
+    check_indexed(batch, InvitationStage::Waiting, key, value)
+});
+pub(crate) const DEFERRED: StateTable = table(32, "invitations_deferred", |batch, key, value| {
+    check_indexed(batch, InvitationStage::Deferred, key, value)
+});
+pub(crate) const SENT: StateTable = table(33, "invitations_sent", |batch, key, value| {
+    check_indexed(batch, InvitationStage::Sent, key, value)
+});
+pub(crate) const FAILED: StateTable = table(34, "invitations_failed", |batch, key, value| {
+    check_indexed(batch, InvitationStage::Failed, key, value)
+});
+
+fn index(stage: InvitationStage) -> Option<&'static StateTable> {
+    match stage {
+        InvitationStage::Waiting => Some(&WAITING),
+        InvitationStage::Deferred => Some(&DEFERRED),
+        InvitationStage::Sent => Some(&SENT),
+        InvitationStage::Failed => Some(&FAILED),
+        InvitationStage::Answered => None,
+    }
+}
+
+impl ReadView {
+    /// Up to `limit` invitations in these stages that follow the account `after`, in the order of the accounts' ids.
+    /// Answered ones are never listed.
+    pub fn invitations(
+        &self,
+        stages: &[InvitationStage],
+        after: Option<&ObjectId>,
+        limit: usize,
+    ) -> Result<Vec<AccountInvitation>, Fault> {
+        let (rows, after) = (self.rows(), after.map(|id| id.as_bytes().as_slice()));
+        let mut ids = Vec::new();
+        for table in stages.iter().copied().filter_map(index) {
+            let id = |key: &[u8], _: &[u8]| object_id(key);
+            ids.extend(first_rows(rows, table, after, limit, id)?);
+        }
+        ids.sort_unstable();
+        let listed = |id| find(rows, id)?.ok_or_else(|| missing("invitation"));
+        ids.iter().take(limit).map(listed).collect()
+    }
+
+    /// Number of invitations in a stage.
+    pub fn count_invitations(&self, stage: InvitationStage) -> Result<u64, Fault> {
+        match index(stage) {
+            Some(table) => self.rows().count(table),
+            None => {
+                let all = self.rows().count(&TABLE)?;
+                Ok(all.saturating_sub(count_indexed(self.rows())?))
+            }
+        }
+    }
+}
+
+pub(crate) fn find(
+    rows: &impl StateTableReader,
+    account: &ObjectId,
+) -> Result<Option<AccountInvitation>, Fault> {
+    rows.get(&TABLE, account.as_bytes(), decode)
+}
+
+pub(crate) fn put(
+    batch: &mut TableWriteBatch<'_>,
+    invitation: &AccountInvitation,
+) -> Result<(), Fault> {
+    let key = invitation.account.as_bytes();
+    remove_from_index(batch, &invitation.account)?;
+    if let Some(table) = index(invitation.state.stage()) {
+        batch.insert(table, key, &[])?;
+    }
+    let value = encode_as::<proto::AccountInvitation>(invitation);
+    batch.insert(&TABLE, key, &value)
+}
+
+pub(crate) fn remove(batch: &mut TableWriteBatch<'_>, account: &ObjectId) -> Result<(), Fault> {
+    remove_from_index(batch, account)?;
+    batch.remove(&TABLE, account.as_bytes())
+}
+
+fn remove_from_index(batch: &mut TableWriteBatch<'_>, account: &ObjectId) -> Result<(), Fault> {
+    match find(batch, account)?.and_then(|it| index(it.state.stage())) {
+        Some(table) => batch.remove(table, account.as_bytes()),
+        None => Ok(()),
+    }
+}
+
+fn count_indexed(rows: &impl StateTableReader) -> Result<u64, Fault> {
+    let tables = InvitationStage::UNANSWERED.into_iter().filter_map(index);
+    tables.map(|table| rows.count(table)).sum()
+}
+
+/// Checks that an invitation belongs to an account. A snapshot loads the objects first.
+fn check_row(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<(), Fault> {
+    let account = decode(value)?.account;
+    if account != object_id(key)? || !object::is_there(batch, &account)? {
+        return invalid_row("an invitation belongs to no account, or is stored under another id");
+    }
+    Ok(())
+}
+
+fn check_indexed(
+    batch: &TableWriteBatch<'_>,
+    stage: InvitationStage,
+    key: &[u8],
+    value: &[u8],
+) -> Result<(), Fault> {
+    let invitation = find(batch, &object_id(key)?)?;
+    if invitation.is_none_or(|it| it.state.stage() != stage) || !value.is_empty() {
+        return invalid_row("an invitation is listed in a stage that it does not have");
+    }
+    Ok(())
+}
+
+/// Checks that every invitation without an answer is in an index. `check_indexed` has checked the other direction.
+fn check_whole(view: &StateReadView) -> Result<(), Fault> {
+    let (mut unanswered, indexed) = (0, count_indexed(view)?);
+    view.scan(&TABLE, None, |_, value| {
+        unanswered += u64::from(decode(value)?.state.stage() != InvitationStage::Answered);
+        Ok(true)
+    })?;
+    if unanswered != indexed {
+        return inconsistent(format!(
+            "{unanswered} invitations have no answer, but {indexed} are listed"
+        ));
+    }
+    Ok(())
+}
+
+fn decode(bytes: &[u8]) -> Result<AccountInvitation, Fault> {
+    let message = proto::AccountInvitation::decode(bytes);
+    AccountInvitation::load(message.or_fault("reading a stored invitation")?)
+}
+
+stored_struct! { AccountInvitation as AccountInvitation { account, address, requested, revision, links, state } }
+stored_struct! { InvitationLink as InvitationLink { account, id, digest } }
+stored_struct! { InvitationDelivery as InvitationDelivery { account, link, outcome } }
+
+stored_oneof! {
+    InvitationState as account_invitation::State, required as "invitation.state" {
+        Waiting => Waiting(proto::Nothing {}),
+        Deferred { time, reason } => Deferred(proto::InvitationDeferred { time_ms: time, reason }),
+        Sent { time, expires } => Sent(proto::InvitationSent { time_ms: time, expires_ms: expires }),
+        Failed { time, reason } => Failed(proto::InvitationFailed { time_ms: time, reason }),
+        Answered { time, revision } => Answered(proto::InvitationAnswered { time_ms: time, revision }),
+    }
+}
+
+stored_oneof! {
+    InvitationFailure as invitation_failed::Reason, required as "invitation.failed.reason" {
+        Refused(error) => Refused(error),
+        Inactive => Inactive(proto::Nothing {}),
+        AddressLost => AddressLost(proto::Nothing {}),
+        NotPermitted => NotPermitted(proto::Nothing {}),
+        Restored => Restored(proto::Nothing {}),
+    }
+}
+
+stored_oneof! {
+    InvitationStep as invitation_step::Step in InvitationStep.step, required as "invitations.step" {
+        Request { accounts, again } => Request(proto::RequestInvitations { accounts, again }),
+        Cancel(accounts) => Cancel(proto::CancelInvitations { accounts }),
+        Issue(links) => Issue(proto::IssueInvitations { links }),
+        Report(deliveries) => Report(proto::ReportInvitations { deliveries }),
+    }
+}
+
+stored_oneof! {
+    DeliveryOutcome as invitation_delivery::Outcome, required as "invitation_delivery.outcome" {
+        Accepted => Accepted(proto::Nothing {}),
+        Refused(error) => Refused(error),
+        Deferred(error) => Deferred(error),
+        Unknown(error) => Unknown(error),
+    }
+}

@@ -1,0 +1,86 @@
+//! Table of revoked TLS certificates, by their holder.
+
+use std::collections::BTreeMap;
+
+use quorid_directory::{CommonName, HolderName, HolderRevocation, Time};
+use quorid_storage::{
+    Fault, IntoStorageFault as _, StateTable, StateTableReader, TableKeyValueTypes, TableWriteBatch,
+};
+
+use crate::{
+    codec::{ProtobufFieldCodec, stored_oneof, stored_struct},
+    proto, table,
+};
+
+/// Revoked TLS certificates. Key: role and common name of the holder, such as `operator/ana`. Value: time (8 bytes,
+/// big-endian, Unix ms). Certificates that were issued to the holder up to this time are refused.
+pub(crate) const TABLE: StateTable = StateTable {
+    shape: TableKeyValueTypes::TextToBytes,
+    ..table(16, "revoked", |_, key, value| decode(key, value).map(drop))
+};
+
+const READING: &str = "reading which certificates were revoked";
+
+fn key(holder: &HolderName) -> String {
+    match holder {
+        HolderName::Server(name) => format!("server/{name}"),
+        HolderName::Operator(name) => format!("operator/{name}"),
+    }
+}
+
+fn decode(key: &[u8], value: &[u8]) -> Result<(HolderName, Time), Fault> {
+    let key = str::from_utf8(key).or_fault(READING)?;
+    let holder = match key.split_once('/') {
+        Some(("server", name)) => HolderName::Server(CommonName::of_certificate(name)),
+        Some(("operator", name)) => HolderName::Operator(CommonName::of_certificate(name)),
+        Some(_) | None => {
+            return Err(Fault::new(
+                READING,
+                format!("`{key}` names no certificate holder"),
+            ));
+        }
+    };
+    Ok((holder, time(value)?))
+}
+
+fn time(value: &[u8]) -> Result<Time, Fault> {
+    Ok(Time(u64::from_be_bytes(
+        value.try_into().or_fault(READING)?,
+    )))
+}
+
+pub(crate) fn put(
+    batch: &mut TableWriteBatch<'_>,
+    revocation: &HolderRevocation,
+) -> Result<(), Fault> {
+    let until = revocation.issued_until.0.to_be_bytes();
+    batch.insert(&TABLE, key(&revocation.holder).as_bytes(), &until)
+}
+
+/// The issue time up to which all certificates of this holder are revoked; `None` if no certificate is revoked.
+pub(crate) fn until(
+    rows: &impl StateTableReader,
+    holder: &HolderName,
+) -> Result<Option<Time>, Fault> {
+    rows.get(&TABLE, key(holder).as_bytes(), time)
+}
+
+/// All revoked certificates: for each holder, the issue time up to which certificates are revoked.
+pub(crate) fn all(rows: &impl StateTableReader) -> Result<BTreeMap<HolderName, Time>, Fault> {
+    let mut all = BTreeMap::new();
+    rows.scan(&TABLE, None, |key, value| {
+        let (holder, until) = decode(key, value)?;
+        all.insert(holder, until);
+        Ok(true)
+    })?;
+    Ok(all)
+}
+
+stored_struct! { HolderRevocation as Revocation { holder, issued_until as issued_until_ms } }
+
+stored_oneof! {
+    HolderName as revocation::Holder, required as "holder" {
+        Server(name) => Server(name),
+        Operator(name) => Operator(name),
+    }
+}

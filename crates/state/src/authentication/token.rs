@@ -1,0 +1,298 @@
+//! Tables of API tokens: tokens by their ids, and an index of the tokens of each account.
+
+use prost::Message as _;
+use quorid_directory::{
+    AccountToken, ApiAccess, GrantState, NewTokenSpec, OauthAppGrant, ObjectId, SecondFactorKind,
+    TokenEffect, TokenId, TokenLabel, TokenPurpose, TokenScope, TokenSecretDigest,
+};
+use quorid_storage::{
+    Fault, IntoStorageFault as _, StateReadView, StateTable, StateTableReader, TableWriteBatch,
+};
+
+use super::tokens_by_app;
+use crate::{
+    codec::{ProtobufFieldCodec, encode_as, load, stored, stored_struct},
+    field::{inconsistent, invalid_row, missing, object_id},
+    model::object,
+    proto,
+    scan::{first_rows, rows_with_prefix},
+    table,
+};
+
+/// API tokens. Key: token id (8 bytes). Value: `Token`.
+pub(crate) const TABLE: StateTable = table(17, "tokens", check_row);
+
+/// Index of API tokens by account. Key: account id (16 bytes) and token id (8 bytes). Value: empty.
+pub(crate) const OF_ACCOUNT: StateTable = StateTable {
+    check_whole,
+    ..table(18, "tokens_of", check_of_account)
+};
+
+const READING: &str = "reading a stored token";
+
+/// Checks that an API token belongs to an account. A snapshot loads the objects first.
+fn check_row(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<(), Fault> {
+    let token = decode(value)?;
+    let account = object::find(batch, &token.account)?;
+    let is_of_account = account.is_some_and(|account| account.kind.is_account());
+    if token.id != token_id(key)? || !is_of_account {
+        return invalid_row("a token belongs to no account, or is stored under another id");
+    }
+    Ok(())
+}
+
+/// Checks that a row of `tokens_of` (tokens by account) belongs to a token of this account. A snapshot loads the tokens
+/// first.
+fn check_of_account(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<(), Fault> {
+    let (account, id) = account_and_id(key)?;
+    let token = find(batch, &id)?;
+    if token.is_none_or(|token| token.account != account) || !value.is_empty() {
+        return invalid_row("a token is listed for an account that does not have it");
+    }
+    Ok(())
+}
+
+/// Checks that every API token has a row in `tokens_of`. `check_of_account` has checked that every row of `tokens_of`
+/// has a token.
+fn check_whole(view: &StateReadView) -> Result<(), Fault> {
+    let (tokens, of_accounts) = (view.count(&TABLE)?, view.count(&OF_ACCOUNT)?);
+    if tokens != of_accounts {
+        return inconsistent(format!(
+            "there are {tokens} tokens, but accounts have {of_accounts}"
+        ));
+    }
+    Ok(())
+}
+
+pub(crate) fn find(
+    rows: &impl StateTableReader,
+    id: &TokenId,
+) -> Result<Option<AccountToken>, Fault> {
+    rows.get(&TABLE, id.as_bytes(), decode)
+}
+
+/// The API tokens of an account, in the order of their ids.
+pub(crate) fn of_account(
+    rows: &impl StateTableReader,
+    account: &ObjectId,
+) -> Result<Vec<AccountToken>, Fault> {
+    rows_with_prefix(rows, &OF_ACCOUNT, account.as_bytes(), |key, _| {
+        listed(rows, key)
+    })
+}
+
+pub(crate) fn after(
+    rows: &impl StateTableReader,
+    id: &TokenId,
+    limit: usize,
+) -> Result<Vec<AccountToken>, Fault> {
+    first_rows(rows, &TABLE, Some(id.as_bytes()), limit, |_, value| {
+        decode(value)
+    })
+}
+
+/// The token that a row of `tokens_of` lists.
+fn listed(rows: &impl StateTableReader, key: &[u8]) -> Result<AccountToken, Fault> {
+    let (_, id) = account_and_id(key)?;
+    find(rows, &id)?.ok_or_else(|| missing("token"))
+}
+
+/// Calls `row` for each API token after the position `after`, in the order of account id and token id, until `row`
+/// returns false.
+pub(crate) fn scan(
+    rows: &impl StateTableReader,
+    after: Option<(ObjectId, TokenId)>,
+    mut row: impl FnMut(AccountToken) -> Result<bool, Fault>,
+) -> Result<(), Fault> {
+    let after = after.map(|(account, id)| key(&account, &id));
+    rows.scan(&OF_ACCOUNT, after.as_deref(), |key, _| {
+        row(listed(rows, key)?)
+    })
+}
+
+pub(crate) fn put(batch: &mut TableWriteBatch<'_>, token: &AccountToken) -> Result<(), Fault> {
+    let value = encode_as::<proto::Token>(token);
+    batch.insert(&TABLE, token.id.as_bytes(), &value)?;
+    batch.insert(&OF_ACCOUNT, &key(&token.account, &token.id), &[])
+}
+
+pub(crate) fn remove(batch: &mut TableWriteBatch<'_>, id: &TokenId) -> Result<(), Fault> {
+    let token = find(batch, id)?.ok_or_else(|| missing("token"))?;
+    batch.remove(&OF_ACCOUNT, &key(&token.account, id))?;
+    tokens_by_app::remove(batch, &token)?;
+    batch.remove(&TABLE, id.as_bytes())
+}
+
+fn key(account: &ObjectId, id: &TokenId) -> Vec<u8> {
+    [account.as_bytes().as_slice(), id.as_bytes()].concat()
+}
+
+fn account_and_id(key: &[u8]) -> Result<(ObjectId, TokenId), Fault> {
+    let (account, id) = key.split_at_checked(16).unwrap_or_default();
+    Ok((object_id(account)?, token_id(id)?))
+}
+
+pub(crate) fn token_id(bytes: &[u8]) -> Result<TokenId, Fault> {
+    Ok(TokenId::from_bytes(bytes.try_into().or_fault(READING)?))
+}
+
+fn decode(bytes: &[u8]) -> Result<AccountToken, Fault> {
+    let token = AccountToken::load(proto::Token::decode(bytes).or_fault(READING)?)?;
+    check_grant(token.purpose, token.grant.as_ref())?;
+    Ok(token)
+}
+
+/// Checks the OAuth grant that is stored with an app's token. Tokens with another purpose have no grant.
+fn check_grant(purpose: TokenPurpose, grant: Option<&OauthAppGrant>) -> Result<(), Fault> {
+    let is_of_app = purpose == TokenPurpose::Grant;
+    match grant {
+        None if is_of_app => Err(missing("token.grant")),
+        Some(grant) if !is_of_app || grant.scopes.len() > OauthAppGrant::SCOPES_BYTES_MAX => {
+            let why = "its grant does not fit its purpose, or is too long";
+            Err(Fault::new(READING, why))
+        }
+        None | Some(_) => Ok(()),
+    }
+}
+
+stored_struct! {
+    AccountToken as Token {
+        id, account, purpose, scope, label, digest, created, expires as expires_ms, used as used_ms, idle_max_ms,
+        grant, api, login, credential, epoch,
+    }
+}
+
+stored_struct! {
+    OauthAppGrant as AppGrant {
+        app, session, scopes, logged_in as logged_in_ms, previous, state, changed as changed_ms, device, subject,
+        further_apis,
+    }
+}
+
+stored_struct! { ApiAccess as ApiAccess { api, scopes, is_optional } }
+
+stored_struct! { TokenEffect as TokenChange { id, purpose, label, created } }
+
+stored! {
+    TokenId as Vec<u8>: |it| it.as_bytes().to_vec(), |field| token_id(&field);
+    TokenSecretDigest as Vec<u8>:
+        |it| it.as_bytes().to_vec(), |field| field.as_slice().try_into().map(Self::from_bytes).or_fault(READING);
+    // A missing digest is stored as no bytes.
+    Option<TokenSecretDigest> as Vec<u8>:
+        |it| it.as_ref().map_or_else(Vec::new, TokenSecretDigest::store),
+        |field| (!field.is_empty()).then(|| load(field)).transpose();
+    TokenLabel as String:
+        |it| it.as_str().to_owned(), |field| Self::from_stored(field).ok_or_else(|| missing("token.label"));
+    TokenScope as i32: |it| Some(*it).store(), |field| Option::load(field)?.ok_or_else(|| missing("token.scope"));
+}
+
+impl ProtobufFieldCodec<i32> for Option<TokenScope> {
+    fn store(&self) -> i32 {
+        i32::from(match self {
+            Some(TokenScope::Read) => proto::Scope::Read,
+            Some(TokenScope::Write) => proto::Scope::Write,
+            None => proto::Scope::Unspecified,
+        })
+    }
+
+    fn load(number: i32) -> Result<Self, Fault> {
+        Ok(match proto::Scope::try_from(number).or_fault(READING)? {
+            proto::Scope::Read => Some(TokenScope::Read),
+            proto::Scope::Write => Some(TokenScope::Write),
+            proto::Scope::Unspecified => None,
+        })
+    }
+}
+
+impl ProtobufFieldCodec<i32> for GrantState {
+    fn store(&self) -> i32 {
+        i32::from(match self {
+            Self::Approved => proto::GrantState::Approved,
+            Self::Redeemed => proto::GrantState::Redeemed,
+            Self::Rotated => proto::GrantState::Rotated,
+            Self::Revoked => proto::GrantState::Revoked,
+            Self::Expired => proto::GrantState::Expired,
+            Self::Evicted => proto::GrantState::Evicted,
+        })
+    }
+
+    fn load(number: i32) -> Result<Self, Fault> {
+        Ok(
+            match proto::GrantState::try_from(number).or_fault(READING)? {
+                proto::GrantState::Approved => Self::Approved,
+                proto::GrantState::Redeemed => Self::Redeemed,
+                proto::GrantState::Rotated => Self::Rotated,
+                proto::GrantState::Revoked => Self::Revoked,
+                proto::GrantState::Expired => Self::Expired,
+                proto::GrantState::Evicted => Self::Evicted,
+            },
+        )
+    }
+}
+
+impl ProtobufFieldCodec<i32> for TokenPurpose {
+    fn store(&self) -> i32 {
+        i32::from(match self {
+            Self::Program => proto::Purpose::Program,
+            Self::Session => proto::Purpose::Session,
+            Self::PasswordLink => proto::Purpose::PasswordLink,
+            Self::ClientSecret => proto::Purpose::ClientSecret,
+            Self::Grant => proto::Purpose::Grant,
+            Self::DeviceLogin => proto::Purpose::DeviceLogin,
+            Self::SecondFactor(SecondFactorKind::Passkey) => proto::Purpose::Passkey,
+            Self::SecondFactor(SecondFactorKind::Totp) => proto::Purpose::Totp,
+            Self::SecondFactor(SecondFactorKind::RecoveryCode) => proto::Purpose::RecoveryCode,
+            Self::RememberedDevice => proto::Purpose::RememberedDevice,
+            Self::ProviderSecret => proto::Purpose::ProviderSecret,
+        })
+    }
+
+    fn load(number: i32) -> Result<Self, Fault> {
+        Ok(match proto::Purpose::try_from(number).or_fault(READING)? {
+            proto::Purpose::Program => Self::Program,
+            proto::Purpose::Session => Self::Session,
+            proto::Purpose::PasswordLink => Self::PasswordLink,
+            proto::Purpose::ClientSecret => Self::ClientSecret,
+            proto::Purpose::Grant => Self::Grant,
+            proto::Purpose::DeviceLogin => Self::DeviceLogin,
+            proto::Purpose::Passkey => Self::SecondFactor(SecondFactorKind::Passkey),
+            proto::Purpose::Totp => Self::SecondFactor(SecondFactorKind::Totp),
+            proto::Purpose::RecoveryCode => Self::SecondFactor(SecondFactorKind::RecoveryCode),
+            proto::Purpose::RememberedDevice => Self::RememberedDevice,
+            proto::Purpose::ProviderSecret => Self::ProviderSecret,
+            proto::Purpose::Unspecified => return Err(missing("token.purpose")),
+        })
+    }
+}
+
+/// A token that a command creates. The command adds the account to the message.
+impl ProtobufFieldCodec<proto::CreateToken> for NewTokenSpec {
+    fn store(&self) -> proto::CreateToken {
+        proto::CreateToken {
+            account: None,
+            id: self.id.store(),
+            digest: self.digest.store(),
+            purpose: self.purpose.store(),
+            scope: self.scope.store(),
+            label: self.label.store(),
+            lifetime_ms: self.lifetime_ms,
+            grant: self.grant.store(),
+            api: self.api.store(),
+        }
+    }
+
+    fn load(message: proto::CreateToken) -> Result<Self, Fault> {
+        let token = Self {
+            purpose: load(message.purpose)?,
+            id: load(message.id)?,
+            digest: load(message.digest)?,
+            scope: Option::load(message.scope)?.ok_or_else(|| missing("create_token.scope"))?,
+            label: load(message.label)?,
+            lifetime_ms: message.lifetime_ms,
+            grant: load(message.grant)?,
+            api: load(message.api)?,
+        };
+        check_grant(token.purpose, token.grant.as_ref())?;
+        Ok(token)
+    }
+}

@@ -1,0 +1,100 @@
+//! Index of tokens by account and app, so that a login does not read the grants of other apps.
+//!
+//! **Invariant:** the index has all tokens of an account, or none. From feature level 14, an account enters it with the
+//! next token that is stored for it.
+
+use quorid_directory::{AccountToken, ObjectId};
+use quorid_storage::{Fault, StateReadView, StateTable, StateTableReader, TableWriteBatch};
+
+use super::token;
+use crate::{
+    field::{inconsistent, invalid_row, missing},
+    scan::{first_rows, rows_with_prefix},
+    table,
+};
+
+/// Key: account id and app id (16 bytes each; zeros if the token is no grant), and token id (8 bytes). Value: empty.
+pub(crate) const TABLE: StateTable = StateTable {
+    check_whole,
+    ..table(40, "tokens_by_app", check_row)
+};
+
+pub(crate) fn find(
+    rows: &impl StateTableReader,
+    account: &ObjectId,
+    app: Option<&ObjectId>,
+) -> Result<Vec<AccountToken>, Fault> {
+    let mut tokens = rows_with_prefix(rows, &TABLE, &prefix(account, app), |key, _| {
+        listed(rows, key)
+    })?;
+    if tokens.is_empty() && !has_account(rows, account)? {
+        tokens = token::of_account(rows, account)?;
+        tokens.retain(|token| token.app() == app);
+    }
+    Ok(tokens)
+}
+
+/// Adds a token that has just been stored.
+pub(crate) fn put(batch: &mut TableWriteBatch<'_>, token: &AccountToken) -> Result<(), Fault> {
+    if contains(batch, token)? {
+        return Ok(());
+    }
+    if has_account(batch, &token.account)? {
+        return batch.insert(&TABLE, &key(token), &[]);
+    }
+    let all = token::of_account(batch, &token.account)?;
+    all.iter()
+        .try_for_each(|token| batch.insert(&TABLE, &key(token), &[]))
+}
+
+pub(crate) fn remove(batch: &mut TableWriteBatch<'_>, token: &AccountToken) -> Result<(), Fault> {
+    batch.remove(&TABLE, &key(token))
+}
+
+fn contains(rows: &impl StateTableReader, token: &AccountToken) -> Result<bool, Fault> {
+    Ok(rows.get(&TABLE, &key(token), |_| Ok(()))?.is_some())
+}
+
+fn has_account(rows: &impl StateTableReader, account: &ObjectId) -> Result<bool, Fault> {
+    let account = account.as_bytes();
+    Ok(first_rows(rows, &TABLE, Some(account), 1, |key, _| {
+        Ok(key.starts_with(account))
+    })? == [true])
+}
+
+fn prefix(account: &ObjectId, app: Option<&ObjectId>) -> Vec<u8> {
+    [
+        *account.as_bytes(),
+        app.map_or([0; 16], |app| *app.as_bytes()),
+    ]
+    .concat()
+}
+
+fn key(token: &AccountToken) -> Vec<u8> {
+    [
+        &prefix(&token.account, token.app())[..],
+        token.id.as_bytes(),
+    ]
+    .concat()
+}
+
+fn listed(rows: &impl StateTableReader, key: &[u8]) -> Result<AccountToken, Fault> {
+    let id = token::token_id(key.get(32..).unwrap_or_default())?;
+    token::find(rows, &id)?.ok_or_else(|| missing("token"))
+}
+
+fn check_row(batch: &TableWriteBatch<'_>, stored: &[u8], value: &[u8]) -> Result<(), Fault> {
+    if key(&listed(batch, stored)?) != stored || !value.is_empty() {
+        return invalid_row("a token is listed for another account or app");
+    }
+    Ok(())
+}
+
+fn check_whole(view: &StateReadView) -> Result<(), Fault> {
+    token::scan(view, None, |token| {
+        if !contains(view, &token)? && has_account(view, &token.account)? {
+            inconsistent(format!("the token {} is not listed for its app", token.id))?;
+        }
+        Ok(true)
+    })
+}

@@ -1,0 +1,125 @@
+//! Outcomes of executed commands by request id, so that a repeated request gets the same response.
+//! The row of the oldest request is the first.
+
+use std::collections::VecDeque;
+
+use prost::Message as _;
+use quorid_directory::{
+    CommandOutcome, CommandReply, Effect, ObjectChangeSummary, Rejection, RequestFingerprint,
+    RequestId,
+};
+use quorid_storage::{
+    Fault, IntoStorageFault as _, StateTable, StateTableReader, TableKeyValueTypes, TableWriteBatch,
+};
+
+use crate::{
+    codec::{ProtobufFieldCodec, encode_as, load, stored, stored_struct},
+    field::{missing, request_id, sixteen},
+    model::object,
+    proto,
+    scan::first_rows,
+    table,
+};
+
+/// Outcomes of executed commands. Key: request id (16 bytes). Value: `Outcome`.
+pub(crate) const TABLE: StateTable = StateTable {
+    shape: TableKeyValueTypes::IdToBytes,
+    ..table(15, "outcomes", check_row)
+};
+
+fn check_row(_: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<(), Fault> {
+    request_id(key)?;
+    decode(value)?;
+    Ok(())
+}
+
+pub(crate) fn find(
+    rows: &impl StateTableReader,
+    request: &RequestId,
+) -> Result<Option<CommandOutcome>, Fault> {
+    rows.get(&TABLE, request.as_bytes(), decode)
+}
+
+pub(crate) fn put(
+    batch: &mut TableWriteBatch<'_>,
+    request: &RequestId,
+    outcome: &CommandOutcome,
+) -> Result<(), Fault> {
+    batch.insert(&TABLE, request.as_bytes(), &encode(outcome))
+}
+
+pub(crate) fn remove(batch: &mut TableWriteBatch<'_>, request: &RequestId) -> Result<(), Fault> {
+    batch.remove(&TABLE, request.as_bytes())
+}
+
+/// Ids of the oldest requests that have a stored outcome, at most `limit`.
+pub(crate) fn oldest(
+    rows: &impl StateTableReader,
+    limit: usize,
+) -> Result<VecDeque<RequestId>, Fault> {
+    Ok(first_rows(rows, &TABLE, None, limit, |key, _| request_id(key))?.into())
+}
+
+/// Ids of the oldest requests that have a stored outcome and an id of UUID version 7, at most
+/// `limit`.
+pub(crate) fn oldest_timed(
+    rows: &impl StateTableReader,
+    limit: usize,
+) -> Result<Vec<RequestId>, Fault> {
+    let first = u128::from(RequestId::EARLIEST.0) << 80;
+    let after = first.to_be_bytes();
+    first_rows(rows, &TABLE, Some(&after), limit, |key, _| request_id(key))
+}
+
+pub(crate) fn encode(outcome: &CommandOutcome) -> Vec<u8> {
+    encode_as::<proto::Outcome>(outcome)
+}
+
+pub(crate) fn decode(bytes: &[u8]) -> Result<CommandOutcome, Fault> {
+    load(proto::Outcome::decode(bytes).or_fault("reading a stored outcome")?)
+}
+
+/// Encodes the reply to a forwarded command for another server: the outcome, and the changed object. The object is
+/// empty if the reply has none.
+pub fn encode_reply(reply: &CommandReply) -> (Vec<u8>, Vec<u8>) {
+    let object = reply.object.as_ref().map(object::encode);
+    (encode(&reply.outcome), object.unwrap_or_default())
+}
+
+/// Decodes the reply to a forwarded command, as [`encode_reply`] encoded it.
+pub fn decode_reply(outcome: &[u8], object: &[u8]) -> Result<CommandReply, Fault> {
+    let object = (!object.is_empty()).then(|| object::decode(object));
+    Ok(CommandReply {
+        outcome: decode(outcome)?,
+        object: object.transpose()?,
+    })
+}
+
+stored_struct! { CommandOutcome as Outcome { fingerprint, revision, result } }
+
+stored_struct! { ObjectChangeSummary as Change { change_kind as done, kind, id, version } }
+
+stored! {
+    RequestFingerprint as Vec<u8>:
+        |it| it.as_bytes().to_vec(), |field| sixteen(&field, "fingerprint").map(Self::from_bytes);
+}
+
+impl ProtobufFieldCodec<Option<proto::outcome::Result>> for Result<Effect, Rejection> {
+    fn store(&self) -> Option<proto::outcome::Result> {
+        use proto::outcome::Result as Stored;
+        Some(match self {
+            Ok(Effect::Object(change)) => Stored::Change(change.store()),
+            Ok(Effect::Directory) => Stored::Directory(proto::Nothing {}),
+            Err(rejection) => Stored::Rejection(rejection.store()),
+        })
+    }
+
+    fn load(field: Option<proto::outcome::Result>) -> Result<Self, Fault> {
+        use proto::outcome::Result as Stored;
+        Ok(match field.ok_or_else(|| missing("outcome.result"))? {
+            Stored::Change(change) => Ok(Effect::Object(load(change)?)),
+            Stored::Directory(_) => Ok(Effect::Directory),
+            Stored::Rejection(rejection) => Err(load(rejection)?),
+        })
+    }
+}

@@ -1,0 +1,473 @@
+//! Read transactions on the directory's state.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::Duration,
+};
+
+use data_encoding::HEXLOWER;
+use quorid_directory::{
+    AccountToken, AttributeNumber, AttributeValue, ChangeRecord, DirectoryHistoryReader as _,
+    DirectoryObject, DirectorySetting, FeatureLevel, GROUP_NAME, GroupMembership, HistoryRecord,
+    HolderName, LOGIN_NAME, LoginNameReservation, LogoutNotice, ObjectChangeSummary, ObjectId,
+    ObjectKind, ObjectSelector, ObjectView as _, Rejection, Revision, Schema, SearchKey, Time,
+    TokenId, Tombstone, UniqueValueKey, all_groups_of, last_record_of_deleted,
+    object_in_first_answer,
+};
+use quorid_storage::{Fault, StatePosition, StateReadView, StateTableReader};
+
+use super::single_values::{self, CHANGES_BYTES, CHANGES_FLOOR, CLOCK, SERVER_ID_MAX};
+use crate::{
+    apps::sso,
+    authentication::{revocation, token},
+    groups::{
+        member::{self, GroupMembersStep},
+        rule_cache::RuleCache,
+    },
+    history::{change, expirations, tombstone},
+    model::{
+        counts, index,
+        object::{self, SearchPageLimits},
+        search_source::SearchCandidateSource,
+        unique,
+    },
+};
+
+/// A read transaction on the directory's state. Shows the accounts, groups and other records as
+/// they were at one revision.
+#[derive(Clone)]
+pub struct ReadView {
+    rows: Arc<StateReadView>,
+    pub(crate) schema: Schema,
+    pub(crate) rule_cache: RuleCache,
+}
+
+/// Position in the list of all API tokens: the account and the id of a token.
+pub type ApiTokenCursor = (ObjectId, TokenId);
+
+/// Position in the history of an account or group, from which the next page begins.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct ObjectHistoryCursor {
+    /// Revision of the next change of the object itself that the history page will list; none if
+    /// there are no more.
+    pub own: Option<Revision>,
+    /// Revision of the next change of another object that concerns this object; none if there are
+    /// no more.
+    pub mention: Option<Revision>,
+}
+
+/// A page of the history of an account or group.
+#[derive(Debug)]
+pub struct ObjectHistoryPage {
+    /// The changes in this page of the history, with their revisions. The newest change is first.
+    pub changes: Vec<(Revision, ChangeRecord)>,
+    /// The position at which the next page of the history begins; none if this page is the last
+    /// one.
+    pub next: Option<ObjectHistoryCursor>,
+    /// True if older changes of the object existed and their records were deleted.
+    pub is_truncated: bool,
+}
+
+impl ReadView {
+    pub(crate) fn of(rows: Arc<StateReadView>, schema: Schema, rule_cache: RuleCache) -> Self {
+        Self {
+            rows,
+            schema,
+            rule_cache,
+        }
+    }
+
+    /// The revision of this read transaction: the index of the last log entry that it includes.
+    pub fn revision(&self) -> Result<Revision, Fault> {
+        Ok(Revision(self.rows.applied()?.map_or(0, |at| at.index)))
+    }
+
+    /// The length of read leases; `None` if the directory has never had any.
+    pub fn read_lease(&self) -> Result<Option<Duration>, Fault> {
+        single_values::read_lease(self.rows())
+    }
+
+    /// One page of the API tokens for which `is_wanted` returns true, in the order of account and id, after the
+    /// position `after`. The page has at most `limit` tokens, and at most `looked_at` tokens are read for the page.
+    /// Also returns the position after which the next page begins, if there may be more tokens.
+    pub fn tokens(
+        &self,
+        after: Option<ApiTokenCursor>,
+        limit: usize,
+        looked_at: usize,
+        is_wanted: impl Fn(&AccountToken) -> bool,
+    ) -> Result<(Vec<AccountToken>, Option<ApiTokenCursor>), Fault> {
+        let (mut found, mut seen, mut last, mut more) = (Vec::new(), 0, after, false);
+        token::scan(&*self.rows, after, |token| {
+            more = found.len() == limit || seen == looked_at;
+            if !more {
+                seen += 1;
+                last = Some((token.account, token.id));
+                found.extend(Some(token).filter(&is_wanted));
+            }
+            Ok(!more)
+        })?;
+        Ok((found, last.filter(|_| more)))
+    }
+
+    /// Returns an account or group as it was right after a change, for the response to a retried
+    /// request. If records of later changes were deleted, returns the object as it is now.
+    pub fn first_answer(&self, change: &ObjectChangeSummary) -> Result<DirectoryObject, Fault> {
+        object_in_first_answer(self, change)
+    }
+
+    /// Calls `row` for each change in the history after the revision `after`, in the order of
+    /// revisions, until `row` returns false.
+    pub fn changes(
+        &self,
+        after: Revision,
+        row: impl FnMut(Revision, HistoryRecord) -> Result<bool, Fault>,
+    ) -> Result<(), Fault> {
+        change::scan(&*self.rows, after, row)
+    }
+
+    /// The revision of the last change in the history at or before the revision `until`. Not every revision has a change.
+    pub fn last_change_until(&self, until: Revision) -> Result<Option<Revision>, Fault> {
+        change::last_until(&*self.rows, until)
+    }
+
+    /// One page of the changes of an account or group, the newest first. The page ends after `limit` changes, or once
+    /// their stored size exceeds `bytes_max`. `from` is the end of the previous page, or `None` for the newest changes.
+    /// Also works for a deleted object, as long as its last change is stored.
+    pub fn history(
+        &self,
+        id: &ObjectId,
+        from: Option<ObjectHistoryCursor>,
+        limit: usize,
+        bytes_max: u64,
+    ) -> Result<ObjectHistoryPage, Fault> {
+        let mut at = match from {
+            Some(from) => from,
+            None => ObjectHistoryCursor {
+                own: match self.object(id)? {
+                    Some(object) => Some(object.version),
+                    None => last_record_of_deleted(self, id)?.map(|(revision, _)| revision),
+                },
+                mention: self.mentions(id, None, 1)?.pop(),
+            },
+        };
+        let (mut changes, mut bytes, mut older_are_gone) = (Vec::new(), 0, false);
+        while changes.len() < limit
+            && bytes <= bytes_max
+            && let Some(revision) = at.own.max(at.mention)
+        {
+            let record = self.change(revision)?;
+            if at.own == Some(revision) {
+                older_are_gone = record.is_none();
+                at.own = record.as_ref().and_then(|record| record.previous_of(id));
+            }
+            if at.mention == Some(revision) {
+                at.mention = self.mentions(id, Some(revision), 1)?.pop();
+            }
+            bytes += record.as_ref().map_or(0, ChangeRecord::bytes);
+            changes.extend(record.map(|record| (revision, record)));
+        }
+        let more = at.own.is_some() || at.mention.is_some();
+        Ok(ObjectHistoryPage {
+            changes,
+            next: more.then_some(at),
+            is_truncated: older_are_gone,
+        })
+    }
+
+    /// The revision up to which all records of changes were deleted; 0 if no records were deleted.
+    pub fn changes_floor(&self) -> Result<Revision, Fault> {
+        Ok(Revision(self.rows.number(CHANGES_FLOOR)?))
+    }
+
+    /// Number of stored records of changes, and their total size in bytes.
+    pub fn count_changes(&self) -> Result<(u64, u64), Fault> {
+        let changes = self.rows.count(&change::TABLE)?;
+        Ok((changes, self.rows.number(CHANGES_BYTES)?))
+    }
+
+    /// The account or group that the selector names. Returns a rejection if it does not exist or is of the other kind.
+    pub fn find(
+        &self,
+        named: &ObjectSelector,
+    ) -> Result<Result<DirectoryObject, Rejection>, Fault> {
+        named.find_in(self, |id| self.object(id))
+    }
+
+    /// The object that has this text as the value of a unique attribute.
+    pub fn holder_of(
+        &self,
+        attribute: AttributeNumber,
+        text: &str,
+    ) -> Result<Option<DirectoryObject>, Fault> {
+        let Some(row) = self.schema.by_number(attribute) else {
+            return Ok(None);
+        };
+        let key = row.syntax.key(&AttributeValue::Text(text.to_owned()));
+        let holder = self.unique_value_owner(&UniqueValueKey { attribute, key })?;
+        holder.map_or(Ok(None), |id| self.object(&id))
+    }
+
+    /// The deleted account or group that the selector names. Returns a rejection if it cannot be restored or is of the
+    /// other kind.
+    pub fn find_deleted(
+        &self,
+        named: &ObjectSelector,
+    ) -> Result<Result<Tombstone, Rejection>, Fault> {
+        named.find_deleted(self)
+    }
+
+    /// One page of the deleted accounts and groups that can be restored, in the order of their ids, after the id
+    /// `after`; and whether there are more objects. The page ends after `limit` objects, or once their stored size
+    /// exceeds `bytes_max`.
+    pub fn deleted(
+        &self,
+        after: Option<&ObjectId>,
+        limit: usize,
+        bytes_max: usize,
+    ) -> Result<(Vec<Tombstone>, bool), Fault> {
+        let (mut found, mut bytes, mut more) = (Vec::new(), 0, false);
+        tombstone::scan(&*self.rows, after, |tombstone, size| {
+            more = found.len() == limit || (bytes > bytes_max && !found.is_empty());
+            if !more {
+                bytes += size;
+                found.push(tombstone);
+            }
+            Ok(!more)
+        })?;
+        Ok((found, more))
+    }
+
+    /// Number of deleted accounts and groups that can be restored.
+    pub fn count_deleted(&self) -> Result<u64, Fault> {
+        self.rows.count(&tombstone::TABLE)
+    }
+
+    /// One page of the login names that are reserved because an account had them earlier, with the end of each
+    /// reservation. Begins after the name `after` and has at most `limit` names. Also returns whether there are more.
+    pub fn reserved(
+        &self,
+        after: Option<&LoginNameReservation>,
+        limit: usize,
+    ) -> Result<(Vec<(LoginNameReservation, Time)>, bool), Fault> {
+        let (mut found, mut more) = (Vec::new(), false);
+        expirations::scan_reserved(&*self.rows, after, |reserved, until| {
+            more = found.len() == limit;
+            if !more {
+                found.push((reserved, until));
+            }
+            Ok(!more)
+        })?;
+        Ok((found, more))
+    }
+
+    /// One page of the objects of `source` for which `fits` returns true, in the order of their ids, after the id
+    /// `after`. Also returns the id after which the next page begins, if there may be more objects.
+    pub fn objects(
+        &self,
+        source: &SearchCandidateSource,
+        after: Option<ObjectId>,
+        stretch: SearchPageLimits,
+        fits: impl FnMut(&DirectoryObject) -> Result<bool, Fault>,
+    ) -> Result<(Vec<DirectoryObject>, Option<ObjectId>), Fault> {
+        object::list(&*self.rows, source, after, stretch, fits)
+    }
+
+    /// Objects that have a value with this prefix, at most `limit`. The attribute must be unique or indexed, and the case
+    /// of ASCII letters is ignored. An object may occur twice, or may have had a unique value only earlier.
+    pub fn holders_with_prefix(
+        &self,
+        attribute: AttributeNumber,
+        prefix: &str,
+        limit: usize,
+    ) -> Result<Vec<ObjectId>, Fault> {
+        let (rows, key) = (&*self.rows, prefix.to_ascii_lowercase().into_bytes());
+        if self
+            .schema
+            .by_number(attribute)
+            .is_some_and(|row| row.unique)
+        {
+            unique::holders_with_prefix(rows, &UniqueValueKey { attribute, key }, limit)
+        } else {
+            index::holders_with_prefix(rows, &SearchKey { attribute, key }, limit)
+        }
+    }
+
+    /// Up to `limit` login names that follow `after` in the order of their bytes, each with its account. The account may
+    /// have been deleted, or have another name now.
+    pub fn login_names(&self, after: &str, limit: usize) -> Result<Vec<(String, ObjectId)>, Fault> {
+        let after = UniqueValueKey {
+            attribute: LOGIN_NAME,
+            key: after.into(),
+        };
+        let rows = unique::following(&*self.rows, &after, limit)?.into_iter();
+        Ok(rows
+            .map(|(key, id)| (String::from_utf8_lossy(&key).into_owned(), id))
+            .collect())
+    }
+
+    pub(crate) fn rows(&self) -> &StateReadView {
+        &self.rows
+    }
+
+    /// One page of the groups for which `is_wanted` returns true, in the order of their names, after the name `after`,
+    /// and whether there are more. The page ends after `limit` groups, or once their stored size exceeds `bytes_max`.
+    pub fn groups(
+        &self,
+        after: Option<&UniqueValueKey>,
+        limit: usize,
+        bytes_max: usize,
+        is_wanted: impl Fn(&ObjectId) -> bool,
+    ) -> Result<(Vec<DirectoryObject>, bool), Fault> {
+        let (mut groups, mut bytes, mut more) = (Vec::new(), 0, false);
+        unique::scan(&*self.rows, GROUP_NAME, after, |id| {
+            if !is_wanted(&id) {
+                return Ok(true);
+            }
+            more = groups.len() == limit || (bytes > bytes_max && !groups.is_empty());
+            if !more && let Some(group) = self.object(&id)? {
+                bytes += object::encode(&group).len();
+                groups.push(group);
+            }
+            Ok(!more)
+        })?;
+        Ok((groups, more))
+    }
+
+    /// All groups of which the object is a member, directly or through other groups. The nearest groups are first.
+    pub fn all_groups_of(&self, member: &ObjectId) -> Result<Vec<ObjectId>, Fault> {
+        all_groups_of(member, |id| self.groups_of(id))
+    }
+
+    /// The text of a required attribute of an object; `None` if there is no such object.
+    pub fn text_of(
+        &self,
+        id: &ObjectId,
+        attribute: AttributeNumber,
+    ) -> Result<Option<String>, Fault> {
+        object::text_of(&*self.rows, id, attribute)
+    }
+
+    /// The ids of all accounts and groups that are members of a group, directly or through other groups, in order. `None`
+    /// if that takes reading more than `limit` memberships.
+    pub(crate) fn members_at_any_depth(
+        &self,
+        group: &ObjectId,
+        mut limit: usize,
+    ) -> Result<Option<Vec<ObjectId>>, Fault> {
+        let (mut found, mut nested) = (Vec::new(), BTreeSet::new());
+        // A deleted group may have suspended memberships.
+        let mut groups = Vec::from_iter(self.object(group)?.map(|it| it.id));
+        while let Some(group) = groups.pop() {
+            let GroupMembersStep { members, next } =
+                self.members_step(&group, None, limit.max(1))?;
+            if next.is_some() || members.len() > limit {
+                return Ok(None);
+            }
+            limit -= members.len();
+            for GroupMembership { member, kind, .. } in members {
+                found.push(member);
+                if kind == ObjectKind::Group && nested.insert(member) {
+                    groups.push(member);
+                }
+            }
+        }
+        // The members of each group are in order already, which this sort uses.
+        found.sort();
+        found.dedup();
+        Ok(Some(found))
+    }
+
+    /// Reads at most `limit` direct members of a group that follow `after`. The limit must not be 0.
+    pub fn members_step(
+        &self,
+        group: &ObjectId,
+        after: Option<&GroupMembership>,
+        limit: usize,
+    ) -> Result<GroupMembersStep, Fault> {
+        member::step(&*self.rows, group, after, limit)
+    }
+
+    /// Number of accounts in the directory.
+    pub fn count_accounts(&self) -> Result<u64, Fault> {
+        Ok(self.count_accounts_and_groups()?.0)
+    }
+
+    /// Number of accounts and number of groups in the directory. Below feature level 14, reads each group.
+    pub fn count_accounts_and_groups(&self) -> Result<(u64, u64), Fault> {
+        counts::accounts_and_groups(&*self.rows)
+    }
+
+    /// If the revision is in a range that was skipped when the directory was restored from a copy,
+    /// returns the first revision after that range.
+    pub fn first_after_skipped(&self, revision: Revision) -> Result<Option<Revision>, Fault> {
+        let all = single_values::skipped_revisions(&*self.rows)?;
+        let within =
+            |(after, before): &&(Revision, Revision)| (*after < revision) && (revision < *before);
+        Ok(all.iter().find(within).map(|(_, before)| *before))
+    }
+
+    /// The time of the last executed command, by the clock of the leader at that time.
+    pub fn last_time(&self) -> Result<Time, Fault> {
+        Ok(Time(self.rows.number(CLOCK)?))
+    }
+
+    /// Revoked certificates: for each holder, the time up to which all issued certificates are
+    /// revoked.
+    pub fn revoked(&self) -> Result<BTreeMap<HolderName, Time>, Fault> {
+        revocation::all(&*self.rows)
+    }
+
+    /// Revision of the last change of the configuration of single sign-on; `None` if it was never set up.
+    pub fn sso_version(&self) -> Result<Option<Revision>, Fault> {
+        sso::version(&*self.rows)
+    }
+
+    /// Up to `limit` pending back-channel logout notices that follow the session and app `after`.
+    pub fn logout_notices(
+        &self,
+        after: Option<(TokenId, ObjectId)>,
+        limit: usize,
+    ) -> Result<Vec<LogoutNotice>, Fault> {
+        sso::notices(&*self.rows, after, limit)
+    }
+
+    /// The feature level of the directory, which determines the commands that its servers accept.
+    pub fn level(&self) -> Result<FeatureLevel, Fault> {
+        single_values::level(&*self.rows)
+    }
+
+    /// The value of a setting that applies now. Below the setting's feature level, that need not be its default.
+    pub fn setting_in_effect(&self, setting: DirectorySetting) -> Result<u64, Fault> {
+        Ok(setting.value_at(self.level()?, self.stored_setting(setting)?))
+    }
+
+    /// The highest server id that any cluster member has or had. A new server gets a higher id.
+    pub fn server_id_max(&self) -> Result<u64, Fault> {
+        self.rows.number(SERVER_ID_MAX)
+    }
+
+    /// SHA-256 of all replicated rows: objects, indexes, password hashes, memberships, deleted objects, reservations,
+    /// outcomes, changes, settings, revoked certificates, tokens, schema, clock, next POSIX number and feature level.
+    /// Two servers have the same digest at the same revision. Reads the whole state.
+    pub fn digest(&self) -> Result<[u8; 32], Fault> {
+        self.rows.digest()
+    }
+
+    /// SHA-256 digest of the directory's state, in hexadecimal.
+    pub fn digest_text(&self) -> Result<String, Fault> {
+        Ok(HEXLOWER.encode(&self.digest()?))
+    }
+
+    /// Checks that the tables of the directory's state are consistent with each other. Reads the
+    /// whole state.
+    pub fn check(&self) -> Result<(), Fault> {
+        self.rows.check()
+    }
+
+    /// The log position and the cluster membership at this read transaction.
+    pub fn position(&self) -> Result<StatePosition, Fault> {
+        self.rows.position()
+    }
+}

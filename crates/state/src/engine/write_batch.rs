@@ -1,0 +1,582 @@
+//! Executes the commands of several log entries and stores their effects, all in one write
+//! transaction.
+
+use std::{
+    collections::{BTreeMap, VecDeque},
+    time::Duration,
+};
+
+use quorid_directory::{
+    AccountToken, CommandOutcome, CommandReply, ExpiringItem, Expiry, FeatureLevel,
+    GroupMemberChange, GroupMembership, HistoryRecord, HistoryRecordSummary, HolderName, Impact,
+    LazyRules, LoginNameReservation, ObjectId, ObjectKind, RequestId, Revision, RuleSet, Schema,
+    SsoConfiguration, StagedChange, StagedChangeId, StateChangeEvent, StateView, StoredHash, Time,
+    TokenId, UniqueValueKey, decide,
+    provisioning::{Item, Receiver, ReceiverId, RemoteCopy},
+    reject_above_level,
+};
+use quorid_storage::{
+    Fault, IntoStorageFault as _, RaftLogPosition, StateTableReader as _, TableWriteBatch,
+};
+
+use super::{
+    command::PartlyDecodedLogCommand,
+    deadline,
+    lookups::uncached_lookups,
+    outcome,
+    single_values::{
+        self, CHANGES_BYTES, CHANGES_FLOOR, CLOCK, LEVEL, NEXT_NUMBER, SERVER_ID_MAX,
+        TIMED_REQUESTS_FLOOR,
+    },
+};
+use crate::{
+    accounts::{account_invitation, last_login},
+    apps::{assertion, sso},
+    authentication::{revocation, token, tokens_by_app, verifier},
+    groups::{delegation, member, rule_cache::RuleCache, staged},
+    history::{change, expirations, redaction, tombstone},
+    model::{counts, object, schema, unique},
+    provisioning,
+};
+
+/// A write transaction for several log entries. Keeps the stored values that commands need in
+/// memory.
+pub struct StateWriteBatch<'b, 't> {
+    batch: &'b mut TableWriteBatch<'t>,
+    pub(crate) schema: Schema,
+    /// True if this write batch has changed the schema.
+    schema_changed: bool,
+    /// True if this write batch has revoked certificates.
+    revoked: bool,
+    /// Fingerprint of the cluster secret, if this write batch has configured single sign-on.
+    current_secret: Option<[u8; 16]>,
+    clock: Time,
+    next_number: u64,
+    /// True if this write batch has changed the next POSIX number. Few batches do.
+    next_number_changed: bool,
+    level: FeatureLevel,
+    /// True if this write batch has raised the feature level of the directory.
+    level_changed: bool,
+    read_lease: Option<Duration>,
+    /// Number of groups that this write batch has added, less those that it has removed.
+    added_groups: i64,
+    /// The oldest request ids that have a stored outcome, read ahead as a cache.
+    oldest: VecDeque<RequestId>,
+    /// Number of outcomes that the next prefetch reads. The first one is small, because many batches have one command.
+    outcomes_ahead: usize,
+    outcome_count: u64,
+    recorded: HistoryExtent,
+    /// The tombstone or reserved value that expires first, as a cache: `None` if it has to be read, `Some(None)` if
+    /// there is none.
+    first_due: Option<Option<Expiry>>,
+    rules: LazyRules,
+    rule_cache: RuleCache,
+}
+
+/// The size and the start of the change history, as a write batch has changed them.
+struct HistoryExtent {
+    bytes: u64,
+    floor: Revision,
+    /// True if the write batch has changed the total size of the history, or the revision up to
+    /// which the history was deleted.
+    changed: bool,
+    /// True if the write batch has deleted the record of a change because the record was too old or the history too
+    /// large.
+    has_deleted: bool,
+    /// The oldest records of changes, read ahead as a cache.
+    oldest: VecDeque<HistoryRecordSummary>,
+}
+
+/// Maximum number of rows that a write batch prefetches from the oldest outcomes, and from the oldest history records.
+const OLDEST_AHEAD: usize = 64;
+/// Number of cached request ids below which a write batch reads ahead again.
+const OUTCOMES_AHEAD_MIN: usize = 8;
+
+/// Values that a write batch has changed and that must be copied to the caches of the directory's
+/// state.
+pub(crate) struct StateCacheUpdates {
+    pub(crate) schema: Option<Schema>,
+    pub(crate) revoked: Option<BTreeMap<HolderName, Time>>,
+    pub(crate) current_secret: Option<[u8; 16]>,
+}
+
+impl<'b, 't> StateWriteBatch<'b, 't> {
+    pub(crate) fn begin(
+        batch: &'b mut TableWriteBatch<'t>,
+        schema: Schema,
+        rule_cache: RuleCache,
+    ) -> Result<Self, Fault> {
+        let level = single_values::level(batch)?;
+        if level >= FeatureLevel::DEFERRED_ROWS {
+            batch.allow_deferring();
+        }
+        Ok(Self {
+            schema,
+            schema_changed: false,
+            revoked: false,
+            current_secret: None,
+            clock: Time(batch.number(CLOCK)?),
+            next_number: batch.number(NEXT_NUMBER)?,
+            next_number_changed: false,
+            level,
+            level_changed: false,
+            read_lease: single_values::read_lease(batch)?,
+            added_groups: 0,
+            oldest: VecDeque::new(),
+            outcomes_ahead: OUTCOMES_AHEAD_MIN,
+            first_due: None,
+            rules: LazyRules::new(rule_cache.get(batch.sum())),
+            rule_cache,
+            outcome_count: batch.count(&outcome::TABLE)?,
+            recorded: HistoryExtent {
+                bytes: batch.number(CHANGES_BYTES)?,
+                floor: Revision(batch.number(CHANGES_FLOOR)?),
+                changed: false,
+                has_deleted: false,
+                oldest: VecDeque::new(),
+            },
+            batch,
+        })
+    }
+
+    /// The feature level of the directory, after the commands of this batch.
+    pub fn level(&self) -> Result<FeatureLevel, Fault> {
+        Ok(self.level)
+    }
+
+    /// The length of read leases, after the commands of this batch.
+    #[must_use]
+    pub fn read_lease(&self) -> Duration {
+        self.read_lease.unwrap_or_default()
+    }
+
+    pub(crate) fn rows(&self) -> &TableWriteBatch<'t> {
+        self.batch
+    }
+
+    /// Number of insertions and removals of rows so far.
+    #[must_use]
+    pub fn changed_rows(&self) -> usize {
+        self.batch.changed_rows()
+    }
+
+    /// Executes an encoded command of the Raft log entry at this position, and stores its effects.
+    /// If the request was already executed, returns the outcome of the first execution.
+    pub fn command(&mut self, at: RaftLogPosition, command: &[u8]) -> Result<CommandReply, Fault> {
+        Ok(self.command_with_impact(at, command)?.0)
+    }
+
+    /// Like [`command`](Self::command). In a directory that has never had read leases, each command counts as a change.
+    pub fn command_with_impact(
+        &mut self,
+        at: RaftLogPosition,
+        command: &[u8],
+    ) -> Result<(CommandReply, Impact), Fault> {
+        self.batch.command_bytes(command.len() as u64);
+        self.read_ahead()?;
+        let command = PartlyDecodedLogCommand::read(command)?;
+        let revision = Revision(at.index);
+        let mut impact = Impact::Change;
+        // A command that needs a higher feature level may have fields that this server does not
+        // know. So only its level and time are read, and it is rejected.
+        let decision = if command.level() > self.level {
+            reject_above_level(&*self, revision, command.time(), command.level())?
+        } else {
+            let command = command.decode()?;
+            let decision = decide(&*self, revision, &command)?;
+            if self.read_lease.is_some() {
+                impact = Impact::classify(&*self, &command, &decision)?;
+            }
+            decision
+        };
+        for event in &decision.events {
+            self.record(event)?;
+        }
+        self.applied(at);
+        Ok((decision.reply(), impact))
+    }
+
+    /// Stores the outcome of a command a second time, under a request id that no client used.
+    /// Simulations use this planted bug to test their checks.
+    pub fn plant_outcome(&mut self, command: &[u8]) -> Result<(), Fault> {
+        let request = PartlyDecodedLogCommand::read(command)?.decode()?.request;
+        let other = uuid::Uuid::from_u128(request.uuid().as_u128() ^ 1);
+        let other = RequestId::from_uuid(other).or_fault("planting a bug")?;
+        match outcome::find(self.batch, &request)? {
+            Some(outcome) => outcome::put(self.batch, &other, &outcome),
+            None => Ok(()),
+        }
+    }
+
+    /// Stores an encoded cluster membership, whose highest server id is `server_id_max`. The first
+    /// membership of a directory also sets its feature level to `level`.
+    pub fn membership(
+        &mut self,
+        at: RaftLogPosition,
+        membership: &[u8],
+        server_id_max: u64,
+        level: FeatureLevel,
+    ) -> Result<(), Fault> {
+        self.batch.membership(membership)?;
+        if self.batch.number(LEVEL)? == 0 && !self.level_changed {
+            self.level = level;
+            self.level_changed = true;
+        }
+        let max = self.batch.number(SERVER_ID_MAX)?.max(server_id_max);
+        self.batch.set_value(SERVER_ID_MAX, &max.to_be_bytes())?;
+        self.applied(at);
+        Ok(())
+    }
+
+    /// Records that the revisions between `after` and `before` are skipped, because the directory
+    /// was restored from a copy. A client that followed the changes of the earlier directory may
+    /// have received other changes with these revisions.
+    pub fn skip_revisions(&mut self, after: Revision, before: Revision) -> Result<(), Fault> {
+        single_values::add_skipped_revisions(self.batch, after, before)
+    }
+
+    /// Records that the change history of all objects begins after this revision, and that earlier changes are not
+    /// stored.
+    pub fn begin_history(&mut self, after: Revision) {
+        self.recorded.floor = after;
+        self.recorded.changed = true;
+    }
+
+    /// Records that the write batch has the effects of all log entries up to this position.
+    pub fn applied(&mut self, at: RaftLogPosition) {
+        self.batch.record_applied(at);
+    }
+
+    /// Stores the effect of one event, such as a created object. [`command`](Self::command) calls this for all events
+    /// of a command.
+    pub fn record(&mut self, event: &StateChangeEvent) -> Result<(), Fault> {
+        self.rules.follow(event);
+        match event {
+            StateChangeEvent::ObjectStored(object) => {
+                let is_new = object::put(self.batch, &self.schema, object)?;
+                if is_new && object.kind == ObjectKind::Group {
+                    self.added_groups += 1;
+                }
+                Ok(())
+            }
+            StateChangeEvent::ObjectRemoved { id } => {
+                let removed = object::remove(self.batch, &self.schema, id)?;
+                if removed.is_some_and(|object| object.kind == ObjectKind::Group) {
+                    self.added_groups -= 1;
+                }
+                Ok(())
+            }
+            StateChangeEvent::UniqueValueAssigned { key, holder } => {
+                unique::put(self.batch, key, *holder)
+            }
+            StateChangeEvent::UniqueValueFreed { key } => unique::remove(self.batch, key),
+            StateChangeEvent::VerifierStored { id, verifier } => {
+                verifier::put(self.batch, id, verifier)
+            }
+            StateChangeEvent::VerifierRemoved { id } => verifier::remove(self.batch, id),
+            StateChangeEvent::InvitationStored(it) => account_invitation::put(self.batch, it),
+            StateChangeEvent::InvitationRemoved { account } => {
+                account_invitation::remove(self.batch, account)
+            }
+            StateChangeEvent::TokenStored(token) => {
+                token::put(self.batch, token)?;
+                if self.level >= FeatureLevel::BOUNDED_WORK {
+                    tokens_by_app::put(self.batch, token)?;
+                }
+                Ok(())
+            }
+            StateChangeEvent::SweepCursorStored(cursor) => {
+                single_values::put_sweep_cursor(self.batch, cursor)
+            }
+            StateChangeEvent::TokenRemoved { id } => token::remove(self.batch, id),
+            StateChangeEvent::LastLoginStored { account, day } => {
+                self.batch
+                    .insert(&last_login::TABLE, account.as_bytes(), &day.0.to_be_bytes())
+            }
+            StateChangeEvent::LastLoginRemoved { account } => {
+                self.batch.remove(&last_login::TABLE, account.as_bytes())
+            }
+            StateChangeEvent::MemberAdded(membership) => member::put(self.batch, membership),
+            StateChangeEvent::MemberRemoved(membership) => member::remove(self.batch, membership),
+            StateChangeEvent::MembershipEndSet { membership, end } => {
+                deadline::set_end(self.batch, membership, *end)
+            }
+            StateChangeEvent::DeadlineStored(it) => {
+                self.batch.insert(&deadline::TABLE, &deadline::key(it), &[])
+            }
+            StateChangeEvent::DeadlineRemoved(it) => {
+                self.batch.remove(&deadline::TABLE, &deadline::key(it))
+            }
+            StateChangeEvent::ReceiverStored(it) => provisioning::put(self.batch, it),
+            StateChangeEvent::ReceiverRemoved(id) => self
+                .batch
+                .remove(&provisioning::TABLE, &provisioning::receiver_key(id)),
+            StateChangeEvent::CopySet { since, item, copy } => {
+                provisioning::set_copy(self.batch, *since, item, copy.as_ref())
+            }
+            StateChangeEvent::MembershipRequestStored(request) => {
+                delegation::insert(self.batch, request)
+            }
+            StateChangeEvent::MembershipRequestRemoved(key) => delegation::remove(self.batch, key),
+            StateChangeEvent::GroupNoticeStored(notice) => {
+                self.batch
+                    .insert(&delegation::NOTICES, &delegation::notice_key(notice), &[])
+            }
+            StateChangeEvent::GroupNoticeRemoved(notice) => self
+                .batch
+                .remove(&delegation::NOTICES, &delegation::notice_key(notice)),
+            StateChangeEvent::ChecklistSet { account, checklist } => {
+                provisioning::checklist::set(self.batch, account, checklist.as_ref())
+            }
+            StateChangeEvent::MembershipsSuspended { group } => {
+                self.batch.insert(&member::SUSPENDED, group.as_bytes(), &[])
+            }
+            StateChangeEvent::SuspensionEnded { group } => {
+                self.batch.remove(&member::SUSPENDED, group.as_bytes())
+            }
+            StateChangeEvent::StagedChangeStored(change) => staged::put(self.batch, change),
+            StateChangeEvent::StagedChangeRemoved { change } => staged::remove(self.batch, *change),
+            StateChangeEvent::StagedMemberStored { change, member } => {
+                staged::put_member(self.batch, *change, member)
+            }
+            StateChangeEvent::StagedMemberRemoved { change, member } => {
+                staged::remove_member(self.batch, *change, member)
+            }
+            StateChangeEvent::TombstoneStored(tombstone) => {
+                self.first_due = None;
+                let ends = ExpiringItem::Tombstone(tombstone.object.id);
+                expirations::put(self.batch, tombstone.until, &ends)?;
+                tombstone::put(self.batch, tombstone)
+            }
+            StateChangeEvent::TombstoneRemoved { id } => {
+                self.first_due = None;
+                let removed = tombstone::remove(self.batch, id)?;
+                expirations::remove(self.batch, removed.until, &ExpiringItem::Tombstone(*id))
+            }
+            StateChangeEvent::FormerMembershipStored { gone, membership } => {
+                tombstone::put_former(self.batch, gone, membership)
+            }
+            StateChangeEvent::FormerMembershipRemoved { gone, membership } => {
+                tombstone::remove_former(self.batch, gone, membership)
+            }
+            StateChangeEvent::NameReserved { reserved, until } => {
+                self.first_due = None;
+                expirations::reserve(self.batch, reserved, *until)
+            }
+            StateChangeEvent::ReservationEnded { reserved } => {
+                self.first_due = None;
+                expirations::end_reservation(self.batch, reserved)
+            }
+            StateChangeEvent::AttributeDefined(row) => {
+                self.schema = self.schema.with(row.clone());
+                self.schema_changed = true;
+                schema::put(self.batch, row)
+            }
+            StateChangeEvent::ChangeRecorded { revision, record } => {
+                self.remember(*revision, record)
+            }
+            StateChangeEvent::ChangeRedacted { revision } => {
+                self.recorded.bytes -= change::redact(self.batch, *revision)?;
+                self.recorded.changed = true;
+                // The cached sizes of the oldest records of changes may be wrong now, so the cache
+                // is cleared.
+                self.recorded.oldest.clear();
+                Ok(())
+            }
+            StateChangeEvent::RedactionDeferred { object, next } => {
+                let next = next.0.to_be_bytes();
+                self.batch
+                    .insert(&redaction::TABLE, object.as_bytes(), &next)
+            }
+            StateChangeEvent::RedactionEnded { object } => {
+                self.batch.remove(&redaction::TABLE, object.as_bytes())
+            }
+            StateChangeEvent::ChangeForgotten { revision } => self.forget(*revision),
+            StateChangeEvent::NumberCounterAdvanced { next } => {
+                self.next_number = *next;
+                self.next_number_changed = true;
+                Ok(())
+            }
+            StateChangeEvent::SettingChanged(change) => {
+                single_values::put_setting(self.batch, change)?;
+                self.read_lease = single_values::read_lease(self.batch)?;
+                Ok(())
+            }
+            StateChangeEvent::Revoked(it) => {
+                self.revoked = true;
+                revocation::put(self.batch, it)
+            }
+            StateChangeEvent::SsoConfigured(it) => {
+                self.current_secret = Some(it.secret);
+                sso::put(self.batch, it)
+            }
+            StateChangeEvent::LoginEpochBegun(epoch) => self
+                .batch
+                .set_value(single_values::LOGIN_EPOCH, &epoch.0.to_be_bytes()),
+            StateChangeEvent::LogoutNoticeStored(notice) => sso::put_notice(self.batch, notice),
+            StateChangeEvent::LogoutNoticeRemoved { session, app } => self
+                .batch
+                .remove(&sso::NOTICES, &sso::notice_key(session, app)),
+            StateChangeEvent::AssertionStored(it) => assertion::put(self.batch, it),
+            StateChangeEvent::AssertionRemoved { id } => {
+                self.batch.remove(&assertion::TABLE, id.as_bytes())
+            }
+            StateChangeEvent::LevelRaised { to } => {
+                self.level = *to;
+                self.level_changed = true;
+                Ok(())
+            }
+            StateChangeEvent::OutcomeRecorded { request, outcome } => {
+                outcome::put(self.batch, request, outcome)?;
+                self.outcome_count += 1;
+                // The new request id is older than the last cached one, so the cache of the oldest
+                // request ids is cleared and read again.
+                if self.oldest.back().is_some_and(|last| request < last) {
+                    self.oldest.clear();
+                }
+                Ok(())
+            }
+            StateChangeEvent::OutcomeForgotten { request } => {
+                outcome::remove(self.batch, request)?;
+                self.outcome_count -= 1;
+                match self.oldest.front() {
+                    Some(first) if first == request => drop(self.oldest.pop_front()),
+                    Some(_) | None => self.oldest.clear(),
+                }
+                Ok(())
+            }
+            StateChangeEvent::TimedRequestsFloorRaised { floor } => {
+                let floor = floor.0.to_be_bytes();
+                self.batch.set_value(TIMED_REQUESTS_FLOOR, &floor)
+            }
+            StateChangeEvent::ClockSet { now } => {
+                self.clock = *now;
+                Ok(())
+            }
+        }
+    }
+
+    /// Fills the caches of the oldest outcomes and changes, so that deleting them needs no search.
+    fn read_ahead(&mut self) -> Result<(), Fault> {
+        if self.oldest.len() < OUTCOMES_AHEAD_MIN && self.oldest.len() as u64 != self.outcome_count
+        {
+            self.oldest = outcome::oldest(self.batch, self.outcomes_ahead)?;
+            self.outcomes_ahead = OLDEST_AHEAD;
+        }
+        if self.first_due.is_none() {
+            self.first_due = Some(expirations::first(self.batch, 1)?.pop());
+        }
+        if self.recorded.oldest.is_empty() {
+            // Reading the oldest record of the change history is enough to see whether it must be deleted. After the
+            // first deletion, more deletions are likely, so more records are read ahead.
+            let ahead = if self.recorded.has_deleted {
+                OLDEST_AHEAD
+            } else {
+                1
+            };
+            self.recorded.oldest = change::oldest(self.batch, ahead)?;
+        }
+        Ok(())
+    }
+
+    fn remember(&mut self, revision: Revision, record: &HistoryRecord) -> Result<(), Fault> {
+        change::put(self.batch, revision, record)?;
+        self.recorded.bytes += record.bytes();
+        self.recorded.changed = true;
+        Ok(())
+    }
+
+    fn forget(&mut self, revision: Revision) -> Result<(), Fault> {
+        self.recorded.bytes -= change::remove(self.batch, revision)?;
+        self.recorded.floor = revision;
+        self.recorded.changed = true;
+        self.recorded.has_deleted = true;
+        let first = self.recorded.oldest.pop_front();
+        assert!(first.is_none_or(|first| first.revision == revision));
+        Ok(())
+    }
+
+    /// Writes the clock and the changed counters to the transaction, and returns new values for the
+    /// caches of the directory's state.
+    pub(crate) fn finish(self) -> Result<StateCacheUpdates, Fault> {
+        self.batch.set_value(CLOCK, &self.clock.0.to_be_bytes())?;
+        if self.next_number_changed {
+            let next = self.next_number.to_be_bytes();
+            self.batch.set_value(NEXT_NUMBER, &next)?;
+        }
+        if self.level_changed {
+            let level = u64::from(self.level.0).to_be_bytes();
+            self.batch.set_value(LEVEL, &level)?;
+        }
+        if self.level >= FeatureLevel::BOUNDED_WORK
+            && (self.level_changed || self.added_groups != 0)
+        {
+            counts::update(self.batch, self.added_groups)?;
+        }
+        if self.recorded.changed {
+            let HistoryExtent { bytes, floor, .. } = self.recorded;
+            self.batch.set_value(CHANGES_BYTES, &bytes.to_be_bytes())?;
+            self.batch
+                .set_value(CHANGES_FLOOR, &floor.0.to_be_bytes())?;
+        }
+        if let Some(rules) = self.rules.into_known() {
+            self.rule_cache.set(self.batch.sum(), rules);
+        }
+        Ok(StateCacheUpdates {
+            schema: self.schema_changed.then_some(self.schema),
+            revoked: if self.revoked {
+                Some(revocation::all(self.batch)?)
+            } else {
+                None
+            },
+            current_secret: self.current_secret,
+        })
+    }
+}
+
+impl StateView for StateWriteBatch<'_, '_> {
+    uncached_lookups!();
+
+    fn rules(&self) -> Result<RuleSet, Fault> {
+        self.rules.get_or_read(self)
+    }
+
+    fn next_number(&self) -> Result<u64, Fault> {
+        Ok(self.next_number)
+    }
+
+    fn next_expirations(&self, limit: usize) -> Result<Vec<Expiry>, Fault> {
+        match &self.first_due {
+            Some(None) => Ok(Vec::new()),
+            Some(Some(first)) if limit == 1 => Ok(vec![first.clone()]),
+            Some(Some(_)) | None => expirations::first(self.batch, limit),
+        }
+    }
+
+    fn oldest_outcomes(&self, limit: usize) -> Result<Vec<RequestId>, Fault> {
+        if self.oldest.len() >= limit || self.oldest.len() as u64 == self.outcome_count {
+            return Ok(self.oldest.iter().copied().take(limit).collect());
+        }
+        Ok(outcome::oldest(self.batch, limit)?.into())
+    }
+
+    fn outcome_count(&self) -> Result<u64, Fault> {
+        Ok(self.outcome_count)
+    }
+
+    fn changes_bytes(&self) -> Result<u64, Fault> {
+        Ok(self.recorded.bytes)
+    }
+
+    fn oldest_changes(&self, limit: usize) -> Result<Vec<HistoryRecordSummary>, Fault> {
+        let ahead = &self.recorded.oldest;
+        if ahead.len() >= limit {
+            return Ok(ahead.iter().copied().take(limit).collect());
+        }
+        Ok(change::oldest(self.batch, limit)?.into())
+    }
+
+    fn clock(&self) -> Result<Time, Fault> {
+        Ok(self.clock)
+    }
+}

@@ -1,0 +1,7 @@
+//! Tables of group memberships, staged changes and membership requests.
+
+pub(crate) mod delegation;
+pub(crate) mod member;
+pub(crate) mod rule_cache;
+pub(crate) mod settle;
+pub(crate) mod staged;

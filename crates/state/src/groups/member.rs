@@ -1,0 +1,311 @@
+//! Memberships of groups. Each membership has two rows, so that it can be found both from the group and from the
+//! member.
+//!
+//! **Invariant:** a large group that was deleted keeps its membership rows. `groups_of` leaves it out, and every reader
+//! of a group's members checks first that the group exists.
+//!
+//! **Invariant:** the staged members of a committed change override the membership rows of their group. Readers get
+//! memberships only from `groups_of` and `list`, and the rules from `CurrentGroupMembers`.
+
+use std::collections::BTreeMap;
+
+use quorid_directory::{
+    GroupMemberChange, GroupMembership, ObjectId, ObjectKind, PlantedBug, StagedChangeId,
+    is_planted,
+};
+use quorid_storage::{Fault, StateReadView, StateTable, StateTableReader, TableWriteBatch};
+
+use super::staged;
+use crate::{
+    field::{inconsistent, invalid_row, missing, object_id, sixteen},
+    model::object,
+    scan::{first_rows, rows_with_prefix},
+    table,
+};
+
+/// Minimum number of stored members, and of staged ones, that one step reads to merge them.
+const MERGED_ROWS_MIN: usize = 256;
+
+/// Result of one step through the direct members of a group.
+#[derive(Debug)]
+pub struct GroupMembersStep {
+    /// Memberships in the order of kind and id. The list may be short or empty although more follow.
+    pub members: Vec<GroupMembership>,
+    /// Position after which the next step begins, which need not be a member; `None` if no members follow.
+    pub next: Option<GroupMembership>,
+}
+
+/// Memberships by group. Key: group id (16 bytes), kind of the member (1 byte, see `ObjectKind::byte`)
+/// and id of the member (16 bytes). Value: empty.
+pub(crate) const TABLE: StateTable = table(7, "members", check_row);
+
+/// Memberships by member. Key: id of the member (16 bytes) and group id (16 bytes). Value: empty.
+pub(crate) const GROUPS_OF: StateTable = StateTable {
+    check_whole: check_sides,
+    is_scattered: true,
+    ..table(8, "groups_of", check_group_of)
+};
+
+/// Deleted groups whose memberships are suspended: they stay in the other two tables, and have no effect. Key: group id
+/// (16 bytes). Value: empty.
+pub(crate) const SUSPENDED: StateTable = StateTable {
+    check_whole: check_groups,
+    ..table(21, "suspended", check_suspended)
+};
+
+/// Checks that the member of a membership exists, and that its group is no account. A snapshot loads the objects first.
+/// `check_groups` checks the memberships of accounts whose group is missing.
+fn check_row(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<(), Fault> {
+    let membership = membership(key)?;
+    let kind_of = |id| -> Result<_, Fault> { Ok(object::find(batch, id)?.map(|it| it.kind)) };
+    let may_be_suspended = membership.kind.is_account();
+    let fits = kind_of(&membership.group)?.map_or(may_be_suspended, |it| it == ObjectKind::Group)
+        && kind_of(&membership.member)? == Some(membership.kind);
+    if !fits || !value.is_empty() {
+        return invalid_row("a membership names a group or a member that does not exist");
+    }
+    Ok(())
+}
+
+/// Checks that a row of `groups_of` (groups by member) belongs to a row of `members`. A snapshot
+/// loads `members` first.
+fn check_group_of(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<(), Fault> {
+    let (member, group) = member_and_group(key)?;
+    let kind = object::find(batch, &member)?.map(|object| object.kind);
+    let there = match kind {
+        Some(kind) => is_member(
+            batch,
+            &GroupMembership {
+                group,
+                kind,
+                member,
+            },
+        )?,
+        None => false,
+    };
+    if !there || !value.is_empty() {
+        return invalid_row("a membership is stored for the member but not for the group");
+    }
+    Ok(())
+}
+
+/// Checks that every row of `members` has a matching row in `groups_of`. `check_group_of` has checked that every row of
+/// `groups_of` has one in `members`.
+fn check_sides(view: &StateReadView) -> Result<(), Fault> {
+    let (of_groups, of_members) = (view.count(&TABLE)?, view.count(&GROUPS_OF)?);
+    if of_groups != of_members {
+        return inconsistent(format!(
+            "groups have {of_groups} members, but members have {of_members} groups"
+        ));
+    }
+    Ok(())
+}
+
+/// Checks that a group whose memberships are suspended does not exist.
+fn check_suspended(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<(), Fault> {
+    if object::find(batch, &object_id(key)?)?.is_some() || !value.is_empty() {
+        return invalid_row("the memberships of an existing group are suspended");
+    }
+    Ok(())
+}
+
+/// Checks that every membership is suspended or has a group that exists, and the number of groups.
+fn check_groups(view: &StateReadView) -> Result<(), Fault> {
+    crate::model::counts::check(view)?;
+    let suspended = suspended_groups(view)?;
+    let mut checked = None;
+    view.scan(&TABLE, None, |key, _| {
+        let group = membership(key)?.group;
+        let is_new = checked.replace(group) != Some(group);
+        if is_new && !suspended.contains(&group) && object::find(view, &group)?.is_none() {
+            inconsistent(format!("the group {group} has members, but does not exist"))?;
+        }
+        Ok(true)
+    })
+}
+
+/// Ids of the deleted groups whose memberships are suspended, in ascending order. Usually there are none.
+pub(crate) fn suspended_groups(rows: &impl StateTableReader) -> Result<Vec<ObjectId>, Fault> {
+    first_rows(rows, &SUSPENDED, None, usize::MAX, |key, _| object_id(key))
+}
+
+pub(crate) fn is_member(
+    rows: &impl StateTableReader,
+    membership: &GroupMembership,
+) -> Result<bool, Fault> {
+    let found = rows.get(&TABLE, &row_key(membership), |_| Ok(()))?;
+    Ok(found.is_some())
+}
+
+pub(crate) fn put(
+    batch: &mut TableWriteBatch<'_>,
+    membership: &GroupMembership,
+) -> Result<(), Fault> {
+    batch.insert(&TABLE, &row_key(membership), &[])?;
+    batch.insert(&GROUPS_OF, &group_of_key(membership), &[])
+}
+
+pub(crate) fn remove(
+    batch: &mut TableWriteBatch<'_>,
+    membership: &GroupMembership,
+) -> Result<(), Fault> {
+    batch.remove(&TABLE, &row_key(membership))?;
+    batch.remove(&GROUPS_OF, &group_of_key(membership))
+}
+
+/// Groups that have the object as a direct member, in the order of group ids. Suspended memberships do not
+/// count, and the staged members of committed changes do.
+pub(crate) fn groups_of(
+    rows: &impl StateTableReader,
+    member: &ObjectId,
+) -> Result<Vec<ObjectId>, Fault> {
+    let mut groups = rows_with_prefix(rows, &GROUPS_OF, member.as_bytes(), |key, _| {
+        Ok(member_and_group(key)?.1)
+    })?;
+    if !groups.is_empty() && !is_planted(PlantedBug::SuspendedMembershipCounts) {
+        let suspended = suspended_groups(rows)?;
+        groups.retain(|group| suspended.binary_search(group).is_err());
+    }
+    for change in staged::committed(rows)? {
+        for &kind in ObjectKind::ACCOUNTS {
+            let added = staged::member(rows, change.id, kind, member)?.map(|it| it.added);
+            match (added, groups.binary_search(&change.group)) {
+                (Some(true), Err(at)) => groups.insert(at, change.group),
+                (Some(false), Ok(at)) => drop(groups.remove(at)),
+                _ => {}
+            }
+        }
+    }
+    Ok(groups)
+}
+
+/// Stored direct members of a group that are of one kind, either accounts or groups. They are in the order
+/// of their ids, and at most `limit`.
+pub(crate) fn of_kind(
+    rows: &impl StateTableReader,
+    group: &ObjectId,
+    kind: ObjectKind,
+    limit: usize,
+) -> Result<Vec<ObjectId>, Fault> {
+    let mut members = Vec::new();
+    scan(rows, group, Some(&start_of(group, kind)), |membership| {
+        let more = membership.kind == kind && members.len() < limit;
+        if more {
+            members.push(membership.member);
+        }
+        more
+    })?;
+    Ok(members)
+}
+
+/// Reads at most `limit` direct members of a group that follow `after`. The limit must not be 0. Of each table, it
+/// reads about `limit` rows, or [`MERGED_ROWS_MIN`] if that is more.
+pub(crate) fn step(
+    rows: &impl StateTableReader,
+    group: &ObjectId,
+    after: Option<&GroupMembership>,
+    limit: usize,
+) -> Result<GroupMembersStep, Fault> {
+    assert!(limit > 0, "a step without members would not advance");
+    match staged::committed(rows)?
+        .iter()
+        .find(|it| it.group == *group)
+    {
+        Some(change) => merged_step(rows, group, change.id, after, limit),
+        None => stored_step(rows, group, after, limit),
+    }
+}
+
+/// Like [`step`], for a group with a committed change.
+fn merged_step(
+    rows: &impl StateTableReader,
+    group: &ObjectId,
+    change: StagedChangeId,
+    after: Option<&GroupMembership>,
+    limit: usize,
+) -> Result<GroupMembersStep, Fault> {
+    let rows_max = limit.max(MERGED_ROWS_MIN);
+    let stored = stored_step(rows, group, after, rows_max)?;
+    let staged = staged::members(rows, change, after.map(|it| (it.kind, it.member)), rows_max)?;
+    let membership = |it: &GroupMemberChange| GroupMembership {
+        group: *group,
+        kind: it.kind,
+        member: it.member,
+    };
+    // Beyond the end of a full list, rows of its table may be missing.
+    let staged_end = staged.get(rows_max - 1).map(membership);
+    let mut next = [stored.next, staged_end].into_iter().flatten().min();
+    let mut merged = BTreeMap::from_iter(stored.members.into_iter().map(|it| (it, true)));
+    merged.extend(staged.iter().map(|it| (membership(it), it.added)));
+    merged.retain(|it, is_member| *is_member && next.is_none_or(|end| *it <= end));
+    let mut members = Vec::from_iter(merged.into_keys());
+    if members.len() > limit {
+        members.truncate(limit);
+        next = members.last().copied();
+    }
+    Ok(GroupMembersStep { members, next })
+}
+
+/// Like [`step`], without staged members.
+fn stored_step(
+    rows: &impl StateTableReader,
+    group: &ObjectId,
+    after: Option<&GroupMembership>,
+    limit: usize,
+) -> Result<GroupMembersStep, Fault> {
+    let (mut members, mut has_more) = (Vec::new(), false);
+    scan(rows, group, after.map(row_key).as_deref(), |membership| {
+        has_more = members.len() == limit;
+        if !has_more {
+            members.push(membership);
+        }
+        !has_more
+    })?;
+    let next = members.last().filter(|_| has_more).copied();
+    Ok(GroupMembersStep { members, next })
+}
+
+fn scan(
+    rows: &impl StateTableReader,
+    group: &ObjectId,
+    after: Option<&[u8]>,
+    mut row: impl FnMut(GroupMembership) -> bool,
+) -> Result<(), Fault> {
+    let after = after.unwrap_or(group.as_bytes());
+    rows.scan(&TABLE, Some(after), |key, _| {
+        let membership = membership(key)?;
+        Ok(membership.group == *group && row(membership))
+    })
+}
+
+pub(crate) fn row_key(membership: &GroupMembership) -> Vec<u8> {
+    let kind = start_of(&membership.group, membership.kind);
+    [kind.as_slice(), membership.member.as_bytes()].concat()
+}
+
+/// First part of the table keys of all members of one kind (accounts or groups) in a group.
+fn start_of(group: &ObjectId, kind: ObjectKind) -> Vec<u8> {
+    [group.as_bytes().as_slice(), &[kind.byte()]].concat()
+}
+
+fn group_of_key(membership: &GroupMembership) -> Vec<u8> {
+    [*membership.member.as_bytes(), *membership.group.as_bytes()].concat()
+}
+
+pub(crate) fn membership(key: &[u8]) -> Result<GroupMembership, Fault> {
+    let (group, rest) = key.split_at_checked(16).unwrap_or_default();
+    let (kind, member) = rest.split_first().unwrap_or((&0, &[]));
+    Ok(GroupMembership {
+        group: ObjectId::from_bytes(sixteen(group, "group id")?),
+        kind: ObjectKind::of_byte(*kind).ok_or_else(|| missing("kind of a member"))?,
+        member: ObjectId::from_bytes(sixteen(member, "member id")?),
+    })
+}
+
+fn member_and_group(key: &[u8]) -> Result<(ObjectId, ObjectId), Fault> {
+    let (member, group) = key.split_at_checked(16).unwrap_or_default();
+    Ok((
+        ObjectId::from_bytes(sixteen(member, "member id")?),
+        ObjectId::from_bytes(sixteen(group, "group id")?),
+    ))
+}

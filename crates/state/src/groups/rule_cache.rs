@@ -1,0 +1,22 @@
+//! The parsed rules of groups, shared by write batches and read views.
+
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use quorid_directory::RuleSet;
+use quorid_storage::StateRowHashSum;
+
+/// The rules of one state. The sum over its rows names that state, so neither a failed batch nor a snapshot can make them wrong.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct RuleCache(Arc<Mutex<Option<(StateRowHashSum, RuleSet)>>>);
+
+impl RuleCache {
+    pub(crate) fn get(&self, sum: StateRowHashSum) -> Option<RuleSet> {
+        let (cached_sum, rules) = self.0.lock().clone()?;
+        (cached_sum == sum).then_some(rules)
+    }
+
+    pub(crate) fn set(&self, sum: StateRowHashSum, rules: RuleSet) {
+        *self.0.lock() = Some((sum, rules));
+    }
+}

@@ -1,0 +1,34 @@
+//! Completion of staged changes in a copy of the state, which has no leader to do it.
+
+use quorid_directory::{
+    Command, Operation, Principal, RequestId, Revision, StagedChangePhase, StateView as _,
+};
+use quorid_storage::{Fault, IntoStorageFault as _, RaftLogPosition};
+
+use crate::{DirectoryStore, encode_command};
+
+/// Writes, in memory, the history records that committed large changes of a group's members still lack. Otherwise
+/// `quorid salvage` would redo only a part of such a change.
+pub fn settle_committed_changes(state: &DirectoryStore) -> Result<(), Fault> {
+    loop {
+        let view = state.read()?;
+        let mut changes = view.staged_changes()?.into_iter();
+        let change = changes.find(|it| it.phase == StagedChangePhase::Committed);
+        let (Some(change), Some(last)) = (change, view.position()?.applied) else {
+            return Ok(());
+        };
+        let command = encode_command(&Command {
+            request: RequestId::new(Revision(last.index), change.id.0),
+            time: view.last_time()?,
+            client: change.stamp.client,
+            principal: Principal::Unauthenticated,
+            operation: Operation::FinishStaged { change: change.id },
+        });
+        let at = RaftLogPosition {
+            index: last.index + 1,
+            ..last
+        };
+        let reply = state.write(|batch| batch.command(at, &command))?;
+        reply.outcome.result.or_fault("settling a staged change")?;
+    }
+}

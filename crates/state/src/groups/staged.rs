@@ -1,0 +1,171 @@
+//! Staged changes of groups, and their members. `member.rs` combines them with the stored memberships.
+
+use prost::Message as _;
+use quorid_directory::{
+    GroupMemberChange, ObjectId, ObjectKind, StagedChange, StagedChangeCommit, StagedChangeId,
+    StagedChangePhase, StagedChangeStep,
+};
+use quorid_storage::{Fault, IntoStorageFault as _, StateTable, StateTableReader, TableWriteBatch};
+
+use crate::{
+    codec::{ProtobufFieldCodec, encode_as, load, stored, stored_oneof, stored_struct},
+    field::{invalid_row, missing, object_id},
+    model::object,
+    proto,
+    scan::first_rows,
+    table,
+};
+
+/// Staged changes. Key: id of the change (8 bytes, big-endian). Value: `StagedChange`.
+pub(crate) const TABLE: StateTable = table(24, "staged_changes", check_row);
+
+/// Members of staged changes. Key: id of the change (8 bytes, big-endian), kind of the account (1 byte, see
+/// `ObjectKind::byte`) and its id (16 bytes). Value: 1 if the account is added, 0 if it is removed (1 byte).
+pub(crate) const MEMBERS: StateTable = table(25, "staged_members", check_member);
+
+/// Checks that a committed change has a group that exists, and that no earlier row is committed for the same group.
+fn check_row(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<(), Fault> {
+    let change = decode(value)?;
+    if key != change_key(change.id) {
+        return invalid_row("a staged change is stored under another id");
+    }
+    if change.phase != StagedChangePhase::Committed {
+        return Ok(());
+    }
+    let kind = object::find(batch, &change.group)?.map(|it| it.kind);
+    let has_other = committed(batch)?
+        .iter()
+        .any(|it| it.group == change.group && it.id != change.id);
+    if kind != Some(ObjectKind::Group) || has_other {
+        invalid_row("the group of a committed change does not exist, or has two such changes")
+    } else {
+        Ok(())
+    }
+}
+
+/// Checks that a staged member is an existing account, and that its change exists. A snapshot loads both first.
+fn check_member(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<(), Fault> {
+    let GroupMemberChange { kind, member, .. } = decode_member(key, value)?;
+    let (change, _) = key.split_at_checked(size_of::<u64>()).unwrap_or_default();
+    let fits = kind.is_account()
+        && object::find(batch, &member)?.is_some_and(|it| it.kind == kind)
+        && batch.get(&TABLE, change, |_| Ok(()))?.is_some();
+    if fits {
+        Ok(())
+    } else {
+        invalid_row("a staged member names a change or an account that does not exist")
+    }
+}
+
+/// All staged changes, in the order of their ids. Usually there are none.
+pub(crate) fn all(rows: &impl StateTableReader) -> Result<Vec<StagedChange>, Fault> {
+    first_rows(rows, &TABLE, None, usize::MAX, |_, value| decode(value))
+}
+
+/// The staged changes whose members override the stored memberships.
+pub(crate) fn committed(rows: &impl StateTableReader) -> Result<Vec<StagedChange>, Fault> {
+    let mut changes = all(rows)?;
+    changes.retain(|it| it.phase == StagedChangePhase::Committed);
+    Ok(changes)
+}
+
+/// Whether a staged change adds or removes this account; `None` if it does neither.
+pub(crate) fn member(
+    rows: &impl StateTableReader,
+    change: StagedChangeId,
+    kind: ObjectKind,
+    member: &ObjectId,
+) -> Result<Option<GroupMemberChange>, Fault> {
+    let key = member_key(change, kind, member);
+    rows.get(&MEMBERS, &key, |value| decode_member(&key, value))
+}
+
+/// At most `limit` members of a staged change, in the order of kind and id. Begins after the member `after`.
+pub(crate) fn members(
+    rows: &impl StateTableReader,
+    change: StagedChangeId,
+    after: Option<(ObjectKind, ObjectId)>,
+    limit: usize,
+) -> Result<Vec<GroupMemberChange>, Fault> {
+    let prefix = change_key(change);
+    let after = after.map(|(kind, member)| member_key(change, kind, &member));
+    let mut members = Vec::new();
+    rows.scan(
+        &MEMBERS,
+        Some(after.as_deref().unwrap_or(&prefix)),
+        |key, value| {
+            let more = key.starts_with(&prefix) && members.len() < limit;
+            if more {
+                members.push(decode_member(key, value)?);
+            }
+            Ok(more)
+        },
+    )?;
+    Ok(members)
+}
+
+pub(crate) fn put(batch: &mut TableWriteBatch<'_>, change: &StagedChange) -> Result<(), Fault> {
+    let value = encode_as::<proto::StagedChange>(change);
+    batch.insert(&TABLE, &change_key(change.id), &value)
+}
+
+pub(crate) fn remove(batch: &mut TableWriteBatch<'_>, change: StagedChangeId) -> Result<(), Fault> {
+    batch.remove(&TABLE, &change_key(change))
+}
+
+pub(crate) fn put_member(
+    batch: &mut TableWriteBatch<'_>,
+    change: StagedChangeId,
+    member: &GroupMemberChange,
+) -> Result<(), Fault> {
+    let key = member_key(change, member.kind, &member.member);
+    batch.insert(&MEMBERS, &key, &[u8::from(member.added)])
+}
+
+pub(crate) fn remove_member(
+    batch: &mut TableWriteBatch<'_>,
+    change: StagedChangeId,
+    member: &GroupMemberChange,
+) -> Result<(), Fault> {
+    batch.remove(&MEMBERS, &member_key(change, member.kind, &member.member))
+}
+
+fn change_key(change: StagedChangeId) -> [u8; 8] {
+    change.0.to_be_bytes()
+}
+
+fn member_key(change: StagedChangeId, kind: ObjectKind, member: &ObjectId) -> Vec<u8> {
+    [&change_key(change)[..], &[kind.byte()], member.as_bytes()].concat()
+}
+
+fn decode(bytes: &[u8]) -> Result<StagedChange, Fault> {
+    load(proto::StagedChange::decode(bytes).or_fault("reading a staged change")?)
+}
+
+fn decode_member(key: &[u8], value: &[u8]) -> Result<GroupMemberChange, Fault> {
+    let (Some([kind, member @ ..]), [added @ (0 | 1)]) = (key.get(size_of::<u64>()..), value)
+    else {
+        return Err(missing("staged member"));
+    };
+    Ok(GroupMemberChange {
+        kind: ObjectKind::of_byte(*kind).ok_or_else(|| missing("kind of a staged member"))?,
+        member: object_id(member)?,
+        added: *added == 1,
+    })
+}
+
+stored! { StagedChangeId as u64: |it| it.0, |field| Ok(Self(field)); }
+
+stored_struct! { StagedChange as StagedChange { id, group, stamp, phase } }
+
+stored_oneof! {
+    StagedChangePhase as staged_change::Phase, required as "staged_change.phase" {
+        Open { steps } => Open(steps),
+        Committed => Committed(proto::Nothing {}),
+        Abandoned => Abandoned(proto::Nothing {}),
+    }
+}
+
+stored_struct! { StagedChangeStep as StagedStep, required as "step" { change, group, earlier_steps } }
+
+stored_struct! { StagedChangeCommit as CommitStaged { step, creates_group, expected_version, edits, subgroups } }

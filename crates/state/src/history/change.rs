@@ -1,0 +1,392 @@
+//! Stored history: records of changes by revision, and an index that finds the changes of other
+//! objects that concern an object.
+
+use std::collections::{BTreeMap, VecDeque};
+
+use prost::Message as _;
+use quorid_directory::{
+    AttributeNumber, AttributeValuesChange, ChangeRecord, ClosedApp, DirectoryWideChange,
+    DirectoryWideHistoryRecord, GroupMemberChange, GroupWithChangedMembers, HistoryRecord,
+    HistoryRecordSummary, ObjectId, ObjectStamps, PasswordEffect, Revision, SettingDiff,
+};
+use quorid_storage::{
+    Fault, IntoStorageFault as _, StateReadView, StateTable, StateTableReader, TableWriteBatch,
+};
+
+use super::{redaction, tombstone};
+use crate::{
+    codec::{ProtobufFieldCodec, load, stored_oneof, stored_struct},
+    engine::single_values::{CHANGES_BYTES, CHANGES_FLOOR},
+    field::{inconsistent, invalid_row, missing, object_id},
+    model::object,
+    proto,
+    scan::first_rows,
+    table,
+};
+
+/// Table of the history: records of changes. Key: revision (8 bytes, big-endian). Value:
+/// `ChangeRecord`, for a change of an object or of the directory as a whole.
+pub(crate) const TABLE: StateTable = StateTable {
+    check_whole,
+    ..table(13, "changes", check_row)
+};
+
+/// Index of mentions: for each object, the changes of other objects that concern it, and its own deletion. Key: object
+/// id (16 bytes) and `u64::MAX` minus the revision of the change (8 bytes, big-endian), so that the newest change is
+/// first. Value: empty. The other changes of an object are found by its version, which is the revision of the latest
+/// one.
+pub(crate) const MENTIONS: StateTable = StateTable {
+    check_whole: check_mentions,
+    is_scattered: true,
+    ..table(14, "mentions", check_mention)
+};
+
+fn check_row(_: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<(), Fault> {
+    revision_of(key)?;
+    decode(value)?;
+    Ok(())
+}
+
+/// Checks a row of the index `mentions`, which lists the changes that concern an object: the change exists and concerns
+/// this object. A snapshot loads the changes first.
+fn check_mention(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<(), Fault> {
+    let (id, revision) = mention_of(key)?;
+    let record = find(batch, revision)?;
+    let mentions = record.is_some_and(|record| record.mentions().any(|it| it == id));
+    if !mentions || !value.is_empty() {
+        return invalid_row("a change is listed for an object that it does not concern");
+    }
+    Ok(())
+}
+
+/// Checks the change history: the records' sizes add up to the stored total, no record is older
+/// than the start of the history, and each object's last change has a record unless it is older
+/// than that start.
+fn check_whole(view: &StateReadView) -> Result<(), Fault> {
+    let floor = Revision(view.number(CHANGES_FLOOR)?);
+    let mut bytes = 0;
+    let mut first = None;
+    view.scan(&TABLE, None, |key, record| {
+        let revision = revision_of(key)?;
+        first.get_or_insert(revision);
+        bytes += decode(record)?.bytes();
+        Ok(true)
+    })?;
+    if first.is_some_and(|first| first <= floor) {
+        return inconsistent(format!(
+            "there are changes of revision {floor} or earlier, which should have been deleted"
+        ));
+    }
+    let counted = view.number(CHANGES_BYTES)?;
+    if bytes != counted {
+        return inconsistent(format!(
+            "the changes have {bytes} bytes, but the stored total is {counted}"
+        ));
+    }
+    let mut lacking = None;
+    let mut has_record = |id: ObjectId, revision: Revision| -> Result<bool, Fault> {
+        if revision > floor {
+            let record = find(view, revision)?.and_then(HistoryRecord::into_object);
+            if !record.is_some_and(|record| record.changed(&id)) {
+                lacking = Some(id);
+            }
+        }
+        Ok(lacking.is_none())
+    };
+    view.scan(&object::TABLE, None, |_, object| {
+        let object = object::decode(object)?;
+        has_record(object.id, object.version)
+    })?;
+    tombstone::scan(view, None, |it, _| has_record(it.object.id, it.revision))?;
+    match lacking {
+        Some(id) => inconsistent(format!("the last change of {id} is missing")),
+        None => Ok(()),
+    }
+}
+
+/// Checks that the index `mentions` has one row for each pair of a change and another object that
+/// it concerns. `check_mention` has checked that each row belongs to a change.
+fn check_mentions(view: &StateReadView) -> Result<(), Fault> {
+    let mut mentions = 0;
+    view.scan(&TABLE, None, |_, record| {
+        mentions += decode(record)?.mentions().count() as u64;
+        Ok(true)
+    })?;
+    let rows = view.count(&MENTIONS)?;
+    if mentions != rows {
+        return inconsistent(format!(
+            "changes mention {mentions} objects, but the index of mentions has {rows} rows"
+        ));
+    }
+    Ok(())
+}
+
+pub(crate) fn find(
+    rows: &impl StateTableReader,
+    revision: Revision,
+) -> Result<Option<HistoryRecord>, Fault> {
+    rows.get(&TABLE, &revision.0.to_be_bytes(), decode)
+}
+
+/// The revision of the last change at or before the revision `until`.
+pub(crate) fn last_until(
+    rows: &impl StateTableReader,
+    until: Revision,
+) -> Result<Option<Revision>, Fault> {
+    // Tables are read forwards only, so a binary search finds the last row.
+    let (mut last, mut upper) = (0, until.0);
+    while last < upper {
+        let after = last + (upper - last) / 2;
+        let key = |key: &[u8], _: &[u8]| revision_of(key);
+        match first_rows(rows, &TABLE, Some(&after.to_be_bytes()), 1, key)?.pop() {
+            Some(Revision(found)) if found <= upper => last = found,
+            Some(_) | None => upper = after,
+        }
+    }
+    Ok((last > 0).then_some(Revision(last)))
+}
+
+/// The revision of the last change in `own`, if `other` has a history of that revision without this change.
+pub(crate) fn last_missing_in(
+    own: &StateReadView,
+    other: &StateReadView,
+) -> Result<Option<Revision>, Fault> {
+    let applied = |view: &StateReadView| Ok::<_, Fault>(view.applied()?.map_or(0, |at| at.index));
+    let last = last_until(own, Revision(applied(own)?))?.map_or(0, |it| it.0);
+    if last <= other.number(CHANGES_FLOOR)? || last > applied(other)? {
+        return Ok(None);
+    }
+    // A purge removes names and values from a record, but keeps its time and its object.
+    let identity = |view| {
+        let record = find(view, Revision(last))?;
+        Ok::<_, Fault>(record.map(|it| (it.stamp().time, it.object().map(|object| object.id))))
+    };
+    Ok((identity(own)? != identity(other)?).then_some(Revision(last)))
+}
+
+/// Calls `row` for each record of a change after the revision `after`, in the order of revisions,
+/// until `row` returns false.
+pub(crate) fn scan(
+    rows: &impl StateTableReader,
+    after: Revision,
+    mut row: impl FnMut(Revision, HistoryRecord) -> Result<bool, Fault>,
+) -> Result<(), Fault> {
+    rows.scan(&TABLE, Some(&after.0.to_be_bytes()), |key, record| {
+        row(revision_of(key)?, redaction::shown(rows, decode(record)?)?)
+    })
+}
+
+/// Revisions of changes of other objects that concern this object, such as a change of a group that
+/// has it as a member. The newest revision is first. Begins before the revision `before`, and
+/// returns at most `limit`.
+pub(crate) fn mentions(
+    rows: &impl StateTableReader,
+    id: &ObjectId,
+    before: Option<Revision>,
+    limit: usize,
+) -> Result<Vec<Revision>, Fault> {
+    let mut revisions = Vec::new();
+    let after = match before {
+        Some(before) => mention_key(id, before),
+        None => id.as_bytes().to_vec(),
+    };
+    rows.scan(&MENTIONS, Some(&after), |key, _| {
+        let (of, revision) = mention_of(key)?;
+        let more = of == *id && revisions.len() < limit;
+        if more {
+            revisions.push(revision);
+        }
+        Ok(more)
+    })?;
+    Ok(revisions)
+}
+
+/// The oldest records of changes in the history, at most `limit`.
+pub(crate) fn oldest(
+    rows: &impl StateTableReader,
+    limit: usize,
+) -> Result<VecDeque<HistoryRecordSummary>, Fault> {
+    let summary = |key: &[u8], record: &[u8]| Ok(kept(revision_of(key)?, &decode(record)?));
+    Ok(first_rows(rows, &TABLE, Some(&0_u64.to_be_bytes()), limit, summary)?.into())
+}
+
+/// The revision, time and size of a change. They determine when the record of the change is deleted
+/// from the history.
+pub(crate) fn kept(revision: Revision, record: &HistoryRecord) -> HistoryRecordSummary {
+    HistoryRecordSummary {
+        revision,
+        time: record.stamp().time,
+        bytes: record.bytes(),
+    }
+}
+
+pub(crate) fn put(
+    batch: &mut TableWriteBatch<'_>,
+    revision: Revision,
+    record: &HistoryRecord,
+) -> Result<(), Fault> {
+    for id in record.mentions() {
+        batch.insert(&MENTIONS, &mention_key(&id, revision), &[])?;
+    }
+    batch.insert(&TABLE, &revision.0.to_be_bytes(), &encode(record))
+}
+
+/// Deletes the record of a change from the history. Returns its size in bytes.
+pub(crate) fn remove(batch: &mut TableWriteBatch<'_>, revision: Revision) -> Result<u64, Fault> {
+    let record = find(batch, revision)?.ok_or_else(|| missing("change"))?;
+    for id in record.mentions() {
+        batch.remove(&MENTIONS, &mention_key(&id, revision))?;
+    }
+    batch.remove(&TABLE, &revision.0.to_be_bytes())?;
+    Ok(record.bytes())
+}
+
+/// Removes all names and values of an object from the record of a change. Returns by how many bytes
+/// the record shrinks.
+pub(crate) fn redact(batch: &mut TableWriteBatch<'_>, revision: Revision) -> Result<u64, Fault> {
+    let record = find(batch, revision)?.and_then(HistoryRecord::into_object);
+    let record = record.ok_or_else(|| missing("change of an object"))?;
+    let redacted = HistoryRecord::Object(record.redacted());
+    batch.insert(&TABLE, &revision.0.to_be_bytes(), &encode(&redacted))?;
+    Ok(record.bytes().saturating_sub(redacted.bytes()))
+}
+
+pub(crate) fn revision_of(key: &[u8]) -> Result<Revision, Fault> {
+    let key = key.try_into().map(u64::from_be_bytes);
+    key.map(Revision).or_fault("reading a stored revision")
+}
+
+fn mention_key(id: &ObjectId, revision: Revision) -> Vec<u8> {
+    let down = u64::MAX - revision.0;
+    [id.as_bytes().as_slice(), &down.to_be_bytes()].concat()
+}
+
+fn mention_of(key: &[u8]) -> Result<(ObjectId, Revision), Fault> {
+    let (id, down) = key.split_at_checked(16).unwrap_or_default();
+    let Revision(down) = revision_of(down)?;
+    Ok((object_id(id)?, Revision(u64::MAX - down)))
+}
+
+pub(crate) fn encode(recorded: &HistoryRecord) -> Vec<u8> {
+    match recorded {
+        HistoryRecord::Object(record) => message(record),
+        HistoryRecord::Directory(record) => proto::ChangeRecord {
+            stamp: record.stamp.store(),
+            directory: record.change.store(),
+            ..proto::ChangeRecord::default()
+        },
+    }
+    .encode_to_vec()
+}
+
+fn message(record: &ChangeRecord) -> proto::ChangeRecord {
+    let origin = record.origin.as_deref();
+    let attributes = record.attributes.iter();
+    let attributes = attributes.map(|(number, change)| proto::ValuesChange {
+        number: number.0,
+        before: change.before.store(),
+        after: change.after.store(),
+    });
+    proto::ChangeRecord {
+        stamp: record.stamp.store(),
+        done: record.done.store(),
+        id: record.id.store(),
+        kind: record.kind.store(),
+        name: record.name.store(),
+        previous: record.previous.store(),
+        attributes: attributes.collect(),
+        password: record.password.store(),
+        members: record.members.store(),
+        ends: record.ends.store(),
+        reason: record.reason.store(),
+        groups: record.groups.store(),
+        closed_apps: record.closed_apps.store(),
+        created: origin.map(|origin| origin.created.store()),
+        changed: origin.map(|origin| origin.changed.store()),
+        reverts: record.reverts.store(),
+        was_vouched: record.was_vouched,
+        directory: None,
+        tokens: record.tokens.store(),
+    }
+}
+
+pub(crate) fn decode(bytes: &[u8]) -> Result<HistoryRecord, Fault> {
+    let message = proto::ChangeRecord::decode(bytes).or_fault("reading a stored change")?;
+    let stamp = load(message.stamp)?;
+    if let Some(change) = message.directory {
+        let change = load(change)?;
+        let record = DirectoryWideHistoryRecord { stamp, change };
+        return Ok(HistoryRecord::Directory(record));
+    }
+    let mut attributes = BTreeMap::new();
+    for it in message.attributes {
+        let (before, after) = (load(it.before)?, load(it.after)?);
+        let change = AttributeValuesChange { before, after };
+        attributes.insert(AttributeNumber(it.number), change);
+    }
+    Ok(HistoryRecord::Object(ChangeRecord {
+        stamp,
+        done: load(message.done)?,
+        id: load(message.id)?,
+        kind: load(message.kind)?,
+        name: message.name,
+        previous: load(message.previous)?,
+        attributes,
+        password: load(message.password)?,
+        members: load(message.members)?,
+        ends: load(message.ends)?,
+        reason: message.reason,
+        groups: load(message.groups)?,
+        closed_apps: load(message.closed_apps)?,
+        tokens: load(message.tokens)?,
+        origin: match (message.created, message.changed) {
+            (None, None) => None,
+            (created, changed) => Some(Box::new(ObjectStamps {
+                created: load(created)?,
+                changed: load(changed)?,
+            })),
+        },
+        reverts: load(message.reverts)?,
+        was_vouched: message.was_vouched,
+    }))
+}
+
+stored_oneof! {
+    DirectoryWideChange as directory_change::Change in DirectoryChange.change, required as "change.directory" {
+        Settings(records) => Settings(proto::SettingRecords { records }),
+        AttributeDefined(attribute) => AttributeDefined(attribute),
+        LevelRaised { before, after } => LevelRaised(proto::LevelRecord { before, after }),
+        NameFreed { owner } => NameFreed(owner),
+        Revoked(revocation) => Revoked(revocation),
+        SsoConfigured { issuer, keys, settings } => SsoConfigured(proto::SsoRecord { issuer, keys, settings }),
+    }
+}
+
+stored_struct! { SettingDiff as SettingRecord { setting, before, after } }
+
+stored_struct! { GroupMemberChange as MemberChange { kind, member, added } }
+
+stored_struct! { GroupWithChangedMembers as GroupLeft { group, previous, joined_by_rule } }
+
+stored_struct! { ClosedApp as ClosedApp { app, previous, before } }
+
+impl ProtobufFieldCodec<Option<proto::PasswordRecord>> for PasswordEffect {
+    fn store(&self) -> Option<proto::PasswordRecord> {
+        use proto::password_record::Password as Stored;
+        let password = Some(match self {
+            Self::Kept => return None,
+            Self::Set { before } => Stored::Set(before.store()),
+            Self::Removed { before } => Stored::Removed(before.store()),
+        });
+        Some(proto::PasswordRecord { password })
+    }
+
+    fn load(message: Option<proto::PasswordRecord>) -> Result<Self, Fault> {
+        use proto::password_record::Password as Stored;
+        Ok(match message.and_then(|message| message.password) {
+            None => Self::Kept,
+            Some(Stored::Set(it)) => Self::Set { before: load(it)? },
+            Some(Stored::Removed(it)) => Self::Removed { before: load(it)? },
+        })
+    }
+}

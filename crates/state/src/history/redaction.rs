@@ -1,0 +1,45 @@
+//! Purged objects whose history records are not all rewritten yet. Readers get these records in redacted form.
+
+use quorid_directory::{HistoryRecord, ObjectId, Revision};
+use quorid_storage::{Fault, StateTable, StateTableReader, TableWriteBatch};
+
+use super::change::revision_of;
+use crate::{
+    field::{invalid_row, object_id},
+    model::object,
+    scan::first_rows,
+    table,
+};
+
+/// Deferred redactions. Key: object id (16 bytes). Value: revision at which the redaction continues (8 bytes,
+/// big-endian).
+pub(crate) const TABLE: StateTable = table(22, "redactions", check_row);
+
+fn check_row(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<(), Fault> {
+    revision_of(value)?;
+    if object::is_there(batch, &object_id(key)?)? {
+        invalid_row("the history of an existing object is being redacted")
+    } else {
+        Ok(())
+    }
+}
+
+/// The deferred redaction with the lowest object id. Usually there is none.
+pub(crate) fn first(rows: &impl StateTableReader) -> Result<Option<(ObjectId, Revision)>, Fault> {
+    let row = |key: &[u8], value: &[u8]| Ok((object_id(key)?, revision_of(value)?));
+    Ok(first_rows(rows, &TABLE, None, 1, row)?.pop())
+}
+
+/// A stored history record as readers get it.
+pub(crate) fn shown(
+    rows: &impl StateTableReader,
+    stored: HistoryRecord,
+) -> Result<HistoryRecord, Fault> {
+    let Some(record) = stored.object() else {
+        return Ok(stored);
+    };
+    let redact = |_: &[u8]| Ok(HistoryRecord::Object(record.redacted()));
+    Ok(rows
+        .get(&TABLE, record.id.as_bytes(), redact)?
+        .unwrap_or(stored))
+}

@@ -1,0 +1,157 @@
+//! Tables of tombstones, which keep deleted accounts and groups until they expire, and of the memberships that ended
+//! with the deletion.
+
+use prost::Message as _;
+use quorid_directory::{GroupMembership, ObjectId, Schema, Tombstone};
+use quorid_storage::{
+    Fault, IntoStorageFault as _, StateReadView, StateTable, StateTableReader, TableKeyValueTypes,
+    TableWriteBatch,
+};
+
+use crate::{
+    codec::{ProtobufFieldCodec, encode_as, load, stored_struct},
+    field::{invalid_row, missing, object_id},
+    groups::member,
+    model::{object, schema, unique},
+    proto,
+    scan::rows_with_prefix,
+    table,
+};
+
+/// Tombstones of deleted accounts and groups. Key: id of a deleted object (16 bytes). Value:
+/// `Tombstone`.
+pub(crate) const TABLE: StateTable = StateTable {
+    shape: TableKeyValueTypes::IdToBytes,
+    ..table(9, "tombstones", check_row)
+};
+
+/// Group memberships that ended because an object was deleted. Key: id of the deleted object (16 bytes) and the key of
+/// a membership in the table `members`, in which the object was the member or the group. Value: empty.
+pub(crate) const FORMER: StateTable = table(10, "former", check_former);
+
+/// Checks a tombstone: no existing object has its id, and the index of unique values still maps the
+/// deleted object's values to this id. A snapshot loads objects and unique values first.
+fn check_row(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<(), Fault> {
+    let tombstone = decode(value)?;
+    let object = &tombstone.object;
+    let wrong = |why: &str| invalid_row(format!("{} {why}", object.id));
+    if object.id.as_bytes().as_slice() != key {
+        return wrong("is deleted, and stored under the id of another object");
+    }
+    if object::find(batch, &object.id)?.is_some() {
+        return wrong("exists, but is also stored as deleted");
+    }
+    if object.password_version.is_some() != tombstone.verifier.is_some() {
+        return wrong("is deleted, and has a password or a verifier but not both");
+    }
+    let schema = schema::of(batch, object)?;
+    if let Some((attribute, violation)) = object.violation(&schema) {
+        return wrong(&format!(
+            "is deleted: {}: {violation}",
+            schema.name(attribute)
+        ));
+    }
+    for (key, _) in object.unique_keys(&schema) {
+        if unique::find(batch, &key)? != Some(object.id) {
+            return wrong("is deleted, and one of its unique values does not lead to it");
+        }
+    }
+    Ok(())
+}
+
+/// Checks that a stored former membership belongs to a deleted object. A snapshot loads the tombstones first.
+fn check_former(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<(), Fault> {
+    let (gone, membership) = former_of(key)?;
+    let is_of_it = [membership.group, membership.member].contains(&gone);
+    if !is_of_it || find(batch, &gone)?.is_none() || !value.is_empty() {
+        let why = "a former membership belongs to no deleted object";
+        return invalid_row(why);
+    }
+    Ok(())
+}
+
+pub(crate) fn find(
+    rows: &impl StateTableReader,
+    id: &ObjectId,
+) -> Result<Option<Tombstone>, Fault> {
+    rows.get(&TABLE, id.as_bytes(), decode)
+}
+
+pub(crate) fn put(batch: &mut TableWriteBatch<'_>, tombstone: &Tombstone) -> Result<(), Fault> {
+    batch.insert(&TABLE, tombstone.object.id.as_bytes(), &encode(tombstone))
+}
+
+pub(crate) fn remove(batch: &mut TableWriteBatch<'_>, id: &ObjectId) -> Result<Tombstone, Fault> {
+    let tombstone = find(batch, id)?.ok_or_else(|| missing("tombstone"))?;
+    batch.remove(&TABLE, id.as_bytes())?;
+    Ok(tombstone)
+}
+
+/// Number of unique values of all deleted objects. POSIX numbers that the directory assigned are
+/// not counted, because they stay assigned for ever.
+pub(crate) fn count_unique(view: &StateReadView, schema: &Schema) -> Result<u64, Fault> {
+    let mut count = 0;
+    view.scan(&TABLE, None, |_, value| {
+        let tombstone = decode(value)?;
+        let keys = tombstone.object.unique_keys(schema);
+        count += keys.filter(|(key, _)| !key.is_never_reused(schema)).count() as u64;
+        Ok(true)
+    })?;
+    Ok(count)
+}
+
+/// Calls `row` for each tombstone after the id `after`, with its stored size in bytes, in the order
+/// of ids, until `row` returns false.
+pub(crate) fn scan(
+    rows: &impl StateTableReader,
+    after: Option<&ObjectId>,
+    mut row: impl FnMut(Tombstone, usize) -> Result<bool, Fault>,
+) -> Result<(), Fault> {
+    let after = after.map(|id| id.as_bytes().as_slice());
+    rows.scan(&TABLE, after, |_, value| row(decode(value)?, value.len()))
+}
+
+/// The group memberships that ended when this object was deleted, in the order of their keys.
+pub(crate) fn former(
+    rows: &impl StateTableReader,
+    gone: &ObjectId,
+) -> Result<Vec<GroupMembership>, Fault> {
+    rows_with_prefix(rows, &FORMER, gone.as_bytes(), |key, _| {
+        Ok(former_of(key)?.1)
+    })
+}
+
+pub(crate) fn put_former(
+    batch: &mut TableWriteBatch<'_>,
+    gone: &ObjectId,
+    membership: &GroupMembership,
+) -> Result<(), Fault> {
+    batch.insert(&FORMER, &former_key(gone, membership), &[])
+}
+
+pub(crate) fn remove_former(
+    batch: &mut TableWriteBatch<'_>,
+    gone: &ObjectId,
+    membership: &GroupMembership,
+) -> Result<(), Fault> {
+    batch.remove(&FORMER, &former_key(gone, membership))
+}
+
+fn former_key(gone: &ObjectId, membership: &GroupMembership) -> Vec<u8> {
+    [gone.as_bytes().as_slice(), &member::row_key(membership)].concat()
+}
+
+fn former_of(key: &[u8]) -> Result<(ObjectId, GroupMembership), Fault> {
+    let (gone, membership) = key.split_at_checked(16).unwrap_or_default();
+    Ok((object_id(gone)?, member::membership(membership)?))
+}
+
+pub(crate) fn encode(tombstone: &Tombstone) -> Vec<u8> {
+    encode_as::<proto::Tombstone>(tombstone)
+}
+
+fn decode(bytes: &[u8]) -> Result<Tombstone, Fault> {
+    load(proto::Tombstone::decode(bytes).or_fault("reading a stored tombstone")?)
+}
+
+stored_struct! { Tombstone as Tombstone { object, verifier, deleted, revision, until as until_ms } }

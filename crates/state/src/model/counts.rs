@@ -1,0 +1,52 @@
+//! The numbers of accounts and of groups, which share a table.
+//!
+//! The number of groups is stored from feature level 14. Below it, an earlier version may have changed the state.
+
+use quorid_directory::{FeatureLevel, GROUP_NAME};
+use quorid_storage::{Fault, StateReadView, StateTableReader, TableWriteBatch};
+
+use super::{object, unique};
+use crate::{engine::single_values, field::inconsistent};
+
+/// Name of the single value: the number of groups plus 1, or 0 if it is not stored. The digest covers the groups themselves.
+const GROUPS: &str = "groups";
+
+pub(crate) fn accounts_and_groups(rows: &impl StateTableReader) -> Result<(u64, u64), Fault> {
+    let groups = stored(rows)?.map_or_else(|| count_groups(rows), Ok)?;
+    Ok((rows.count(&object::TABLE)?.saturating_sub(groups), groups))
+}
+
+/// Stores the number of groups after a batch that has added so many, or has raised the feature level.
+pub(crate) fn update(batch: &mut TableWriteBatch<'_>, added: i64) -> Result<(), Fault> {
+    let groups = match stored(batch)? {
+        Some(before) => before.saturating_add_signed(added),
+        None => count_groups(batch)?,
+    };
+    batch.set_value(GROUPS, &(groups + 1).to_be_bytes())
+}
+
+pub(crate) fn check(view: &StateReadView) -> Result<(), Fault> {
+    let groups = count_groups(view)?;
+    match stored(view)? {
+        Some(stored) if stored != groups => inconsistent(format!(
+            "there are {groups} groups, but {stored} are counted"
+        )),
+        Some(_) | None => Ok(()),
+    }
+}
+
+fn stored(rows: &impl StateTableReader) -> Result<Option<u64>, Fault> {
+    if single_values::level(rows)? < FeatureLevel::BOUNDED_WORK {
+        return Ok(None);
+    }
+    Ok(rows.number(GROUPS)?.checked_sub(1))
+}
+
+fn count_groups(rows: &impl StateTableReader) -> Result<u64, Fault> {
+    let mut groups = 0;
+    unique::scan(rows, GROUP_NAME, None, |id| {
+        groups += u64::from(object::is_there(rows, &id)?);
+        Ok(true)
+    })?;
+    Ok(groups)
+}

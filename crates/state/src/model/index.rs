@@ -1,0 +1,173 @@
+//! Index of objects by the values of their indexed attributes. The index can be computed from the
+//! objects, so the rules in `quorid_directory` do not use it. Storing or removing an object updates
+//! it.
+
+use std::collections::BTreeSet;
+
+use quorid_directory::{AttributeNumber, DirectoryObject, ObjectId, Schema, SearchKey};
+use quorid_storage::{Fault, StateReadView, StateTable, StateTableReader, TableWriteBatch};
+
+use super::{object, schema};
+use crate::{
+    field::{inconsistent, object_id},
+    scan::rows_with_prefix,
+    table,
+};
+
+/// Index of objects by attribute values. Key: number of the attribute (4 bytes, big-endian), length
+/// of the value's key (2 bytes, big-endian), that key, and the object id (16 bytes). Value: empty.
+pub(crate) const TABLE: StateTable = StateTable {
+    check_whole,
+    is_scattered: true,
+    ..table(5, "index", check_row)
+};
+
+/// Checks a row of the index of attribute values: its object has this value. A snapshot loads the
+/// objects first.
+fn check_row(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<(), Fault> {
+    let wrong = || {
+        let why = "an index row does not match its object";
+        Fault::new("storing a received snapshot", why)
+    };
+    let (_, id) = key.split_last_chunk::<16>().ok_or_else(wrong)?;
+    let object = object::find(batch, &ObjectId::from_bytes(*id))?.ok_or_else(wrong)?;
+    let schema = schema::of(batch, &object)?;
+    let keys = object.index_keys(&schema);
+    let fits = keys.iter().any(|it| row_key(it, object.id) == key);
+    (fits && value.is_empty()).then_some(()).ok_or_else(wrong)
+}
+
+/// Checks that every indexed attribute value of every object has a row in the index. `check_row` has checked that every
+/// row belongs to a value.
+fn check_whole(view: &StateReadView) -> Result<(), Fault> {
+    let schema = schema::read(view)?;
+    let mut expected = 0;
+    view.scan(&object::TABLE, None, |_, object| {
+        expected += object::decode(object)?.index_keys(&schema).len() as u64;
+        Ok(true)
+    })?;
+    let rows = view.count(&TABLE)?;
+    if rows != expected {
+        let why = format!("objects have {expected} indexed values, but the index has {rows} rows");
+        return inconsistent(why);
+    }
+    Ok(())
+}
+
+/// Replaces the rows of an object in the index of attribute values. `after` is the changed object, or `None` if the
+/// object is removed.
+pub(crate) fn keep(
+    batch: &mut TableWriteBatch<'_>,
+    schema: &Schema,
+    id: &ObjectId,
+    before: Option<&DirectoryObject>,
+    after: Option<&DirectoryObject>,
+) -> Result<(), Fault> {
+    let keys = |object: Option<&DirectoryObject>| -> BTreeSet<SearchKey> {
+        object.map(|it| it.index_keys(schema)).unwrap_or_default()
+    };
+    let before = keys(before);
+    let after = keys(after);
+    for key in before.difference(&after) {
+        batch.remove(&TABLE, &row_key(key, *id))?;
+    }
+    for key in after.difference(&before) {
+        batch.insert(&TABLE, &row_key(key, *id), &[])?;
+    }
+    Ok(())
+}
+
+/// All objects that have this attribute value, in the order of their ids.
+pub(crate) fn all(rows: &impl StateTableReader, key: &SearchKey) -> Result<Vec<ObjectId>, Fault> {
+    let prefix = prefix(key);
+    rows_with_prefix(rows, &TABLE, &prefix, |key, _| {
+        object_id(&key[prefix.len()..])
+    })
+}
+
+/// All objects that have a value of this attribute, in the order of their ids. `None` if the attribute has more than
+/// `rows_max` values.
+pub(crate) fn all_with(
+    rows: &impl StateTableReader,
+    attribute: AttributeNumber,
+    rows_max: usize,
+) -> Result<Option<Vec<ObjectId>>, Fault> {
+    let prefix = attribute.0.to_be_bytes();
+    let (mut ids, mut has_more) = (Vec::new(), false);
+    rows.scan(&TABLE, Some(&prefix), |key, _| {
+        let id = key
+            .strip_prefix(&prefix)
+            .and_then(|rest| rest.last_chunk::<16>());
+        let Some(id) = id else {
+            return Ok(false);
+        };
+        has_more = ids.len() == rows_max;
+        if !has_more {
+            ids.push(ObjectId::from_bytes(*id));
+        }
+        Ok(!has_more)
+    })?;
+    ids.sort_unstable();
+    ids.dedup();
+    Ok((!has_more).then_some(ids))
+}
+
+/// The objects that have a value whose key begins with `begins`, at most `limit`. Those with shorter values are first,
+/// and an object occurs once for each such value.
+pub(crate) fn holders_with_prefix(
+    rows: &impl StateTableReader,
+    begins: &SearchKey,
+    limit: usize,
+) -> Result<Vec<ObjectId>, Fault> {
+    let attribute = begins.attribute.0.to_be_bytes();
+    let mut holders = Vec::new();
+    // The rows are sorted by the length of the value first, so each length that occurs has a range of its own.
+    let mut next_length = u16::try_from(begins.key.len()).ok();
+    while let Some(length) = next_length.take() {
+        let range = [&attribute[..], &length.to_be_bytes(), &begins.key].concat();
+        rows.scan(&TABLE, Some(&range), |key, _| {
+            if holders.len() == limit {
+                return Ok(false);
+            }
+            if key.starts_with(&range) {
+                holders.extend(key.last_chunk().copied().map(ObjectId::from_bytes));
+                return Ok(true);
+            }
+            let found = key.strip_prefix(&attribute).and_then(<[u8]>::first_chunk);
+            next_length =
+                found.and_then(|it| Some(u16::from_be_bytes(*it).max(length.checked_add(1)?)));
+            Ok(false)
+        })?;
+    }
+    Ok(holders)
+}
+
+/// Calls `holder` for each object that has this attribute value, in the order of ids, until
+/// `holder` returns false. Begins after the id `after`.
+pub(crate) fn scan(
+    rows: &impl StateTableReader,
+    key: &SearchKey,
+    after: Option<ObjectId>,
+    mut holder: impl FnMut(ObjectId) -> Result<bool, Fault>,
+) -> Result<(), Fault> {
+    let prefix = prefix(key);
+    let after = after.map_or_else(|| prefix.clone(), |id| row_key(key, id));
+    rows.scan(&TABLE, Some(&after), |key, _| {
+        match key.strip_prefix(prefix.as_slice()) {
+            Some(id) => holder(object_id(id)?),
+            None => Ok(false),
+        }
+    })
+}
+
+fn row_key(key: &SearchKey, id: ObjectId) -> Vec<u8> {
+    [prefix(key).as_slice(), id.as_bytes()].concat()
+}
+
+/// First part of the keys of all index rows for an attribute value. The length in it separates the
+/// rows of this value from those of longer values that begin with the same bytes.
+fn prefix(key: &SearchKey) -> Vec<u8> {
+    let length = u16::try_from(key.key.len()).expect("indexed values have 1,024 bytes at most");
+    let attribute = key.attribute.0.to_be_bytes();
+    [&attribute[..], &length.to_be_bytes(), &key.key].concat()
+}

@@ -1,0 +1,344 @@
+//! Table of objects (accounts and groups) by their ids. Object ids are UUIDs of version 7, which
+//! begin with a time, so new objects are added at the end of the table.
+
+use std::{borrow::Cow, collections::BTreeMap};
+
+use prost::{
+    DecodeError, Message as _,
+    encoding::{DecodeContext, decode_key, skip_field},
+};
+use quorid_directory::{
+    AttributeLabel, AttributeNumber, AttributeValue, ChangeAuthor, ChangeMetadata, DirectoryObject,
+    ObjectId, ObjectSelector, Schema,
+};
+use quorid_storage::{
+    Fault, IntoStorageFault as _, StateTable, StateTableReader, TableKeyValueTypes, TableWriteBatch,
+};
+
+use super::{index, schema, search_source::SearchCandidateSource};
+use crate::{
+    codec::{ProtobufFieldCodec, encode_as, load, stored, stored_oneof, stored_struct},
+    field::{invalid_row, missing},
+    proto, table,
+};
+
+/// Table of objects (accounts and groups). Key: object id (16 bytes, a UUID, big-endian). Value:
+/// `Object`.
+pub(crate) const TABLE: StateTable = StateTable {
+    shape: TableKeyValueTypes::IdToBytes,
+    ..table(3, "objects", check_row)
+};
+
+fn check_row(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<(), Fault> {
+    let object = decode(value)?;
+    if object.id.as_bytes().as_slice() != key {
+        return invalid_row("an object is stored under the id of another one");
+    }
+    let schema = schema::of(batch, &object)?;
+    match object.violation(&schema) {
+        Some((attribute, violation)) => {
+            let attribute = schema.name(attribute);
+            let why = format!("{attribute} of {}: {violation}", object.id);
+            invalid_row(why)
+        }
+        None => Ok(()),
+    }
+}
+
+pub(crate) fn find(
+    rows: &impl StateTableReader,
+    id: &ObjectId,
+) -> Result<Option<DirectoryObject>, Fault> {
+    rows.get(&TABLE, id.as_bytes(), decode)
+}
+
+/// Up to `limit` objects that follow the id.
+pub(crate) fn after(
+    rows: &impl StateTableReader,
+    id: &ObjectId,
+    limit: usize,
+) -> Result<Vec<DirectoryObject>, Fault> {
+    crate::scan::first_rows(rows, &TABLE, Some(id.as_bytes()), limit, |_, value| {
+        decode(value)
+    })
+}
+
+pub(crate) fn is_there(rows: &impl StateTableReader, id: &ObjectId) -> Result<bool, Fault> {
+    let found = rows.get(&TABLE, id.as_bytes(), |_| Ok(()))?;
+    Ok(found.is_some())
+}
+
+/// The texts of some attributes of an object; `None` if there is no such object. Decodes only the attributes, because the
+/// groups of an account are read in this way, and an account may be in a thousand groups.
+pub(crate) fn texts_of<const N: usize>(
+    rows: &impl StateTableReader,
+    id: &ObjectId,
+    attributes: [AttributeNumber; N],
+) -> Result<Option<[Vec<String>; N]>, Fault> {
+    rows.get(&TABLE, id.as_bytes(), |bytes| {
+        let read = proto::ObjectAttributes::decode(bytes).or_fault("reading a stored object")?;
+        let mut texts = [const { Vec::new() }; N];
+        for stored in read.attributes {
+            let Some(at) = attributes.iter().position(|it| it.0 == stored.number) else {
+                continue;
+            };
+            for value in stored.values {
+                let AttributeValue::Text(text) = load(value)? else {
+                    return Err(missing("text of an attribute"));
+                };
+                texts[at].push(text);
+            }
+        }
+        Ok(texts)
+    })
+}
+
+/// The text of a required attribute of an object; `None` if there is no such object.
+pub(crate) fn text_of(
+    rows: &impl StateTableReader,
+    id: &ObjectId,
+    attribute: AttributeNumber,
+) -> Result<Option<String>, Fault> {
+    let texts = texts_of(rows, id, [attribute])?;
+    texts
+        .map(|[mut texts]| texts.pop().ok_or_else(|| missing("name of an object")))
+        .transpose()
+}
+
+/// Stores an account or group, and updates its rows in the index of attribute values. Returns whether it is new.
+pub(crate) fn put(
+    batch: &mut TableWriteBatch<'_>,
+    schema: &Schema,
+    object: &DirectoryObject,
+) -> Result<bool, Fault> {
+    let encoded = encode(object);
+    let replaced = batch.replace(&TABLE, object.id.as_bytes(), &encoded)?;
+    // A change of members gives a group only a new version.
+    if replaced
+        .as_deref()
+        .is_some_and(|replaced| from_attributes(replaced) == from_attributes(&encoded))
+    {
+        return Ok(false);
+    }
+    let before = replaced.as_deref().map(decode).transpose()?;
+    index::keep(batch, schema, &object.id, before.as_ref(), Some(object))?;
+    Ok(before.is_none())
+}
+
+/// Removes an account or group, and its rows in the index of attribute values. Returns the object.
+pub(crate) fn remove(
+    batch: &mut TableWriteBatch<'_>,
+    schema: &Schema,
+    id: &ObjectId,
+) -> Result<Option<DirectoryObject>, Fault> {
+    let before = find(batch, id)?;
+    index::keep(batch, schema, id, before.as_ref(), None)?;
+    batch.remove(&TABLE, id.as_bytes())?;
+    Ok(before)
+}
+
+/// Limits for one page of a search for accounts or groups.
+#[derive(Debug, Clone, Copy)]
+pub struct SearchPageLimits {
+    /// Maximum number of objects in one page of a search result.
+    pub objects: usize,
+    /// Maximum size of the objects in one page of a search result, as they are stored, in bytes. A
+    /// page has at least one object, even if that object is larger.
+    pub bytes: usize,
+    /// Maximum number of objects that a search may read for one page.
+    pub objects_read: usize,
+    /// Maximum size of the objects that a search may read for one page, in bytes. The search reads at least one object.
+    pub bytes_read: usize,
+}
+
+impl SearchPageLimits {
+    /// Search limits that are so high that one page has all objects.
+    pub const ALL: Self = Self {
+        objects: usize::MAX,
+        bytes: usize::MAX,
+        objects_read: usize::MAX,
+        bytes_read: usize::MAX,
+    };
+}
+
+/// One page of the objects of `source` for which `fits` returns true, in the order of their ids, after the id `after`.
+/// Also returns the id after which the next page begins, if there may be more objects.
+pub(crate) fn list(
+    rows: &impl StateTableReader,
+    source: &SearchCandidateSource,
+    after: Option<ObjectId>,
+    stretch: SearchPageLimits,
+    mut fits: impl FnMut(&DirectoryObject) -> Result<bool, Fault>,
+) -> Result<(Vec<DirectoryObject>, Option<ObjectId>), Fault> {
+    let mut page = SearchPageBuilder::new(after, stretch);
+    let read = |value: &[u8]| Ok((decode(value)?, value.len()));
+    match source {
+        SearchCandidateSource::All => {
+            let after = after.as_ref().map(|id| id.as_bytes().as_slice());
+            rows.scan(&TABLE, after, |_, value| {
+                Ok(!page.is_full() && page.take(decode(value)?, value.len(), &mut fits)?)
+            })?;
+        }
+        SearchCandidateSource::Indexed(key) => index::scan(rows, key, after, |id| {
+            if page.is_full() {
+                return Ok(false);
+            }
+            match rows.get(&TABLE, id.as_bytes(), read)? {
+                Some((object, bytes)) => page.take(object, bytes, &mut fits),
+                None => Err(Fault::new("reading the index", "an object is missing")),
+            }
+        })?,
+        SearchCandidateSource::Ids(ids) => {
+            let begin = after.map_or(0, |after| ids.partition_point(|id| *id <= after));
+            for id in &ids[begin..] {
+                if page.is_full() {
+                    break;
+                }
+                if let Some((object, bytes)) = rows.get(&TABLE, id.as_bytes(), read)?
+                    && !page.take(object, bytes, &mut fits)?
+                {
+                    break;
+                }
+            }
+        }
+    }
+    Ok(page.whole())
+}
+
+/// A page of a search result that is being filled.
+struct SearchPageBuilder {
+    stretch: SearchPageLimits,
+    objects: Vec<DirectoryObject>,
+    bytes: usize,
+    looked_at: usize,
+    bytes_looked_at: usize,
+    last: Option<ObjectId>,
+    more: bool,
+}
+
+impl SearchPageBuilder {
+    fn new(after: Option<ObjectId>, stretch: SearchPageLimits) -> Self {
+        Self {
+            stretch,
+            objects: Vec::new(),
+            bytes: 0,
+            looked_at: 0,
+            bytes_looked_at: 0,
+            last: after,
+            more: false,
+        }
+    }
+
+    /// Returns true if the page of a search result has reached a limit. Call it only when there is another object to
+    /// read, because then the result has another page.
+    fn is_full(&mut self) -> bool {
+        self.more = self.looked_at == self.stretch.objects_read
+            || self.bytes_looked_at >= self.stretch.bytes_read
+            || self.objects.len() == self.stretch.objects;
+        self.more
+    }
+
+    /// Adds an object to the page of a search result if `fits` returns true for the object. Returns true if the page
+    /// has room for another one.
+    fn take(
+        &mut self,
+        object: DirectoryObject,
+        bytes: usize,
+        fits: &mut impl FnMut(&DirectoryObject) -> Result<bool, Fault>,
+    ) -> Result<bool, Fault> {
+        let id = object.id;
+        if fits(&object)? {
+            self.bytes += bytes;
+            self.more = self.bytes > self.stretch.bytes && !self.objects.is_empty();
+            if self.more {
+                return Ok(false);
+            }
+            self.objects.push(object);
+        }
+        self.looked_at += 1;
+        self.bytes_looked_at += bytes;
+        self.last = Some(id);
+        Ok(true)
+    }
+
+    fn whole(self) -> (Vec<DirectoryObject>, Option<ObjectId>) {
+        (self.objects, self.last.filter(|_| self.more))
+    }
+}
+
+pub(crate) fn encode(object: &DirectoryObject) -> Vec<u8> {
+    encode_as::<proto::Object>(object)
+}
+
+/// The end of an encoded object, from its attributes on.
+fn from_attributes(mut encoded: &[u8]) -> Result<&[u8], DecodeError> {
+    const ATTRIBUTES_FIELD: u32 = 7;
+    while !encoded.is_empty() {
+        let mut rest = encoded;
+        let (field, wire_type) = decode_key(&mut rest)?;
+        if field >= ATTRIBUTES_FIELD {
+            break;
+        }
+        skip_field(wire_type, field, &mut rest, DecodeContext::default())?;
+        encoded = rest;
+    }
+    Ok(encoded)
+}
+
+pub(crate) fn decode(bytes: &[u8]) -> Result<DirectoryObject, Fault> {
+    load(proto::Object::decode(bytes).or_fault("reading a stored object")?)
+}
+
+stored_struct! {
+    DirectoryObject as Object, required as "tombstone.object" {
+        id, kind, created, changed, version, password_version, attributes, is_vouched,
+    }
+}
+
+stored_struct! { ChangeMetadata as Stamp, required as "stamp" { time as time_ms, client, actor } }
+
+stored_oneof! {
+    ChangeAuthor as actor::Actor in Actor.actor, required as "stamp.actor" {
+        Unauthenticated => Anyone(proto::Nothing {}),
+        Operator(name) => Operator(name),
+        Account(id) => Account(id),
+    }
+}
+
+stored_oneof! {
+    AttributeValue as value::Value in Value.value, required as "value" {
+        Text(text) => Text(text),
+        Number(number) => Number(number),
+    }
+}
+
+stored_oneof! {
+    ObjectSelector as selector::Selector in Selector.selector, required as "selector" {
+        AccountId(id) => Id(id),
+        LoginName(name) => LoginName(name),
+        GroupId(id) => GroupId(id),
+        GroupName(name) => GroupName(name),
+    }
+}
+
+stored_struct! { AttributeLabel as AttributeName, required as "attribute" { number, name } }
+
+stored! { Cow<'static, str> as String: |it| it.to_string(), |field| Ok(field.into()); }
+
+impl ProtobufFieldCodec<Vec<proto::Attribute>> for BTreeMap<AttributeNumber, Vec<AttributeValue>> {
+    fn store(&self) -> Vec<proto::Attribute> {
+        let attributes = self.iter().map(|(number, values)| proto::Attribute {
+            number: number.0,
+            values: values.store(),
+        });
+        attributes.collect()
+    }
+
+    fn load(messages: Vec<proto::Attribute>) -> Result<Self, Fault> {
+        let mut attributes = Self::new();
+        for it in messages {
+            attributes.insert(AttributeNumber(it.number), load(it.values)?);
+        }
+        Ok(attributes)
+    }
+}

@@ -1,0 +1,115 @@
+//! Table of the attributes that operators have added to the schema. Attributes are never removed,
+//! so their number shows whether a cached schema is current.
+
+use prost::Message as _;
+use quorid_directory::{
+    AttributeNumber, AttributeProperties, Definition, DirectoryLimit, DirectoryObject, ReadAccess,
+    Schema, SchemaAttribute, WriteAccess,
+};
+use quorid_storage::{
+    Fault, IntoStorageFault as _, StateReadView, StateTable, StateTableReader, TableWriteBatch,
+};
+
+use crate::{
+    codec::{ProtobufFieldCodec, encode_as, load, stored, stored_struct},
+    field::missing,
+    proto, table,
+};
+
+/// Attributes that operators have added to the schema. Key: number of the attribute (4 bytes, big-endian). Value:
+/// `AttributeRow`.
+pub(crate) const TABLE: StateTable = StateTable {
+    check_whole: |view: &StateReadView| read(view).map(drop),
+    ..table(2, "schema", check_row)
+};
+
+const READING: &str = "reading a stored attribute of the site";
+
+fn check_row(_: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<(), Fault> {
+    decode(key, value).map(drop)
+}
+
+/// Reads the whole schema: the built-in attributes, and those that operators have added.
+pub(crate) fn read(rows: &impl StateTableReader) -> Result<Schema, Fault> {
+    let mut schema = Schema::default();
+    let mut wrong = None;
+    rows.scan(&TABLE, None, |key, value| {
+        let row = decode(key, value)?;
+        if schema.name_holder(&row.name).is_some() {
+            wrong = Some("two attributes have one name");
+        } else if schema.site_attributes().len() == DirectoryLimit::SiteAttributes.max() {
+            wrong = Some("there are too many attributes");
+        } else {
+            schema = schema.with(row);
+        }
+        Ok(wrong.is_none())
+    })?;
+    match wrong {
+        Some(why) => Err(Fault::new(READING, why)),
+        None => Ok(schema),
+    }
+}
+
+/// Returns the current schema. Reads it only if the cached schema `known` has another number of attributes than the
+/// directory.
+pub(crate) fn as_of(rows: &impl StateTableReader, known: Schema) -> Result<Schema, Fault> {
+    if rows.count(&TABLE)? == known.site_attributes().len() as u64 {
+        Ok(known)
+    } else {
+        read(rows)
+    }
+}
+
+/// Reads the part of the schema that is needed to check this object: of the attributes that operators have added, only
+/// those that the object has.
+pub(crate) fn of(rows: &impl StateTableReader, object: &DirectoryObject) -> Result<Schema, Fault> {
+    // A rule names attributes that its group does not have.
+    if object
+        .attributes
+        .contains_key(&quorid_directory::MEMBER_RULE)
+    {
+        return read(rows);
+    }
+    let mut schema = Schema::default();
+    for number in object.attributes.keys().filter(|it| it.is_site_attribute()) {
+        let key = number.0.to_be_bytes();
+        let row = rows.get(&TABLE, &key, |value| decode(&key, value))?;
+        if let Some(row) = row {
+            schema = schema.with(row);
+        }
+    }
+    Ok(schema)
+}
+
+pub(crate) fn put(batch: &mut TableWriteBatch<'_>, row: &SchemaAttribute) -> Result<(), Fault> {
+    let value = encode_as::<proto::AttributeRow>(&AttributeProperties::of(row));
+    batch.insert(&TABLE, &row.number.0.to_be_bytes(), &value)
+}
+
+fn decode(key: &[u8], value: &[u8]) -> Result<SchemaAttribute, Fault> {
+    let number = key.try_into().or_fault(READING)?;
+    let number = AttributeNumber(u32::from_be_bytes(number));
+    if !number.is_site_attribute() {
+        return Err(Fault::new(
+            READING,
+            format!("{} is not the number of an attribute of the site", number.0),
+        ));
+    }
+    let message = proto::AttributeRow::decode(value).or_fault(READING)?;
+    Ok(Definition::load(message)?.numbered(number))
+}
+
+stored_struct! {
+    AttributeProperties as AttributeRow {
+        name, accounts, groups, syntax, values_max, unique, indexed, changed_by, read_by,
+    }
+}
+
+stored! {
+    Definition as proto::AttributeRow:
+        |it| it.properties().store(), |field| Self::new(load(field)?).or_fault(READING);
+    WriteAccess as String:
+        |it| it.as_str().to_owned(), |field| Self::parse(&field).ok_or_else(|| missing("changed_by"));
+    ReadAccess as String:
+        |it| it.as_str().to_owned(), |field| Self::parse(&field).ok_or_else(|| missing("read_by"));
+}

@@ -1,0 +1,190 @@
+//! Selects the objects that a search has to read, by the indexes.
+
+use quorid_directory::{
+    AttributeNumber, GROUP_NAME, ObjectId, ObjectKind, ObjectView as _, SearchFilter, SearchKey,
+};
+use quorid_storage::Fault;
+
+use super::{index, unique};
+use crate::engine::read_view::ReadView;
+
+/// Maximum number of ids that are collected for a search. If more objects may match, the search
+/// reads all objects, page by page.
+const IDS_MAX: usize = 100_000;
+
+/// Maximum number of values of an attribute for which a search uses the index to find the objects that have the
+/// attribute at all, or a value with a prefix. Reading more of them for each page would take longer than it
+/// saves.
+const HOLDERS_MAX: usize = 4_096;
+
+/// The objects that a search has to read, in the order of their ids.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum SearchCandidateSource {
+    /// The search reads all objects.
+    All,
+    /// The search reads the objects that have this value of an indexed attribute.
+    Indexed(SearchKey),
+    /// The search reads the objects with these ids, which are sorted and unique. Ids without an
+    /// object are skipped.
+    Ids(Vec<ObjectId>),
+}
+
+impl ReadView {
+    /// Finds a set of objects that contains every match of a search filter, by the indexes. The
+    /// filter must be [resolved](SearchFilter::resolved).
+    ///
+    /// Uses only the indexes of attributes for which `is_visible` returns true. Whether a page has a successor depends on
+    /// the candidates, so it would reveal hidden values.
+    pub fn search_source(
+        &self,
+        filter: &SearchFilter,
+        is_visible: &dyn Fn(AttributeNumber) -> bool,
+    ) -> Result<SearchCandidateSource, Fault> {
+        let mut ids_left = IDS_MAX;
+        self.source_within(filter, is_visible, &mut ids_left)
+    }
+
+    fn source_within(
+        &self,
+        filter: &SearchFilter,
+        is_visible: &dyn Fn(AttributeNumber) -> bool,
+        left: &mut usize,
+    ) -> Result<SearchCandidateSource, Fault> {
+        if let Some(key) = filter.unique_key(self.schema())
+            && is_visible(key.attribute)
+        {
+            return Ok(SearchCandidateSource::Ids(
+                self.unique_value_owner(&key)?.into_iter().collect(),
+            ));
+        }
+        if let Some(ids) = filter.required_ids() {
+            return Ok(SearchCandidateSource::Ids(ids.iter().copied().collect()));
+        }
+        if let Some(key) = filter.index_key(self.schema())
+            && is_visible(key.attribute)
+        {
+            return Ok(SearchCandidateSource::Indexed(key));
+        }
+        if let Some(attribute) = filter.indexed_attribute(self.schema())
+            && is_visible(attribute)
+            && let Some(ids) = index::all_with(self.rows(), attribute, HOLDERS_MAX.min(*left))?
+        {
+            return Ok(SearchCandidateSource::Ids(charge_budget(ids, left)));
+        }
+        if let Some((attribute, prefix)) = filter.index_prefix(self.schema())
+            && is_visible(attribute)
+        {
+            let limit = HOLDERS_MAX.min(*left);
+            let mut ids = charge_budget(
+                self.holders_with_prefix(attribute, prefix, limit + 1)?,
+                left,
+            );
+            if ids.len() <= limit {
+                ids.sort_unstable();
+                ids.dedup();
+                return Ok(SearchCandidateSource::Ids(ids));
+            }
+        }
+        Ok(match filter {
+            SearchFilter::And(filters) => {
+                for filter in filters {
+                    let source = self.source_within(filter, is_visible, left)?;
+                    if source != SearchCandidateSource::All {
+                        return Ok(source);
+                    }
+                }
+                SearchCandidateSource::All
+            }
+            SearchFilter::Or(filters) => {
+                let mut all = Vec::new();
+                for filter in filters {
+                    match self.source_within(filter, is_visible, left)? {
+                        SearchCandidateSource::Indexed(key) if *left > 0 => {
+                            all.append(&mut charge_budget(self.indexed(&key)?, left));
+                        }
+                        SearchCandidateSource::All | SearchCandidateSource::Indexed(_) => {
+                            return Ok(SearchCandidateSource::All);
+                        }
+                        SearchCandidateSource::Ids(mut ids) => all.append(&mut ids),
+                    }
+                }
+                all.sort_unstable();
+                all.dedup();
+                SearchCandidateSource::Ids(all)
+            }
+            SearchFilter::MemberOf { group, .. } if *left > 0 => {
+                candidates_of(self.members_at_any_depth(group, *left)?, left)
+            }
+            SearchFilter::Kinds(kinds) if *kinds == ObjectKind::GROUPS && *left > 0 => {
+                candidates_of(self.holders_of_unique(GROUP_NAME, *left)?, left)
+            }
+            SearchFilter::Present { attribute }
+                if is_visible(*attribute)
+                    && self
+                        .schema()
+                        .by_number(*attribute)
+                        .is_some_and(|it| it.unique) =>
+            {
+                let ids = self.holders_of_unique(*attribute, HOLDERS_MAX.min(*left))?;
+                ids.map_or(SearchCandidateSource::All, |ids| {
+                    SearchCandidateSource::Ids(charge_budget(ids, left))
+                })
+            }
+            SearchFilter::Undefined => SearchCandidateSource::Ids(Vec::new()),
+            SearchFilter::Not(_)
+            | SearchFilter::Equal { .. }
+            | SearchFilter::Like { .. }
+            | SearchFilter::Between { .. }
+            | SearchFilter::Present { .. }
+            | SearchFilter::Kinds(_)
+            | SearchFilter::Created(_)
+            | SearchFilter::Changed(_)
+            | SearchFilter::LoggedInSince(_)
+            | SearchFilter::Version(_)
+            | SearchFilter::Ids(_)
+            | SearchFilter::MemberOf { .. }
+            | SearchFilter::InAnyGroup
+            | SearchFilter::InAnyOf(_)
+            | SearchFilter::HasMember { .. } => SearchCandidateSource::All,
+        })
+    }
+
+    /// The ids of all objects with a unique attribute, in order. `None` if there are more than `limit`.
+    fn holders_of_unique(
+        &self,
+        attribute: AttributeNumber,
+        limit: usize,
+    ) -> Result<Option<Vec<ObjectId>>, Fault> {
+        let mut ids = Vec::new();
+        unique::scan(self.rows(), attribute, None, |id| {
+            ids.push(id);
+            Ok(ids.len() <= limit)
+        })?;
+        if ids.len() > limit {
+            return Ok(None);
+        }
+        // The index of unique values also has earlier values and those of deleted objects, so an id may be missing in
+        // the table of objects or occur twice.
+        ids.sort_unstable();
+        ids.dedup();
+        Ok(Some(ids))
+    }
+}
+
+/// The search reads these ids. With `None` there were too many, so the search reads all objects and collects no more ids.
+fn candidates_of(ids: Option<Vec<ObjectId>>, left: &mut usize) -> SearchCandidateSource {
+    match ids {
+        Some(ids) => SearchCandidateSource::Ids(charge_budget(ids, left)),
+        None => {
+            *left = 0;
+            SearchCandidateSource::All
+        }
+    }
+}
+
+/// Returns the ids that were found, and subtracts their number from `left`, the number of ids that
+/// the search may still collect.
+fn charge_budget<T>(ids: Vec<T>, left: &mut usize) -> Vec<T> {
+    *left = left.saturating_sub(ids.len());
+    ids
+}

@@ -1,0 +1,283 @@
+//! Tables of the receivers of deliveries, and of their copies.
+
+pub(crate) mod checklist;
+
+use std::collections::BTreeMap;
+
+use prost::Message as _;
+use quorid_directory::{
+    ObjectId, Revision, Time,
+    provisioning::{
+        Control, ControlRequest, CopyChange, CopyState, Features, Item, Pause, Progress, Protocol,
+        Question, Receiver, ReceiverId, RemoteCopy, Report,
+    },
+};
+use quorid_storage::{
+    Fault, IntoStorageFault as _, StateReadView, StateTable, StateTableReader, TableWriteBatch,
+};
+
+use super::{
+    ReadView,
+    codec::{
+        ProtobufFieldCodec, encode_as, load, stored, stored_enum, stored_oneof, stored_struct,
+    },
+    field::{inconsistent, invalid_row, missing, object_id},
+    model::object,
+    proto,
+    scan::{first_rows, rows_with_prefix},
+    table,
+};
+
+/// Receivers. Key: id of the app (16 bytes) and name of the protocol. Value: `Receiver`.
+pub(super) const TABLE: StateTable = table(37, "receivers", |batch, key, value| {
+    let id = decode_receiver(value)?.id;
+    if key != receiver_key(&id) || !object::is_there(batch, &id.app)? {
+        return invalid_row("a receiver belongs to no app, or is stored under another id");
+    }
+    Ok(())
+});
+
+/// Copies at SCIM receivers. Key: the receiver's `since` (8 bytes, big-endian) and the item. An item is the id of the object,
+/// and the id of the group or zeros (16 bytes each). Value: `RemoteCopy`.
+pub(super) const COPIES: StateTable = table(38, "remote_copies", |_, key, value| {
+    item_in(key, 8)?;
+    decode_copy(value).map(drop)
+});
+
+/// Copies that are sent again. Key: `since` and `due` (8 bytes each, big-endian) and the item. Value: empty.
+pub(super) const DUE: StateTable = StateTable {
+    check_whole,
+    ..table(39, "remote_copies_due", check_due)
+};
+
+impl ReadView {
+    /// All receivers, in the order of their ids.
+    pub fn receivers(&self) -> Result<Vec<Receiver>, Fault> {
+        first_rows(self.rows(), &TABLE, None, usize::MAX, |_, value| {
+            decode_receiver(value)
+        })
+    }
+
+    /// Up to `limit` items of a receiver that are sent again, the earliest first, each with its time.
+    pub fn due_copies(&self, since: Revision, limit: usize) -> Result<Vec<(Time, Item)>, Fault> {
+        let (prefix, mut found) = (since.0.to_be_bytes(), Vec::new());
+        self.rows().scan(&DUE, Some(&prefix), |key, _| {
+            let due = key.strip_prefix(&prefix).and_then(<[u8]>::first_chunk);
+            if let Some(due) = due {
+                found.push((Time(u64::from_be_bytes(*due)), item_in(key, 16)?));
+            }
+            Ok(due.is_some() && found.len() < limit)
+        })?;
+        Ok(found)
+    }
+
+    /// The next ids after `after` of objects that have copies at a receiver. With `with_others`, all existing objects count
+    /// too. An empty list is the end.
+    pub fn compared_objects(
+        &self,
+        since: Revision,
+        with_others: bool,
+        after: Option<ObjectId>,
+        limit: usize,
+    ) -> Result<Vec<ObjectId>, Fault> {
+        let last = after.map(|object| Item {
+            object,
+            group: Some(ObjectId::from_bytes([0xff; 16])),
+        });
+        let copied = items(self.rows(), since, last, limit)?;
+        let mut ids: Vec<_> = copied.iter().map(|it| it.object).collect();
+        if with_others {
+            let after = after.as_ref().map(|id| id.as_bytes().as_slice());
+            let others = first_rows(self.rows(), &object::TABLE, after, limit, |key, _| {
+                object_id(key)
+            })?;
+            // Beyond the end of a full list, ids of its table may be missing.
+            let ends = [ids.get(limit - 1), others.get(limit - 1)];
+            let end = ends.into_iter().flatten().min().copied();
+            ids.extend(others);
+            ids.retain(|id| end.is_none_or(|end| *id <= end));
+            ids.sort_unstable();
+        }
+        ids.dedup();
+        Ok(ids)
+    }
+}
+
+pub(super) fn receiver(
+    rows: &impl StateTableReader,
+    id: &ReceiverId,
+) -> Result<Option<Receiver>, Fault> {
+    rows.get(&TABLE, &receiver_key(id), decode_receiver)
+}
+
+pub(super) fn put(batch: &mut TableWriteBatch<'_>, receiver: &Receiver) -> Result<(), Fault> {
+    batch.insert(
+        &TABLE,
+        &receiver_key(&receiver.id),
+        &encode_as::<proto::Receiver>(receiver),
+    )
+}
+
+pub(super) fn receiver_key(id: &ReceiverId) -> Vec<u8> {
+    [id.app.as_bytes(), id.protocol.as_str().as_bytes()].concat()
+}
+
+pub(super) fn copies_of(
+    rows: &impl StateTableReader,
+    since: Revision,
+    object: &ObjectId,
+) -> Result<BTreeMap<Item, RemoteCopy>, Fault> {
+    let prefix = [&since.0.to_be_bytes()[..], object.as_bytes()].concat();
+    let copies = rows_with_prefix(rows, &COPIES, &prefix, |key, value| {
+        Ok((item_in(key, 8)?, decode_copy(value)?))
+    })?;
+    Ok(copies.into_iter().collect())
+}
+
+pub(super) fn items(
+    rows: &impl StateTableReader,
+    since: Revision,
+    after: Option<Item>,
+    limit: usize,
+) -> Result<Vec<Item>, Fault> {
+    let (prefix, mut found) = (since.0.to_be_bytes(), Vec::new());
+    let start = after.map_or(prefix.to_vec(), |item| copy_key(since, None, &item));
+    rows.scan(&COPIES, Some(&start), |key, _| {
+        let is_own = key.starts_with(&prefix);
+        if is_own {
+            found.push(item_in(key, 8)?);
+        }
+        Ok(is_own && found.len() < limit)
+    })?;
+    Ok(found)
+}
+
+pub(super) fn set_copy(
+    batch: &mut TableWriteBatch<'_>,
+    since: Revision,
+    item: &Item,
+    copy: Option<&RemoteCopy>,
+) -> Result<(), Fault> {
+    let key = copy_key(since, None, item);
+    if let Some(due) = batch.get(&COPIES, &key, decode_copy)?.and_then(|it| it.due) {
+        batch.remove(&DUE, &copy_key(since, Some(due), item))?;
+    }
+    let Some(copy) = copy else {
+        return batch.remove(&COPIES, &key);
+    };
+    if copy.due.is_some() {
+        batch.insert(&DUE, &copy_key(since, copy.due, item), &[])?;
+    }
+    batch.insert(&COPIES, &key, &encode_as::<proto::RemoteCopy>(copy))
+}
+
+/// The key in `COPIES`, or with a time in `DUE`.
+fn copy_key(since: Revision, due: Option<Time>, item: &Item) -> Vec<u8> {
+    let mut key = since.0.to_be_bytes().to_vec();
+    key.extend(due.into_iter().flat_map(|it| it.0.to_be_bytes()));
+    key.extend(item.object.as_bytes());
+    key.extend(item.group.map_or([0; 16], |it| *it.as_bytes()));
+    key
+}
+
+fn item_in(key: &[u8], start: usize) -> Result<Item, Fault> {
+    let (object, group) = key
+        .get(start..)
+        .and_then(|it| it.split_at_checked(16))
+        .unwrap_or_default();
+    Ok(Item {
+        object: object_id(object)?,
+        group: Some(object_id(group)?).filter(|_| group != [0; 16]),
+    })
+}
+
+fn check_due(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<(), Fault> {
+    item_in(key, 16)?;
+    let copy = batch.get(&COPIES, &[&key[..8], &key[16..]].concat(), decode_copy)?;
+    if copy
+        .and_then(|it| it.due)
+        .is_none_or(|due| due.0.to_be_bytes() != key[8..16])
+        || !value.is_empty()
+    {
+        return invalid_row("a copy is listed under a time at which it is not due");
+    }
+    Ok(())
+}
+
+/// Checks that every copy with a time is listed. `check_due` has checked the other direction.
+fn check_whole(view: &StateReadView) -> Result<(), Fault> {
+    let (mut due, listed) = (0, view.count(&DUE)?);
+    view.scan(&COPIES, None, |_, value| {
+        due += u64::from(decode_copy(value)?.due.is_some());
+        Ok(true)
+    })?;
+    if due != listed {
+        return inconsistent(format!(
+            "{due} copies are sent again, but {listed} are listed"
+        ));
+    }
+    Ok(())
+}
+
+fn decode_receiver(bytes: &[u8]) -> Result<Receiver, Fault> {
+    load(proto::Receiver::decode(bytes).or_fault("reading a stored receiver")?)
+}
+
+fn decode_copy(bytes: &[u8]) -> Result<RemoteCopy, Fault> {
+    load(proto::RemoteCopy::decode(bytes).or_fault("reading a stored copy")?)
+}
+
+stored_enum! {
+    Protocol as proto::Protocol, "protocol": Scim Webhook;
+    Pause as proto::Pause, "reason for a pause": Operator Restored Gone;
+}
+
+stored_struct! { ReceiverId as ReceiverId, required as "receiver.id" { app, protocol } }
+stored_struct! {
+    Receiver as Receiver {
+        id, since, version, revision, pause, secrets, secret_set as secret_set_ms, progress, accounts, failed,
+        namesakes, header, asked,
+    }
+}
+stored_struct! {
+    Progress as DeliveryProgress, required as "receiver.progress" {
+        cursor, lost_after, lost_until, is_comparing, read as read_ms, held, allowed,
+        failing_since as failing_since_ms, error, error_time as error_ms,
+        lacks, is_synchronized, held_creations, allowed_creations, restored,
+    }
+}
+stored_struct! { Item as DeliveredItem, required as "copy.item" { object, group } }
+stored_struct! {
+    RemoteCopy as RemoteCopy {
+        is_group, id, group, state, due as due_ms, failures, error, checked, namesake, has_conflict, claim, unowned,
+    }
+}
+stored_struct! { Question as Question { account, apps } }
+stored_struct! { CopyChange as CopyChange { item, copy } }
+stored_struct! { Report as DeliveryReport { receiver, after, progress, is_gone, copies } }
+stored_struct! { ControlRequest as ControlReceiver { app, protocol, control } }
+
+stored! {
+    Features as u32: |features| features.0, |field| Ok(Self(field));
+    Box<Report> as proto::DeliveryReport: |it| Report::store(it), |field| Ok(Self::new(load(field)?));
+}
+
+stored_oneof! {
+    CopyState as remote_copy::State, required as "copy.state" {
+        Unknown => Unknown(proto::Nothing {}),
+        Active(digest) => Active(digest),
+        Inactive => Inactive(proto::Nothing {}),
+    }
+}
+
+stored_oneof! {
+    Control as control_receiver::Control, required as "control_receiver.control" {
+        Pause => Pause(proto::Nothing {}),
+        Resume => Resume(proto::Nothing {}),
+        Compare => Compare(proto::Nothing {}),
+        Approve(count) => Approve(count),
+        Rewind(to) => Rewind(to),
+        SetSecret(secret) => SetSecret(secret),
+        SetHeader(header) => SetHeader(header),
+    }
+}
