@@ -11,9 +11,9 @@ use tokio::{
 use tracing::{info, warn};
 
 use super::{
-    lag::followers::FollowerLags,
-    leader_contact::LastLeaderContact,
+    election::leader_contact::LastLeaderContact,
     metrics::{Pick as _, RoleWatch},
+    replication::lag::followers::FollowerLags,
     types::{RaftEngine, TypeConfig},
 };
 

@@ -8,7 +8,7 @@ use quorid_storage::{LogOptions, StateStoreOptions};
 use serde::Deserialize;
 use strum::IntoStaticStr;
 
-use super::{wire, wire::proto};
+use super::peer::wire::{self, proto};
 
 /// Intervals and time-outs of heartbeats and elections, in ms.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -20,69 +20,25 @@
 //!
 //! This crate is internal: its public items may change in any version.
 
-pub mod addresses;
-mod answer_followers;
-mod ask_voters;
-mod backup;
-mod bootstrap;
-mod checkpoints;
 mod cluster;
-mod compare_clocks;
-mod compare_sums;
 mod config;
-mod dialer;
-mod disk_space;
-mod divergence;
-mod fetch_state;
+mod election;
+mod forwarding;
 #[cfg(any(test, feature = "fuzzing"))]
 pub mod fuzzing;
-mod greetings;
-mod handover;
-mod joint_consensus;
-mod lag;
-mod last_vote;
-mod leader_channel;
-mod leader_contact;
-mod leader_death;
-mod leader_operations;
-mod leader_silence;
-mod log_scrub;
-mod log_store;
-mod member_registry;
 mod membership;
 mod metrics;
-mod network;
-mod new_cluster;
-mod newest;
-mod own_identity;
-mod peer_logins;
-pub mod peer_port;
-mod peer_service;
-mod peer_status;
-mod read_barrier;
-mod read_lease;
-mod readiness;
-mod receive_snapshot;
-mod revision_waiters;
-mod round_trips;
-mod secret_store;
+mod peer;
+mod reads;
+mod replication;
 pub mod secrets;
-mod send_heartbeats;
-mod send_snapshot;
-mod share_secrets;
 mod snapshot;
-mod stall;
-mod standing_channels;
 mod start;
-mod start_refusal;
-mod state_machine;
-mod succession;
 mod tasks;
 #[cfg(test)]
 mod tests;
 mod types;
 mod unavailable;
-mod wire;
 
 use std::{
     collections::BTreeMap,
@@ -120,49 +76,63 @@ use tokio::{
 };
 use tracing::{info, warn};
 
-use self::{
-    answer_followers::PasswordAttemptCallback,
-    checkpoints::CheckpointWriter,
-    compare_clocks::LatestClockSkewStatus,
-    compare_sums::ChecksumStatus,
-    dialer::PeerDialer,
-    disk_space::FreeDiskSpaceMonitor,
-    leader_channel::RequestToLeaderForwarder,
-    leader_contact::LastLeaderContact,
-    leader_death::LeaderDeathDetector,
-    member_registry::ClusterMemberRegistry,
-    metrics::Pick as _,
-    network::PeerClientFactory,
-    peer_logins::LoginsCallback,
-    read_barrier::{ReadBarrier, Witness},
-    read_lease::Leases,
-    revision_waiters::SharedRevisionWaiterQueue,
-    secret_store::ClusterSecretStore,
-    types::{AppliedLogEntryResult, EncodedLogCommand, RaftEngine, TypeConfig},
-};
 pub use self::{
-    backup::{BackupError, BackupMetadata, StateBackupReader},
-    bootstrap::new_cluster_id,
     cluster::{ClusterMember, ObservedCluster, RaftRole},
     config::{ClusterNodeConfig, RaftTimingPreset, Timing},
-    disk_space::{FreeDiskSpaceStatus, VotersShortOfDiskSpace},
-    leader_channel::{
-        AttemptOutcome, ForwardedRequestCounts, PasswordAttemptAtFollower, ThrottleDecision,
+    forwarding::{
+        leader_channel::{
+            AttemptOutcome, ForwardedRequestCounts, PasswordAttemptAtFollower, ThrottleDecision,
+        },
+        leader_operations::IfNotLeader,
     },
-    leader_operations::IfNotLeader,
-    membership::MembershipError,
-    new_cluster::{apply_entries, begin_new_cluster, sole_member},
-    peer_service::{PeerCertificateName, PeerService},
-    peer_status::{ServerStatusCallback, ServerStatusForPeers},
-    read_lease::Freshness,
-    readiness::NotReady,
-    start::{ServerStartError, StartingClusterNode},
-    start_refusal::StartRefusal,
+    membership::{addresses, changes::MembershipError},
+    peer::{
+        peer_port,
+        peer_service::{PeerCertificateName, PeerService},
+        peer_status::{ServerStatusCallback, ServerStatusForPeers},
+        wire::proto::{
+            PeerLogin, PeerLoginHour, PeerLoginRange, RecentLoginsRequest, RecentLoginsResponse,
+        },
+    },
+    reads::read_lease::Freshness,
+    replication::{
+        disk_space::{FreeDiskSpaceStatus, VotersShortOfDiskSpace},
+        readiness::NotReady,
+    },
+    snapshot::backup::{BackupError, BackupMetadata, StateBackupReader},
+    start::{
+        ServerStartError, StartingClusterNode,
+        bootstrap::new_cluster_id,
+        new_cluster::{apply_entries, begin_new_cluster, sole_member},
+        start_refusal::StartRefusal,
+    },
     tasks::is_panic,
     unavailable::ServerUnavailable,
-    wire::proto::{
-        PeerLogin, PeerLoginHour, PeerLoginRange, RecentLoginsRequest, RecentLoginsResponse,
+};
+use self::{
+    election::{
+        compare_clocks::LatestClockSkewStatus, leader_contact::LastLeaderContact,
+        leader_death::LeaderDeathDetector,
     },
+    forwarding::{
+        answer_followers::PasswordAttemptCallback, leader_channel::RequestToLeaderForwarder,
+    },
+    membership::member_registry::ClusterMemberRegistry,
+    metrics::Pick as _,
+    peer::{
+        dialer::PeerDialer, network::PeerClientFactory, peer_logins::LoginsCallback, round_trips,
+    },
+    reads::{
+        read_barrier::{ReadBarrier, Witness},
+        read_lease::Leases,
+        revision_waiters::SharedRevisionWaiterQueue,
+    },
+    replication::{
+        checkpoints::CheckpointWriter, compare_sums::ChecksumStatus,
+        disk_space::FreeDiskSpaceMonitor,
+    },
+    secrets::secret_store::ClusterSecretStore,
+    types::{AppliedLogEntryResult, EncodedLogCommand, RaftEngine, TypeConfig},
 };
 
 /// The compiled protobuf descriptors of messages between servers and of stored data.

@@ -1,5 +1,8 @@
 //! A cluster secret that a server lacks: the search for it in damaged files, and the advice to operators.
 
+pub(crate) mod secret_store;
+pub(crate) mod share_secrets;
+
 use quorid_oidc::ClusterSecret;
 
 /// The ways to get a missing cluster secret back, the harmless ones first.

@@ -1,5 +1,9 @@
 //! The content of snapshots for the Raft engine, and the receiver of snapshots from other servers.
 
+pub(crate) mod backup;
+pub(crate) mod receive_snapshot;
+pub(crate) mod send_snapshot;
+
 use quorid_directory::FeatureLevel;
 use quorid_state::DirectoryStore;
 use quorid_storage::{
@@ -9,10 +13,12 @@ use quorid_storage::{
 use tonic::Status;
 
 use super::{
-    peer_service::IntoGrpcStatus as _,
-    state_machine::position,
+    peer::{
+        peer_service::IntoGrpcStatus as _,
+        wire::{self, proto},
+    },
+    replication::state_machine::position,
     types::{RaftSnapshot, RaftSnapshotMetadata, RaftVote},
-    wire::{self, proto},
 };
 
 /// Content of a snapshot for the Raft engine.

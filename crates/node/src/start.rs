@@ -1,5 +1,11 @@
 //! Startup of a server: opens its data directory, finds its cluster and starts the Raft engine.
 
+pub(crate) mod bootstrap;
+pub(crate) mod fetch_state;
+pub(crate) mod new_cluster;
+pub(crate) mod own_identity;
+pub(crate) mod start_refusal;
+
 use std::{
     collections::BTreeMap,
     sync::{Arc, OnceLock},
@@ -18,32 +24,37 @@ use quorid_storage::{
 use tokio::{sync::watch, task::JoinSet};
 use tracing::{info, warn};
 
+use self::{own_identity::OwnServerIdentityStore, start_refusal::StartRefusal};
 use super::{
     ClusterNodeConfig, ObservedCluster, RaftNode, RunningRaftNodeInner,
-    answer_followers::WeakRaftNodeHandle,
-    bootstrap,
-    checkpoints::CheckpointWriter,
     cluster::{LossTimeouts, watch_cluster},
-    compare_clocks::{self, LatestClockSkewStatus},
-    compare_sums,
-    dialer::PeerDialer,
-    disk_space, fetch_state, greetings, handover, joint_consensus,
-    last_vote::LastRaftVoteToPersist,
-    leader_channel::RequestToLeaderForwarder,
-    leader_death, leader_silence, log_scrub,
-    log_store::RaftLogStore,
-    member_registry::{DurableProgress, OwnClusterMemberIdentity},
+    election::{
+        compare_clocks::{self, LatestClockSkewStatus},
+        handover, leader_death, leader_silence, stall,
+    },
+    forwarding::{answer_followers::WeakRaftNodeHandle, leader_channel::RequestToLeaderForwarder},
+    membership::{
+        joint_consensus,
+        member_registry::{DurableProgress, OwnClusterMemberIdentity},
+    },
     metrics::{Pick as _, RoleWatch},
-    network::PeerClientFactory,
-    own_identity::OwnServerIdentityStore,
-    peer_service::PeerService,
-    read_barrier::ReadBarrier,
-    read_lease::{self, Leases},
-    round_trips::RoundTrips,
-    secret_store::{self, ClusterSecretStore},
-    share_secrets, stall,
-    start_refusal::StartRefusal,
-    state_machine::DirectoryRaftStateMachine,
+    peer::{
+        dialer::PeerDialer, greetings, network::PeerClientFactory, peer_service::PeerService,
+        round_trips::RoundTrips,
+    },
+    reads::{
+        last_vote::LastRaftVoteToPersist,
+        read_barrier::ReadBarrier,
+        read_lease::{self, Leases},
+    },
+    replication::{
+        checkpoints::CheckpointWriter, compare_sums, disk_space, log_scrub,
+        log_store::RaftLogStore, state_machine::DirectoryRaftStateMachine,
+    },
+    secrets::{
+        secret_store::{self, ClusterSecretStore},
+        share_secrets,
+    },
     tasks,
     types::{RaftEngine, RaftMember},
 };

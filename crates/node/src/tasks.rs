@@ -18,10 +18,10 @@ use tokio::{
 use tracing::{debug, error, info, warn};
 
 use super::{
-    checkpoints::CheckpointWriter,
-    member_registry::ClusterMemberRegistry,
+    membership::member_registry::ClusterMemberRegistry,
     metrics::{Pick as _, RoleWatch},
-    own_identity::OwnServerIdentityStore,
+    replication::checkpoints::CheckpointWriter,
+    start::own_identity::OwnServerIdentityStore,
     types::{RaftEngine, RaftMember, TypeConfig},
 };
 

@@ -41,12 +41,12 @@ use tempfile::TempDir;
 
 use super::{
     RaftTimingPreset,
-    checkpoints::LastSyncedRaftLogIndex,
-    lag::LagTracker,
-    log_store::RaftLogStore,
-    state_machine::DirectoryRaftStateMachine,
+    peer::wire,
+    replication::{
+        checkpoints::LastSyncedRaftLogIndex, lag::LagTracker, log_store::RaftLogStore,
+        state_machine::DirectoryRaftStateMachine,
+    },
     types::{RaftVote, TypeConfig},
-    wire,
 };
 
 struct RaftStoreTestBuilder;
@@ -87,7 +87,7 @@ fn open(folder: &TempDir) -> (RaftLogStore, DirectoryRaftStateMachine) {
             Arc::new(CallerThreadExecutor),
             flushed,
             FeatureLevel::SUPPORTED,
-            crate::read_lease::Leases::new(Arc::new(quorid_runtime::seams::SystemClock)),
+            crate::reads::read_lease::Leases::new(Arc::new(quorid_runtime::seams::SystemClock)),
         ),
     )
 }

@@ -24,7 +24,7 @@ openraft::declare_raft_types!(
 );
 
 pub(crate) type RaftEngine =
-    openraft::Raft<TypeConfig, super::state_machine::DirectoryRaftStateMachine>;
+    openraft::Raft<TypeConfig, super::replication::state_machine::DirectoryRaftStateMachine>;
 pub(crate) type RaftLogId = LogIdOf<TypeConfig>;
 pub(crate) type RaftVote = VoteOf<TypeConfig>;
 pub(crate) type RaftEntry = openraft::type_config::alias::EntryOf<TypeConfig>;

@@ -20,12 +20,17 @@ use quorid_storage::{
 };
 
 use crate::{
-    ClusterNodeConfig, RaftTimingPreset, answer_followers, bootstrap, peer_service,
+    ClusterNodeConfig, RaftTimingPreset,
+    forwarding::answer_followers,
+    peer::{
+        peer_service,
+        wire::{self, MalformedPeerMessage, proto},
+    },
+    start::bootstrap,
     types::{
         EncodedLogCommand, RaftAppendRequest, RaftEntry, RaftLogId, RaftMember, RaftMembership,
         RaftSnapshotMetadata, RaftVote, StoredMembership,
     },
-    wire::{self, MalformedPeerMessage, proto},
 };
 
 /// Checks that each message between servers that can be decoded stays equal when it is encoded and

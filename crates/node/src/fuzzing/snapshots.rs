@@ -25,14 +25,13 @@ use tonic::Status;
 
 use super::peer_messages::{membership, snapshot_head_of};
 use crate::{
-    checkpoints::LastSyncedRaftLogIndex,
-    snapshot::SnapshotReceiver,
-    state_machine::DirectoryRaftStateMachine,
-    types::{RaftSnapshot, StoredMembership},
-    wire::{
+    peer::wire::{
         self,
         proto::{SnapshotPart, SnapshotTail, snapshot_part::Part},
     },
+    replication::{checkpoints::LastSyncedRaftLogIndex, state_machine::DirectoryRaftStateMachine},
+    snapshot::SnapshotReceiver,
+    types::{RaftSnapshot, StoredMembership},
 };
 
 /// Flag in the first byte of a fuzz input: the fuzz target corrects the checksums of the snapshot. Without this, it
@@ -161,7 +160,7 @@ fn install(store: &Arc<DirectoryStore>, snapshot: RaftSnapshot) {
         threads,
         flushed,
         FeatureLevel::SUPPORTED,
-        crate::read_lease::Leases::new(Arc::new(quorid_runtime::seams::SystemClock)),
+        crate::reads::read_lease::Leases::new(Arc::new(quorid_runtime::seams::SystemClock)),
     );
     state
         .install_snapshot(&snapshot.meta, snapshot.snapshot)

@@ -8,7 +8,7 @@ use quorid_storage::{DataDirectory, RaftLogPosition, StateStoreOptions};
 use tempfile::TempDir;
 use tokio::{runtime::Handle, sync::mpsc};
 
-use crate::checkpoints::{CheckpointWriter, LastSyncedRaftLogIndex};
+use crate::replication::checkpoints::{CheckpointWriter, LastSyncedRaftLogIndex};
 
 struct Steps(mpsc::UnboundedSender<Box<dyn FnOnce() + Send>>);
 

@@ -14,7 +14,7 @@ use tokio::time::timeout;
 use super::harness::{DEADLINE, TestCluster, free_address, wait};
 use crate::{
     ServerStartError, StartRefusal,
-    addresses::{MemberAddressUpdateError, set_addresses},
+    membership::addresses::{MemberAddressUpdateError, set_addresses},
 };
 
 fn directory(cluster: &TestCluster, number: usize) -> PathBuf {

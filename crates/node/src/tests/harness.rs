@@ -46,8 +46,9 @@ use uuid::Uuid;
 use super::flaky_network::FlakyTestNetwork;
 use crate::{
     ClusterNodeConfig, RaftNode, RaftTimingPreset, ServerStartError, StartingClusterNode, Timing,
-    dialer::PeerDialer, member_registry::ClusterMemberRegistry, network::PeerClientFactory,
-    peer_port, succession::Succession,
+    election::succession::Succession,
+    membership::member_registry::ClusterMemberRegistry,
+    peer::{dialer::PeerDialer, network::PeerClientFactory, peer_port},
 };
 
 pub(super) const DEADLINE: Duration = Duration::from_secs(90);

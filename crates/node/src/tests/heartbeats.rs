@@ -12,10 +12,14 @@ use tokio::time::{Instant, sleep};
 
 use super::harness::{DEADLINE, TestCluster, wait};
 use crate::{
-    member_registry::{ClusterMemberRegistry, DurableProgress, OwnClusterMemberIdentity},
-    network::{PeerClientFactory, RaftPeerClient, RaftRpcError},
+    membership::member_registry::{
+        ClusterMemberRegistry, DurableProgress, OwnClusterMemberIdentity,
+    },
+    peer::{
+        network::{PeerClientFactory, RaftPeerClient, RaftRpcError},
+        wire,
+    },
     types::{RaftAppendRequest, RaftMember, RaftStreamAppendResult},
-    wire,
 };
 
 const PATIENCE: Duration = Duration::from_secs(10);

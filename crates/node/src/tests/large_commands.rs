@@ -25,10 +25,9 @@ use tokio::runtime::Handle;
 
 use super::harness::{TestCluster, create, wait};
 use crate::{
-    network::MESSAGE_BYTES_MAX,
-    state_machine::DirectoryRaftStateMachine,
+    peer::{network::MESSAGE_BYTES_MAX, wire},
+    replication::state_machine::DirectoryRaftStateMachine,
     types::{EncodedLogCommand, RaftEntry},
-    wire,
 };
 
 /// A command that is rejected, but only after it was replicated.
@@ -116,7 +115,7 @@ async fn small_commands_that_change_many_rows_are_applied_in_several_batches() {
         threads.clone(),
         Default::default(),
         level,
-        crate::read_lease::Leases::new(Arc::new(quorid_runtime::seams::SystemClock)),
+        crate::reads::read_lease::Leases::new(Arc::new(quorid_runtime::seams::SystemClock)),
     );
     let group = |number: u64| ObjectId::from_bytes(u128::from(number).to_be_bytes());
     let account = |number| {

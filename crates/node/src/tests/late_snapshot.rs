@@ -12,13 +12,13 @@ use tempfile::TempDir;
 
 use super::{network, open};
 use crate::{
+    peer::wire,
+    replication::state_machine::position,
     snapshot::RaftSnapshotData,
-    state_machine::position,
     types::{
         RaftAppendRequest, RaftEngine, RaftEntry, RaftLogId, RaftMember, RaftMembership,
         RaftSnapshot, RaftSnapshotMetadata, RaftVote, StoredMembership,
     },
-    wire,
 };
 
 const DEADLINE: Duration = Duration::from_secs(60);

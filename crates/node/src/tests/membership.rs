@@ -16,8 +16,8 @@ use tokio::{
 
 use super::harness::{DEADLINE, KillableTestRuntime, TestCluster, applies, free_address, wait};
 use crate::{
-    ClusterNodeConfig, MembershipError, RaftNode, ServerStartError, bootstrap,
-    joint_consensus::is_joint, types::current_members,
+    ClusterNodeConfig, MembershipError, RaftNode, ServerStartError,
+    membership::joint_consensus::is_joint, start::bootstrap, types::current_members,
 };
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]

@@ -26,13 +26,15 @@ use tokio::{sync::watch, time::timeout};
 
 use crate::{
     RaftTimingPreset,
-    dialer::PeerDialer,
-    member_registry::ClusterMemberRegistry,
-    network::PeerClientFactory,
-    standing_channels::Lane,
-    succession::Succession,
+    election::succession::Succession,
+    membership::member_registry::ClusterMemberRegistry,
+    peer::{
+        dialer::PeerDialer,
+        network::PeerClientFactory,
+        standing_channels::Lane,
+        wire::{self, proto::ClockRequest},
+    },
     types::{RaftAppendRequest, RaftMember},
-    wire::{self, proto::ClockRequest},
 };
 
 /// A simulated network that refuses all connections, and counts the attempts.

@@ -10,8 +10,8 @@ use tonic::{Code, Status};
 
 use super::harness::{TestCluster, create};
 use crate::{
-    read_barrier::Witness,
-    wire::{self, proto},
+    peer::wire::{self, proto},
+    reads::read_barrier::Witness,
 };
 
 const PATIENCE: Duration = Duration::from_secs(10);

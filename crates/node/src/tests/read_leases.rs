@@ -7,7 +7,7 @@ use quorid_directory::{
 use tokio::time::Instant;
 
 use super::harness::{TestCluster, create, wait};
-use crate::{Freshness, IfNotLeader, RaftNode, RaftTimingPreset, read_lease::Renewal};
+use crate::{Freshness, IfNotLeader, RaftNode, RaftTimingPreset, reads::read_lease::Renewal};
 
 /// Returns three servers, and the number and the node of a follower that holds a lease.
 async fn with_holder() -> (TestCluster, usize, RaftNode) {

@@ -11,9 +11,13 @@ use tonic::{Code, Status};
 
 use super::harness::{TestCluster, wait};
 use crate::{
-    member_registry::{ClusterMemberRegistry, DurableProgress, OwnClusterMemberIdentity},
-    network::PeerGrpcClient,
-    wire::{self, proto},
+    membership::member_registry::{
+        ClusterMemberRegistry, DurableProgress, OwnClusterMemberIdentity,
+    },
+    peer::{
+        network::PeerGrpcClient,
+        wire::{self, proto},
+    },
 };
 
 const PATIENCE: Duration = Duration::from_secs(10);

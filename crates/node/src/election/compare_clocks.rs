@@ -1,0 +1,260 @@
+//! Comparison of the servers' clocks. A server does not lead while the clocks of a majority
+//! contradict its own: changes would get wrong times, and tokens and deleted objects would expire
+//! at the wrong time.
+
+use std::{
+    future::pending,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+    time::Duration,
+};
+
+use futures_util::{StreamExt as _, stream::FuturesUnordered};
+use openraft::ServerState;
+use parking_lot::Mutex;
+use quorid_runtime::seams::Clock;
+use tokio::time::{Instant, timeout};
+use tracing::{error, info};
+
+use crate::{
+    metrics::RoleWatch,
+    peer::{network::PeerClientFactory, wire::proto},
+    types::{RaftEngine, RaftMembership},
+};
+
+/// Maximum difference in ms between the clocks of two servers that agree with each other. NTP keeps clocks within a few
+/// ms.
+const DIFFERENCE_MAX_MS: i64 = 5000;
+/// Time-out for another server's answer with its time. It also limits the error of the measured difference to half of
+/// this time.
+const ANSWER_TIMEOUT: Duration = Duration::from_millis(500);
+/// Pause after which a leader with a wrong clock asks the next server to take over leadership, if the previous server
+/// did not.
+const AGAIN: Duration = Duration::from_secs(1);
+
+/// Result of the last comparison of this server's clock with the clocks of the other servers.
+#[derive(Debug, Default)]
+pub(crate) struct LatestClockSkewStatus {
+    /// True if the clocks of a majority contradict this server's clock.
+    is_wrong: AtomicBool,
+    /// Median difference between this server's clock and the clocks of the other voters that answered, in ms; positive
+    /// if this server's clock is ahead.
+    ahead_ms: Mutex<Option<i64>>,
+}
+
+impl LatestClockSkewStatus {
+    /// Returns true if the clocks of a majority of the voters agree with each other and contradict this server's clock.
+    pub(crate) fn is_wrong(&self) -> bool {
+        self.is_wrong.load(Ordering::Relaxed)
+    }
+
+    /// Median difference between this server's clock and the clocks of the other voters, in ms;
+    /// positive if this server's clock is ahead. `None` if no voter answered the last time.
+    pub(crate) fn ahead_ms(&self) -> Option<i64> {
+        *self.ahead_ms.lock()
+    }
+
+    fn note(&self, verdict: &ClockSkewMeasurement) {
+        let mut ahead = self.ahead_ms.lock();
+        *ahead = verdict.ahead_ms;
+        self.is_wrong
+            .store(!verdict.right.is_empty(), Ordering::Relaxed);
+    }
+}
+
+/// Compares the clocks of the servers at regular intervals, and at once when this server is elected
+/// or the leader is lost. A clock counts as right unless a majority contradicts it.
+pub(crate) async fn compare(
+    every: Duration,
+    raft: RaftEngine,
+    mut metrics: RoleWatch,
+    clock: Arc<dyn Clock>,
+    peers: PeerClientFactory,
+    own: Arc<LatestClockSkewStatus>,
+) {
+    // Index of the next server that is asked to take over leadership. The servers with right clocks are asked in turn,
+    // because one of them may have an old log.
+    let mut turn: usize = 0;
+    loop {
+        let (leads, members) = metrics.pick(|now| {
+            let leads = now.state == ServerState::Leader;
+            (leads, Arc::clone(&now.membership_config))
+        });
+        let mut verdict = ask_others(members.membership(), &*clock, &peers).await;
+        let was_wrong = own.is_wrong();
+        if was_wrong && verdict.right.is_empty() {
+            // One lost or late response must not let a server with a wrong clock lead.
+            verdict = ask_others(members.membership(), &*clock, &peers).await;
+        }
+        own.note(&verdict);
+        // A server with a wrong clock must not start elections, so those of the Raft engine are
+        // turned off. Other modules that start elections check the clock's status themselves.
+        if own.is_wrong() || was_wrong {
+            raft.runtime_config().elect(!own.is_wrong());
+        }
+        match (own.is_wrong(), was_wrong) {
+            (true, false) => error!(
+                event = "clock_wrong",
+                "the clock of this server is {} of the clocks of a majority of the servers, so this server does not \
+                 lead; correct the clock, best by NTP: timedatectl shows whether NTP works",
+                in_words(verdict.ahead_ms.unwrap_or(0))
+            ),
+            (false, true) => info!(
+                event = "clock_right",
+                "no majority of the servers contradicts the clock of this one any longer"
+            ),
+            (true, true) | (false, false) => {}
+        }
+        let mut pause = every;
+        if leads && own.is_wrong() {
+            pause = AGAIN;
+            let successor = verdict.right[turn % verdict.right.len()];
+            turn = turn.wrapping_add(1);
+            info!(
+                event = "handing_over",
+                to = successor,
+                "handing leadership to server {successor}, whose clock is right"
+            );
+            // An error means that the Raft engine has stopped, which also ends this node.
+            drop(raft.trigger().transfer_leader(successor).await);
+        }
+        let news = async {
+            let (mut led, mut known) = (leads, true);
+            while metrics.changed().await.is_ok() {
+                let (leads, leader) =
+                    metrics.pick(|now| (now.state == ServerState::Leader, now.current_leader));
+                if (leads && !led) || (known && leader.is_none()) {
+                    return;
+                }
+                (led, known) = (leads, leader.is_some());
+            }
+            pending().await
+        };
+        // The clocks are compared again after the pause, or earlier if this server is elected or
+        // the leader is lost.
+        drop(timeout(pause, news).await);
+    }
+}
+
+/// Result of a comparison of the servers' clocks.
+#[derive(Debug, PartialEq, Eq)]
+struct ClockSkewMeasurement {
+    /// Median difference between this server's clock and the clocks of the other voters, in ms;
+    /// positive if this server's clock is ahead. `None` if no voter answered.
+    ahead_ms: Option<i64>,
+    /// Server ids of a majority whose clocks contradict this server's clock; empty if there is no
+    /// such majority.
+    right: Vec<u64>,
+}
+
+/// Decides whether this server's clock is wrong. `others` has the server id of each voter that
+/// answered, and by how many ms this server's clock is ahead of the voter's.
+fn judge(voters: usize, others: &[(u64, i64)]) -> ClockSkewMeasurement {
+    let mut others = others.to_vec();
+    others.sort_unstable_by_key(|(_, ahead)| *ahead);
+    let majority = voters / 2 + 1;
+    let agree = |those: &&[(u64, i64)]| {
+        let (first, last) = (those[0].1, those[majority - 1].1);
+        let contradicts = |ahead: i64| ahead.saturating_abs() > DIFFERENCE_MAX_MS;
+        last.saturating_sub(first) <= DIFFERENCE_MAX_MS
+            && those.iter().all(|(_, ahead)| contradicts(*ahead))
+    };
+    ClockSkewMeasurement {
+        ahead_ms: others.get(others.len() / 2).map(|(_, ahead)| *ahead),
+        right: others
+            .windows(majority)
+            .find(agree)
+            .map(|those| those.iter().map(|(id, _)| *id).collect())
+            .unwrap_or_default(),
+    }
+}
+
+/// Asks the other voters for the time of their clocks, until a majority contradicts this server's clock or the time-out
+/// is over.
+async fn ask_others(
+    members: &RaftMembership,
+    clock: &dyn Clock,
+    peers: &PeerClientFactory,
+) -> ClockSkewMeasurement {
+    let others = members.voter_ids().filter(|id| *id != peers.this());
+    let asked = others.filter_map(|id| {
+        let server = &members.get_node(&id)?.server;
+        Some(async move {
+            let mut client = peers.vote_connection_client(id, server);
+            let (begun, before) = (Instant::now(), clock.now().0);
+            let answer = timeout(ANSWER_TIMEOUT, client.clock(proto::ClockRequest {})).await;
+            let (took, after) = (begun.elapsed(), clock.now().0);
+            let theirs = answer.ok()?.ok()?.into_inner().time_ms;
+            // The measured clock difference is discarded if this process was paused or its clock
+            // was set during the call.
+            let elapsed = Duration::from_millis(after.checked_sub(before)?);
+            if took.max(elapsed) > ANSWER_TIMEOUT {
+                return None;
+            }
+            // Time of this server's clock at about the moment when the other server answered.
+            let own = before.midpoint(after);
+            let ahead = i128::from(own) - i128::from(theirs);
+            Some((id, i64::try_from(ahead).ok()?))
+        })
+    });
+    let mut answers: FuturesUnordered<_> = asked.collect();
+    let voters = members.voter_ids().count();
+    let mut others = Vec::new();
+    while let Some(answer) = answers.next().await {
+        others.extend(answer);
+        let verdict = judge(voters, &others);
+        if !verdict.right.is_empty() {
+            return verdict;
+        }
+    }
+    judge(voters, &others)
+}
+
+/// The difference between two clocks as text, such as "3600 s ahead".
+fn in_words(ahead_ms: i64) -> String {
+    let seconds = ahead_ms.unsigned_abs() / 1000;
+    let side = if ahead_ms < 0 { "behind" } else { "ahead" };
+    format!("{seconds} s {side}")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_majority_whose_clocks_agree_contradicts_one() {
+        const HOUR: i64 = 3_600_000;
+        let cases: [(usize, &[i64], bool); 12] = [
+            (3, &[], false),
+            (3, &[0, 3], false),
+            (3, &[HOUR, HOUR + 900], true),
+            (3, &[-HOUR, -HOUR], true),
+            (3, &[5001, 9000], true),
+            (3, &[5000, 9000], false),
+            // The clocks of the other two servers disagree, so no majority shows which clock is
+            // right.
+            (3, &[HOUR, 0], false),
+            (3, &[HOUR, 2 * HOUR], false),
+            (3, &[HOUR, -HOUR], false),
+            // With two voters, the other voter alone is no majority, so it cannot prove this
+            // server's clock wrong.
+            (2, &[HOUR], false),
+            (5, &[HOUR, HOUR, 0, 0], false),
+            (5, &[HOUR, -7, HOUR, HOUR], true),
+        ];
+        for (voters, ahead, is_wrong) in cases {
+            let others: Vec<(u64, i64)> = (2..).zip(ahead.iter().copied()).collect();
+            let verdict = judge(voters, &others);
+            let right = if is_wrong { voters / 2 + 1 } else { 0 };
+            assert_eq!(verdict.right.len(), right, "{ahead:?} of {voters}");
+            assert_eq!(verdict.ahead_ms.is_some(), !ahead.is_empty());
+        }
+        assert_eq!(
+            judge(5, &[(2, HOUR), (3, 0), (4, HOUR), (5, HOUR)]).right,
+            [2, 4, 5]
+        );
+        assert_eq!(in_words(-HOUR), "3600 s behind");
+    }
+}

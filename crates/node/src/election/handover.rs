@@ -1,0 +1,135 @@
+//! Handover of leadership to the voter that can serve clients soonest.
+
+use std::{cmp::Reverse, sync::Arc, time::Duration};
+
+use tokio::{
+    sync::watch,
+    time::{sleep, timeout},
+};
+use tracing::info;
+
+use crate::{
+    ClusterMember, ObservedCluster, RaftNode, forwarding::answer_followers::WeakRaftNodeHandle,
+    metrics::Pick as _, replication::lag::Lag,
+};
+
+/// Time-out for handing leadership to another server.
+const TRANSFER_TIMEOUT: Duration = Duration::from_secs(3);
+/// Interval at which a new leader compares its backlog with those of the followers.
+const COMPARE_INTERVAL: Duration = Duration::from_millis(10);
+
+/// Hands over whenever this server is elected with a backlog that another voter does not have.
+/// Raft elects the longest log, however little of it is applied.
+pub(crate) async fn yield_if_behind(
+    node: WeakRaftNodeHandle,
+    mut cluster: watch::Receiver<Arc<ObservedCluster>>,
+) {
+    while cluster.changed().await.is_ok() {
+        while let Some(node) = node.upgrade().filter(RaftNode::is_taking_over) {
+            if let Some(successor) = node.faster_successor() {
+                node.hand_over(&successor).await;
+                break;
+            }
+            sleep(COMPARE_INTERVAL).await;
+        }
+    }
+}
+
+/// Keeps a leader from campaigning against a slow successor, as the engine would after one
+/// election timeout.
+struct ElectionPause<'a>(&'a RaftNode);
+
+impl<'a> ElectionPause<'a> {
+    fn begin(node: &'a RaftNode) -> Self {
+        node.raft().runtime_config().elect(false);
+        Self(node)
+    }
+}
+
+impl Drop for ElectionPause<'_> {
+    fn drop(&mut self) {
+        let may_lead = !self.0.inner.own_clock.is_wrong();
+        self.0.raft().runtime_config().elect(may_lead);
+    }
+}
+
+impl RaftNode {
+    /// The best of the other voters that respond to heartbeats.
+    pub(crate) fn successor(&self) -> Option<ClusterMember> {
+        self.best_voter().map(|(member, _)| member)
+    }
+
+    /// Hands leadership of the cluster to another server. Repeats the request until another server
+    /// leads, or a time-out is over. Returns true if another server leads.
+    pub(crate) async fn hand_over(&self, target: &ClusterMember) -> bool {
+        info!(
+            event = "handing_over",
+            to = target.server.name,
+            "handing leadership to {}",
+            target.server.name
+        );
+        let _paused = ElectionPause::begin(self);
+        let mut cluster = self.cluster();
+        let this = self.state().this;
+        let gone = cluster.wait_for(|state| state.leader.is_some_and(|leader| leader != this));
+        let said = async {
+            // If the disk of the next leader is slow, its first election may time out. So the request to take over
+            // leadership is repeated.
+            let again = Duration::from_millis(self.config().timing.election_min_ms);
+            while self
+                .raft()
+                .trigger()
+                .transfer_leader(target.id)
+                .await
+                .is_ok()
+            {
+                sleep(again).await;
+            }
+        };
+        let handed_over = async {
+            tokio::select! {
+                gone = gone => gone.is_ok(),
+                () = said => false,
+            }
+        };
+        timeout(TRANSFER_TIMEOUT, handed_over).await == Ok(true)
+    }
+
+    /// Prefers the longest log among current voters, and otherwise the most applied entries.
+    fn best_voter(&self) -> Option<(ClusterMember, Option<Lag>)> {
+        let replication = self
+            .raft()
+            .data_metrics()
+            .pick(|now| now.replication.clone())?;
+        let rank = |(id, lag): &(u64, Option<Lag>)| {
+            let synced = replication
+                .get(id)
+                .copied()
+                .flatten()
+                .map_or(0, |last| last.index);
+            let behind = lag.filter(|lag| !lag.is_current());
+            let index = behind.map_or(synced, |lag| lag.applied.min(synced));
+            (behind.is_none(), index, lag.map(|lag| Reverse(lag.time)))
+        };
+        let voters = self.inner.peers.followers().voters();
+        let (id, lag) = voters.into_iter().max_by_key(rank)?;
+        Some((self.state().member(id)?.clone(), lag))
+    }
+
+    /// Whether this server has won an election and still applies the entries of earlier terms.
+    /// A handover does not count, so an admin's choice stands and leadership cannot circle.
+    fn is_taking_over(&self) -> bool {
+        let state = self.state();
+        state.leads()
+            && !self.has_applied_term(state.term)
+            && !self.inner.contact.was_offered(state.term)
+    }
+
+    /// A voter with less than half of this server's backlog, if that is worth another election.
+    fn faster_successor(&self) -> Option<ClusterMember> {
+        let own = self.inner.contact.tracker().lag();
+        let election = Duration::from_millis(self.config().timing.election_min_ms);
+        let (member, lag) = self.best_voter()?;
+        (own.time > election && lag?.applied > own.applied + own.entries / 2).then_some(member)
+    }
+}

@@ -1,0 +1,54 @@
+//! Starts an election as soon as the lease of a silent leader is over.
+//!
+//! The Raft engine would wait for another random time-out, so that two servers do not become candidates at the same
+//! time. Followers of the same leader do not need this, because they start elections in a fixed order.
+
+use std::{sync::Arc, time::Duration};
+
+use tokio::time::sleep;
+
+use super::{
+    compare_clocks::LatestClockSkewStatus,
+    leader_contact::LastLeaderContact,
+    succession::{FollowedLeader, Succession, election_delay},
+};
+use crate::{metrics::Pick as _, peer::round_trips::RoundTrips, types::RaftEngine};
+
+/// Time that the Raft engine may take to process a message of the leader. The leader's lease begins
+/// only after that, so the election starts later by this time.
+const MARGIN: Duration = Duration::from_millis(3);
+
+/// Starts an election whenever the leader has sent no message for the length of its lease.
+pub(crate) async fn watch_for_silence(
+    raft: RaftEngine,
+    contact: Arc<LastLeaderContact>,
+    (lease, heartbeat): (Duration, Duration),
+    succession: Arc<Succession>,
+    own_clock: Arc<LatestClockSkewStatus>,
+    round_trips: Arc<RoundTrips>,
+) {
+    let until = lease + MARGIN;
+    loop {
+        sleep(until.saturating_sub(contact.silence())).await;
+        if contact.silence() < until {
+            continue;
+        }
+        let leader = raft.server_metrics().pick(FollowedLeader::followed);
+        // Long heartbeat intervals stand for machines or disks that stall, so they lengthen the delay too.
+        if let Some(leader) = leader
+            && let turn = election_delay(&round_trips, leader.id).max(heartbeat / 4)
+            && succession
+                .run_elections(&raft, &leader, &own_clock, contact.tracker().lag(), turn)
+                .await
+                .is_err()
+        {
+            return;
+        }
+        // If this election finds no new leader, the random election time-outs of the Raft engine
+        // follow, because this server may be the one that is cut off from the others.
+        while contact.silence() >= until {
+            // The next silence cannot end earlier than a lease from now.
+            sleep(lease).await;
+        }
+    }
+}

@@ -1,0 +1,77 @@
+//! Hands leadership over when this server's disk has stopped answering. Heartbeats do not wait for the disk, so the
+//! followers would never notice it. A disk that is only slow keeps its leader.
+
+use std::{sync::atomic::Ordering, time::Duration};
+
+use tokio::{task::JoinHandle, time::sleep};
+use tracing::error;
+
+use crate::{RaftNode, forwarding::answer_followers::WeakRaftNodeHandle, metrics::Pick as _};
+
+const LOOK: Duration = Duration::from_secs(1);
+
+/// Watches whether committed entries get applied and requests get read, until the node stops.
+pub(crate) async fn watch(node: WeakRaftNodeHandle) {
+    let mut progress = 0;
+    let mut rows_read = 0;
+    // An empty task for the threads of client connections. If they wait for the disk, nothing is proposed any more.
+    let mut probe = None::<JoinHandle<()>>;
+    // A sum of looks, so that the suspension of the whole process does not count.
+    let mut waited = Duration::ZERO;
+    loop {
+        sleep(LOOK).await;
+        let Some(node) = node.upgrade() else {
+            return;
+        };
+        let has_progressed = update(&mut progress, node.inner.store.progress());
+        let has_read = update(&mut rows_read, node.inner.store.rows_read());
+        let is_probe_waiting = probe.as_ref().is_some_and(|probe| !probe.is_finished());
+        if !is_probe_waiting {
+            probe = Some(node.inner.threads.connection_runtime().spawn(async {}));
+        }
+        let is_waiting = node.has_backlog() || (is_probe_waiting && !has_read);
+        if has_progressed || !is_waiting {
+            waited = Duration::ZERO;
+            node.inner.is_stalled.store(false, Ordering::Relaxed);
+            continue;
+        }
+        waited += LOOK;
+        let config = node.config();
+        if waited < config.write_timeout + Duration::from_millis(2 * config.timing.election_max_ms)
+        {
+            continue;
+        }
+        if !node.inner.is_stalled.swap(true, Ordering::Relaxed) {
+            error!(
+                event = "state_stalled",
+                "this server has got nothing done for {waited:?}; its disk may hang"
+            );
+        }
+        if node.state().leads()
+            && let Some(successor) = node.successor()
+        {
+            node.hand_over(&successor).await;
+            // If all disks hang, leadership must not circle at full speed.
+            waited = Duration::ZERO;
+        }
+    }
+}
+
+/// Stores a new count, and returns whether it differs.
+fn update(count: &mut u64, new: u64) -> bool {
+    std::mem::replace(count, new) != new
+}
+
+impl RaftNode {
+    /// Whether committed entries or requests have waited for seconds without any progress of the state.
+    #[must_use]
+    pub fn is_stalled(&self) -> bool {
+        self.inner.is_stalled.load(Ordering::Relaxed)
+    }
+
+    fn has_backlog(&self) -> bool {
+        self.raft()
+            .metrics()
+            .pick(|now| now.local_committed > now.last_applied)
+    }
+}

@@ -1,0 +1,205 @@
+//! Order in which the followers start elections when the leader is lost.
+//!
+//! The Raft engine uses random election time-outs, so that two servers do not become candidates at
+//! the same time. Followers of the same leader use a fixed order instead: the voter with the lowest
+//! server id starts an election first, with the usual pre-vote, and each of the other voters
+//! follows after a short delay. The engine's random time-outs still apply if these elections
+//! produce no leader.
+//!
+//! A busy machine can miss its turn by far more than that delay, so three rules keep two elections apart:
+//!
+//! - A voter that seeks to succeed the leader refuses the pre-vote of a later one with the same log. So of two pre-votes
+//!   that cross, only one succeeds.
+//! - A voter that has granted a pre-vote skips its turns for a while.
+//! - A voter that has voted asks for no pre-vote until the candidate has had time for its fsyncs.
+//!
+//! A new leader answers nobody until it has applied its log. So a voter that is not current, as after a restart,
+//! lets the others go first. If it wins anyway because its log is the longest, see `handover`.
+//!
+//! Safety does not depend on this order, because votes follow the rules of Raft.
+
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
+
+use openraft::{errors::Fatal, metrics::RaftServerMetrics, raft::VoteResponse};
+use parking_lot::Mutex;
+use tokio::{
+    sync::Notify,
+    time::{Instant, timeout},
+};
+
+use super::compare_clocks::LatestClockSkewStatus;
+use crate::{
+    Timing,
+    metrics::Pick as _,
+    peer::round_trips::RoundTrips,
+    reads::last_vote::LastRaftVoteToPersist,
+    replication::lag::Lag,
+    types::{RaftEngine, RaftLogId, RaftVote, TypeConfig},
+};
+
+/// Minimum delay between the elections of two followers. The delay is enough for some round trips
+/// between servers in one data center.
+const ELECTION_DELAY_MIN: Duration = Duration::from_millis(15);
+
+/// Time that a voter which is not current leaves to the others.
+const BACKLOG_DELAY: Duration = Duration::from_millis(100);
+
+/// Delay between the elections of two followers. The first one's pre-vote and its request for votes must arrive within
+/// it, or both become candidates.
+pub(crate) fn election_delay(round_trips: &RoundTrips, lost_leader: u64) -> Duration {
+    let round_trip = round_trips.longest_to(|server| server != lost_leader);
+    ELECTION_DELAY_MIN + 2 * round_trip.unwrap_or_default()
+}
+
+/// The Raft leader that this voter follows.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) struct FollowedLeader {
+    pub(crate) id: u64,
+    pub(crate) name: String,
+    /// Address of the Raft leader's peer port.
+    pub(crate) address: String,
+    /// The Raft vote that elected the leader.
+    pub(crate) vote: RaftVote,
+    /// Position of this server in the order in which followers start elections, from 0.
+    position: u32,
+    /// Number of voters that can succeed the leader.
+    successors: u32,
+}
+
+impl FollowedLeader {
+    /// Returns the current leader, if this server is a voter that can succeed the leader.
+    pub(crate) fn followed(metrics: &RaftServerMetrics<TypeConfig>) -> Option<Self> {
+        let id = metrics.current_leader.filter(|id| *id != metrics.id)?;
+        let members = metrics.membership_config.membership();
+        let (_, leader) = members.nodes().find(|(member, _)| **member == id)?;
+        if !metrics.vote.committed {
+            return None;
+        }
+        let successors: BTreeSet<u64> = members.voter_ids().filter(|voter| *voter != id).collect();
+        let turn = successors.iter().position(|voter| *voter == metrics.id)?;
+        Some(Self {
+            id,
+            name: leader.server.name.clone(),
+            address: leader.server.peer_address.clone(),
+            vote: metrics.vote,
+            position: u32::try_from(turn).ok()?,
+            successors: u32::try_from(successors.len()).ok()?,
+        })
+    }
+}
+
+/// This server's part in the elections after a lost leader.
+pub(crate) struct Succession {
+    timing: Timing,
+    given: Arc<LastRaftVoteToPersist>,
+    turns: Mutex<Turns>,
+    /// Signal that a voter with a weaker claim has lost the leader too, so that this one need not wait for its turn.
+    outranked: Notify,
+}
+
+#[derive(Default)]
+struct Turns {
+    /// End of the time in which this server seeks to succeed the leader.
+    claims_until: Option<Instant>,
+    /// End of the time that it leaves to all others because of its backlog.
+    defers_until: Option<Instant>,
+    /// End of the time that it leaves to a voter whose pre-vote it has granted.
+    yields_until: Option<Instant>,
+}
+
+impl Succession {
+    pub(crate) fn new(timing: Timing, given: Arc<LastRaftVoteToPersist>) -> Self {
+        Self {
+            timing,
+            given,
+            turns: Mutex::default(),
+            outranked: Notify::new(),
+        }
+    }
+
+    /// Starts elections at this server's turns, until there is a new leader or the length of a lease has passed. Several
+    /// attempts may be needed, because voters refuse while they still hold the old leader's lease. While this server holds
+    /// that lease, the Raft engine starts no election. A server with a wrong clock starts none either.
+    pub(crate) async fn run_elections(
+        &self,
+        raft: &RaftEngine,
+        leader: &FollowedLeader,
+        own_clock: &LatestClockSkewStatus,
+        lag: Lag,
+        turn: Duration,
+    ) -> Result<(), Fatal<TypeConfig>> {
+        if own_clock.is_wrong() {
+            return Ok(());
+        }
+        let end = Instant::now() + Duration::from_millis(self.timing.election_max_ms);
+        let mut pause =
+            self.claim(end, lag.is_current(), turn * leader.successors) + turn * leader.position;
+        loop {
+            let _elapsed = timeout(pause, self.outranked.notified()).await;
+            let vote = raft.server_metrics().pick(|now| now.vote);
+            if vote.committed && vote != leader.vote || Instant::now() >= end {
+                self.turns.lock().claims_until = None;
+                return Ok(());
+            }
+            if !self.yields() && !self.awaits_result() {
+                raft.trigger().elect(true).await?;
+            }
+            pause = turn * leader.successors;
+        }
+    }
+
+    /// Begins to seek the succession until `end`. Returns the delay of this server's turns. `round` is the time in which all
+    /// voters have had a turn.
+    fn claim(&self, end: Instant, is_current: bool, round: Duration) -> Duration {
+        let delay = if is_current {
+            Duration::ZERO
+        } else {
+            BACKLOG_DELAY.max(round)
+        };
+        let mut turns = self.turns.lock();
+        turns.claims_until = Some(end);
+        turns.defers_until = Some(Instant::now() + delay);
+        delay
+    }
+
+    /// Applies the order to the engine's answer to a pre-vote. `is_later`: the candidate's turn follows this server's.
+    pub(crate) fn judge_pre_vote(
+        &self,
+        is_later: bool,
+        candidate_log: Option<RaftLogId>,
+        answer: &mut VoteResponse<TypeConfig>,
+    ) {
+        let now = Instant::now();
+        let mut turns = self.turns.lock();
+        let wins_tie = is_later && turns.defers_until <= Some(now);
+        let outranks =
+            answer.last_log_id > candidate_log || wins_tie && answer.last_log_id == candidate_log;
+        if outranks && turns.claims_until > Some(now) {
+            answer.vote_granted = false;
+            self.outranked.notify_waiters();
+        } else if answer.vote_granted {
+            turns.yields_until = Some(now + self.election_time());
+        }
+    }
+
+    fn yields(&self) -> bool {
+        self.turns.lock().yields_until > Some(Instant::now())
+    }
+
+    /// Whether the election in which this server last voted may still succeed. Two fsyncs follow that of a candidate's own
+    /// vote: that of a voter, and that of the result.
+    pub(crate) fn awaits_result(&self) -> bool {
+        let fsync_max = Duration::from_millis(self.timing.election_max_ms);
+        self.given
+            .undecided()
+            .is_some_and(|(age, fsync)| age < self.election_time() + 2 * fsync.min(fsync_max))
+    }
+
+    /// Time that an election gets, apart from its fsyncs. The engine's own time-outs are no shorter.
+    fn election_time(&self) -> Duration {
+        Duration::from_millis(self.timing.election_min_ms)
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,206 @@
+//! Requests that followers send to the leader for their own clients. The leader trusts a follower's statement about the
+//! identity of the client: a malicious member could also be elected and write anything.
+//!
+//! **Invariant:** the leader does three things for clients of other servers: it proposes a command, it names the
+//! revision for a linearizable read or a lease, and it counts wrong passwords. It passes none of these requests on.
+
+use std::{
+    sync::{Arc, Weak},
+    time::Duration,
+};
+
+use bytes::Bytes;
+use quorid_directory::{ClientAddress, FeatureLevel, ObjectId, Operation, Revision, Time};
+use quorid_state::{PartlyDecodedLogCommand, encode_command, encode_reply};
+use quorid_storage::Fault;
+use tonic::Status;
+
+use super::leader_channel::{
+    AttemptOutcome, PasswordAttemptAtFollower, ReadIndexRevisions, ThrottleDecision,
+};
+use crate::{
+    RaftNode, RunningRaftNodeInner, ServerUnavailable,
+    metrics::Pick as _,
+    peer::{
+        peer_service::IntoGrpcStatus as _,
+        wire::{self, proto},
+    },
+    reads::{read_barrier::Witness, read_lease::Renewal},
+};
+
+/// Function that counts wrong passwords which other servers report to the leader. Returns `None` while the server is
+/// shutting down.
+pub(crate) type PasswordAttemptCallback =
+    Box<dyn Fn(PasswordAttemptAtFollower) -> Option<ThrottleDecision> + Send + Sync>;
+
+/// A weak reference to a node of the cluster, which does not keep the node alive.
+pub(crate) struct WeakRaftNodeHandle(pub(crate) Weak<RunningRaftNodeInner>);
+
+impl WeakRaftNodeHandle {
+    pub(crate) fn upgrade(&self) -> Option<RaftNode> {
+        let inner = self.0.upgrade()?;
+        Some(RaftNode { inner })
+    }
+}
+
+impl RaftNode {
+    pub(crate) fn downgrade(&self) -> WeakRaftNodeHandle {
+        WeakRaftNodeHandle(Arc::downgrade(&self.inner))
+    }
+
+    /// Sets the function that counts wrong passwords for all servers while this server leads. Call
+    /// it once.
+    pub fn count_guesses_by(&self, count: PasswordAttemptCallback) {
+        let set = self.inner.guesses.set(count);
+        assert!(set.is_ok(), "a node has one service");
+    }
+
+    /// Returns the read index: the revisions that a follower must have applied before it answers a
+    /// read that begins now. Only the leader knows them.
+    pub(crate) async fn read_index(
+        &self,
+        witness: Option<Witness>,
+        awaits_holders: bool,
+    ) -> Result<ReadIndexRevisions, ServerUnavailable> {
+        let last = self.raft().metrics().pick(|now| now.last_log_index);
+        self.read_barrier_with(witness).await?;
+        if awaits_holders {
+            self.await_holders().await;
+        }
+        Ok(ReadIndexRevisions {
+            // The revision is read from the state itself, because the Raft engine updates its metrics only after
+            // clients have received their responses.
+            acknowledged: self.written(),
+            last: Revision(last.unwrap_or(0)),
+        })
+    }
+}
+
+/// Appends a command to the replicated log, for a client of another server.
+pub(crate) async fn propose(
+    node: &RaftNode,
+    now: Time,
+    request: proto::ProposeRequest,
+) -> Result<proto::ProposeResponse, Status> {
+    let command = stamp_command(request.command, node.config().supports, now).or_invalid()?;
+    let reply = node.propose_encoded(command).await.map_err(refused)?;
+    let (outcome, object) = encode_reply(&reply);
+    Ok(proto::ProposeResponse { outcome, object })
+}
+
+/// Answers a follower that asks which revisions it must have applied before it answers a read that
+/// begins now.
+pub(crate) async fn read_index(
+    node: &RaftNode,
+    from: u64,
+    request: proto::ReadIndexRequest,
+) -> Result<proto::ReadIndexResponse, Status> {
+    let index = node
+        .read_index(witness(from, request.vote), request.awaits_holders)
+        .await
+        .map_err(refused)?;
+    Ok(proto::ReadIndexResponse {
+        acknowledged: index.acknowledged.0,
+        last: index.last.0,
+    })
+}
+
+/// Gives a member a read lease.
+pub(crate) async fn read_lease(
+    node: &RaftNode,
+    from: u64,
+    starts: u64,
+    request: proto::ReadLeaseRequest,
+) -> Result<proto::ReadLeaseResponse, Status> {
+    let member = node.state().member(from).cloned();
+    let member = member.ok_or_else(|| Status::failed_precondition("only members get a lease"))?;
+    let granted = node.grant_lease(
+        Some(Renewal {
+            member,
+            starts,
+            floor: Revision(request.floor),
+        }),
+        witness(from, request.vote),
+    );
+    let lease = granted.await.map_err(refused)?;
+    Ok(proto::ReadLeaseResponse {
+        length_ms: u32::try_from(lease.length.as_millis()).expect("a lease takes seconds"),
+        floor: lease.floor.0,
+    })
+}
+
+/// Servers before 0.4 send no vote.
+fn witness(server: u64, vote: Option<quorid_state::proto::Vote>) -> Option<Witness> {
+    let vote = wire::vote_from(vote).ok()?;
+    Some(Witness { server, vote })
+}
+
+/// Counts a password attempt at another server, and returns how long that server must wait before
+/// it checks the password.
+pub(crate) async fn count_guess(
+    node: RaftNode,
+    request: proto::CountGuessRequest,
+) -> Result<proto::CountGuessResponse, Status> {
+    node.check_leader().map_err(refused)?;
+    let target = <[u8; 16]>::try_from(request.target);
+    let guess = PasswordAttemptAtFollower {
+        target: target.map_err(|_| Status::invalid_argument("a target has 16 bytes"))?,
+        client: ClientAddress::parse(&request.client).or_invalid()?,
+        familiar: request.familiar,
+        shared: request.shared,
+        tried: match (request.wrong, request.right) {
+            (0, false) => AttemptOutcome::NotYet,
+            (0, true) => AttemptOutcome::Right,
+            (mark, _) => AttemptOutcome::Wrong(mark),
+        },
+    };
+    let threads = Arc::clone(&node.inner.threads);
+    let count = move || node.inner.guesses.get().and_then(|count| count(guess));
+    let counted = threads.run_in_pool(count).await.or_internal()?;
+    let counted = counted
+        .ok_or_else(|| Status::unavailable("this server does not count wrong passwords yet"))?;
+    // The waiting time is rounded up to full milliseconds, because a client that retries too early
+    // would have to wait again.
+    let wait = counted.wait + Duration::from_micros(999);
+    Ok(proto::CountGuessResponse {
+        wait_ms: u64::try_from(wait.as_millis()).unwrap_or(u64::MAX),
+        last: counted.last,
+    })
+}
+
+/// Puts the leader's time into a forwarded command, and into the id of an object that the command
+/// creates. So object ids are in the order of creation, even if the clocks of followers differ.
+pub(crate) fn stamp_command(
+    command: Bytes,
+    supports: FeatureLevel,
+    now: Time,
+) -> Result<Bytes, Fault> {
+    let read = PartlyDecodedLogCommand::read(&command)?;
+    if read.level() > supports {
+        // A command from a newer version (with a higher feature level) is passed on unchanged. It
+        // is refused when it is applied, so its time and object id do not matter.
+        return Ok(command);
+    }
+    let mut command = read.decode()?;
+    command.time = now;
+    if let Operation::Create { id, .. } = &mut command.operation {
+        let [_, _, _, _, _, _, random @ ..] = id.as_bytes();
+        let renewed = uuid::Builder::from_unix_timestamp_millis(now.0, random);
+        *id = ObjectId::new(renewed.into_uuid());
+    }
+    Ok(encode_command(&command).into())
+}
+
+/// Converts errors into the gRPC status codes that `peer.proto` defines.
+fn refused(why: ServerUnavailable) -> Status {
+    let text = why.to_string();
+    match why {
+        ServerUnavailable::NotLeader { .. } | ServerUnavailable::NoQuorum => {
+            Status::failed_precondition(text)
+        }
+        ServerUnavailable::OutcomeUnknown
+        | ServerUnavailable::Behind { .. }
+        | ServerUnavailable::ShuttingDown
+        | ServerUnavailable::Fault(_) => Status::unavailable(text),
+    }
+}

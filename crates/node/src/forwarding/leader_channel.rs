@@ -1,0 +1,339 @@
+//! Requests that a follower sends to the leader for its own clients. They use a separate
+//! connection, so that they never delay votes, heartbeats or replication.
+
+use std::{
+    future::Future,
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering},
+    },
+    time::Duration,
+};
+
+use bytes::Bytes;
+use parking_lot::Mutex;
+use quorid_directory::{ClientAddress, CommandReply, Revision};
+use quorid_state::decode_reply;
+use tokio::time::{Instant, timeout_at};
+use tonic::{Code, Response, Status};
+use tracing::debug;
+
+use crate::{
+    ClusterMember, RaftNode, ServerUnavailable,
+    peer::{
+        network::{PeerClientFactory, PeerGrpcClient},
+        wire::{self, proto},
+    },
+    reads::{last_vote::LastRaftVoteToPersist, read_lease::Lease},
+    start::bootstrap::status_text,
+};
+
+/// Number of requests that this server has forwarded to leaders for its own clients.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct ForwardedRequestCounts {
+    /// Number of forwarded requests that the leader answered.
+    pub answered: u64,
+    /// Number of forwarded requests that got no answer, or reached a server that did not lead. They
+    /// are repeated at the next leader if there is time.
+    pub failed: u64,
+}
+
+/// Revisions that a server must have applied before it answers a read.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct ReadIndexRevisions {
+    /// Revision that has every change that was acknowledged before the request. A linearizable read needs it.
+    pub(crate) acknowledged: Revision,
+    /// Index of the last entry in the leader's log at the time of the request. A server that has
+    /// applied this entry knows the outcome of every earlier command.
+    pub(crate) last: Revision,
+}
+
+/// A client's attempt to log in with a password at a follower. The follower reports it to the
+/// leader.
+#[derive(Debug, Clone)]
+pub struct PasswordAttemptAtFollower {
+    /// Identifies the account whose password is tried, or the tried login name if no account has
+    /// it.
+    pub target: [u8; 16],
+    /// Address of the client that tries the password.
+    pub client: ClientAddress,
+    /// True if a client has logged in to this account from the same address before.
+    pub familiar: bool,
+    /// True if many people share the client's address, as behind a proxy.
+    pub shared: bool,
+    /// Result of checking the tried password.
+    pub tried: AttemptOutcome,
+}
+
+/// Result of checking a password.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum AttemptOutcome {
+    /// The server has not checked the tried password yet.
+    NotYet,
+    /// The password was wrong. The number identifies the password, so that repeated attempts with
+    /// the same one can be recognized.
+    Wrong(u64),
+    /// The password was correct.
+    Right,
+}
+
+/// The leader's answer to a follower about a password attempt: how long to wait, and whether to
+/// lock the account.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct ThrottleDecision {
+    /// Time that the follower must wait before it checks a password.
+    pub wait: Duration,
+    /// True if the limit of wrong passwords is reached, so that the account must be locked.
+    pub last: bool,
+}
+
+/// Error of a request that a follower sent to the leader.
+#[derive(Debug, Clone)]
+pub(crate) enum ForwardedRequestError {
+    /// Error that would occur again if the request to the leader were repeated.
+    Final(ServerUnavailable),
+    /// Error after which the request may be repeated, at the same leader or at the next one.
+    Retry(ServerUnavailable),
+}
+
+impl From<ServerUnavailable> for ForwardedRequestError {
+    fn from(why: ServerUnavailable) -> Self {
+        match why {
+            ServerUnavailable::NotLeader { .. }
+            | ServerUnavailable::NoQuorum
+            | ServerUnavailable::OutcomeUnknown
+            | ServerUnavailable::ShuttingDown => Self::Retry(why),
+            ServerUnavailable::Behind { .. } | ServerUnavailable::Fault(_) => Self::Final(why),
+        }
+    }
+}
+
+/// Sends requests of a follower's clients to the current leader.
+pub(crate) struct RequestToLeaderForwarder {
+    peers: PeerClientFactory,
+    given: Arc<LastRaftVoteToPersist>,
+    /// Server id of the last leader that got a request, and the gRPC client for that leader.
+    open: Mutex<Option<(u64, PeerGrpcClient)>>,
+    plain_reads: ReadIndexQueue,
+    /// These wait for the holders of read leases, and must not hold up the others.
+    settled_reads: ReadIndexQueue,
+    answered: AtomicU64,
+    failed: AtomicU64,
+}
+
+/// Readers that share their requests for a read index.
+#[derive(Default)]
+struct ReadIndexQueue {
+    /// Number of requests to the leader for a read index that were started.
+    begun: AtomicU64,
+    /// Number and result of the last request to the leader for a read index. The mutex is locked
+    /// while a request is running.
+    last: tokio::sync::Mutex<Option<(u64, Result<ReadIndexRevisions, ForwardedRequestError>)>>,
+}
+
+impl RequestToLeaderForwarder {
+    pub(crate) fn new(peers: PeerClientFactory, given: Arc<LastRaftVoteToPersist>) -> Self {
+        Self {
+            peers,
+            given,
+            open: Mutex::default(),
+            plain_reads: ReadIndexQueue::default(),
+            settled_reads: ReadIndexQueue::default(),
+            answered: AtomicU64::new(0),
+            failed: AtomicU64::new(0),
+        }
+    }
+
+    pub(crate) fn forwarded(&self) -> ForwardedRequestCounts {
+        ForwardedRequestCounts {
+            answered: self.answered.load(Ordering::Relaxed),
+            failed: self.failed.load(Ordering::Relaxed),
+        }
+    }
+
+    /// Sends a command to the leader, which appends it to the log, and returns the outcome of the
+    /// command.
+    pub(crate) async fn propose(
+        &self,
+        node: &RaftNode,
+        leader: &ClusterMember,
+        command: &Bytes,
+        until: Instant,
+    ) -> Result<CommandReply, ForwardedRequestError> {
+        let mut client = self.client(leader);
+        let request = proto::ProposeRequest {
+            command: command.clone(),
+        };
+        let lost = || ServerUnavailable::OutcomeUnknown;
+        let answer = self.ask(node, leader, until, client.propose(request), lost);
+        let proto::ProposeResponse { outcome, object } = answer.await?;
+        decode_reply(&outcome, &object).map_err(|fault| ForwardedRequestError::Final(fault.into()))
+    }
+
+    /// Asks the leader for the revisions that a read needs. A caller that arrives while a request
+    /// is running waits for the next request, which all waiting callers share: the leader may have
+    /// answered the running request before the caller's read began.
+    pub(crate) async fn read_index(
+        &self,
+        node: &RaftNode,
+        leader: &ClusterMember,
+        awaits_holders: bool,
+        until: Instant,
+    ) -> Result<ReadIndexRevisions, ForwardedRequestError> {
+        let queue = if awaits_holders {
+            &self.settled_reads
+        } else {
+            &self.plain_reads
+        };
+        let before = queue.begun.load(Ordering::SeqCst);
+        let mut last = queue.last.lock().await;
+        if let Some((number, answer)) = &*last
+            && *number > before
+        {
+            return answer.clone();
+        }
+        let number = queue.begun.fetch_add(1, Ordering::SeqCst) + 1;
+        let mut client = self.client(leader);
+        let answer = client.read_index(proto::ReadIndexRequest {
+            vote: self.given.get().as_ref().map(wire::vote_message),
+            awaits_holders,
+        });
+        let lost = || node.not_leader(Some(leader.id));
+        let answer = self.ask(node, leader, until, answer, lost).await;
+        let index = answer.map(|answer| ReadIndexRevisions {
+            acknowledged: Revision(answer.acknowledged),
+            last: Revision(answer.last),
+        });
+        *last = Some((number, index.clone()));
+        index
+    }
+
+    /// Asks the leader for a read lease. No client waits for that, so it is not counted.
+    pub(crate) async fn read_lease(
+        &self,
+        node: &RaftNode,
+        leader: &ClusterMember,
+        floor: Revision,
+        until: Instant,
+    ) -> Option<Lease> {
+        let mut client = self.client(leader);
+        let answer = client.read_lease(proto::ReadLeaseRequest {
+            vote: self.given.get().as_ref().map(wire::vote_message),
+            floor: floor.0,
+        });
+        let answer = self.answer(node, leader, until, answer).await.ok()?;
+        Some(Lease {
+            length: Duration::from_millis(answer.length_ms.into()),
+            floor: Revision(answer.floor),
+        })
+    }
+
+    /// Returns this server's read lease. If that fails, as at a leader before 0.5, it expires.
+    pub(crate) async fn return_lease(
+        &self,
+        node: &RaftNode,
+        leader: &ClusterMember,
+        until: Instant,
+    ) {
+        let mut client = self.client(leader);
+        let call = client.return_lease(proto::ReturnLeaseRequest {});
+        if let Err(status) = self.answer(node, leader, until, call).await {
+            debug!("cannot return the read lease: {}", status_text(&status));
+        }
+    }
+
+    /// Reports a password attempt to the leader. Returns `None` if the leader does not answer.
+    pub(crate) async fn count_guess(
+        &self,
+        node: &RaftNode,
+        leader: &ClusterMember,
+        guess: PasswordAttemptAtFollower,
+        until: Instant,
+    ) -> Option<ThrottleDecision> {
+        let mut client = self.client(leader);
+        let answer = client.count_guess(proto::CountGuessRequest {
+            target: guess.target.to_vec(),
+            client: guess.client.as_str().to_owned(),
+            familiar: guess.familiar,
+            shared: guess.shared,
+            wrong: match guess.tried {
+                AttemptOutcome::Wrong(mark) => mark,
+                AttemptOutcome::NotYet | AttemptOutcome::Right => 0,
+            },
+            right: guess.tried == AttemptOutcome::Right,
+        });
+        let lost = || ServerUnavailable::OutcomeUnknown;
+        let answer = self.ask(node, leader, until, answer, lost).await.ok()?;
+        Some(ThrottleDecision {
+            wait: Duration::from_millis(answer.wait_ms),
+            last: answer.last,
+        })
+    }
+
+    /// Waits for the leader's answer to a request, until the deadline or until another leader is known.
+    async fn answer<A>(
+        &self,
+        node: &RaftNode,
+        leader: &ClusterMember,
+        until: Instant,
+        answer: impl Future<Output = Result<Response<A>, Status>>,
+    ) -> Result<A, Status> {
+        let mut cluster = node.cluster();
+        let answered = tokio::select! {
+            biased;
+            answered = timeout_at(until, answer) => answered.ok(),
+            _ = cluster.wait_for(|state| state.leader != Some(leader.id)) => None,
+        };
+        let Some(answered) = answered else {
+            // The network path to the leader may be cut, and this connection may stay silent
+            // long after the path works again. So the next request opens a new connection.
+            self.open.lock().take_if(|(id, _)| *id == leader.id);
+            return Err(Status::deadline_exceeded(
+                "it does not answer, or is no longer the leader",
+            ));
+        };
+        answered.map(Response::into_inner)
+    }
+
+    /// Waits for the answer to a client's request, and counts it. `lost` is the error if there is no answer.
+    async fn ask<A>(
+        &self,
+        node: &RaftNode,
+        leader: &ClusterMember,
+        until: Instant,
+        answer: impl Future<Output = Result<Response<A>, Status>>,
+        lost: impl Fn() -> ServerUnavailable,
+    ) -> Result<A, ForwardedRequestError> {
+        let status = match self.answer(node, leader, until, answer).await {
+            Ok(answer) => {
+                self.answered.fetch_add(1, Ordering::Relaxed);
+                return Ok(answer);
+            }
+            Err(status) => status,
+        };
+        self.failed.fetch_add(1, Ordering::Relaxed);
+        let (name, why) = (&leader.server.name, status_text(&status));
+        debug!("a request to the leader {name} for a client of this server failed: {why}");
+        let not_here = || node.not_leader(Some(leader.id));
+        Err(if status.code() == Code::Unimplemented {
+            // The leader runs an older version, which does not know this gRPC call. The client has to connect to the
+            // leader itself.
+            ForwardedRequestError::Final(not_here())
+        } else if status.code() == Code::FailedPrecondition {
+            ForwardedRequestError::Retry(not_here())
+        } else {
+            ForwardedRequestError::Retry(lost())
+        })
+    }
+
+    fn client(&self, leader: &ClusterMember) -> PeerGrpcClient {
+        let mut open = self.open.lock();
+        match &*open {
+            Some((id, client)) if *id == leader.id => client.clone(),
+            Some(_) | None => {
+                let client = self.peers.client(leader.id, &leader.server);
+                open.insert((leader.id, client)).1.clone()
+            }
+        }
+    }
+}

@@ -1,0 +1,288 @@
+//! Operations that only the leader can do, for clients of any server: proposing commands and linearizable reads.
+//!
+//! A follower authenticates its client, checks its rights and answers from its own state. It asks the leader only to
+//! append a command to the log, and for the revision that a linearizable read needs (`leader_channel`). If the leader
+//! is lost meanwhile, the follower asks the next leader. A command has a request id, so it is executed only once. A
+//! server never forwards the request of another server.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use futures_util::FutureExt as _;
+use quorid_directory::{Command, CommandReply, PlantedBug, Revision, is_planted};
+use quorid_runtime::seams::BoxFuture;
+use quorid_state::encode_command;
+use tokio::{
+    sync::watch,
+    time::{Duration, Instant, timeout, timeout_at},
+};
+
+use super::leader_channel::{
+    ForwardedRequestError, PasswordAttemptAtFollower, ReadIndexRevisions, ThrottleDecision,
+};
+use crate::{ClusterMember, Freshness, ObservedCluster, RaftNode, ServerUnavailable};
+
+/// Time-out for reporting a password attempt to the leader, which counts wrong passwords for the
+/// whole cluster. After the time-out, the attempt is only counted locally.
+const GUESS_TIMEOUT: Duration = Duration::from_millis(500);
+
+/// First pause before a failed request is repeated. It doubles up to the interval of heartbeats.
+const FIRST_PAUSE: Duration = Duration::from_millis(2);
+
+/// How a follower handles a request that only the leader can execute.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub enum IfNotLeader {
+    /// The follower sends the client's request to the leader and returns the answer.
+    #[default]
+    Forward,
+    /// The follower refuses the request and names the leader, so that the client can connect to the
+    /// leader.
+    Refuse,
+}
+
+// Futures that send a request to another server are boxed, so that requests at the leader itself use no memory for
+// them, and other crates do not compile them again.
+impl RaftNode {
+    /// Reports a password attempt to the leader. Returns `None` if this server leads or no leader
+    /// answers.
+    pub fn count_guess(
+        &self,
+        guess: PasswordAttemptAtFollower,
+    ) -> BoxFuture<'_, Option<ThrottleDecision>> {
+        Box::pin(async move {
+            let state = self.state();
+            let leader = state.leader_member().filter(|_| !state.leads())?;
+            let until = Instant::now() + GUESS_TIMEOUT;
+            let channel = &self.inner.leader;
+            channel.count_guess(self, leader, guess, until).await
+        })
+    }
+
+    /// Returns true if a leader is known that can execute a request now.
+    pub fn knows_leader(&self, policy: IfNotLeader) -> bool {
+        match policy {
+            IfNotLeader::Forward => self.state().leader_member().is_some(),
+            IfNotLeader::Refuse => self.check_leader().is_ok(),
+        }
+    }
+
+    /// Waits until a leader is known. Callers do this before expensive work for a request to the
+    /// leader.
+    pub async fn wait_for_leader(&self, policy: IfNotLeader) -> Result<(), ServerUnavailable> {
+        match self.check_leader() {
+            Err(_) if policy == IfNotLeader::Forward => {
+                let mut search = LeaderDiscoveryRetryLoop::of(self);
+                let found = search.next().boxed().await;
+                found.map(drop)
+            }
+            led => led,
+        }
+    }
+
+    /// Appends a command to the replicated log at the current leader, as [`RaftNode::propose`] does at this
+    /// server, and waits until [`RaftNode::read`] shows its effect.
+    pub fn propose_anywhere(
+        &self,
+        command: Command,
+    ) -> BoxFuture<'_, Result<CommandReply, ServerUnavailable>> {
+        Box::pin(async move {
+            let command = Bytes::from(encode_command(&command));
+            let mut search = LeaderDiscoveryRetryLoop::of(self);
+            loop {
+                let proposed = match search.next().await? {
+                    None => {
+                        let proposed = self.propose_encoded(command.clone()).await;
+                        proposed.map_err(ForwardedRequestError::from)
+                    }
+                    Some(leader) => self.propose_at(&leader, &command, search.until).await,
+                };
+                match proposed {
+                    Ok(reply) => return Ok(reply),
+                    Err(failure) => search.failed(failure)?,
+                }
+            }
+        })
+    }
+
+    /// Waits until [`RaftNode::read`] shows the changes that any server had acknowledged before this call.
+    pub async fn read_barrier_anywhere(
+        &self,
+        policy: IfNotLeader,
+        freshness: Freshness,
+    ) -> Result<(), ServerUnavailable> {
+        if freshness == Freshness::Leased
+            && let Some(floor) = self.lease_floor()
+        {
+            self.wait_applied(floor).await?;
+            // `may_lack_logins` would not know of a lease that has ended during a long wait.
+            if self.lease_floor().is_some() {
+                return Ok(());
+            }
+        }
+        let awaits_holders = freshness == Freshness::Settled;
+        let last_change = self.inner.leases.last_change();
+        match self.read_barrier().await {
+            Err(why) if policy == IfNotLeader::Forward => {
+                self.catch_up(why, awaits_holders, |index| index.acknowledged)
+                    .await?
+            }
+            Ok(()) if awaits_holders => self.await_holders().await,
+            passed => passed?,
+        }
+        if awaits_holders {
+            self.inner.leases.settle(last_change);
+        }
+        Ok(())
+    }
+
+    /// Waits until [`RaftNode::read`] shows the effect of every entry that the leader's log had at the
+    /// time of the call.
+    pub async fn settle(&self, policy: IfNotLeader) -> Result<(), ServerUnavailable> {
+        match self.wait_log_applied().await {
+            Err(why) if policy == IfNotLeader::Forward => {
+                self.catch_up(why, false, |index| index.last).await
+            }
+            settled => settled,
+        }
+    }
+
+    async fn propose_at(
+        &self,
+        leader: &ClusterMember,
+        command: &Bytes,
+        until: Instant,
+    ) -> Result<CommandReply, ForwardedRequestError> {
+        let channel = &self.inner.leader;
+        let propose = |extended| channel.propose(self, leader, command, until.max(extended));
+        let reply = self.timed_write(propose).await?;
+        // The client will read the result of its command from this server's state, so the follower waits until it has
+        // applied the command.
+        match self.wait_applied(reply.outcome.revision).await {
+            Ok(()) => Ok(reply),
+            Err(_) => Err(ForwardedRequestError::Final(
+                ServerUnavailable::OutcomeUnknown,
+            )),
+        }
+    }
+
+    /// Gets the read index from the leader, and waits until this server has applied the revision
+    /// that `needed` selects from it. `why` is the error of the attempt to serve the read locally.
+    fn catch_up(
+        &self,
+        why: ServerUnavailable,
+        awaits_holders: bool,
+        needed: fn(&ReadIndexRevisions) -> Revision,
+    ) -> BoxFuture<'_, Result<(), ServerUnavailable>> {
+        Box::pin(async move {
+            if is_planted(PlantedBug::LeaderNotAsked) {
+                return Ok(());
+            }
+            let mut search = LeaderDiscoveryRetryLoop::of(self);
+            if !matches!(why, ServerUnavailable::NotLeader { .. }) {
+                search.failed(why.into())?;
+            }
+            loop {
+                let index = match search.next().await? {
+                    None => self
+                        .read_index(None, awaits_holders)
+                        .await
+                        .map_err(ForwardedRequestError::from),
+                    Some(leader) => {
+                        let channel = &self.inner.leader;
+                        channel
+                            .read_index(self, &leader, awaits_holders, search.until)
+                            .await
+                    }
+                };
+                match index {
+                    Ok(index) => return self.wait_applied(needed(&index)).await,
+                    Err(failure) => search.failed(failure)?,
+                }
+            }
+        })
+    }
+}
+
+/// Finds the leader for a client's request, and the next leader after a failure, until the time for the request is
+/// over.
+struct LeaderDiscoveryRetryLoop<'n> {
+    node: &'n RaftNode,
+    cluster: watch::Receiver<Arc<ObservedCluster>>,
+    until: Instant,
+    failed: Option<ServerUnavailable>,
+    pause: Duration,
+}
+
+impl<'n> LeaderDiscoveryRetryLoop<'n> {
+    fn of(node: &'n RaftNode) -> Self {
+        Self {
+            node,
+            cluster: node.cluster(),
+            until: Instant::now() + node.config().write_timeout + node.inner.leases.failover_wait(),
+            failed: None,
+            pause: FIRST_PAUSE,
+        }
+    }
+
+    /// Waits for a leader and returns it; `None` if this server is the leader.
+    async fn next(&mut self) -> Result<Option<ClusterMember>, ServerUnavailable> {
+        if self.failed.is_some() {
+            // For a moment after its failure, the old leader may still be named as the current one.
+            // A new one refuses commands until a majority has answered it.
+            let pause = self.pause;
+            self.pause = (2 * pause).min(Duration::from_millis(
+                self.node.config().timing.heartbeat_ms,
+            ));
+            if let Ok(Err(_)) = timeout(pause, self.cluster.changed()).await {
+                // The channel of cluster changes was closed, because this server is shutting down.
+                return Err(self.end(ServerUnavailable::ShuttingDown));
+            }
+        }
+        let is_known = |state: &Arc<ObservedCluster>| state.leader_member().is_some();
+        let known = timeout_at(self.until, self.cluster.wait_for(is_known)).await;
+        let known = known.map(|known| known.map(|state| Arc::clone(&state)));
+        let state = match known {
+            // A closed channel still names the last leader.
+            Ok(Ok(state)) if self.cluster.has_changed().is_ok() => state,
+            Ok(_) => return Err(self.end(ServerUnavailable::ShuttingDown)),
+            // No leader was elected in time. An election takes less time if a majority of the
+            // voters is reachable.
+            Err(_) => return Err(self.end(ServerUnavailable::NoQuorum)),
+        };
+        let other = state.leader_member().filter(|_| !state.leads());
+        let refused = || self.node.not_leader(state.leader);
+        if Instant::now() >= self.until {
+            return Err(self.failed.clone().unwrap_or_else(refused));
+        }
+        if other.is_some() && self.node.inner.own_clock.is_wrong() {
+            // A follower with a wrong clock forwards no requests to the leader, because its own
+            // checks of a request depend on the current time.
+            return Err(self.end(refused()));
+        }
+        Ok(other.cloned())
+    }
+
+    /// Stores the error of a request to the leader if the request may be repeated. Returns any
+    /// other error as the final one.
+    fn failed(&mut self, failure: ForwardedRequestError) -> Result<(), ServerUnavailable> {
+        match (failure, &self.failed) {
+            (ForwardedRequestError::Final(why), _) => Err(self.end(why)),
+            // An earlier attempt may have executed the command, even if this attempt did not, so
+            // its outcome stays unknown.
+            (ForwardedRequestError::Retry(_), Some(ServerUnavailable::OutcomeUnknown)) => Ok(()),
+            (ForwardedRequestError::Retry(why), _) => {
+                self.failed = Some(why);
+                Ok(())
+            }
+        }
+    }
+
+    /// Returns the final error of a request to the leader. If an earlier attempt may have executed the command, the
+    /// error is that its outcome is unknown.
+    fn end(&self, why: ServerUnavailable) -> ServerUnavailable {
+        match self.failed {
+            Some(ServerUnavailable::OutcomeUnknown) => ServerUnavailable::OutcomeUnknown,
+            Some(_) | None => why,
+        }
+    }
+}

@@ -1,0 +1,557 @@
+//! Changes of the cluster's membership: adding, removing, replacing and moving servers. The leader
+//! makes these changes through the log, one at a time.
+//!
+//! **Invariant:** a server id is never reused. The highest one is part of the replicated state.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
+
+use futures_util::future::join_all;
+use openraft::{
+    ChangeMembers,
+    async_runtime::watch::WatchReceiver as _,
+    errors::{ChangeMembershipError, ClientWriteError, Fatal, RaftError},
+};
+use quorid_directory::{Command, CommandOutcome, FeatureLevel};
+use quorid_net::{named_server::NamedServer, tls::lacks_host};
+use quorid_storage::Fault;
+use tokio::{sync::MutexGuard, time::timeout};
+use tracing::warn;
+
+use super::joint_consensus::is_joint;
+use crate::{
+    RaftNode,
+    cluster::ClusterMember,
+    metrics::Pick as _,
+    peer::wire::proto::HelloResponse,
+    start::bootstrap::{self, status_text},
+    types::{RaftMember, TypeConfig, current_members},
+    unavailable::ServerUnavailable,
+};
+
+/// Time for which an `add` or `replace` command waits until the new server has caught up with the
+/// log. After that, the operator is told to repeat the command, while the server continues to catch
+/// up. Together with the steps that follow, this is less than the longest deadline of a request.
+const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// Time-out for committing a change of the cluster's membership. The outcome of the change is
+/// unknown after that.
+pub(crate) const CHANGE_TIMEOUT: Duration = Duration::from_secs(20);
+
+/// Reason why the members of the cluster were not changed.
+#[derive(Debug, Clone, thiserror::Error)]
+pub enum MembershipError {
+    /// This server cannot change the cluster's membership now. The request may be repeated, here or
+    /// at the leader.
+    #[error(transparent)]
+    Unavailable(#[from] ServerUnavailable),
+    /// Another change of the cluster's membership is running.
+    #[error("another change of members is under way; try again when it is done")]
+    InProgress,
+    /// The cluster has no member with this name.
+    #[error("no server of the cluster is named {0}")]
+    NotFound(String),
+    /// The cluster already has a member with this name.
+    #[error("the cluster has a server named {0} already")]
+    Exists(String),
+    /// The server cannot be added to the cluster, get new addresses or become the leader.
+    #[error("cannot add {name}: {why}")]
+    NotReady {
+        /// Name of the server that cannot be added, moved or made the leader.
+        name: String,
+        /// Reason why the server cannot be added, moved or made the leader, and what the operator
+        /// can do.
+        why: String,
+    },
+    /// The new server is a learner and has not caught up with the log yet. The same request continues the change.
+    #[error(
+        "cannot add {name}: it is a learner now and still catching up; run the same command again to go on"
+    )]
+    CatchingUp {
+        /// Name of the new server.
+        name: String,
+    },
+    /// The server cannot be removed from the cluster, because the other voters would have no
+    /// majority.
+    #[error("cannot remove {name}: {why}")]
+    Needed {
+        /// Name of the server that cannot be removed from the cluster.
+        name: String,
+        /// Reason why the server cannot be removed from the cluster, and what the operator can do.
+        why: String,
+    },
+    /// A member of the cluster does not support the new feature level.
+    #[error("cannot raise the feature level: {name} {why}")]
+    LevelNotSupported {
+        /// Name of the member that does not support the feature level.
+        name: String,
+        /// Reason why the member prevents the new feature level, and what the operator can do.
+        why: String,
+    },
+}
+
+impl From<Fault> for MembershipError {
+    fn from(fault: Fault) -> Self {
+        Self::Unavailable(fault.into())
+    }
+}
+
+impl RaftNode {
+    /// Adds a server that was started with `--join` to the cluster. The server becomes a learner,
+    /// and a voter once it has caught up, unless `stays_learner` is set.
+    pub async fn add_server(
+        &self,
+        new: NamedServer,
+        stays_learner: bool,
+    ) -> Result<(), MembershipError> {
+        let _one = self.begin_change().await?;
+        let state = self.state();
+        let known = state.named(&new.name);
+        if known.is_some_and(|member| member.voter || stays_learner) {
+            return Err(MembershipError::Exists(new.name));
+        }
+        // If an earlier attempt to add the server has already made it a learner, this attempt
+        // continues from there.
+        let id = self.add_learner(&new).await?;
+        if !stays_learner {
+            self.change(ChangeMembers::AddVoterIds(BTreeSet::from([id])))
+                .await?;
+        }
+        Ok(())
+    }
+
+    /// Removes a member from the cluster permanently. If the member is the leader, it first hands
+    /// over leadership.
+    pub async fn remove_server(&self, name: &str) -> Result<(), MembershipError> {
+        let _one = self.begin_change().await?;
+        let member = self.member(name)?;
+        if member.voter {
+            self.check_removable(&member).await?;
+        }
+        self.remove_member(&member).await
+    }
+
+    /// Returns an error if the voters that remain after a removal would have no majority that
+    /// answers. Without a majority, the cluster could commit nothing, not even another change of
+    /// its membership.
+    async fn check_removable(&self, voter: &ClusterMember) -> Result<(), MembershipError> {
+        let state = self.state();
+        let others = state.servers.iter();
+        let others: Vec<_> = others.filter(|it| it.voter && it.id != voter.id).collect();
+        let asked = others.iter().map(|other| async {
+            let hello = bootstrap::hello(self.config(), self.dialer(), &other.server);
+            other.id == state.this || hello.await.is_ok()
+        });
+        let answers = join_all(asked).await;
+        let silent = others.iter().zip(answers).filter(|(_, answers)| !answers);
+        let silent: Vec<_> = silent
+            .map(|(other, _)| other.server.name.as_str())
+            .collect();
+        let why = match (others.len(), silent.len()) {
+            (0, _) => "it is the only voter; add another server first".to_owned(),
+            (others, silent) if 2 * silent < others => return Ok(()),
+            (_, _) => format!(
+                "no majority would be left while {} does not answer; start or replace that one first",
+                silent.join(", ")
+            ),
+        };
+        let name = voter.server.name.clone();
+        Err(MembershipError::Needed { name, why })
+    }
+
+    /// Adds a new server to the cluster, and removes the lost server that it replaces.
+    pub async fn replace_server(
+        &self,
+        name: &str,
+        new: NamedServer,
+    ) -> Result<(), MembershipError> {
+        let _one = self.begin_change().await?;
+        let old = self.member(name)?;
+        let state = self.state();
+        // An earlier attempt may have made the new server a learner.
+        let is_other = |it: &ClusterMember| it.voter || it.server != new;
+        if new.name != old.server.name && state.named(&new.name).is_some_and(is_other) {
+            return Err(MembershipError::Exists(new.name));
+        }
+        let replaced =
+            |member: &ClusterMember| member.server.name == new.name && member.id != old.id;
+        if state
+            .servers
+            .iter()
+            .any(|member| member.voter && replaced(member))
+            && !old.voter
+        {
+            // An earlier attempt has already replaced the lost voter.
+            return self
+                .change(ChangeMembers::RemoveNodes(BTreeSet::from([old.id])))
+                .await;
+        }
+        let id = self.add_learner(&new).await?;
+        if id == old.id {
+            return Err(not_ready(
+                &new.name,
+                "it is a member that has not lost its data; there is nothing to replace",
+            ));
+        }
+        if old.voter {
+            let mut voters: BTreeSet<u64> = self
+                .state()
+                .servers
+                .iter()
+                .filter(|member| member.voter)
+                .map(|member| member.id)
+                .collect();
+            voters.remove(&old.id);
+            voters.insert(id);
+            self.change(ChangeMembers::ReplaceAllVoters(voters)).await?;
+        }
+        self.change(ChangeMembers::RemoveNodes(BTreeSet::from([old.id])))
+            .await
+    }
+
+    /// Changes the addresses of a cluster member in the log. The member must already answer at the
+    /// new address.
+    pub async fn move_server(&self, moved: NamedServer) -> Result<(), MembershipError> {
+        let _one = self.begin_change().await?;
+        let member = self.member(&moved.name)?;
+        let state = self.state();
+        let taken = state.servers.iter().find(|other| {
+            let (other, of) = (&other.server, other.id);
+            of != member.id
+                && (other.peer_address == moved.peer_address
+                    || other.client_address == moved.client_address)
+        });
+        if let Some(other) = taken {
+            return Err(not_ready(
+                &moved.name,
+                format!("{} is reached at one of these addresses", other.server.name),
+            ));
+        }
+        if member.server == moved {
+            return Ok(());
+        }
+        if member.id == state.this {
+            let own = &self.config().own;
+            compare(&moved, &own.client_address, &own.peer_address)?;
+        } else {
+            let hello = self.greet(&moved).await?;
+            if hello.server_id != member.id || hello.cluster_id != state.cluster_id {
+                return Err(not_ready(
+                    &moved.name,
+                    format!(
+                        "the server that answers at {} does not have its data directory; if that is lost, try: quorid \
+                         cluster replace {}",
+                        moved.peer_address, member.server.name
+                    ),
+                ));
+            }
+        }
+        let level = self.enlisted(member.id).map(|it| it.level);
+        let moved = RaftMember {
+            server: moved,
+            level: level.unwrap_or_default(),
+        };
+        self.change(ChangeMembers::SetNodes(BTreeMap::from([(
+            member.id, moved,
+        )])))
+        .await
+    }
+
+    /// Hands leadership to the member with this name, or without a name to the most current voter.
+    pub async fn transfer_leadership(&self, to: Option<&str>) -> Result<(), MembershipError> {
+        let target = match to {
+            Some(name) => self.member(name)?,
+            None => self
+                .successor()
+                .ok_or_else(|| not_ready("another server", "no other voter follows this leader"))?,
+        };
+        if !target.voter {
+            return Err(not_ready(
+                &target.server.name,
+                "it is a learner, and learners do not lead",
+            ));
+        }
+        self.read_barrier().await?;
+        // If the leader handed leadership to itself, the cluster would have no leader for a while.
+        if target.id == self.state().this || self.hand_over(&target).await {
+            Ok(())
+        } else {
+            Err(not_ready(
+                &target.server.name,
+                "it did not take over in time; see its log",
+            ))
+        }
+    }
+
+    /// Raises the feature level of the directory by proposing the command that `command` creates.
+    /// First, every member must confirm that it supports the level. Without `to`, the new level is
+    /// the highest one that all members support. Returns the level and the outcome.
+    pub async fn raise_level(
+        &self,
+        to: Option<FeatureLevel>,
+        command: impl FnOnce(FeatureLevel) -> Command,
+    ) -> Result<(FeatureLevel, CommandOutcome), MembershipError> {
+        let _one = self.begin_change().await?;
+        let state = self.state();
+        let asked = join_all(state.servers.iter().map(|member| self.supported_by(member)));
+        let mut lowest = self.config().supports;
+        for (member, supports) in state.servers.iter().zip(asked.await) {
+            let why = match supports {
+                Ok(supports) if to.is_none_or(|to| to <= supports) => {
+                    lowest = lowest.min(supports);
+                    continue;
+                }
+                Ok(supports) => format!(
+                    "supports level {supports} at most; install a newer version of quorid there first"
+                ),
+                Err(why) => why,
+            };
+            let name = member.server.name.clone();
+            return Err(MembershipError::LevelNotSupported { name, why });
+        }
+        let to = to.unwrap_or(lowest);
+        let reply = self.propose(command(to)).await?;
+        Ok((to, reply.outcome))
+    }
+
+    /// Asks a cluster member for the highest feature level that it supports. The error describes why the level is not
+    /// known.
+    async fn supported_by(&self, member: &ClusterMember) -> Result<FeatureLevel, String> {
+        if member.id == self.state().this {
+            return Ok(self.config().supports);
+        }
+        let server = &member.server;
+        let hello = bootstrap::hello(self.config(), self.dialer(), server).await;
+        let hello = hello.map_err(|status| {
+            format!(
+                "does not answer at {}: {}; start it, or remove it for good with: quorid cluster remove {}",
+                server.peer_address,
+                status_text(&status),
+                server.name
+            )
+        })?;
+        if hello.server_id != member.id || hello.cluster_id != self.state().cluster_id {
+            return Err(format!(
+                "is not the server that answers at {}; see: quorid cluster status",
+                server.peer_address
+            ));
+        }
+        Ok(bootstrap::level(hello.level))
+    }
+
+    /// Sends a greeting message to a server at these addresses. Checks that the addresses are those
+    /// in the server's own configuration.
+    async fn greet(&self, server: &NamedServer) -> Result<HelloResponse, MembershipError> {
+        let not_ready = |why: String| not_ready(&server.name, why);
+        let hello = bootstrap::hello(self.config(), self.dialer(), server).await;
+        let hello = hello.map_err(|status| {
+            not_ready(format!(
+                "it does not answer at {}: {}; start it there first, and if it is new, with --join",
+                server.peer_address,
+                status_text(&status)
+            ))
+        })?;
+        let own = hello.own.clone().unwrap_or_default();
+        compare(server, &own.client_address, &own.peer_address)?;
+        let NamedServer {
+            name,
+            client_address,
+            ..
+        } = server;
+        match self.dialer().try_as_client(client_address).await {
+            Ok(()) => {}
+            Err(error) if lacks_host(&error) => {
+                return Err(not_ready(format!(
+                    "clients cannot connect to it at {client_address}, as its certificate does not have that host; \
+                     make another one by quorid cert server {name} --host, and copy it there"
+                )));
+            }
+            Err(error) => warn!(
+                event = "address_unreachable",
+                "this server cannot connect to {client_address}, where clients are to reach {name}: {error}; check \
+                 that they do"
+            ),
+        }
+        Ok(hello)
+    }
+
+    /// Gives a new server its cluster id and server id, makes it a learner, and waits until it has caught up with the
+    /// log. Returns its server id.
+    async fn add_learner(&self, new: &NamedServer) -> Result<u64, MembershipError> {
+        let not_ready = |why: String| not_ready(&new.name, why);
+        let hello = self.greet(new).await?;
+        if !hello.initial_servers.is_empty() && hello.cluster_id.is_empty() {
+            return Err(not_ready(
+                "it has not found this cluster among its initial servers; try again, or start it with --join".to_owned(),
+            ));
+        }
+        let supports = bootstrap::level(hello.level);
+        let level = self.read()?.level()?;
+        if supports < level {
+            return Err(not_ready(format!(
+                "it supports feature level {supports} at most, and the directory is at level {level}; \
+                 install the version that the other servers run"
+            )));
+        }
+        let highest = self.read()?.server_id_max()?;
+        let cluster_id = self.state().cluster_id.clone();
+        let begun = |id| {
+            let learner = |member: &ClusterMember| !member.voter && member.server.name == new.name;
+            id > highest || self.state().member(id).is_some_and(learner)
+        };
+        let id = if hello.cluster_id.is_empty() {
+            highest + 1
+        } else if hello.cluster_id == cluster_id && begun(hello.server_id) {
+            // An earlier, interrupted attempt to add the new server already assigned it an id,
+            // which is reused.
+            hello.server_id
+        } else if hello.cluster_id == cluster_id && self.state().member(hello.server_id).is_some() {
+            return Err(not_ready(format!(
+                "it is a member already, server {}; see: quorid cluster status",
+                hello.server_id
+            )));
+        } else {
+            return Err(not_ready(format!(
+                "it was server {} of cluster {} before; move its data directory aside",
+                hello.server_id, hello.cluster_id
+            )));
+        };
+        bootstrap::enlist(self.dialer(), new, &cluster_id, id)
+            .await
+            .map_err(|status| not_ready(status_text(&status)))?;
+        let member = self.enlisted(id).unwrap_or_else(|| RaftMember {
+            server: new.clone(),
+            level: supports,
+        });
+        let added = async {
+            self.prefer_snapshot().await?;
+            self.raft().add_learner(id, member, true).await
+        };
+        match timeout(CATCH_UP_TIMEOUT, added).await {
+            Ok(result) => result.map(drop).map_err(|error| self.refused(error))?,
+            Err(_) => {
+                let name = new.name.clone();
+                return Err(MembershipError::CatchingUp { name });
+            }
+        }
+        Ok(id)
+    }
+
+    /// Makes the Raft engine send a snapshot to a new server if the log is long, because loading rows is faster than
+    /// applying entries. The engine does so only if the log lacks its first entry, so this purges that entry.
+    async fn prefer_snapshot(&self) -> Result<(), Fatal<TypeConfig>> {
+        let mut metrics = self.raft().metrics();
+        let entries = metrics.pick(|now| now.last_log_index).unwrap_or(0);
+        let is_short = entries < self.config().snapshot_after_entries / 10;
+        if is_short || metrics.pick(|now| now.purged).is_some() {
+            return Ok(());
+        }
+        // The engine purges only entries that are in a checkpoint which it has requested.
+        self.raft().trigger().snapshot().await?;
+        while metrics.pick(|now| now.snapshot).is_none() {
+            metrics.changed().await.map_err(|_| Fatal::Stopped)?;
+        }
+        self.raft().trigger().purge_log(0).await
+    }
+
+    /// Confirms that this server leads and that no other change of members is incomplete. No other change begins until
+    /// the returned guard is dropped.
+    async fn begin_change(&self) -> Result<MutexGuard<'_, ()>, MembershipError> {
+        let locked = self.inner.changing.try_lock();
+        let locked = locked.map_err(|_| MembershipError::InProgress)?;
+        self.read_barrier().await?;
+        if is_joint(self.raft()) {
+            Err(MembershipError::InProgress)
+        } else {
+            Ok(locked)
+        }
+    }
+
+    /// The entry of a member in the Raft membership, with the feature level that it supported when
+    /// it was added.
+    fn enlisted(&self, id: u64) -> Option<RaftMember> {
+        let members = current_members(self.raft());
+        members.membership().get_node(&id).cloned()
+    }
+
+    /// Removes a member from the cluster. A voter first becomes a learner, because Raft cannot change voters and
+    /// members in one step.
+    async fn remove_member(&self, member: &ClusterMember) -> Result<(), MembershipError> {
+        let ids = BTreeSet::from([member.id]);
+        if member.voter {
+            self.change(ChangeMembers::RemoveVoters(ids.clone()))
+                .await?;
+        }
+        self.change(ChangeMembers::RemoveNodes(ids)).await
+    }
+
+    async fn change(&self, change: ChangeMembers<u64, RaftMember>) -> Result<(), MembershipError> {
+        let change = self.raft().change_membership(change, true);
+        let change = self.while_leader_known(change, || ServerUnavailable::OutcomeUnknown);
+        match timeout(CHANGE_TIMEOUT, change).await {
+            Ok(result) => result?.map(drop).map_err(|error| self.refused(error)),
+            Err(_) => Err(ServerUnavailable::OutcomeUnknown.into()),
+        }
+    }
+
+    fn refused(
+        &self,
+        error: RaftError<TypeConfig, ClientWriteError<TypeConfig>>,
+    ) -> MembershipError {
+        if let RaftError::APIError(ClientWriteError::ChangeMembershipError(error)) = &error {
+            return match error {
+                ChangeMembershipError::InProgress(_)
+                | ChangeMembershipError::UncommittedLeaderLog(_) => MembershipError::InProgress,
+                ChangeMembershipError::EmptyMembership(_)
+                | ChangeMembershipError::LearnerNotFound(_)
+                | ChangeMembershipError::UnsupportedMembershipTransition(_)
+                | ChangeMembershipError::UnprovenReadWriteIntersection(_)
+                | ChangeMembershipError::WriteVoterWithoutReceiveLogs(_)
+                | ChangeMembershipError::UserDefined(_)
+                | ChangeMembershipError::NodeMetadataChanged(_) => {
+                    not_ready("the cluster", error.to_string())
+                }
+            };
+        }
+        MembershipError::Unavailable(self.write_refused(error))
+    }
+
+    /// The member of the cluster with this name.
+    pub fn member(&self, name: &str) -> Result<ClusterMember, MembershipError> {
+        let state = self.state();
+        let member = state.named(name).cloned();
+        member.ok_or_else(|| MembershipError::NotFound(name.to_owned()))
+    }
+}
+
+/// Creates the error for a server that cannot be added, moved or made the leader.
+fn not_ready(name: &str, why: impl Into<String>) -> MembershipError {
+    let (name, why) = (name.to_owned(), why.into());
+    MembershipError::NotReady { name, why }
+}
+
+/// Returns an error if the addresses that the operator gave are not those in the server's own
+/// configuration.
+fn compare(
+    asked: &NamedServer,
+    client_address: &str,
+    peer_address: &str,
+) -> Result<(), MembershipError> {
+    for (what, its, asked_for) in [
+        ("clients reach it", client_address, &asked.client_address),
+        ("other servers reach it", peer_address, &asked.peer_address),
+    ] {
+        if its != asked_for {
+            return Err(not_ready(
+                &asked.name,
+                format!(
+                    "by its own configuration {what} at {its}, not at {asked_for}; use that address, or change \
+                     its configuration and start it again"
+                ),
+            ));
+        }
+    }
+    Ok(())
+}

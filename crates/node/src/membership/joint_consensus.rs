@@ -1,0 +1,61 @@
+//! Completion of a change of voters that was interrupted.
+//!
+//! Unless all old and new majorities overlap, Raft changes the voters in two log entries. The first
+//! one begins joint consensus, in which every decision needs a majority of the old voters and a
+//! majority of the new ones. The second one ends it. `openraft` proposes the second entry in the
+//! future of the caller, so it is missing if the request was cancelled or the leader has failed.
+
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
+
+use openraft::{ChangeMembers, ServerState};
+use quorid_directory::{PlantedBug, is_planted};
+use tokio::{sync::Mutex, time::timeout};
+use tracing::{debug, info};
+
+use super::changes::CHANGE_TIMEOUT;
+use crate::{
+    metrics::RoleWatch,
+    types::{RaftEngine, current_members},
+};
+
+/// Interval at which a leader tries again to end joint consensus.
+const RETRY_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Whether the latest membership in this server's log has both old and new voters.
+pub(crate) fn is_joint(raft: &RaftEngine) -> bool {
+    current_members(raft).membership().get_joint_config().len() > 1
+}
+
+/// Ends joint consensus whenever this server leads and no request is about to end it. A request that changes the
+/// members holds the lock `changing`.
+pub(crate) async fn complete_changes(
+    raft: RaftEngine,
+    mut metrics: RoleWatch,
+    changing: Arc<Mutex<()>>,
+) {
+    loop {
+        let leads = metrics.pick(|now| now.state) == ServerState::Leader;
+        if !leads || !is_joint(&raft) || is_planted(PlantedBug::JointConsensusLeft) {
+            match metrics.changed().await {
+                Ok(()) => continue,
+                Err(_) => return,
+            }
+        }
+        if let Ok(_locked) = changing.try_lock() {
+            // The same entry removes the voters that leave: no command turns a voter into a learner that stays.
+            let second_step =
+                raft.change_membership(ChangeMembers::AddVoterIds(BTreeSet::new()), false);
+            match timeout(CHANGE_TIMEOUT, second_step).await {
+                Ok(Ok(_)) => info!(
+                    event = "member_change_completed",
+                    "completed a change of members that was interrupted"
+                ),
+                Ok(Err(error)) => debug!("cannot complete the change of members yet: {error}"),
+                Err(_) => debug!("no majority has confirmed the change of members yet"),
+            }
+        }
+        if let Ok(Err(_)) = timeout(RETRY_INTERVAL, metrics.changed()).await {
+            return;
+        }
+    }
+}

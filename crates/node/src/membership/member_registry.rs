@@ -1,0 +1,519 @@
+//! List of the cluster's members, with the log entries and votes that each is known to have acknowledged.
+//!
+//! With this list, a server refuses messages of unknown servers, and of members that run with an older copy of their
+//! data directory. It also notices when it runs with such a copy itself. The server knows the members from its own log
+//! and from other members. Each message of a member states how far its log and votes are on disk.
+//!
+//! **Invariant:** a message of another server reaches the engine only after this module has admitted the sender: it is
+//! a member, and it has everything that it is known to have acknowledged. A vote must be the sender's own, and an entry
+//! must be decodable before it is stored. Revoked certificates open no connection. See docs/decisions/consensus.md.
+
+mod acknowledged;
+mod peer_refusal;
+mod registry_data;
+
+use std::{collections::BTreeMap, sync::OnceLock};
+
+use parking_lot::Mutex;
+use quorid_directory::{PlantedBug, is_planted};
+use quorid_net::named_server::NamedServer;
+use quorid_storage::{ExpectedProgress, IdentityFileClusterMember, ServerIdentity, StartMarks};
+use tokio::sync::{Notify, watch};
+use tracing::{error, warn};
+
+pub(crate) use self::peer_refusal::PeerMessageRefusalReason;
+use self::{
+    acknowledged::{acknowledged_from, acknowledged_message, is_behind, missing_data},
+    registry_data::{AddressChange, ClusterMemberList, ClusterMemberRegistryData},
+};
+use crate::{
+    metrics::Pick as _,
+    peer::wire::{self, proto},
+    start::start_refusal::StartRefusal,
+    types::{RaftEngine, StoredMembership},
+};
+
+/// Identity of this server as a member of the cluster.
+pub(crate) struct OwnClusterMemberIdentity {
+    pub(crate) cluster_id: String,
+    pub(crate) id: u64,
+    /// Name and addresses of this server, as in its configuration.
+    pub(crate) server: NamedServer,
+    /// Number of times that this server was started.
+    pub(crate) starts: u64,
+    /// Function that returns this server's last vote term and log indexes, as stored on disk.
+    pub(crate) kept: Box<dyn Fn() -> DurableProgress + Send + Sync>,
+}
+
+/// Progress of a server's log and votes, as far as they are on disk.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct DurableProgress {
+    /// Term of the last Raft vote that the server gave.
+    pub(crate) term: u64,
+    /// Index of the last entry in the server's Raft log.
+    pub(crate) last_index: u64,
+    /// Index of the last log entry that the server knows to be committed.
+    pub(crate) committed: u64,
+    /// Term of the last entry in the server's log or state.
+    pub(crate) entry_term: u64,
+}
+
+/// List of the cluster's members, with the log entries and votes that each is known to have
+/// acknowledged.
+pub(crate) struct ClusterMemberRegistry {
+    /// Random number that identifies this run of the server. It is drawn at each start.
+    mark: u64,
+    /// Random numbers of the earlier runs.
+    earlier_marks: StartMarks,
+    own: OnceLock<OwnClusterMemberIdentity>,
+    engine: OnceLock<RaftEngine>,
+    facts: Mutex<ClusterMemberRegistryData>,
+    /// Reason why this server must stop being a member of the cluster; `None` while it may
+    /// continue.
+    lapse: watch::Sender<Option<StartRefusal>>,
+    /// Notified when a server that is no known member sends a message.
+    stranger: Notify,
+    /// Signal that a start of another member has become known.
+    new_start: Notify,
+}
+
+impl ClusterMemberRegistry {
+    /// Creates the registry from the members that are stored in this server's identity file. `mark` is the random
+    /// number that identifies this run of the server.
+    pub(crate) fn new(mark: u64, identity: Option<&ServerIdentity>) -> Self {
+        let mut facts = ClusterMemberRegistryData::default();
+        if let Some(identity) = identity {
+            facts.member_as_of = identity.member_as_of;
+            for member in &identity.members {
+                let server = NamedServer::from(member);
+                if let Some(from) = member.moved_from.clone() {
+                    let to = server.clone();
+                    facts
+                        .moves
+                        .insert(member.server_id, AddressChange { from, to });
+                }
+                facts.committed.servers.insert(member.server_id, server);
+                // This server's own log and vote progress is read from its Raft log, so the entry
+                // in the identity file is skipped.
+                if member.server_id != identity.server_id {
+                    facts.take_acknowledged(member.server_id, member.acknowledged);
+                }
+            }
+            facts.committed.index = identity.member_as_of;
+        }
+        Self {
+            mark: mark.max(1),
+            earlier_marks: identity.map(|it| it.marks).unwrap_or_default(),
+            new_start: Notify::new(),
+            own: OnceLock::new(),
+            engine: OnceLock::new(),
+            facts: Mutex::new(facts),
+            lapse: watch::Sender::new(None),
+            stranger: Notify::new(),
+        }
+    }
+
+    /// The random number that identifies this run of the server.
+    pub(crate) fn mark(&self) -> u64 {
+        self.mark
+    }
+
+    /// Sets the identity of this server, which other members check in each message. Call it once.
+    pub(crate) fn begin(&self, own: OwnClusterMemberIdentity) {
+        assert!(self.own.set(own).is_ok(), "a node is started once");
+    }
+
+    /// Sets the Raft engine, from which a leader learns the progress of its followers. Call it
+    /// once.
+    pub(crate) fn follow(&self, engine: RaftEngine) {
+        assert!(self.engine.set(engine).is_ok(), "a node is started once");
+    }
+
+    /// Server id of this server; 0 until [`begin`](Self::begin) has set its identity.
+    pub(crate) fn id(&self) -> u64 {
+        self.own.get().map_or(0, |own| own.id)
+    }
+
+    /// Completes when this server must stop being a member of the cluster. Returns the reason.
+    pub(crate) async fn wait_membership_end(&self) -> StartRefusal {
+        let mut lapse = self.lapse.subscribe();
+        let known = lapse.wait_for(Option::is_some).await;
+        // The channel cannot be closed, because `self` owns its sender.
+        let why = known.ok().and_then(|why| why.clone());
+        match why {
+            Some(why) => why,
+            None => std::future::pending().await,
+        }
+    }
+
+    /// Completes when a server that is no known member has sent a message. Other members may know
+    /// that server.
+    pub(crate) async fn wait_unknown_caller(&self) {
+        self.stranger.notified().await;
+    }
+
+    /// Completes when a start of another member has become known.
+    pub(crate) async fn wait_new_start(&self) {
+        self.new_start.notified().await;
+    }
+
+    fn note_acknowledged(
+        &self,
+        facts: &mut ClusterMemberRegistryData,
+        id: u64,
+        said: ExpectedProgress,
+    ) {
+        if facts.take_acknowledged(id, said) {
+            self.new_start.notify_one();
+        }
+    }
+
+    /// Updates the list of members from the memberships in this server's log.
+    pub(crate) fn note_members(&self, effective: &StoredMembership, committed: &StoredMembership) {
+        let mut facts = self.facts.lock();
+        let (effective_now, committed) = (
+            ClusterMemberList::of(effective),
+            ClusterMemberList::of(committed),
+        );
+        let known = |id: &u64, it: &AddressChange| Some(&it.to) == committed.servers.get(id);
+        facts.moves.retain(|id, it| !known(id, it));
+        facts.effective = effective_now.found(&facts.moves);
+        facts.voters = effective.membership().voter_ids().collect();
+        let committed = committed.found(&facts.moves);
+        facts.take_committed(committed);
+        self.look_for_own(&mut facts);
+    }
+
+    /// Updates the list of members and their progress from the message of another member.
+    pub(crate) fn update_from_peer(&self, roll: proto::Roll) {
+        let mut facts = self.facts.lock();
+        let mut members = ClusterMemberList {
+            index: Some(roll.index),
+            servers: BTreeMap::new(),
+        };
+        for member in roll.members {
+            let acknowledged = acknowledged_from(member.acknowledged.as_ref());
+            // A report from before a term in which the member has answered this server would be taken for that term's.
+            let known = ExpectedProgress {
+                term: self.known_of(&facts, member.server_id).term,
+                ..facts.heard_of(member.server_id)
+            };
+            if member.server_id == self.id() {
+                self.compare_own(&acknowledged);
+            } else if !is_behind(&acknowledged, &known) {
+                // An older copy answers greetings too. Its start must not count, or the original would be refused.
+                self.note_acknowledged(&mut facts, member.server_id, acknowledged);
+            }
+            let server = wire::initial_server_from(&member.server.unwrap_or_default());
+            members.servers.insert(member.server_id, server);
+        }
+        let members = members.found(&facts.moves);
+        facts.take_committed(members);
+        self.look_for_own(&mut facts);
+    }
+
+    /// Records that the server with this id gave its vote to this server in this term.
+    pub(crate) fn note_vote(&self, id: u64, term: u64) {
+        let mut facts = self.facts.lock();
+        let given = facts.votes.entry(id).or_default();
+        *given = term.max(*given);
+    }
+
+    /// Members whose current addresses differ from those in the log, by server id.
+    pub(crate) fn moved(&self) -> BTreeMap<u64, NamedServer> {
+        let facts = self.facts.lock();
+        let moves = facts.moves.iter();
+        moves.map(|(id, it)| (*id, it.to.clone())).collect()
+    }
+
+    /// The members to which this server sends greeting messages. These are the other voters, or all
+    /// other members if another server has reported a later membership than that of the log.
+    pub(crate) fn to_greet(&self) -> Vec<(u64, NamedServer)> {
+        let facts = self.facts.lock();
+        let own = self.id();
+        let by_log = facts.effective.index >= facts.committed.index;
+        let greeted = |id: u64| id != own && (!by_log || facts.voters.contains(&id));
+        let members = facts.members().servers.iter();
+        members
+            .filter(|(id, _)| greeted(**id))
+            .map(|(id, server)| (*id, server.clone()))
+            .collect()
+    }
+
+    /// Returns true if this server knows from a committed membership that it is a member. Only then does it refuse
+    /// messages of unknown servers.
+    #[cfg(test)]
+    pub(crate) fn is_member(&self) -> bool {
+        self.facts.lock().member_as_of.is_some()
+    }
+
+    /// The log entries and votes that another server has acknowledged, according to its messages.
+    #[cfg(test)]
+    pub(crate) fn heard_of(&self, id: u64) -> ExpectedProgress {
+        self.facts.lock().heard_of(id)
+    }
+
+    /// For each member by server id, the index of the last committed log entry that the member is
+    /// known to have.
+    pub(crate) fn acknowledged(&self) -> BTreeMap<u64, u64> {
+        let facts = self.facts.lock();
+        let ids = facts.members().servers.keys();
+        ids.map(|id| (*id, self.known_of(&facts, *id).index))
+            .collect()
+    }
+
+    /// The current peer address of a member, which may differ from the address in `server`.
+    pub(crate) fn address_of(&self, id: u64, server: &NamedServer) -> String {
+        let facts = self.facts.lock();
+        let known = facts.members().servers.get(&id).unwrap_or(server);
+        known.peer_address.clone()
+    }
+
+    /// Returns the data to store in this server's identity file: the log index of the last
+    /// membership that included this server, and the list of members.
+    pub(crate) fn to_remember(&self) -> (Option<u64>, Vec<IdentityFileClusterMember>) {
+        let facts = self.facts.lock();
+        let known = facts.members().servers.iter();
+        let members = known.map(|(id, server)| IdentityFileClusterMember {
+            server_id: *id,
+            name: server.name.clone(),
+            peer_address: server.peer_address.clone(),
+            client_address: server.client_address.clone(),
+            acknowledged: self.known_of(&facts, *id),
+            moved_from: facts.moves.get(id).map(|it| it.from.clone()),
+        });
+        (facts.member_as_of, members.collect())
+    }
+
+    /// The list of the cluster's members, as a message to other servers.
+    pub(crate) fn message(&self) -> Option<proto::Roll> {
+        let facts = self.facts.lock();
+        let index = facts.committed.index?;
+        let members = facts.committed.servers.iter().map(|(id, server)| {
+            let acknowledged = if *id == self.id() {
+                self.own_message()
+            } else {
+                Some(acknowledged_message(&facts.heard_of(*id)))
+            };
+            proto::Member {
+                server_id: *id,
+                server: Some(wire::initial_server_message(server)),
+                acknowledged,
+            }
+        });
+        let members = members.collect();
+        Some(proto::Roll { index, members })
+    }
+
+    /// Creates the header with which this server identifies itself in each call to the member `to`.
+    pub(crate) fn introduction(&self, to: u64) -> proto::Introduction {
+        let Some(own) = self.own.get() else {
+            return proto::Introduction::default();
+        };
+        proto::Introduction {
+            cluster_id: own.cluster_id.clone(),
+            from: own.id,
+            to,
+            peer_address: own.server.peer_address.clone(),
+            own: self.own_message(),
+            last_index: (own.kept)().last_index,
+            known: Some(acknowledged_message(&self.known_of(&self.facts.lock(), to))),
+        }
+    }
+
+    /// Checks a message of another server: the sender must be a member and still have everything
+    /// that it acknowledged. `name` is the name in the sender's certificate.
+    pub(crate) fn admit(
+        &self,
+        who: &proto::Introduction,
+        name: &str,
+    ) -> Result<(), PeerMessageRefusalReason> {
+        let judged = self.judge(who, name);
+        let mut facts = self.facts.lock();
+        match &judged {
+            Ok(()) => drop(facts.refused.remove(name)),
+            Err(why) => {
+                let why = why.to_string();
+                if facts.refused.get(name) != Some(&why) {
+                    warn!(
+                        event = "peer_refused",
+                        server = name,
+                        "refused a message of {name}, server {}: {why}",
+                        who.from
+                    );
+                    facts.refused.insert(name.to_owned(), why);
+                }
+            }
+        }
+        judged
+    }
+
+    fn judge(&self, who: &proto::Introduction, name: &str) -> Result<(), PeerMessageRefusalReason> {
+        let Some(own) = self.own.get() else {
+            return Err(PeerMessageRefusalReason::Misdirected(
+                "this server is still starting".to_owned(),
+            ));
+        };
+        if who.cluster_id != own.cluster_id {
+            return Err(PeerMessageRefusalReason::Misdirected(format!(
+                "this server belongs to cluster {}, not to {}",
+                own.cluster_id, who.cluster_id
+            )));
+        }
+        if who.to != own.id {
+            return Err(PeerMessageRefusalReason::Misdirected(format!(
+                "this is server {}, not {}",
+                own.id, who.to
+            )));
+        }
+        let said = acknowledged_from(who.own.as_ref());
+        if who.from == own.id {
+            if said.mark != self.mark {
+                error!(
+                    event = "copy_runs",
+                    "another server runs with a copy of this server's data directory, and says that it is at {}; \
+                     stop it",
+                    who.peer_address
+                );
+            }
+            return Err(PeerMessageRefusalReason::Misdirected(format!(
+                "this is {name} itself"
+            )));
+        }
+        if !self.compare_own(&acknowledged_from(who.known.as_ref())) {
+            return Err(PeerMessageRefusalReason::OwnDataLost);
+        }
+        let mut facts = self.facts.lock();
+        let members = facts.members();
+        // Only an established member checks that the sender is a known member. A server that is
+        // still being added may know only an old membership.
+        if facts.member_as_of.is_some() {
+            let unknown = |objection| {
+                // An unknown sender may have been added or moved while this server was stopped, so
+                // this server asks the other members for their member list.
+                self.stranger.notify_one();
+                Err(objection)
+            };
+            match members.servers.get(&who.from) {
+                None => return unknown(PeerMessageRefusalReason::NoMember),
+                Some(member) if member.name != name => {
+                    return Err(PeerMessageRefusalReason::OtherName(member.name.clone()));
+                }
+                Some(member) if member.peer_address != who.peer_address => {
+                    return unknown(PeerMessageRefusalReason::Elsewhere(
+                        member.peer_address.clone(),
+                    ));
+                }
+                Some(_) => {}
+            }
+        }
+        let known = facts.heard_of(who.from);
+        // Messages that a server sent in the same run may arrive in another order, so they do not show lost data. A
+        // server can only lose data between two runs.
+        let goes_on = said.starts == known.starts && said.mark == known.mark;
+        if !goes_on && let Some(what) = missing_data(&known, &said, who.last_index) {
+            return Err(PeerMessageRefusalReason::PeerLostData(what));
+        }
+        self.note_acknowledged(&mut facts, who.from, said);
+        Ok(())
+    }
+
+    /// Returns true if this server has everything on disk that other members know it acknowledged.
+    /// Otherwise the server must stop.
+    fn compare_own(&self, known: &ExpectedProgress) -> bool {
+        let Some(own) = self.own.get() else {
+            return true;
+        };
+        let kept = (own.kept)();
+        let has = self.own_progress(own, kept);
+        let Some(what) = missing_data(known, &has, kept.last_index) else {
+            return true;
+        };
+        self.end(StartRefusal::Forgot {
+            cluster_id: own.cluster_id.clone(),
+            name: own.server.name.clone(),
+            server_id: own.id,
+            what,
+        });
+        false
+    }
+
+    /// Checks whether this server is still a member of the cluster. Does nothing before it was
+    /// first a member.
+    fn look_for_own(&self, facts: &mut ClusterMemberRegistryData) {
+        let Some(own) = self.own.get() else {
+            return;
+        };
+        if facts.committed.servers.contains_key(&own.id) {
+            facts.member_as_of = facts.member_as_of.max(facts.committed.index);
+        } else if facts.member_as_of.is_some()
+            && facts.committed.index > facts.member_as_of
+            && !is_planted(PlantedBug::RemovedServerContinues)
+        {
+            self.end(StartRefusal::Removed {
+                cluster_id: own.cluster_id.clone(),
+                name: own.server.name.clone(),
+                server_id: own.id,
+            });
+        }
+    }
+
+    /// Makes this server stop being a member of the cluster.
+    pub(crate) fn end(&self, why: StartRefusal) {
+        self.lapse.send_if_modified(|known| {
+            let first = known.is_none();
+            if first {
+                *known = Some(why);
+            }
+            first
+        });
+    }
+
+    /// Returns the log entries and votes that the server `id` is known to have acknowledged, from
+    /// its messages, its votes and replication to it.
+    ///
+    /// Only that server may compare the result with its disk. A comparison elsewhere would use
+    /// delayed messages, and could wrongly report lost data.
+    fn known_of(&self, facts: &ClusterMemberRegistryData, id: u64) -> ExpectedProgress {
+        let mut known = facts.heard_of(id);
+        known.term = known.term.max(facts.votes.get(&id).copied().unwrap_or(0));
+        if let Some((term, index)) = self.replicated(id) {
+            known.term = known.term.max(term);
+            known.index = known.index.max(index);
+        }
+        known
+    }
+
+    /// Term and last committed log entry that a follower has acknowledged to this leader.
+    fn replicated(&self, id: u64) -> Option<(u64, u64)> {
+        let engine = self.engine.get()?;
+        let term = engine.server_metrics().pick(|now| now.vote.leader_id.term);
+        let metrics = engine.data_metrics().pick(Clone::clone);
+        let has = metrics.replication.as_ref()?.get(&id).copied().flatten()?;
+        let committed = metrics.local_committed?;
+        Some((term, has.index.min(committed.index)))
+    }
+
+    fn own_message(&self) -> Option<proto::Acknowledged> {
+        let own = self.own.get()?;
+        Some(acknowledged_message(&self.own_progress(own, (own.kept)())))
+    }
+
+    fn own_progress(
+        &self,
+        own: &OwnClusterMemberIdentity,
+        kept: DurableProgress,
+    ) -> ExpectedProgress {
+        ExpectedProgress {
+            starts: own.starts,
+            mark: self.mark,
+            earlier_marks: self.earlier_marks,
+            term: kept.term,
+            index: kept.committed,
+            committed_term: kept.entry_term,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,94 @@
+//! Compares the data that a server reports to have on disk with the data that it acknowledged earlier.
+
+use quorid_directory::{PlantedBug, is_planted};
+use quorid_storage::{ExpectedProgress, StartMarks};
+
+use crate::peer::wire::proto;
+
+/// Describes the acknowledged data that is missing on a server's disk; `None` if nothing is missing. `known` is the
+/// progress that the server has acknowledged, `said` is the progress that it reports now, and `last_index` is the end
+/// of its log.
+pub(super) fn missing_data(
+    known: &ExpectedProgress,
+    said: &ExpectedProgress,
+    last_index: u64,
+) -> Option<String> {
+    if is_planted(PlantedBug::OldCopyAdmitted) || supersedes(said, known) {
+        return None;
+    }
+    let other_start = has_other_start(said, known);
+    if said.starts < known.starts {
+        Some(format!(
+            "it was started {} times, and says {}",
+            known.starts, said.starts
+        ))
+    } else if other_start {
+        Some(format!(
+            "another process with its data directory had start {}",
+            known.starts
+        ))
+    } else if said.term < known.term {
+        Some(format!(
+            "it gave a vote in term {}, and knows of none after term {}",
+            known.term, said.term
+        ))
+    } else if last_index < known.index {
+        Some(format!(
+            "it had entry {} of the log, and its log ends at entry {last_index}",
+            known.index
+        ))
+    } else {
+        None
+    }
+}
+
+/// Whether a server has an entry of a later term than any in which `earlier` has seen it. The server then has everything
+/// that the entry's leader has from those terms (Raft, section 5.3), so it does not matter any more what it lost.
+pub(super) fn supersedes(said: &ExpectedProgress, earlier: &ExpectedProgress) -> bool {
+    said.committed_term > earlier.term
+}
+
+/// Whether a report has a lower term than is known, or a lower index and no entry of a later term.
+pub(super) fn is_behind(said: &ExpectedProgress, known: &ExpectedProgress) -> bool {
+    said.term < known.term || said.index < known.index && !supersedes(said, known)
+}
+
+/// Whether `said` has another random number than `known` for the same count of starts.
+pub(super) fn has_other_start(said: &ExpectedProgress, known: &ExpectedProgress) -> bool {
+    let mut marks = (0..=said.starts)
+        .rev()
+        .zip([said.mark].into_iter().chain(said.earlier_marks));
+    known.mark != 0
+        && marks.any(|(start, mark)| start == known.starts && mark != 0 && mark != known.mark)
+}
+
+pub(super) fn acknowledged_message(it: &ExpectedProgress) -> proto::Acknowledged {
+    proto::Acknowledged {
+        starts: it.starts,
+        mark: it.mark,
+        earlier_marks: it
+            .earlier_marks
+            .into_iter()
+            .take_while(|mark| *mark != 0)
+            .collect(),
+        committed_term: it.committed_term,
+        term: it.term,
+        index: it.index,
+    }
+}
+
+pub(super) fn acknowledged_from(message: Option<&proto::Acknowledged>) -> ExpectedProgress {
+    let Some(message) = message else {
+        return ExpectedProgress::default();
+    };
+    let mark = |at: usize| message.earlier_marks.get(at).copied().unwrap_or(0);
+    let earlier_marks: StartMarks = std::array::from_fn(mark);
+    ExpectedProgress {
+        starts: message.starts,
+        mark: message.mark,
+        earlier_marks,
+        committed_term: message.committed_term,
+        term: message.term,
+        index: message.index,
+    }
+}

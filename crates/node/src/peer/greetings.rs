@@ -1,0 +1,90 @@
+//! Greeting messages that the members of a cluster send each other once a second. They keep the standing connections
+//! open and exchange the list of members, and measure round trips. They also detect a server that was removed from the cluster, or that has lost
+//! data which it had acknowledged.
+
+use std::{sync::Arc, time::Duration};
+
+use futures_util::future::join_all;
+use quorid_net::named_server::NamedServer;
+use tokio::time::{Instant, MissedTickBehavior, interval, sleep, timeout};
+use tracing::debug;
+
+use super::{
+    network::PeerClientFactory, round_trips::RoundTrips, standing_channels::Lane, wire::proto,
+};
+use crate::{
+    ClusterNodeConfig, membership::member_registry::ClusterMemberRegistry, start::bootstrap,
+};
+
+/// Interval of the greeting messages to other members, and time-out of each message.
+const ROUND: Duration = Duration::from_secs(1);
+
+/// Minimum pause between two rounds of greeting messages to other members. Each call from an
+/// unknown server triggers a round, so the rate must be limited.
+const PAUSE_MIN: Duration = Duration::from_millis(50);
+
+/// Sends greeting messages to the other members until the Raft engine stops. When an unknown server
+/// calls, greets them at once, because they may know that server.
+pub(crate) async fn greet(
+    peers: PeerClientFactory,
+    config: ClusterNodeConfig,
+    round_trips: Arc<RoundTrips>,
+) {
+    let mut timer = interval(ROUND);
+    timer.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    let roll = Arc::clone(peers.roll());
+    loop {
+        tokio::select! {
+            _ = timer.tick() => {}
+            () = roll.wait_unknown_caller() => {}
+        }
+        let others = roll.to_greet();
+        peers.standing().retain(&others);
+        round_trips.retain(|server| others.iter().any(|(id, _)| *id == server));
+        let greeted = others
+            .iter()
+            .map(|it| greet_one(&peers, &config, &roll, &round_trips, it));
+        join_all(greeted).await;
+        sleep(PAUSE_MIN).await;
+    }
+}
+
+/// Sends a greeting message to another member. If it answers, opens the connections that a new leader needs.
+async fn greet_one(
+    peers: &PeerClientFactory,
+    config: &ClusterNodeConfig,
+    roll: &ClusterMemberRegistry,
+    round_trips: &RoundTrips,
+    (id, server): &(u64, NamedServer),
+) {
+    let mut client = peers.vote_connection_client(*id, server);
+    let hello = client.hello(bootstrap::hello_request(config, server));
+    let began = Instant::now();
+    match timeout(ROUND, hello).await {
+        Ok(Ok(answer)) => {
+            round_trips.record(*id, began.elapsed());
+            peers.standing().record_answer(server);
+            let answer = answer.into_inner();
+            if let Some(heard) = answer.roll.filter(|_| answer.server_id == *id) {
+                roll.update_from_peer(heard);
+            }
+            let touch = |lane| async move {
+                let mut client = peers.standing_client(lane, *id, server);
+                client.clock(proto::ClockRequest {}).await
+            };
+            // Any call opens a connection. The next round repeats one that has failed.
+            drop(
+                timeout(
+                    ROUND,
+                    join_all([Lane::Heartbeats, Lane::Entries].map(touch)),
+                )
+                .await,
+            );
+        }
+        Ok(Err(status)) => {
+            let why = bootstrap::status_text(&status);
+            debug!("no connection for votes to {}: {why}", server.name);
+        }
+        Err(_) => peers.standing().record_time_out(server),
+    }
+}

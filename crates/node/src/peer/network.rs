@@ -1,0 +1,595 @@
+//! Sends the messages of the Raft engine to other servers, by gRPC over mutual TLS. Replication, heartbeats, snapshots
+//! and votes each use a separate connection, so that none delays another. Read barriers also have a separate connection
+//! (`ask_voters`).
+
+mod answers;
+
+use std::{
+    future::Future,
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering},
+    },
+    task::Poll,
+    time::Duration,
+};
+
+use futures_util::{Stream, StreamExt as _, stream};
+use openraft::{
+    OptionalSend,
+    base::{BoxFuture, BoxStream},
+    errors::{
+        NetworkError, RPCError, ReplicationClosed, StreamingError, Timeout as RpcTimeout,
+        Unreachable,
+    },
+    network::{
+        RPCOption, RPCTypes, RaftNetworkFactory, stream_append_sequential, v2::RaftNetworkV2,
+    },
+    raft::{
+        SnapshotResponse, TransferLeaderError, TransferLeaderRequest, TransferLeaderResponse,
+        VoteRequest, VoteResponse,
+    },
+};
+use prost::Message as _;
+use quorid_net::named_server::NamedServer;
+use quorid_runtime::seams::Executor;
+use tokio::time::{Instant, timeout};
+use tonic::{
+    Code, Request, Status,
+    metadata::MetadataValue,
+    service::{Interceptor, interceptor::InterceptedService},
+    transport::Channel,
+};
+
+use self::answers::{AppendResponses, SentAppendRequestCount};
+use super::{
+    dialer::{KEEP_ALIVE, PeerDialer},
+    standing_channels::{Lane, StandingChannels},
+    wire::{
+        self,
+        proto::{self, peer_client::PeerClient},
+    },
+};
+use crate::{
+    election::succession::Succession,
+    membership::member_registry::ClusterMemberRegistry,
+    replication::{lag::followers::FollowerLags, send_heartbeats::HeartbeatSender},
+    snapshot::{
+        RaftSnapshotData,
+        send_snapshot::{
+            SNAPSHOT_PING_TIMEOUT, SNAPSHOT_STEP_TIMEOUT, snapshot_head, snapshot_parts, stalled,
+        },
+    },
+    start::bootstrap::status_text,
+    types::{
+        RaftAppendRequest, RaftMember, RaftSnapshot, RaftStreamAppendResult, RaftVote, TypeConfig,
+    },
+};
+
+/// Maximum size of a message between servers, in bytes. The largest batch of log entries is much smaller.
+pub(crate) const MESSAGE_BYTES_MAX: usize = 32 << 20;
+
+/// The longest timeout of a transfer. It lets a message of 1 MiB cross a link of 70 kbit/s.
+const RETRY_TIMEOUT_MAX: Duration = Duration::from_secs(120);
+
+/// Number of timeouts after which a working stream of entries returns to the usual timeout.
+const PROVEN_AFTER: u32 = 8;
+
+/// Header of each gRPC call between members of the cluster. The header has an encoded
+/// [`Introduction`](proto::Introduction), by which the receiver checks the sender.
+pub(crate) const INTRODUCTION_HEADER: &str = "quorid-introduction-bin";
+
+/// Adds the header that introduces this server to each gRPC call to another member.
+#[derive(Clone)]
+pub(crate) struct IdentityInterceptor {
+    roll: Arc<ClusterMemberRegistry>,
+    to: u64,
+}
+
+impl Interceptor for IdentityInterceptor {
+    fn call(&mut self, mut request: Request<()>) -> Result<Request<()>, Status> {
+        let introduction = self.roll.introduction(self.to).encode_to_vec();
+        let value = MetadataValue::from_bytes(&introduction);
+        request
+            .metadata_mut()
+            .insert_bin(INTRODUCTION_HEADER, value);
+        Ok(request)
+    }
+}
+
+/// Creates the gRPC clients with which the Raft engine calls other servers.
+#[derive(Clone)]
+pub(crate) struct PeerClientFactory {
+    standing: StandingChannels,
+    threads: Arc<dyn Executor>,
+    roll: Arc<ClusterMemberRegistry>,
+    patience: Duration,
+    told: AnnouncedCommit,
+    followers: Arc<FollowerLags>,
+    succession: Arc<Succession>,
+}
+
+/// The highest log index that this server has reported as committed to any follower. From then on,
+/// a follower may show the effect of that entry to its clients. Clones share the same value.
+#[derive(Clone, Default)]
+pub(crate) struct AnnouncedCommit(Arc<AtomicU64>);
+
+impl AnnouncedCommit {
+    /// Records the commit index in an append request that is about to be sent.
+    fn note(&self, message: &RaftAppendRequest) {
+        if let Some(committed) = message.leader_commit {
+            self.0.fetch_max(committed.index, Ordering::SeqCst);
+        }
+    }
+
+    /// The highest commit index that this server has sent to any follower.
+    pub(crate) fn index(&self) -> u64 {
+        self.0.load(Ordering::SeqCst)
+    }
+}
+
+impl PeerClientFactory {
+    /// `patience` is the time after which a follower with an unanswered request counts as unreachable. It is longer
+    /// than the Raft engine's time-out for heartbeats, because the follower's disk may be slow.
+    pub(crate) fn new(
+        dialer: PeerDialer,
+        threads: Arc<dyn Executor>,
+        roll: Arc<ClusterMemberRegistry>,
+        patience: Duration,
+        succession: Arc<Succession>,
+    ) -> Self {
+        Self {
+            standing: StandingChannels::new(dialer, Arc::clone(&roll)),
+            threads,
+            roll,
+            patience,
+            told: AnnouncedCommit::default(),
+            followers: Arc::new(FollowerLags::new(patience)),
+            succession,
+        }
+    }
+
+    /// The members of the cluster, and the log entries and votes that each one is known to have
+    /// acknowledged.
+    pub(crate) fn roll(&self) -> &Arc<ClusterMemberRegistry> {
+        &self.roll
+    }
+
+    /// The highest commit index that this server has sent to any follower.
+    pub(crate) fn sent_commit_index(&self) -> &AnnouncedCommit {
+        &self.told
+    }
+
+    pub(crate) fn followers(&self) -> &Arc<FollowerLags> {
+        &self.followers
+    }
+
+    /// The connections to other voters that are kept open for a failover.
+    pub(crate) fn standing(&self) -> &StandingChannels {
+        &self.standing
+    }
+
+    /// Thread pool in which snapshots are read from disk.
+    pub(crate) fn threads(&self) -> &Arc<dyn Executor> {
+        &self.threads
+    }
+
+    fn label(&self, target: u64) -> IdentityInterceptor {
+        IdentityInterceptor {
+            roll: Arc::clone(&self.roll),
+            to: target,
+        }
+    }
+
+    /// Creates a client for calls to another server. It uses a separate connection, which is opened
+    /// at the first call.
+    pub(crate) fn client(&self, target: u64, server: &NamedServer) -> PeerGrpcClient {
+        self.bulk_client(target, server, KEEP_ALIVE)
+    }
+
+    /// Like [`client`](Self::client), for transfers that may fill a slow link. A ping then waits
+    /// behind the data, so it needs a longer timeout.
+    pub(crate) fn bulk_client(
+        &self,
+        target: u64,
+        server: &NamedServer,
+        ping_timeout: Duration,
+    ) -> PeerGrpcClient {
+        self.client_over(
+            self.standing.new_channel(target, server, ping_timeout),
+            target,
+        )
+    }
+
+    /// Creates a client that uses a connection which is kept open.
+    pub(crate) fn standing_client(
+        &self,
+        lane: Lane,
+        target: u64,
+        server: &NamedServer,
+    ) -> PeerGrpcClient {
+        let server = NamedServer {
+            peer_address: self.roll.address_of(target, server),
+            ..server.clone()
+        };
+        self.client_over(self.standing.to(lane, target, &server), target)
+    }
+
+    fn client_over(&self, channel: Channel, target: u64) -> PeerGrpcClient {
+        PeerClient::with_interceptor(channel, self.label(target))
+            .max_decoding_message_size(MESSAGE_BYTES_MAX)
+            .max_encoding_message_size(MESSAGE_BYTES_MAX)
+    }
+
+    /// Creates a client for calls to another server that uses the connection which is kept open for
+    /// votes.
+    pub(crate) fn vote_connection_client(
+        &self,
+        target: u64,
+        server: &NamedServer,
+    ) -> PeerGrpcClient {
+        PeerClient::with_interceptor(
+            self.standing.to(Lane::Votes, target, server),
+            self.label(target),
+        )
+    }
+
+    /// Server id of this server.
+    pub(crate) fn this(&self) -> u64 {
+        self.roll.id()
+    }
+
+    fn connection(
+        &self,
+        client: PeerGrpcClient,
+        target: u64,
+        server: &NamedServer,
+    ) -> RaftPeerClient {
+        RaftPeerClient {
+            client,
+            heartbeats: None,
+            retry_timeout: None,
+            server: server.clone(),
+            target,
+            peers: self.clone(),
+        }
+    }
+}
+
+impl RaftNetworkFactory<TypeConfig> for PeerClientFactory {
+    type Network = RaftPeerClient;
+
+    async fn new_client(&mut self, target: u64, member: &RaftMember) -> RaftPeerClient {
+        let client = self.standing_client(Lane::Entries, target, &member.server);
+        self.connection(client, target, &member.server)
+    }
+
+    async fn new_heartbeat_client(&mut self, target: u64, member: &RaftMember) -> RaftPeerClient {
+        let client = self.standing_client(Lane::Heartbeats, target, &member.server);
+        let mut connection = self.connection(client, target, &member.server);
+        connection.heartbeats = Some(HeartbeatSender::over(connection.client.clone()));
+        connection
+    }
+}
+
+/// The Raft engine's client for calls to one other server.
+pub(crate) struct RaftPeerClient {
+    client: PeerGrpcClient,
+    /// Stream of heartbeats to the follower, if the Raft engine uses this client for heartbeats.
+    heartbeats: Option<HeartbeatSender>,
+    /// Timeout of responses and pings after a transfer that was too slow for the usual ones.
+    retry_timeout: Option<Duration>,
+    server: NamedServer,
+    target: u64,
+    peers: PeerClientFactory,
+}
+
+/// gRPC client for calls to another member. It adds the header that introduces this server to each
+/// call.
+pub(crate) type PeerGrpcClient = PeerClient<InterceptedService<Channel, IdentityInterceptor>>;
+
+pub(crate) type RaftRpcError = RPCError<TypeConfig>;
+
+impl RaftPeerClient {
+    async fn call<T>(
+        &self,
+        action: RPCTypes,
+        patience: Duration,
+        call: impl Future<Output = Result<tonic::Response<T>, Status>>,
+    ) -> Result<T, RaftRpcError> {
+        match timeout(patience, call).await {
+            Ok(Ok(response)) => Ok(response.into_inner()),
+            Ok(Err(status)) => Err(rpc_error(&status)),
+            Err(_) => Err(self.timed_out(action, patience)),
+        }
+    }
+
+    /// Name and current addresses of the server that this client calls.
+    fn server(&self) -> NamedServer {
+        NamedServer {
+            peer_address: self.peers.roll.address_of(self.target, &self.server),
+            ..self.server.clone()
+        }
+    }
+
+    fn timed_out(&self, action: RPCTypes, after: Duration) -> RaftRpcError {
+        RPCError::Timeout(RpcTimeout {
+            action,
+            id: self.peers.this(),
+            target: self.target,
+            timeout: after,
+        })
+    }
+
+    async fn ask_vote(
+        &mut self,
+        request: VoteRequest<TypeConfig>,
+        option: RPCOption,
+        before: bool,
+    ) -> Result<VoteResponse<TypeConfig>, RaftRpcError> {
+        if before && self.peers.succession.awaits_result() {
+            let why = "the last election may still succeed";
+            return Err(RPCError::Network(NetworkError::from_string(why)));
+        }
+        let message = proto::VoteRequest {
+            vote: Some(wire::vote_message(&request.vote)),
+            last_log_id: request.last_log_id.as_ref().map(wire::log_id_message),
+            leadership_transfer: request.leadership_transfer_from.is_some(),
+        };
+        let mut client = self
+            .peers
+            .vote_connection_client(self.target, &self.server());
+        let patience = option.soft_ttl();
+        let answer = if before {
+            self.call(RPCTypes::Vote, patience, client.pre_vote(message))
+                .await
+        } else {
+            // The voter syncs its vote first, and a late one counts until the next election begins.
+            self.call(
+                RPCTypes::Vote,
+                patience + 4 * self.peers.patience,
+                client.vote(message),
+            )
+            .await
+        };
+        match &answer {
+            Ok(_) => self.peers.standing.record_answer(&self.server()),
+            Err(RPCError::Timeout(_)) => self.peers.standing.record_time_out(&self.server()),
+            Err(_) => {}
+        }
+        let response = answer?;
+        let vote = wire::vote_from(response.vote)?;
+        if !before && response.vote_granted {
+            self.peers
+                .roll
+                .note_vote(self.target, request.vote.leader_id.term);
+        }
+        let last = response.last_log_id.map(wire::log_id_from);
+        Ok(VoteResponse::new(vote, last, response.vote_granted))
+    }
+}
+
+/// The timeout for the retry of a transfer that was too slow for this one.
+fn lengthen(timeout: Duration) -> Duration {
+    (2 * timeout).min(RETRY_TIMEOUT_MAX)
+}
+
+/// Converts the gRPC error of a call to another server into an error of the Raft engine. The engine
+/// pauses before it calls an unreachable server again, and retries at once after other errors.
+pub(crate) fn rpc_error(status: &Status) -> RaftRpcError {
+    let away = [
+        Code::Unavailable,
+        Code::FailedPrecondition,
+        Code::PermissionDenied,
+        Code::Unknown,
+    ];
+    if away.contains(&status.code()) {
+        RPCError::Unreachable(Unreachable::from_string(status))
+    } else {
+        RPCError::Network(NetworkError::from_string(status))
+    }
+}
+
+impl From<wire::MalformedPeerMessage> for RaftRpcError {
+    fn from(malformed: wire::MalformedPeerMessage) -> Self {
+        Self::Network(NetworkError::from_string(malformed))
+    }
+}
+
+impl RaftNetworkV2<TypeConfig> for RaftPeerClient {
+    type SnapshotData = RaftSnapshotData;
+
+    async fn append_entries(
+        &mut self,
+        rpc: RaftAppendRequest,
+        _option: RPCOption,
+    ) -> Result<RaftStreamAppendResult, RaftRpcError> {
+        let Some(heartbeats) = &mut self.heartbeats else {
+            let what = "entries are sent as a stream, over a connection of their own";
+            return Err(RPCError::Network(NetworkError::from_string(what)));
+        };
+        self.peers.told.note(&rpc);
+        let followers = &self.peers.followers;
+        let response = heartbeats.ask(&rpc, followers.write_delay()).await;
+        let (outcome, lag) = response.inspect_err(|_| followers.forget(self.target))?;
+        followers.record(self.target, lag);
+        Ok(outcome)
+    }
+
+    fn stream_append<'s, S>(
+        &'s mut self,
+        input: S,
+        option: RPCOption,
+    ) -> BoxFuture<
+        's,
+        Result<BoxStream<'s, Result<RaftStreamAppendResult, RaftRpcError>>, RaftRpcError>,
+    >
+    where
+        S: Stream<Item = RaftAppendRequest> + OptionalSend + Unpin + 'static,
+    {
+        if self.heartbeats.is_some() {
+            return stream_append_sequential(self, input, option);
+        }
+        Box::pin(async move {
+            let sent = Arc::new(SentAppendRequestCount::default());
+            let (counter, end) = (Arc::clone(&sent), Arc::clone(&sent));
+            let told = self.peers.told.clone();
+            let requests = input
+                .inspect(move |request| {
+                    told.note(request);
+                    counter.requests.fetch_add(1, Ordering::Relaxed);
+                })
+                .map(wire::append_message)
+                .chain(stream::poll_fn(move |_| {
+                    end.all.store(true, Ordering::Relaxed);
+                    Poll::Ready(None)
+                }));
+            let mut client = match self.retry_timeout {
+                Some(limit) => {
+                    self.peers
+                        .bulk_client(self.target, &self.server, limit.max(KEEP_ALIVE))
+                }
+                None => self.client.clone(),
+            };
+            let patience = self
+                .peers
+                .patience
+                .max(self.retry_timeout.unwrap_or_default());
+            let opens_within = patience + self.peers.standing.dialer().connects_within();
+            let open = client.append_stream(requests);
+            let responses = self
+                .call(RPCTypes::AppendEntries, opens_within, open)
+                .await?;
+            let step = AppendResponses {
+                responses,
+                sent,
+                received: 0,
+                patience,
+            };
+            let opened = Instant::now();
+            let answers = stream::unfold(Some((self, step)), move |state| async move {
+                let (this, mut step) = state?;
+                let began = Instant::now();
+                let answer = step.next(this.peers.this(), this.target).await?;
+                if opened.elapsed() >= PROVEN_AFTER * patience {
+                    this.retry_timeout = None;
+                    step.patience = this.peers.patience;
+                } else if answer.is_err() {
+                    // A young stream that fell silent may have been merely slow.
+                    let was_silent = began.elapsed() >= patience.min(KEEP_ALIVE);
+                    this.retry_timeout = was_silent.then(|| lengthen(patience));
+                }
+                // After an error or a refused request, the Raft engine opens a new stream of append
+                // requests.
+                let go_on = matches!(answer, Ok(Ok(_)));
+                Some((answer, go_on.then_some((this, step))))
+            });
+            Ok(answers.boxed())
+        })
+    }
+
+    async fn vote(
+        &mut self,
+        rpc: VoteRequest<TypeConfig>,
+        option: RPCOption,
+    ) -> Result<VoteResponse<TypeConfig>, RaftRpcError> {
+        self.ask_vote(rpc, option, false).await
+    }
+
+    async fn pre_vote(
+        &mut self,
+        rpc: VoteRequest<TypeConfig>,
+        option: RPCOption,
+    ) -> Result<VoteResponse<TypeConfig>, RaftRpcError> {
+        self.ask_vote(rpc, option, true).await
+    }
+
+    async fn full_snapshot(
+        &mut self,
+        vote: RaftVote,
+        snapshot: RaftSnapshot,
+        cancel: impl Future<Output = ReplicationClosed> + OptionalSend + 'static,
+        _option: RPCOption,
+    ) -> Result<SnapshotResponse<TypeConfig>, StreamingError<TypeConfig>> {
+        let RaftSnapshotData::Outgoing(reader) = snapshot.snapshot else {
+            let what = "the engine sent a snapshot that was not made to be sent";
+            return Err(StreamingError::Network(NetworkError::from_string(what)));
+        };
+        let head =
+            snapshot_head(&vote, &snapshot.meta, &reader).map_err(NetworkError::from_string)?;
+        let revision = snapshot.meta.last_log_id.map_or(0, |last| last.index);
+        tracing::info!(to = self.target, revision, "sending a snapshot");
+        let progress = Arc::new(AtomicU64::new(0));
+        let parts = snapshot_parts(
+            head,
+            *reader,
+            Arc::clone(&self.peers.threads),
+            Arc::clone(&progress),
+        );
+        let ping_timeout = self.retry_timeout.unwrap_or(SNAPSHOT_PING_TIMEOUT);
+        let mut client = self
+            .peers
+            .bulk_client(self.target, &self.server, ping_timeout);
+        let began = Instant::now();
+        let send = client.install_snapshot(parts);
+        tokio::select! {
+            sent = send => match sent {
+                Ok(response) => {
+                    let vote = wire::vote_from(response.into_inner().vote)
+                        .map_err(NetworkError::from_string)?;
+                    Ok(SnapshotResponse::new(vote))
+                }
+                Err(status) => {
+                    // The quick failures of a server that is down would flood the log.
+                    if began.elapsed() >= ping_timeout {
+                        self.retry_timeout = Some(lengthen(ping_timeout));
+                        tracing::warn!(
+                            event = "snapshot_failed",
+                            "sending a snapshot to {} failed: {}",
+                            self.server.name,
+                            status_text(&status)
+                        );
+                    }
+                    Err(StreamingError::Unreachable(Unreachable::from_string(status)))
+                }
+            },
+            closed = cancel => Err(StreamingError::Closed(closed)),
+            () = stalled(progress) => Err(StreamingError::Timeout(RpcTimeout {
+                action: RPCTypes::InstallSnapshot,
+                id: self.peers.this(),
+                target: self.target,
+                timeout: SNAPSHOT_STEP_TIMEOUT,
+            })),
+        }
+    }
+
+    async fn transfer_leader(
+        &mut self,
+        request: TransferLeaderRequest<TypeConfig>,
+        option: RPCOption,
+    ) -> Result<TransferLeaderResponse<TypeConfig>, RaftRpcError> {
+        let message = proto::TransferLeaderRequest {
+            from_leader: Some(wire::vote_message(request.from_leader())),
+            to: *request.to_node_id(),
+            last_log_id: request.last_log_id().map(wire::log_id_message),
+        };
+        let mut client = self
+            .peers
+            .vote_connection_client(self.target, &self.server());
+        let response = self
+            .call(
+                RPCTypes::TransferLeader,
+                option.soft_ttl(),
+                client.transfer_leader(message),
+            )
+            .await?;
+        if response.accepted {
+            return Ok(Ok(()));
+        }
+        let actual = wire::vote_from(response.vote)?;
+        Ok(Err(TransferLeaderError::VoteChanged {
+            expected: *request.from_leader(),
+            actual,
+        }))
+    }
+}

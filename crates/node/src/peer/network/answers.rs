@@ -1,0 +1,77 @@
+//! Receives the responses to a stream of append requests, with a time-out for each response.
+
+use std::{
+    sync::{
+        Arc,
+        atomic::{AtomicBool, AtomicU64, Ordering},
+    },
+    time::Duration,
+};
+
+use openraft::{
+    errors::{RPCError, Timeout as RpcTimeout, Unreachable},
+    network::RPCTypes,
+};
+use tokio::time::timeout;
+
+use super::{RaftRpcError, rpc_error};
+use crate::{
+    peer::wire::{self, proto},
+    types::RaftStreamAppendResult,
+};
+
+/// Receives the responses to a stream of append requests, with a time-out for each response.
+pub(super) struct AppendResponses {
+    pub(super) responses: tonic::Streaming<proto::AppendResponse>,
+    pub(super) sent: Arc<SentAppendRequestCount>,
+    pub(super) received: u64,
+    pub(super) patience: Duration,
+}
+
+/// Number of append requests that were sent on a stream. Shows whether a response is missing.
+#[derive(Default)]
+pub(super) struct SentAppendRequestCount {
+    pub(super) requests: AtomicU64,
+    /// True if all append requests were sent, so that no further responses follow.
+    pub(super) all: AtomicBool,
+}
+
+impl AppendResponses {
+    pub(super) async fn next(
+        &mut self,
+        this: u64,
+        target: u64,
+    ) -> Option<Result<RaftStreamAppendResult, RaftRpcError>> {
+        loop {
+            let waiting = self.sent.requests.load(Ordering::Relaxed) > self.received;
+            match timeout(self.patience, self.responses.message()).await {
+                Ok(Ok(Some(response))) => {
+                    self.received += 1;
+                    return Some(wire::append_result_from(response).map_err(RaftRpcError::from));
+                }
+                Ok(Ok(None)) => {
+                    let answered = self.sent.requests.load(Ordering::Relaxed) == self.received;
+                    if answered && self.sent.all.load(Ordering::Relaxed) {
+                        return None;
+                    }
+                    // A stream that ends early is reported as an error. Only then does the Raft
+                    // engine back off before it reconnects, and purge log entries that the
+                    // unreachable follower would need.
+                    let what = "the server ended the stream of appends";
+                    return Some(Err(RPCError::Unreachable(Unreachable::from_string(what))));
+                }
+                Ok(Err(status)) => return Some(Err(rpc_error(&status))),
+                // A time-out is ignored if no append request was unanswered when the wait began.
+                Err(_) if !waiting => {}
+                Err(_) => {
+                    return Some(Err(RPCError::Timeout(RpcTimeout {
+                        action: RPCTypes::AppendEntries,
+                        id: this,
+                        target,
+                        timeout: self.patience,
+                    })));
+                }
+            }
+        }
+    }
+}

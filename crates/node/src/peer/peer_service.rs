@@ -1,0 +1,286 @@
+//! The gRPC service that other servers of the cluster call. It answers questions about this server
+//! at any time, and messages of the Raft engine once the engine runs.
+
+pub(crate) mod handlers;
+
+use std::{
+    fmt::Display,
+    sync::{Arc, OnceLock},
+};
+
+use prost::Message as _;
+use quorid_directory::FeatureLevel;
+use quorid_runtime::seams::{Clock, Executor, Seams};
+use quorid_state::DirectoryStore;
+use quorid_storage::{DurableRaftLog, ServerIdentity};
+use tonic::{Request, Status, metadata::MetadataMap};
+
+use super::{
+    network::{INTRODUCTION_HEADER, MESSAGE_BYTES_MAX},
+    wire::{
+        self,
+        proto::{
+            self,
+            peer_server::{Peer, PeerServer},
+        },
+    },
+};
+use crate::{
+    ClusterNodeConfig, RaftNode,
+    election::{
+        leader_contact::LastLeaderContact, leader_death::LeaderDeathDetector,
+        succession::Succession,
+    },
+    forwarding::answer_followers::WeakRaftNodeHandle,
+    membership::member_registry::ClusterMemberRegistry,
+    reads::last_vote::LastRaftVoteToPersist,
+    replication::{
+        disk_space::FreeDiskSpaceMonitor, divergence::DivergenceDetector, lag::LagTracker,
+    },
+    start::own_identity::OwnServerIdentityStore,
+    types::{RaftEngine, current_members},
+};
+
+/// Name of the calling server in its TLS certificate. The listener of the peer port checks the
+/// certificate and adds the name to the extensions of each request.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct PeerCertificateName(pub String);
+
+/// The gRPC service that other servers of the cluster call. Clones share the same state.
+#[derive(Clone)]
+pub struct PeerService {
+    inner: Arc<PeerServiceInner>,
+}
+
+struct PeerServiceInner {
+    name: String,
+    own: proto::InitialServer,
+    initial_servers: Vec<proto::InitialServer>,
+    supports: FeatureLevel,
+    identity: Arc<OwnServerIdentityStore>,
+    given: Arc<LastRaftVoteToPersist>,
+    succession: Arc<Succession>,
+    leader: Arc<LastLeaderContact>,
+    deaths: Arc<LeaderDeathDetector>,
+    clock: Arc<dyn Clock>,
+    roll: Arc<ClusterMemberRegistry>,
+    room: Arc<FreeDiskSpaceMonitor>,
+    running: OnceLock<RunningRaftEngine>,
+    /// The running node, which executes requests that followers forward for their own clients. Set once the node is
+    /// complete.
+    node: OnceLock<WeakRaftNodeHandle>,
+}
+
+struct RunningRaftEngine {
+    raft: RaftEngine,
+    store: Arc<DirectoryStore>,
+    threads: Arc<dyn Executor>,
+    divergence: DivergenceDetector,
+    /// Locked while a snapshot is received and installed, so that only one is received at a time.
+    receiving: Arc<tokio::sync::Mutex<()>>,
+}
+
+impl PeerService {
+    pub(crate) fn new(
+        config: &ClusterNodeConfig,
+        outside: &Seams,
+        identity: Option<ServerIdentity>,
+    ) -> Self {
+        let disk = Arc::clone(&outside.disk);
+        let mut mark = [0; 8];
+        outside.entropy.fill(&mut mark);
+        let given = Arc::default();
+        let inner = PeerServiceInner {
+            roll: Arc::new(ClusterMemberRegistry::new(
+                u64::from_ne_bytes(mark),
+                identity.as_ref(),
+            )),
+            name: config.own.name.clone(),
+            own: wire::initial_server_message(&config.own),
+            initial_servers: config.initial_messages(),
+            supports: config.supports,
+            identity: Arc::new(OwnServerIdentityStore::new(
+                config.own.name.clone(),
+                disk,
+                identity,
+            )),
+            succession: Arc::new(Succession::new(config.timing, Arc::clone(&given))),
+            given,
+            leader: Arc::new(LastLeaderContact::new(Arc::new(LagTracker::new(
+                config.timing,
+            )))),
+            deaths: Arc::default(),
+            clock: Arc::clone(&outside.clock),
+            room: Arc::new(FreeDiskSpaceMonitor::new(Arc::clone(&outside.disk), config)),
+            running: OnceLock::new(),
+            node: OnceLock::new(),
+        };
+        Self {
+            inner: Arc::new(inner),
+        }
+    }
+
+    /// The gRPC service that the server offers at its peer port.
+    #[must_use]
+    pub fn service(&self) -> PeerServer<impl Peer> {
+        PeerServer::new(self.clone())
+            .max_decoding_message_size(MESSAGE_BYTES_MAX)
+            .max_encoding_message_size(MESSAGE_BYTES_MAX)
+    }
+
+    /// Reports that a connection from the server with this name was closed. The listener of the
+    /// peer port calls this. If the other server is the leader, its process may have ended.
+    pub fn connection_ended(&self, name: &str) {
+        self.inner.deaths.connection_ended(name);
+    }
+
+    /// Starts answering messages from the Raft engines of other servers. Call it once.
+    pub(crate) fn open(
+        &self,
+        raft: RaftEngine,
+        log: Arc<dyn DurableRaftLog>,
+        store: Arc<DirectoryStore>,
+        threads: Arc<dyn Executor>,
+    ) {
+        let divergence = DivergenceDetector {
+            log,
+            store: Arc::clone(&store),
+            registry: Arc::clone(&self.inner.roll),
+        };
+        let running = RunningRaftEngine {
+            divergence,
+            raft,
+            store,
+            threads,
+            receiving: Arc::default(),
+        };
+        assert!(
+            self.inner.running.set(running).is_ok(),
+            "a node is started once"
+        );
+    }
+
+    /// Starts answering requests that followers forward for their own clients. Call it once.
+    pub(crate) fn lead(&self, node: &RaftNode) {
+        let set = self.inner.node.set(node.downgrade());
+        assert!(set.is_ok(), "a node is started once");
+    }
+
+    /// Checks a request that a follower forwards for its own client, and returns the node that
+    /// executes it.
+    fn node_for<T>(&self, request: &Request<T>) -> Result<RaftNode, Status> {
+        self.engine(request)?;
+        let node = self.inner.node.get().and_then(WeakRaftNodeHandle::upgrade);
+        node.ok_or_else(|| Status::failed_precondition("this server does not lead"))
+    }
+
+    /// Checks that a call about cluster secrets comes from a known member, and returns the node
+    /// that executes it. The general check of callers is too weak here: a server that is still
+    /// being added accepts any server certificate of the cluster's authority.
+    fn node_for_secrets<T>(&self, request: &Request<T>) -> Result<RaftNode, Status> {
+        let (running, from) = self.engine(request)?;
+        let members = current_members(&running.raft);
+        let member = members.membership().get_node(&from);
+        let caller = request.extensions().get::<PeerCertificateName>();
+        if member.map(|member| &member.server.name) != caller.map(|PeerCertificateName(name)| name)
+        {
+            return Err(Status::failed_precondition(
+                "only members may exchange secrets",
+            ));
+        }
+        self.node_for(request)
+    }
+
+    /// The servers with which this one would form a cluster; none while it waits to be added.
+    fn initial_servers(&self) -> &[proto::InitialServer] {
+        if self.inner.identity.has_found_formed() {
+            &[]
+        } else {
+            &self.inner.initial_servers
+        }
+    }
+
+    /// The cluster id and server id of this server.
+    pub(crate) fn identity(&self) -> &Arc<OwnServerIdentityStore> {
+        &self.inner.identity
+    }
+
+    /// The members of the cluster, and the log entries and votes that each one is known to have
+    /// acknowledged.
+    pub(crate) fn roll(&self) -> &Arc<ClusterMemberRegistry> {
+        &self.inner.roll
+    }
+
+    /// The last Raft vote that this server gave.
+    pub(crate) fn given(&self) -> &Arc<LastRaftVoteToPersist> {
+        &self.inner.given
+    }
+
+    pub(crate) fn succession(&self) -> &Arc<Succession> {
+        &self.inner.succession
+    }
+
+    /// Contact with the leader: the time of its last message, and whether it hands over leadership.
+    pub(crate) fn leader(&self) -> &Arc<LastLeaderContact> {
+        &self.inner.leader
+    }
+
+    /// Detects that the leader's process has ended.
+    pub(crate) fn deaths(&self) -> &Arc<LeaderDeathDetector> {
+        &self.inner.deaths
+    }
+
+    /// Free space on the disk of this server's data directory.
+    pub(crate) fn room(&self) -> &Arc<FreeDiskSpaceMonitor> {
+        &self.inner.room
+    }
+
+    /// Returns the Raft engine and the server id of the caller. Returns an error if the caller is
+    /// no member of the cluster, or if the message is meant for another server.
+    fn engine<T>(&self, request: &Request<T>) -> Result<(&RunningRaftEngine, u64), Status> {
+        let running = self.inner.running.get();
+        let running =
+            running.ok_or_else(|| Status::unavailable("this server is still starting"))?;
+        let who = introduction(request.metadata())?;
+        let PeerCertificateName(name) = request.extensions().get().ok_or_else(|| {
+            Status::permission_denied("only servers with a certificate are answered")
+        })?;
+        let admitted = self.inner.roll.admit(&who, name);
+        admitted.map_err(|why| Status::failed_precondition(why.to_string()))?;
+        Ok((running, who.from))
+    }
+}
+
+/// Decodes the request header in which another server introduces itself.
+pub(crate) fn introduction(metadata: &MetadataMap) -> Result<proto::Introduction, Status> {
+    let header = metadata.get_bin(INTRODUCTION_HEADER);
+    let bytes = header.and_then(|value| value.to_bytes().ok());
+    let bytes = bytes.ok_or_else(|| {
+        Status::invalid_argument("the call has no valid header quorid-introduction-bin")
+    })?;
+    proto::Introduction::decode(bytes).or_invalid()
+}
+
+/// Converts errors to gRPC status codes for the calling server.
+pub(crate) trait IntoGrpcStatus<T> {
+    /// Converts an error into the gRPC status `INVALID_ARGUMENT`: the caller's request is wrong.
+    fn or_invalid(self) -> Result<T, Status>;
+    /// Converts an error into the gRPC status `INTERNAL`: the server has a bug or a disk error.
+    fn or_internal(self) -> Result<T, Status>;
+    /// Converts an error into the gRPC status `UNAVAILABLE`: the Raft engine has stopped.
+    fn or_unavailable(self) -> Result<T, Status>;
+}
+
+impl<T, E: Display> IntoGrpcStatus<T> for Result<T, E> {
+    fn or_invalid(self) -> Result<T, Status> {
+        self.map_err(|error| Status::invalid_argument(error.to_string()))
+    }
+
+    fn or_internal(self) -> Result<T, Status> {
+        self.map_err(|error| Status::internal(error.to_string()))
+    }
+
+    fn or_unavailable(self) -> Result<T, Status> {
+        self.map_err(|error| Status::unavailable(error.to_string()))
+    }
+}

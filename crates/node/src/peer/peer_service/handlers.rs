@@ -1,0 +1,531 @@
+//! The handlers of the peer RPCs, and the checks of their messages.
+
+use std::{
+    pin::Pin,
+    sync::{Arc, atomic::AtomicU64},
+};
+
+use futures_util::{Stream, StreamExt as _};
+use openraft::{
+    EntryPayload,
+    raft::{TransferLeaderRequest, VoteRequest},
+};
+use quorid_directory::{FeatureLevel, PlantedBug, Revision, Time, is_planted};
+use quorid_state::PartlyDecodedLogCommand;
+use quorid_storage::{ROW_FORMATS, StoredRaftVote};
+use tonic::{Request, Response, Status, Streaming};
+use tracing::{error, warn};
+
+use super::{
+    IntoGrpcStatus as _, PeerCertificateName, PeerService, RunningRaftEngine, introduction,
+};
+use crate::{
+    forwarding::answer_followers,
+    metrics::Pick as _,
+    peer::{
+        peer_logins, peer_status,
+        wire::{
+            self,
+            proto::{self, peer_server::Peer},
+        },
+    },
+    replication::{compare_sums, state_machine::position},
+    secrets::share_secrets,
+    snapshot::{
+        receive_snapshot,
+        send_snapshot::{snapshot_head, snapshot_parts, stalled},
+    },
+    types::{
+        RaftAppendRequest, RaftEngine, RaftSnapshot, RaftSnapshotMetadata, RaftVote, TypeConfig,
+    },
+};
+
+/// Maximum number of terms by which a received Raft vote may be ahead of this server's term. An
+/// election takes one term, so no honest server gets that far, and a malicious one cannot use up
+/// the terms.
+const TERMS_AHEAD_MAX: u64 = 1 << 32;
+
+#[tonic::async_trait]
+impl Peer for PeerService {
+    async fn hello(
+        &self,
+        request: Request<proto::HelloRequest>,
+    ) -> Result<Response<proto::HelloResponse>, Status> {
+        let peer = request.extensions().get::<PeerCertificateName>().cloned();
+        let metadata = request.metadata().clone();
+        let hello = request.into_inner();
+        if peer
+            .as_ref()
+            .is_some_and(|PeerCertificateName(name)| *name != hello.name)
+        {
+            return Err(Status::permission_denied(
+                "the name in the request is not that in the certificate",
+            ));
+        }
+        if hello.to != self.inner.name {
+            return Err(Status::failed_precondition(format!(
+                "this is server {}, not {}",
+                self.inner.name, hello.to
+            )));
+        }
+        // A greeting message is answered even if its sender is no member, so the result of `admit`
+        // is ignored. The call only records a member's progress, or logs why the sender is refused.
+        if let (Ok(who), Some(PeerCertificateName(name))) = (introduction(&metadata), &peer) {
+            drop(self.inner.roll.admit(&who, name));
+        }
+        let identity = self.inner.identity.known().clone();
+        let (leader_id, asker_id) = self.inner.running.get().map_or((0, 0), |running| {
+            let metrics = running.raft.server_metrics().pick(Clone::clone);
+            let members = metrics.membership_config.membership();
+            let asker = members
+                .nodes()
+                .find(|(_, peer)| peer.server.name == hello.name);
+            (
+                metrics.current_leader.unwrap_or(0),
+                asker.map_or(0, |(id, _)| *id),
+            )
+        });
+        let formed = identity.as_ref().is_some_and(|identity| identity.formed);
+        let (cluster_id, server_id) =
+            identity.map_or((String::new(), 0), |id| (id.cluster_id, id.server_id));
+        Ok(Response::new(proto::HelloResponse {
+            name: self.inner.name.clone(),
+            cluster_id,
+            server_id,
+            format_version: ROW_FORMATS.newest,
+            initial_servers: self.initial_servers().to_vec(),
+            found_formed: self.inner.identity.has_found_formed(),
+            formed,
+            asker_id,
+            leader_id,
+            level: self.inner.supports.0,
+            own: Some(self.inner.own.clone()),
+            mark: self.inner.roll.mark(),
+            roll: self.inner.roll.message(),
+        }))
+    }
+
+    async fn enlist(
+        &self,
+        request: Request<proto::EnlistRequest>,
+    ) -> Result<Response<proto::EnlistResponse>, Status> {
+        let peer = request.extensions().get::<PeerCertificateName>().cloned();
+        let order = request.into_inner();
+        if let (Some(PeerCertificateName(peer)), Some(first)) =
+            (peer, self.initial_servers().first())
+            && peer != first.name
+        {
+            return Err(Status::failed_precondition(format!(
+                "{} waits for {} to form a cluster; try: start it with --join instead",
+                self.inner.name, first.name
+            )));
+        }
+        if order.name != self.inner.name {
+            return Err(Status::failed_precondition(format!(
+                "this is server {}, not {}",
+                self.inner.name, order.name
+            )));
+        }
+        self.inner
+            .identity
+            .enlist(&order.cluster_id, order.server_id)
+            .map_err(Status::failed_precondition)?;
+        Ok(Response::new(proto::EnlistResponse {
+            level: self.inner.supports.0,
+        }))
+    }
+
+    type AppendStreamStream =
+        Pin<Box<dyn Stream<Item = Result<proto::AppendResponse, Status>> + Send>>;
+
+    async fn append_stream(
+        &self,
+        request: Request<Streaming<proto::AppendRequest>>,
+    ) -> Result<Response<Self::AppendStreamStream>, Status> {
+        let (running, from) = self.engine(&request)?;
+        let raft = running.raft.clone();
+        // The stream of append requests ends at a connection error or an invalid message. The
+        // leader then opens a new stream and continues after the last response.
+        let (leader, engine) = (Arc::clone(&self.inner.leader), raft.clone());
+        let (supports, divergence) = (self.inner.supports, running.divergence.clone());
+        let requests = request.into_inner().scan((), move |(), message| {
+            let request = message.ok().and_then(|it| entries(it, supports).ok());
+            let request = request.filter(|it| check_vote(&engine, from, &it.vote).is_ok());
+            let request = request.filter(|it| divergence.check_append(it).is_ok());
+            if let Some(request) = &request {
+                leader.record_message(&engine, request);
+            }
+            std::future::ready(request)
+        });
+        let answers = raft
+            .stream_append(requests)
+            .map(|answer| answer.map(wire::append_result_message).or_unavailable());
+        Ok(Response::new(answers.boxed()))
+    }
+
+    type HeartbeatsStream =
+        Pin<Box<dyn Stream<Item = Result<proto::HeartbeatResponse, Status>> + Send>>;
+
+    async fn heartbeats(
+        &self,
+        request: Request<Streaming<proto::HeartbeatRequest>>,
+    ) -> Result<Response<Self::HeartbeatsStream>, Status> {
+        let (running, from) = self.engine(&request)?;
+        let raft = running.raft.clone();
+        let (leader, divergence) = (Arc::clone(&self.inner.leader), running.divergence.clone());
+        let answers = request.into_inner().then(move |message| {
+            let checked = message.and_then(|message| {
+                let request = wire::heartbeat_from(&message)?;
+                check_vote(&raft, from, &request.vote)?;
+                divergence.check_append(&request)?;
+                leader.record_message(&raft, &request);
+                leader.set_write_delay(message.write_delay_ms);
+                Ok((message.id, request))
+            });
+            let raft = raft.clone();
+            let tracker = Arc::clone(leader.tracker());
+            async move {
+                let (id, request) = checked?;
+                let outcome = raft.append_entries(request).await.or_unavailable()?;
+                Ok(proto::HeartbeatResponse {
+                    lag: Some(wire::lag_message(tracker.lag())),
+                    ..wire::heartbeat_outcome_message(id, outcome)
+                })
+            }
+        });
+        Ok(Response::new(answers.boxed()))
+    }
+
+    type BarriersStream =
+        Pin<Box<dyn Stream<Item = Result<proto::BarrierResponse, Status>> + Send>>;
+
+    async fn barriers(
+        &self,
+        request: Request<Streaming<proto::BarrierRequest>>,
+    ) -> Result<Response<Self::BarriersStream>, Status> {
+        self.engine(&request)?;
+        let given = Arc::clone(&self.inner.given);
+        let answers = request.into_inner().map(move |question| {
+            let question = question?;
+            let vote = wire::vote_from(question.vote)?;
+            Ok(proto::BarrierResponse {
+                id: question.id,
+                held: given.is_for(&vote) || is_planted(PlantedBug::VoteHeldForGood),
+            })
+        });
+        Ok(Response::new(answers.boxed()))
+    }
+
+    async fn pre_vote(
+        &self,
+        request: Request<proto::VoteRequest>,
+    ) -> Result<Response<proto::VoteResponse>, Status> {
+        let (RunningRaftEngine { raft, .. }, from) = self.engine(&request)?;
+        let request = vote_request(request.into_inner())?;
+        check_vote(raft, from, &request.vote)?;
+        let candidate_log = request.last_log_id;
+        let mut response = raft.pre_vote(request).await.or_unavailable()?;
+        let is_later = from > self.inner.roll.id();
+        self.inner
+            .succession
+            .judge_pre_vote(is_later, candidate_log, &mut response);
+        Ok(Response::new(vote_response(&response)))
+    }
+
+    async fn vote(
+        &self,
+        request: Request<proto::VoteRequest>,
+    ) -> Result<Response<proto::VoteResponse>, Status> {
+        let (RunningRaftEngine { raft, .. }, from) = self.engine(&request)?;
+        let message = request.into_inner();
+        let mut request = vote_request(message)?;
+        check_vote(raft, from, &request.vote)?;
+        if message.leadership_transfer {
+            // A term has one leader, so the handover comes from that of the previous term. It must
+            // not override the lease of any other leader.
+            let followed = raft.server_metrics().pick(|now| now.vote);
+            if followed.leader_id.term + 1 == request.vote.leader_id.term {
+                request.leadership_transfer_from = Some(followed);
+            }
+            self.inner.leader.hear_handing_over();
+        }
+        let response = raft.vote(request).await;
+        Ok(Response::new(vote_response(&response.or_unavailable()?)))
+    }
+
+    async fn transfer_leader(
+        &self,
+        request: Request<proto::TransferLeaderRequest>,
+    ) -> Result<Response<proto::TransferLeaderResponse>, Status> {
+        let (RunningRaftEngine { raft, .. }, from) = self.engine(&request)?;
+        let message = request.into_inner();
+        let leader = wire::vote_from(message.from_leader)?;
+        check_vote(raft, from, &leader)?;
+        let last = message.last_log_id.map(wire::log_id_from);
+        let request = TransferLeaderRequest::new(leader, message.to, last);
+        if message.to == self.inner.roll.id() {
+            self.inner.leader.record_offer(leader.leader_id.term + 1);
+        }
+        self.inner.leader.hear_handing_over();
+        let response = raft
+            .handle_transfer_leader(request)
+            .await
+            .or_unavailable()?;
+        let vote = raft.metrics().pick(|now| now.vote);
+        Ok(Response::new(proto::TransferLeaderResponse {
+            accepted: response.is_ok(),
+            vote: Some(wire::vote_message(&vote)),
+        }))
+    }
+
+    async fn install_snapshot(
+        &self,
+        request: Request<Streaming<proto::SnapshotPart>>,
+    ) -> Result<Response<proto::SnapshotResponse>, Status> {
+        let (running, from) = self.engine(&request)?;
+        let raft = running.raft.clone();
+        let divergence = running.divergence.clone();
+        let check = move |vote: &RaftVote, snapshot: &RaftSnapshot| {
+            check_vote(&raft, from, vote)?;
+            divergence.check_snapshot(snapshot)
+        };
+        let received = receive_snapshot::receive(
+            running.raft.clone(),
+            check,
+            &running.store,
+            &*running.threads,
+            &running.receiving,
+            self.inner.supports,
+            request.into_inner(),
+        );
+        let response = received.await;
+        if let Err(status) = &response {
+            warn!(
+                event = "snapshot_failed",
+                "receiving a snapshot failed: {}",
+                status.message()
+            );
+        }
+        let vote = wire::vote_message(&response?.vote);
+        Ok(Response::new(proto::SnapshotResponse { vote: Some(vote) }))
+    }
+
+    type FetchSnapshotStream =
+        Pin<Box<dyn Stream<Item = Result<proto::SnapshotPart, Status>> + Send>>;
+
+    async fn fetch_snapshot(
+        &self,
+        request: Request<proto::FetchSnapshotRequest>,
+    ) -> Result<Response<Self::FetchSnapshotStream>, Status> {
+        let (running, _) = self.engine(&request)?;
+        let parts = snapshot_for(running, request.extensions().get()).await?;
+        Ok(Response::new(parts.map(Ok).boxed()))
+    }
+
+    async fn row_sum(
+        &self,
+        request: Request<proto::RowSumRequest>,
+    ) -> Result<Response<proto::RowSumResponse>, Status> {
+        let (running, _) = self.engine(&request)?;
+        let index = request.into_inner().index;
+        let answer = compare_sums::answer(&running.raft, &running.store, index).await?;
+        Ok(Response::new(answer))
+    }
+
+    async fn clock(
+        &self,
+        request: Request<proto::ClockRequest>,
+    ) -> Result<Response<proto::ClockResponse>, Status> {
+        self.engine(&request)?;
+        let Time(time_ms) = self.inner.clock.now();
+        Ok(Response::new(proto::ClockResponse { time_ms }))
+    }
+
+    async fn room(
+        &self,
+        request: Request<proto::RoomRequest>,
+    ) -> Result<Response<proto::RoomResponse>, Status> {
+        self.engine(&request)?;
+        Ok(Response::new(self.inner.room.answer()))
+    }
+
+    async fn describe(
+        &self,
+        request: Request<proto::DescribeRequest>,
+    ) -> Result<Response<proto::DescribeResponse>, Status> {
+        let node = self.node_for(&request)?;
+        Ok(Response::new(peer_status::answer(node).await?))
+    }
+
+    async fn recent_logins(
+        &self,
+        request: Request<proto::RecentLoginsRequest>,
+    ) -> Result<Response<proto::RecentLoginsResponse>, Status> {
+        let node = self.node_for(&request)?;
+        peer_logins::answer(&node, request.get_ref()).map(Response::new)
+    }
+
+    async fn store_secret(
+        &self,
+        request: Request<proto::StoreSecretRequest>,
+    ) -> Result<Response<proto::StoreSecretResponse>, Status> {
+        let node = self.node_for_secrets(&request)?;
+        let answer = share_secrets::store(&node, request.into_inner());
+        Ok(Response::new(answer.await?))
+    }
+
+    async fn fetch_secret(
+        &self,
+        request: Request<proto::FetchSecretRequest>,
+    ) -> Result<Response<proto::FetchSecretResponse>, Status> {
+        let node = self.node_for_secrets(&request)?;
+        let answer = share_secrets::fetch(&node, &request.into_inner())?;
+        Ok(Response::new(answer))
+    }
+
+    async fn propose(
+        &self,
+        request: Request<proto::ProposeRequest>,
+    ) -> Result<Response<proto::ProposeResponse>, Status> {
+        let node = self.node_for(&request)?;
+        let now = self.inner.clock.now();
+        let answer = answer_followers::propose(&node, now, request.into_inner());
+        Ok(Response::new(answer.await?))
+    }
+
+    async fn read_index(
+        &self,
+        request: Request<proto::ReadIndexRequest>,
+    ) -> Result<Response<proto::ReadIndexResponse>, Status> {
+        let node = self.node_for(&request)?;
+        let from = introduction(request.metadata())?.from;
+        answer_followers::read_index(&node, from, request.into_inner())
+            .await
+            .map(Response::new)
+    }
+
+    async fn read_lease(
+        &self,
+        request: Request<proto::ReadLeaseRequest>,
+    ) -> Result<Response<proto::ReadLeaseResponse>, Status> {
+        let node = self.node_for(&request)?;
+        let caller = introduction(request.metadata())?;
+        let starts = caller.own.unwrap_or_default().starts;
+        answer_followers::read_lease(&node, caller.from, starts, request.into_inner())
+            .await
+            .map(Response::new)
+    }
+
+    async fn return_lease(
+        &self,
+        request: Request<proto::ReturnLeaseRequest>,
+    ) -> Result<Response<proto::ReturnLeaseResponse>, Status> {
+        let node = self.node_for(&request)?;
+        let caller = introduction(request.metadata())?;
+        let starts = caller.own.unwrap_or_default().starts;
+        node.inner.leases.release(caller.from, starts);
+        Ok(Response::new(proto::ReturnLeaseResponse {}))
+    }
+
+    async fn raise_floor(
+        &self,
+        request: Request<proto::RaiseFloorRequest>,
+    ) -> Result<Response<proto::RaiseFloorResponse>, Status> {
+        let node = self.node_for(&request)?;
+        node.inner
+            .leases
+            .raise_floor(Revision(request.into_inner().floor));
+        Ok(Response::new(proto::RaiseFloorResponse {}))
+    }
+
+    async fn count_guess(
+        &self,
+        request: Request<proto::CountGuessRequest>,
+    ) -> Result<Response<proto::CountGuessResponse>, Status> {
+        let node = self.node_for(&request)?;
+        let answer = answer_followers::count_guess(node, request.into_inner()).await?;
+        Ok(Response::new(answer))
+    }
+}
+
+/// Returns an error if a Raft vote is not the sender's own, or if its term is implausibly high.
+fn check_vote(raft: &RaftEngine, from: u64, vote: &RaftVote) -> Result<(), Status> {
+    let StoredRaftVote {
+        term, candidate, ..
+    } = wire::log_vote(vote);
+    let known = raft.server_metrics().pick(|now| now.vote.leader_id.term);
+    let why = if candidate != from {
+        format!("server {from} sent the vote of server {candidate}")
+    } else if term > known.saturating_add(TERMS_AHEAD_MAX) {
+        format!("server {from} sent a vote of term {term}, and this server is in term {known}")
+    } else {
+        return Ok(());
+    };
+    warn!(event = "peer_refused", "refused a message: {why}");
+    Err(Status::invalid_argument(why))
+}
+
+/// Decodes an append request. Returns an error if one of its commands cannot be decoded, because
+/// such a log entry would stop each server that applies it, at every start.
+fn entries(
+    message: proto::AppendRequest,
+    supports: FeatureLevel,
+) -> Result<RaftAppendRequest, Status> {
+    let request = wire::append_from(message)?;
+    for entry in &request.entries {
+        if let EntryPayload::Normal(command) = &entry.payload
+            && let Err(fault) = PartlyDecodedLogCommand::check(&command.0, supports)
+        {
+            let index = entry.log_id.index;
+            error!(
+                event = "entry_refused",
+                index, "refused entry {index} of the log: {fault}"
+            );
+            return Err(Status::invalid_argument(fault.to_string()));
+        }
+    }
+    Ok(request)
+}
+
+/// Streams the whole directory state as a snapshot to a member that asks for it.
+async fn snapshot_for(
+    running: &RunningRaftEngine,
+    peer: Option<&PeerCertificateName>,
+) -> Result<impl Stream<Item = proto::SnapshotPart> + Send + use<>, Status> {
+    let store = Arc::clone(&running.store);
+    let reader = running.threads.run_in_pool(move || store.snapshot()).await;
+    let reader = reader.flatten().or_internal()?;
+    let (last_log_id, last_membership) = position(reader.position()).or_internal()?;
+    let is_member = |name: &str| {
+        let mut members = last_membership.membership().nodes();
+        members.any(|(_, member)| member.server.name == name)
+    };
+    if peer.is_some_and(|PeerCertificateName(name)| !is_member(name)) {
+        return Err(Status::permission_denied(
+            "only members may fetch the state",
+        ));
+    }
+    let vote = running.raft.metrics().pick(|now| now.vote);
+    let meta = RaftSnapshotMetadata {
+        last_log_id,
+        last_membership,
+    };
+    let head = snapshot_head(&vote, &meta, &reader).or_internal()?;
+    let progress = Arc::new(AtomicU64::new(0));
+    let threads = Arc::clone(&running.threads);
+    let parts = snapshot_parts(head, reader, threads, Arc::clone(&progress));
+    Ok(parts.take_until(Box::pin(stalled(progress))))
+}
+
+pub(crate) fn vote_request(message: proto::VoteRequest) -> Result<VoteRequest<TypeConfig>, Status> {
+    let last = message.last_log_id.map(wire::log_id_from);
+    Ok(VoteRequest::new(wire::vote_from(message.vote)?, last))
+}
+
+fn vote_response(response: &openraft::raft::VoteResponse<TypeConfig>) -> proto::VoteResponse {
+    proto::VoteResponse {
+        vote: Some(wire::vote_message(&response.vote)),
+        vote_granted: response.vote_granted,
+        last_log_id: response.last_log_id.as_ref().map(wire::log_id_message),
+    }
+}

@@ -1,0 +1,66 @@
+//! Round-trip times to the other members, measured by their greetings.
+
+use std::{
+    collections::{BTreeMap, VecDeque},
+    time::Duration,
+};
+
+use parking_lot::Mutex;
+
+/// Number of measurements that are kept for each member. The shortest counts, because lost packets, new connections and
+/// busy machines only add time.
+const KEPT: usize = 10;
+/// Number of measurements that a member needs before it counts.
+const NEEDED: usize = 5;
+
+/// The last measurements, by server id.
+#[derive(Debug, Default)]
+pub(crate) struct RoundTrips(Mutex<BTreeMap<u64, VecDeque<Duration>>>);
+
+impl RoundTrips {
+    pub(crate) fn record(&self, server: u64, took: Duration) {
+        let mut all = self.0.lock();
+        let last = all.entry(server).or_default();
+        last.truncate(KEPT - 1);
+        last.push_front(took);
+    }
+
+    pub(crate) fn retain(&self, is_member: impl Fn(u64) -> bool) {
+        self.0.lock().retain(|server, _| is_member(*server));
+    }
+
+    /// Round-trip time to the farthest member. One that has stopped answering keeps its last time.
+    pub(crate) fn longest(&self) -> Option<Duration> {
+        self.longest_to(|_| true)
+    }
+
+    /// Round-trip time to the farthest of the members whose ids `counts` accepts.
+    pub(crate) fn longest_to(&self, counts: impl Fn(u64) -> bool) -> Option<Duration> {
+        let all = self.0.lock();
+        let measured = (all.iter())
+            .filter_map(|(server, last)| (counts(*server) && last.len() >= NEEDED).then_some(last));
+        measured.filter_map(|last| last.iter().min()).max().copied()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_farthest_member_counts_with_its_shortest_recent_time() {
+        let trips = RoundTrips::default();
+        let longest_ms = |server, times: &[u64]| {
+            for ms in times {
+                trips.record(server, Duration::from_millis(*ms));
+            }
+            trips.longest().map(|it| it.as_millis())
+        };
+        assert_eq!(longest_ms(1, &[300, 2, 2, 2]), None);
+        assert_eq!(longest_ms(1, &[900]), Some(2));
+        assert_eq!(longest_ms(2, &[101, 100, 400, 100, 100]), Some(100));
+        assert_eq!(longest_ms(2, &[150; KEPT]), Some(150));
+        trips.retain(|server| server == 1);
+        assert_eq!(longest_ms(1, &[]), Some(2));
+    }
+}

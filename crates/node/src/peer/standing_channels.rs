@@ -1,0 +1,125 @@
+//! Connections to the other members that are kept open, so that neither an election nor the first messages of a new leader
+//! wait for TLS handshakes.
+
+use std::{
+    collections::{BTreeMap, btree_map::Entry},
+    sync::Arc,
+    time::Duration,
+};
+
+use parking_lot::Mutex;
+use quorid_net::named_server::NamedServer;
+use tokio::time::Instant;
+use tonic::transport::Channel;
+
+use super::dialer::{KEEP_ALIVE, PeerDialer};
+use crate::membership::member_registry::ClusterMemberRegistry;
+
+/// The kind of messages that a connection carries.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Lane {
+    Votes,
+    Heartbeats,
+    Entries,
+}
+
+/// One connection of each [`Lane`] to each other member. Clones share them.
+#[derive(Clone)]
+pub(crate) struct StandingChannels {
+    dialer: PeerDialer,
+    registry: Arc<ClusterMemberRegistry>,
+    /// By name and peer address of the other server.
+    open: Arc<Mutex<BTreeMap<(String, String), Channels>>>,
+}
+
+struct Channels {
+    id: u64,
+    votes: Channel,
+    heartbeats: Channel,
+    entries: Channel,
+    /// Time of the other server's last answer on this connection, or of the connection's creation.
+    heard: Instant,
+}
+
+impl StandingChannels {
+    pub(crate) fn new(dialer: PeerDialer, registry: Arc<ClusterMemberRegistry>) -> Self {
+        Self {
+            dialer,
+            registry,
+            open: Arc::default(),
+        }
+    }
+
+    /// Returns the dialer that opens connections to other servers.
+    pub(crate) fn dialer(&self) -> &PeerDialer {
+        &self.dialer
+    }
+
+    /// Creates a channel that follows a member to a new address.
+    pub(crate) fn new_channel(
+        &self,
+        id: u64,
+        server: &NamedServer,
+        ping_timeout: Duration,
+    ) -> Channel {
+        let registry = Arc::clone(&self.registry);
+        let known = server.clone();
+        self.dialer
+            .channel_where(&server.name, ping_timeout, move || {
+                registry.address_of(id, &known)
+            })
+    }
+
+    /// Returns a channel to a member. It connects at its first use.
+    pub(crate) fn to(&self, lane: Lane, id: u64, server: &NamedServer) -> Channel {
+        let create = || Channels {
+            id,
+            votes: self.dialer.channel(server),
+            heartbeats: self.new_channel(id, server, KEEP_ALIVE),
+            entries: self.new_channel(id, server, KEEP_ALIVE),
+            heard: Instant::now(),
+        };
+        let mut open = self.open.lock();
+        let known = open.entry(key(server)).or_insert_with(create);
+        // A replaced server may have the name and the address of the former one.
+        if known.id != id {
+            *known = create();
+        }
+        match lane {
+            Lane::Votes => known.votes.clone(),
+            Lane::Heartbeats => known.heartbeats.clone(),
+            Lane::Entries => known.entries.clone(),
+        }
+    }
+
+    /// Records that the other server has answered on its connection for votes.
+    pub(crate) fn record_answer(&self, server: &NamedServer) {
+        if let Some(known) = self.open.lock().get_mut(&key(server)) {
+            known.heard = Instant::now();
+        }
+    }
+
+    /// Records that a voter did not answer in time on its connection for votes. A connection over a cut network path
+    /// may stay silent long after the path works again. So the connection is dropped if it was silent for longer than
+    /// opening a new one takes; the next use opens a new one. With a shorter limit, a connection to a busy server would
+    /// never be completed.
+    pub(crate) fn record_time_out(&self, server: &NamedServer) {
+        let patience = self.dialer.connects_within();
+        let mut open = self.open.lock();
+        if let Entry::Occupied(known) = open.entry(key(server))
+            && known.get().heard.elapsed() > patience
+        {
+            known.remove();
+        }
+    }
+
+    /// Closes the connections to all servers except the given ones.
+    pub(crate) fn retain(&self, servers: &[(u64, NamedServer)]) {
+        let keys: Vec<_> = servers.iter().map(|(_, server)| key(server)).collect();
+        self.open.lock().retain(|key, _| keys.contains(key));
+    }
+}
+
+fn key(server: &NamedServer) -> (String, String) {
+    (server.name.clone(), server.peer_address.clone())
+}

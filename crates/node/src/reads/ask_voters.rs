@@ -1,0 +1,242 @@
+//! Leadership checks for linearizable reads: the leader asks the other voters whether their latest
+//! Raft vote is still the one that elected it.
+//!
+//! The leader has one gRPC stream to each voter, which is opened for the first check, and sends one
+//! check at a time.
+
+use std::{sync::Arc, time::Duration};
+
+use futures_util::StreamExt as _;
+use quorid_net::named_server::NamedServer;
+use tokio::{
+    sync::{mpsc, watch},
+    task::JoinSet,
+    time::{sleep, timeout},
+};
+use tonic::Status;
+use tracing::debug;
+
+use crate::{
+    peer::{
+        network::{PeerClientFactory, PeerGrpcClient},
+        newest::newest,
+        wire::{self, proto},
+    },
+    start::bootstrap::status_text,
+    types::{RaftVote, StoredMembership},
+};
+
+/// Capacity of the queue of voters' answers to the leader. A stream whose answer does not fit
+/// waits.
+const ANSWERS_MAX: usize = 64;
+
+/// A voter's answer to the leader's check that it is still the leader, for linearizable reads.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct LeadershipCheckResponse {
+    /// Server id of the voter that sent this answer.
+    pub(crate) from: u64,
+    /// Sequence number of the leadership check that this answer belongs to. The leader may have
+    /// sent newer checks since.
+    pub(crate) question: u64,
+    /// True if the voter's latest Raft vote is still the one that elected this leader.
+    pub(crate) held: bool,
+}
+
+/// gRPC streams on which a leader asks the other voters to confirm its leadership, for linearizable
+/// reads.
+pub(crate) struct LeadershipCheckStreams {
+    peers: PeerClientFactory,
+    /// Time to wait for a voter's answer before its stream is replaced by one over a new
+    /// connection. Detection may take twice as long.
+    patience: Duration,
+    /// Delay before the next leadership check is sent to a voter that could not be reached.
+    pause: Duration,
+    /// The voters other than this server, in the order in which they are asked to confirm its
+    /// leadership.
+    voters: Vec<LeadershipCheckTaskHandle>,
+    /// The cluster membership from which the list of voters was made.
+    members: Option<Arc<StoredMembership>>,
+    conversations: JoinSet<()>,
+    tell: mpsc::Sender<LeadershipCheckResponse>,
+    answers: mpsc::Receiver<LeadershipCheckResponse>,
+    /// Number of the last question that was sent to the voters for a read barrier.
+    asked: u64,
+}
+
+struct LeadershipCheckTaskHandle {
+    id: u64,
+    server: NamedServer,
+    /// Passes leadership checks to the task that sends them to this voter. The task ends when this
+    /// sender is dropped.
+    question: watch::Sender<proto::BarrierRequest>,
+}
+
+impl LeadershipCheckStreams {
+    /// Creates the streams for leadership checks, without any voters yet. `patience` is the
+    /// time-out for an answer, and `pause` the delay before an unreachable voter is asked again.
+    pub(crate) fn new(peers: PeerClientFactory, patience: Duration, pause: Duration) -> Self {
+        let (tell, answers) = mpsc::channel(ANSWERS_MAX);
+        Self {
+            peers,
+            patience,
+            pause,
+            voters: Vec::new(),
+            members: None,
+            conversations: JoinSet::new(),
+            tell,
+            answers,
+            asked: 0,
+        }
+    }
+
+    /// Updates the list of voters to this cluster membership, without the server `this`. Existing
+    /// streams to voters that remain are kept.
+    pub(crate) fn follow(&mut self, members: &Arc<StoredMembership>, this: u64) {
+        // If the task of a voter's stream has panicked, the panic is passed on to the caller. Tasks that ended without
+        // a panic belong to removed voters.
+        while let Some(ended) = self.conversations.try_join_next() {
+            if let Some(panic) = ended.err().and_then(|error| error.try_into_panic().ok()) {
+                std::panic::resume_unwind(panic);
+            }
+        }
+        let same = |known: &Arc<StoredMembership>| Arc::ptr_eq(known, members);
+        if self.members.as_ref().is_some_and(same) {
+            return;
+        }
+        self.members = Some(Arc::clone(members));
+        let members = members.membership();
+        let server_of = |id: u64| members.get_node(&id).map(|member| &member.server);
+        let is_voter = |id: u64| id != this && members.voter_ids().any(|voter| voter == id);
+        self.voters.retain(|voter| {
+            is_voter(voter.id) && server_of(voter.id).is_some_and(|server| *server == voter.server)
+        });
+        for id in members.voter_ids().filter(|id| *id != this) {
+            let known = self.voters.iter().any(|voter| voter.id == id);
+            let Some(server) = server_of(id).filter(|_| !known) else {
+                continue;
+            };
+            let (question, questions) = watch::channel(proto::BarrierRequest::default());
+            let peers = self.peers.clone();
+            let to = server.clone();
+            let client = move || peers.client(id, &to);
+            let conversation = LeadershipCheckTask {
+                from: id,
+                name: server.name.clone(),
+                questions,
+                tell: self.tell.clone(),
+                patience: self.patience,
+                pause: self.pause,
+            };
+            self.conversations.spawn(conversation.hold(client));
+            self.voters.push(LeadershipCheckTaskHandle {
+                id,
+                server: server.clone(),
+                question,
+            });
+        }
+    }
+
+    /// Server ids of the voters other than this server, in the order in which they are asked.
+    pub(crate) fn ids(&self) -> impl Iterator<Item = u64> + '_ {
+        self.voters.iter().map(|voter| voter.id)
+    }
+
+    /// Moves the voters with these ids to the front, so that they are asked first.
+    pub(crate) fn prefer(&mut self, ids: &[u64]) {
+        self.voters.sort_by_key(|voter| !ids.contains(&voter.id));
+    }
+
+    /// Asks the voters that `whom` selects whether `vote` is still their latest Raft vote. Returns
+    /// the sequence number of this leadership check.
+    pub(crate) fn ask(&mut self, vote: &RaftVote, whom: impl Fn(u64) -> bool) -> u64 {
+        self.asked += 1;
+        let question = proto::BarrierRequest {
+            id: self.asked,
+            vote: Some(wire::vote_message(vote)),
+        };
+        for voter in self.voters.iter().filter(|voter| whom(voter.id)) {
+            voter.question.send_replace(question);
+        }
+        self.asked
+    }
+
+    /// Waits for the next answer of any voter to a leadership check.
+    pub(crate) async fn answer(&mut self) -> LeadershipCheckResponse {
+        let answer = self.answers.recv().await;
+        answer.expect("this end holds a sender")
+    }
+}
+
+/// Task of the leader that sends leadership checks to one voter. Uses one gRPC stream, and a new
+/// one after an error.
+struct LeadershipCheckTask {
+    from: u64,
+    name: String,
+    questions: watch::Receiver<proto::BarrierRequest>,
+    tell: mpsc::Sender<LeadershipCheckResponse>,
+    patience: Duration,
+    pause: Duration,
+}
+
+/// Reason why the leader opens a new gRPC stream to a voter.
+enum StreamError {
+    Broken(Status),
+    /// The voter has not answered a question in time. Without this check, a stream over a cut network path could stay
+    /// open for long.
+    Silent,
+}
+
+impl LeadershipCheckTask {
+    /// Sends leadership checks to the voter until their channel is closed. After an error, the next
+    /// check opens a new stream.
+    async fn hold(mut self, connect: impl Fn() -> PeerGrpcClient) {
+        let mut client = connect();
+        while self.questions.changed().await.is_ok() {
+            // A leadership check that was lost with its stream is not resent here, because the read
+            // barrier retries it.
+            let why = match self.on_one_stream(&mut client).await {
+                Ok(()) => continue,
+                Err(StreamError::Broken(status)) => status_text(&status),
+                Err(StreamError::Silent) => {
+                    client = connect();
+                    "it does not answer".to_owned()
+                }
+            };
+            let name = &self.name;
+            debug!("no answer from {name} whether this server still leads: {why}");
+            sleep(self.pause).await;
+        }
+    }
+
+    async fn on_one_stream(&mut self, client: &mut PeerGrpcClient) -> Result<(), StreamError> {
+        let opened = client.barriers(newest(self.questions.clone())).await;
+        let mut answers = opened.map_err(StreamError::Broken)?.into_inner();
+        let mut answered = 0;
+        let mut owed = false;
+        loop {
+            let answer = match timeout(self.patience, answers.next()).await {
+                Ok(Some(answer)) => answer.map_err(StreamError::Broken)?,
+                Ok(None) => return Ok(()),
+                // A leadership check may have been sent just before this time-out, so the task
+                // waits one more period for the answer.
+                Err(_) if !owed => {
+                    owed = self.questions.borrow().id != answered;
+                    continue;
+                }
+                Err(_) => return Err(StreamError::Silent),
+            };
+            (answered, owed) = (answer.id, false);
+            // Marks the leadership checks so far as seen, so that only a new check opens another
+            // stream if this one ends.
+            self.questions.mark_unchanged();
+            let answer = LeadershipCheckResponse {
+                from: self.from,
+                question: answer.id,
+                held: answer.held,
+            };
+            if self.tell.send(answer).await.is_err() {
+                return Ok(());
+            }
+        }
+    }
+}

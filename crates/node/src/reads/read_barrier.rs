@@ -1,0 +1,421 @@
+//! Barriers for linearizable reads. The leader asks a majority of voters once for all readers that wait.
+//!
+//! The leader asks the other voters whether the vote that elected it is still the last one that they gave. Once a
+//! majority has confirmed this, no other server was leader when the round began: a new leader needs the votes of a
+//! majority, which includes one of the voters that were asked.
+//!
+//! Every change that was acknowledged before the round was applied by this leader, or is in its log before the first
+//! entry of its own term. The barrier waits until that entry is applied. It also waits for every entry that the leader
+//! has reported to other servers as committed, so that a client which saw a change there also sees it here. The barrier
+//! uses no clock, and causes no work for the Raft engine.
+//!
+//! A follower sends its last vote with its request. If it and the leader are a majority, nobody else is asked.
+
+use std::{future::Future, sync::Arc, time::Duration};
+
+use openraft::{ServerState, async_runtime::watch::WatchReceiver as _, metrics::RaftServerMetrics};
+use tokio::{
+    sync::{mpsc, oneshot},
+    time::{Instant, sleep_until, timeout},
+};
+
+use super::{
+    ask_voters::{LeadershipCheckResponse, LeadershipCheckStreams},
+    last_vote::LastRaftVoteToPersist,
+};
+use crate::{
+    Timing,
+    metrics::Pick as _,
+    peer::network::{AnnouncedCommit, PeerClientFactory},
+    types::{RaftEngine, RaftLogId, RaftMembership, RaftVote, StoredMembership, TypeConfig},
+    unavailable::ServerUnavailable,
+};
+
+/// Capacity of the queue of readers that wait for the next read barrier. Further readers wait until the queue has room.
+const WAITING_MAX: usize = 16_384;
+
+/// Time after which a read barrier asks all voters. At first, the leader asks only as many voters
+/// as a majority needs. The time is several times the usual response time within a data center.
+const ASK_OTHERS_AFTER: Duration = Duration::from_millis(5);
+
+type ReadBarrierResultSender = oneshot::Sender<Result<(), ReadBarrierError>>;
+
+/// Reason why a leader could not confirm its leadership for a read barrier. All readers that waited
+/// for the barrier get this error.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum ReadBarrierError {
+    NotLeader,
+    NoQuorum,
+    Stopped,
+}
+
+/// The last vote of another server, at a time after a read has begun.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Witness {
+    pub(crate) server: u64,
+    pub(crate) vote: RaftVote,
+}
+
+/// Barrier for linearizable reads: asks a majority of the voters whether this server still leads, once for many
+/// readers.
+#[derive(Clone)]
+pub(crate) struct ReadBarrier {
+    waiting: mpsc::Sender<ReadBarrierResultSender>,
+    own: OwnState,
+    /// Time-out of a round.
+    patience: Duration,
+}
+
+impl ReadBarrier {
+    /// Creates a read barrier, and the task that asks the voters. The task ends when the last clone
+    /// of the barrier is dropped. `given` has the last vote of this server.
+    pub(crate) fn new(
+        raft: RaftEngine,
+        given: Arc<LastRaftVoteToPersist>,
+        peers: PeerClientFactory,
+        timing: Timing,
+    ) -> (Self, impl Future<Output = ()> + Send + 'static) {
+        let (waiting, queue) = mpsc::channel(WAITING_MAX);
+        let election = Duration::from_millis(timing.election_max_ms);
+        let ask_again = Duration::from_millis(timing.heartbeat_ms);
+        let patience = 2 * election;
+        let own = OwnState {
+            raft,
+            given,
+            told: peers.sent_commit_index().clone(),
+        };
+        let rounds = ReadBarrierTask {
+            own: own.clone(),
+            voters: LeadershipCheckStreams::new(peers, election, ask_again),
+            ask_again,
+            begun: None,
+        };
+        (
+            Self {
+                waiting,
+                own,
+                patience,
+            },
+            rounds.run(queue, patience),
+        )
+    }
+
+    /// Like [`pass`](Self::pass), for a read that began before the witness looked at its vote.
+    pub(crate) async fn pass_with(&self, witness: Option<Witness>) -> Result<(), ReadBarrierError> {
+        if let Some(witness) = witness {
+            let shown = self.own.told.index();
+            let Leadership {
+                this,
+                vote,
+                members,
+            } = self.own.leadership()?;
+            if witness.vote.leader_id == vote.leader_id
+                && is_majority(members.membership(), &[this, witness.server])
+            {
+                let applied = self.own.applied(|last| {
+                    last.leader_id.term >= vote.leader_id.term && last.index >= shown
+                });
+                return timeout(self.patience, applied)
+                    .await
+                    .unwrap_or(Err(ReadBarrierError::NoQuorum));
+            }
+        }
+        self.pass().await
+    }
+
+    /// Waits until a read transaction of this server shows every change that was acknowledged before this call.
+    pub(crate) async fn pass(&self) -> Result<(), ReadBarrierError> {
+        let (tell, told) = oneshot::channel();
+        self.waiting
+            .send(tell)
+            .await
+            .map_err(|_| ReadBarrierError::Stopped)?;
+        told.await.map_err(|_| ReadBarrierError::Stopped)?
+    }
+}
+
+struct ReadBarrierTask {
+    own: OwnState,
+    voters: LeadershipCheckStreams,
+    /// Pause before the voters that have not confirmed this server's leadership are asked again.
+    ask_again: Duration,
+    /// The last term in which this server was the leader and had applied an entry of that term.
+    begun: Option<u64>,
+}
+
+impl ReadBarrierTask {
+    /// Asks the voters once for all readers in the queue, and repeats this for the readers that arrive meanwhile.
+    /// `patience` is the time-out of a round.
+    async fn run(mut self, mut queue: mpsc::Receiver<ReadBarrierResultSender>, patience: Duration) {
+        let mut readers = Vec::new();
+        while queue.recv_many(&mut readers, WAITING_MAX).await > 0 {
+            // A reader that arrives while voters are being asked waits for the next round, because
+            // the voters may have answered before the read began.
+            let result = timeout(patience, self.round())
+                .await
+                .unwrap_or(Err(ReadBarrierError::NoQuorum));
+            for reader in readers.drain(..) {
+                // Sending fails only if the reader does not wait any more.
+                let _ = reader.send(result);
+            }
+        }
+    }
+
+    async fn round(&mut self) -> Result<(), ReadBarrierError> {
+        let shown = self.own.told.index();
+        let Leadership {
+            this,
+            vote,
+            members,
+        } = self.own.leadership()?;
+        let begins = self.begin(&vote).await?;
+        self.voters.follow(&members, this);
+        let members = members.membership();
+        let mut first = vec![this];
+        for id in self.voters.ids() {
+            // The first read barrier of a Raft term asks all voters, so that the streams to them are open when later
+            // barriers need them.
+            if begins || !is_majority(members, &first) {
+                first.push(id);
+            }
+        }
+        let question = self.voters.ask(&vote, |id| first.contains(&id));
+        let mut round = ReadBarrierRound::new(question, this);
+        let mut late = false;
+        let mut ask_all = Instant::now() + ASK_OTHERS_AFTER;
+        while !is_majority(members, &round.held) {
+            tokio::select! {
+                biased;
+                answer = self.voters.answer() => round.record_answer(&answer),
+                () = sleep_until(ask_all) => {
+                    if self.own.leadership()?.vote != vote {
+                        return Err(ReadBarrierError::NotLeader);
+                    }
+                    self.voters.ask(&vote, |id| !round.held.contains(&id));
+                    ask_all = Instant::now() + self.ask_again;
+                    late = true;
+                }
+            }
+            if round.is_lost(members) {
+                return Err(ReadBarrierError::NotLeader);
+            }
+        }
+        if late {
+            self.voters.prefer(&round.held);
+        }
+        self.own.applied(|last| last.index >= shown).await
+    }
+
+    /// Waits until this leader has applied an entry of its own term, and so all entries of earlier
+    /// terms. Returns true if this is the first read barrier of the term.
+    async fn begin(&mut self, vote: &RaftVote) -> Result<bool, ReadBarrierError> {
+        let term = vote.leader_id.term;
+        if self.begun == Some(term) {
+            return Ok(false);
+        }
+        self.own.applied(|last| last.leader_id.term >= term).await?;
+        self.begun = Some(term);
+        Ok(true)
+    }
+}
+
+/// The engine, the last vote and the announced commit of this server.
+#[derive(Clone)]
+struct OwnState {
+    raft: RaftEngine,
+    given: Arc<LastRaftVoteToPersist>,
+    told: AnnouncedCommit,
+}
+
+impl OwnState {
+    /// The vote that elected this leader, and the members of the cluster. Returns an error if this
+    /// server does not lead, or has given another vote since.
+    fn leadership(&self) -> Result<Leadership, ReadBarrierError> {
+        let leadership = self.raft.server_metrics().pick(Leadership::of)?;
+        if self.given.is_for(&leadership.vote) {
+            Ok(leadership)
+        } else {
+            Err(ReadBarrierError::NotLeader)
+        }
+    }
+
+    /// Waits until the last log entry that this server has applied fulfils the condition.
+    async fn applied(
+        &self,
+        is_enough: impl Fn(&RaftLogId) -> bool,
+    ) -> Result<(), ReadBarrierError> {
+        let mut metrics = self.raft.metrics();
+        while !metrics
+            .pick(|now| now.last_applied)
+            .as_ref()
+            .is_some_and(&is_enough)
+        {
+            let changed = metrics.changed().await;
+            changed.map_err(|_| ReadBarrierError::Stopped)?;
+        }
+        Ok(())
+    }
+}
+
+/// The vote that elected a leader, and the members of its cluster.
+struct Leadership {
+    this: u64,
+    vote: RaftVote,
+    /// The latest membership in the Raft log, or the one before it. A read barrier may use either,
+    /// because majorities of successive memberships overlap.
+    members: Arc<StoredMembership>,
+}
+
+impl Leadership {
+    fn of(metrics: &RaftServerMetrics<TypeConfig>) -> Result<Self, ReadBarrierError> {
+        match metrics.state {
+            ServerState::Leader => Ok(Self {
+                this: metrics.id,
+                vote: metrics.vote,
+                members: Arc::clone(&metrics.membership_config),
+            }),
+            ServerState::Shutdown => Err(ReadBarrierError::Stopped),
+            ServerState::Learner | ServerState::Follower | ServerState::Candidate => {
+                Err(ReadBarrierError::NotLeader)
+            }
+        }
+    }
+}
+
+/// Answers of the voters to the questions of one read barrier.
+struct ReadBarrierRound {
+    /// Number of the first question in this round of the read barrier. Answers to earlier questions
+    /// do not count.
+    question: u64,
+    /// Server ids of the leader and of the voters that have confirmed its leadership.
+    held: Vec<u64>,
+    /// Server ids of the voters that did not confirm the leader: they have voted for another
+    /// server, or do not know this leader's vote yet.
+    others: Vec<u64>,
+}
+
+impl ReadBarrierRound {
+    fn new(question: u64, leader: u64) -> Self {
+        Self {
+            question,
+            held: vec![leader],
+            others: Vec::new(),
+        }
+    }
+
+    fn record_answer(&mut self, answer: &LeadershipCheckResponse) {
+        let from = answer.from;
+        if answer.question < self.question || self.held.contains(&from) {
+            return;
+        }
+        self.others.retain(|other| *other != from);
+        if answer.held {
+            self.held.push(from)
+        } else {
+            self.others.push(from)
+        }
+    }
+
+    /// Returns true if so many voters have given another vote that no majority can confirm this
+    /// leader. Then there is another leader, or will be one.
+    fn is_lost(&self, members: &RaftMembership) -> bool {
+        if self.others.is_empty() {
+            return false;
+        }
+        let left = members.voter_ids().filter(|id| !self.others.contains(id));
+        !is_majority(members, &left.collect::<Vec<_>>())
+    }
+}
+
+/// Returns true if the servers with these ids are a majority of the voters. While the voters
+/// change, they must be a majority of the old and of the new voters.
+fn is_majority(members: &RaftMembership, these: &[u64]) -> bool {
+    let configs = members.get_joint_config();
+    configs.iter().all(|voters| {
+        let among = voters.iter().filter(|id| these.contains(id)).count();
+        among > voters.len() / 2
+    })
+}
+
+impl ReadBarrierError {
+    /// Converts the error of a read barrier into the error for the client. `not_leader` creates the
+    /// error that names the current leader.
+    pub(crate) fn unavailable(
+        self,
+        not_leader: impl FnOnce() -> ServerUnavailable,
+    ) -> ServerUnavailable {
+        match self {
+            Self::NotLeader => not_leader(),
+            Self::NoQuorum => ServerUnavailable::NoQuorum,
+            Self::Stopped => ServerUnavailable::ShuttingDown,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use super::*;
+
+    fn members(configs: &[&[u64]]) -> RaftMembership {
+        let configs: Vec<BTreeSet<u64>> = configs
+            .iter()
+            .map(|voters| voters.iter().copied().collect())
+            .collect();
+        RaftMembership::new_with_defaults(configs, [])
+    }
+
+    #[test]
+    fn a_majority_is_one_of_the_voters_before_and_after_a_change() {
+        let three = members(&[&[1, 2, 3]]);
+        assert!(!is_majority(&three, &[1]));
+        assert!(!is_majority(&three, &[1, 4]));
+        assert!(is_majority(&three, &[3, 1]));
+        let changing = members(&[&[1, 2, 3], &[1, 4, 5]]);
+        assert!(!is_majority(&changing, &[1, 2]));
+        assert!(!is_majority(&changing, &[2, 3, 4]));
+        assert!(is_majority(&changing, &[1, 2, 4]));
+        assert!(is_majority(&members(&[&[7]]), &[7]));
+        assert!(!is_majority(&members(&[&[1, 2]]), &[1]));
+    }
+
+    #[test]
+    fn a_round_counts_each_voter_once_if_it_holds_the_vote_now() {
+        let mut round = ReadBarrierRound::new(5, 1);
+        let mut hear = |from, question, held| {
+            round.record_answer(&LeadershipCheckResponse {
+                from,
+                question,
+                held,
+            });
+            round.held.clone()
+        };
+        assert_eq!(hear(2, 4, true), [1], "asked before the round");
+        assert_eq!(hear(2, 5, false), [1], "it has given another vote");
+        assert_eq!(hear(2, 6, true), [1, 2], "asked again");
+        assert_eq!(hear(2, 7, true), [1, 2]);
+    }
+
+    #[test]
+    fn a_round_is_lost_when_no_majority_can_confirm_the_vote() {
+        let three = members(&[&[1, 2, 3]]);
+        let mut round = ReadBarrierRound::new(5, 1);
+        let denies = |from, question| LeadershipCheckResponse {
+            from,
+            question,
+            held: false,
+        };
+        round.record_answer(&denies(2, 5));
+        round.record_answer(&denies(2, 6));
+        round.record_answer(&denies(3, 4));
+        assert!(!round.is_lost(&three), "server 3 may hold it");
+        round.record_answer(&denies(3, 5));
+        assert!(round.is_lost(&three));
+        round.record_answer(&LeadershipCheckResponse {
+            held: true,
+            ..denies(3, 6)
+        });
+        assert!(!round.is_lost(&three), "it has heard of the leader since");
+    }
+}

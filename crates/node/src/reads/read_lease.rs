@@ -1,0 +1,135 @@
+//! Read leases: a server answers from its own state, and still sees every acknowledged change.
+//!
+//! A *holder* notes its time and asks the leader, which passes a read barrier, records it, and names a revision. That is the
+//! holder's *floor*: it answers only from a state that has it. The leader acknowledges a change once each holder has raised its
+//! floor to it, or that lease has run out. `docs/decisions/consensus.md` has the argument.
+//!
+//! `holder` and `leader` are the two ends. `ledger` decides what the leader waits for, and `suspensions` who gets no lease.
+
+mod holder;
+mod leader;
+mod ledger;
+mod suspensions;
+
+use std::{sync::Arc, time::Duration};
+
+use parking_lot::Mutex;
+use quorid_directory::{Impact, Revision};
+use quorid_runtime::seams::Clock;
+use quorid_state::DirectoryStore;
+use quorid_storage::{Fault, RaftLogPosition};
+use tokio::sync::Notify;
+
+pub(crate) use self::holder::renew;
+use self::{holder::Held, ledger::Ledger, suspensions::Suspensions};
+use crate::ClusterMember;
+
+/// The changes that a read must see.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub enum Freshness {
+    /// All acknowledged ones but [logins](Impact::Login). A server with a lease sends no message for that.
+    Leased,
+    /// All that were acknowledged or shown anywhere.
+    Committed,
+    /// The same, and no holder of a lease lacks one of them.
+    #[default]
+    Settled,
+}
+
+/// Another member's request for a lease.
+pub(crate) struct Renewal {
+    pub(crate) member: ClusterMember,
+    /// Number of times that the member has started, which identifies its process.
+    pub(crate) starts: u64,
+    /// The floor of its present lease.
+    pub(crate) floor: Revision,
+}
+
+/// The leader's answer to a holder.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Lease {
+    /// Zero if leases are off, or suspended for this holder.
+    pub(crate) length: Duration,
+    pub(crate) floor: Revision,
+}
+
+/// The lease that this server holds, and those that it has given. None of them outlives its process.
+pub(crate) struct Leases {
+    clock: Arc<dyn Clock>,
+    ledger: Mutex<Ledger>,
+    suspensions: Mutex<Suspensions>,
+    held: Mutex<Held>,
+    /// Wakes the task that renews.
+    switched_on: Notify,
+}
+
+impl Leases {
+    pub(crate) fn new(clock: Arc<dyn Clock>) -> Arc<Self> {
+        Arc::new(Self {
+            ledger: Mutex::new(Ledger::new(clock.monotonic())),
+            clock,
+            suspensions: Mutex::default(),
+            held: Mutex::default(),
+            switched_on: Notify::new(),
+        })
+    }
+
+    /// Takes note of a state whose entries this process has not applied itself: at a start, and from a snapshot.
+    pub(crate) fn opened(&self, store: &DirectoryStore) -> Result<(), Fault> {
+        let view = store.read()?;
+        if let Some(length) = view.read_lease()? {
+            let revision = view.revision()?;
+            self.ledger
+                .lock()
+                .opened(self.clock.monotonic(), revision, length);
+            self.switched_on.notify_one();
+        }
+        Ok(())
+    }
+
+    /// Takes note of a committed entry before any reader sees it. `length` is the setting after it.
+    pub(crate) fn applied(&self, at: RaftLogPosition, impact: Impact, length: Duration) {
+        let mut ledger = self.ledger.lock();
+        if ledger.length() != length {
+            self.switched_on.notify_one();
+        }
+        ledger.applied(self.clock.monotonic(), at, impact, length);
+    }
+
+    /// The last change that this server has applied.
+    pub(crate) fn last_change(&self) -> Revision {
+        self.ledger.lock().last_change()
+    }
+
+    /// Records that all leases have the changes up to this revision.
+    pub(crate) fn settle(&self, revision: Revision) {
+        self.ledger.lock().settle(revision);
+    }
+
+    /// Stops waiting for a process that has returned its lease.
+    pub(crate) fn release(&self, server: u64, starts: u64) {
+        self.ledger.lock().release(server, starts);
+    }
+
+    /// The time that a new leader waits for the leases of earlier ones.
+    pub(crate) fn failover_wait(&self) -> Duration {
+        let length = self.length();
+        length + margin(length)
+    }
+
+    /// Whether a change with this revision would wait for a server.
+    #[cfg(test)]
+    pub(crate) fn awaits(&self, server: u64, revision: Revision) -> bool {
+        self.ledger.lock().lacks(server, revision)
+    }
+
+    /// The setting `read_lease`.
+    pub(crate) fn length(&self) -> Duration {
+        self.ledger.lock().length()
+    }
+}
+
+/// The time by which a holder shortens a lease, and the leader lengthens it. So each clock may run 9 % fast or slow.
+fn margin(length: Duration) -> Duration {
+    length / 10
+}

@@ -1,0 +1,158 @@
+//! The holder's end: renews this server's lease, and tells whether a read may use it.
+
+use std::{sync::Arc, time::Duration};
+
+use quorid_directory::{PlantedBug, Revision, Time, is_planted};
+use tokio::{
+    sync::watch,
+    time::{Instant, timeout_at},
+};
+
+use super::{Lease, Leases, margin};
+use crate::{ObservedCluster, RaftNode, forwarding::answer_followers::WeakRaftNodeHandle};
+
+/// Number of renewals within the length of a lease.
+const RENEWALS: u32 = 4;
+/// Shortest time between two renewals.
+const INTERVAL_MIN: Duration = Duration::from_millis(25);
+/// Time after the end of a lease in which a request that began with it may still run.
+const REQUEST_TIME: Duration = Duration::from_secs(1);
+
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct Held {
+    /// The lease ends when either clock says so. The monotonic one stands still while the machine is suspended, and the other
+    /// one can be set back.
+    end: Option<(Instant, Time)>,
+    floor: Revision,
+    /// Whether this process has given up leases for good.
+    is_returned: bool,
+}
+
+impl Held {
+    /// Takes a lease that was asked for at the given time.
+    fn renew(&mut self, (instant, time): (Instant, Time), lease: Lease) {
+        self.floor = self.floor.max(lease.floor);
+        let length = lease.length - margin(lease.length);
+        self.end = Some((instant + length, time.after(length.as_millis() as u64)));
+    }
+
+    fn is_valid(&self, now: (Instant, Time)) -> bool {
+        !self.is_returned && self.end.is_some_and(|end| now.0 < end.0 && now.1 < end.1)
+    }
+}
+
+impl Leases {
+    fn now(&self) -> (Instant, Time) {
+        (self.clock.monotonic(), self.clock.now())
+    }
+
+    /// From now on, no read by a lease lacks this revision.
+    pub(crate) fn raise_floor(&self, floor: Revision) {
+        let mut held = self.held.lock();
+        held.floor = held.floor.max(floor);
+    }
+}
+
+/// Keeps a lease while the setting is on, until the node stops.
+pub(crate) async fn renew(
+    node: WeakRaftNodeHandle,
+    leases: Arc<Leases>,
+    mut cluster: watch::Receiver<Arc<ObservedCluster>>,
+) {
+    while !leases.held.lock().is_returned {
+        let length = leases.length();
+        if length.is_zero() {
+            leases.switched_on.notified().await;
+            continue;
+        }
+        let began = Instant::now();
+        let state = Arc::clone(&cluster.borrow_and_update());
+        let asked = leases.now();
+        if let Some(node) = node.upgrade()
+            && let Some(lease) = node.ask_for_lease(&state).await
+        {
+            leases.held.lock().renew(asked, lease);
+        }
+        let next = began + (length / RENEWALS).max(INTERVAL_MIN);
+        if let Ok(Err(_stopped)) = timeout_at(next, cluster.changed()).await {
+            return;
+        }
+    }
+}
+
+impl RaftNode {
+    /// The revision that a read needs, if this server holds a lease. A wrong clock would misjudge what has expired.
+    pub(crate) fn lease_floor(&self) -> Option<Revision> {
+        let leases = &self.inner.leases;
+        let held = *leases.held.lock();
+        let floor = if is_planted(PlantedBug::LeaseIgnoresFloor) {
+            Revision(0)
+        } else {
+            held.floor
+        };
+        (held.is_valid(leases.now()) && !self.inner.own_clock.is_wrong()).then_some(floor)
+    }
+
+    /// Whether a running request may have used a lease, so that the state may lack an acknowledged login.
+    #[must_use]
+    pub fn may_lack_logins(&self) -> bool {
+        let leases = &self.inner.leases;
+        let end = leases.held.lock().end;
+        end.is_some_and(|(end, _)| leases.clock.monotonic() < end + REQUEST_TIME)
+    }
+
+    /// Stops using leases, and tells the leader, so that no change waits for this server.
+    pub(crate) async fn return_lease(&self) {
+        let leases = &self.inner.leases;
+        leases.held.lock().is_returned = true;
+        let state = self.state();
+        if let Some(leader) = state.leader_member()
+            && !state.leads()
+            && !leases.length().is_zero()
+        {
+            let until = Instant::now() + leases.length() / 2;
+            self.inner.leader.return_lease(self, leader, until).await;
+        }
+    }
+
+    async fn ask_for_lease(&self, state: &ObservedCluster) -> Option<Lease> {
+        if state.leads() {
+            return self.grant_lease(None, None).await.ok();
+        }
+        let floor = self.inner.leases.held.lock().floor;
+        let until = Instant::now() + self.config().write_timeout;
+        self.inner
+            .leader
+            .read_lease(self, state.leader_member()?, floor, until)
+            .await
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_lease_ends_before_its_length_when_either_clock_says_so() {
+        let start = Instant::now();
+        let at =
+            |monotonic_ms, wall_ms| (start + Duration::from_millis(monotonic_ms), Time(wall_ms));
+        let mut held = Held {
+            floor: Revision(9),
+            ..Held::default()
+        };
+        assert!(!held.is_valid(at(0, 0)));
+
+        held.renew(
+            at(0, 0),
+            Lease {
+                length: Duration::from_secs(1),
+                floor: Revision(7),
+            },
+        );
+
+        assert_eq!(held.floor, Revision(9), "a late answer lowers nothing");
+        assert!(held.is_valid(at(899, 899)));
+        assert!(!held.is_valid(at(900, 0)) && !held.is_valid(at(0, 900)));
+    }
+}

@@ -1,0 +1,148 @@
+//! The leader's end: gives leases, and tells their holders of a change before it is acknowledged.
+
+use std::time::Duration;
+
+use futures_util::{FutureExt as _, future::join_all};
+use quorid_directory::{PlantedBug, Revision, is_planted};
+use tokio::time::{Instant, sleep};
+use tracing::warn;
+
+use super::{Lease, Renewal, ledger::Holder};
+use crate::{
+    ClusterMember, Freshness, IfNotLeader, RaftNode, ServerUnavailable,
+    peer::{standing_channels::Lane, wire::proto},
+    reads::read_barrier::Witness,
+};
+
+/// Interval at which a waiting change repeats a failed message, and looks for the floor in a renewal.
+const PAUSE: Duration = Duration::from_millis(25);
+
+impl RaftNode {
+    /// Gives a lease to another member, or else to this server.
+    pub(crate) async fn grant_lease(
+        &self,
+        renewal: Option<Renewal>,
+        witness: Option<Witness>,
+    ) -> Result<Lease, ServerUnavailable> {
+        self.read_barrier_with(witness).await?;
+        let leases = &self.inner.leases;
+        let written = self.written();
+        let mut ledger = leases.ledger.lock();
+        let now = leases.clock.monotonic();
+        if let Some(Renewal { member, floor, .. }) = &renewal {
+            ledger.confirm(member.id, *floor);
+            if leases.suspensions.lock().is_suspended(member.id, now) {
+                return Ok(Lease {
+                    length: Duration::ZERO,
+                    floor: written,
+                });
+            }
+        }
+        Ok(ledger.grant(now, renewal, written))
+    }
+
+    /// Waits until no lease lacks a change that this server has applied as the leader. That takes at most the length of a lease
+    /// and its margin. It need not lead any more: the leases of later leaders have these changes.
+    pub(crate) async fn await_holders(&self) {
+        let leases = &self.inner.leases;
+        let Some(pending) = leases.ledger.lock().pending(leases.clock.monotonic()) else {
+            return;
+        };
+        let wait = async {
+            join_all(
+                pending
+                    .holders
+                    .iter()
+                    .map(|holder| self.await_holder(holder, pending.revision)),
+            )
+            .await;
+            self.wait_while(pending.unknown_end, || true).await;
+        };
+        wait.boxed().await;
+    }
+
+    /// Waits until no lease lacks a change that this server has shown. A request that has found its work done calls this before
+    /// it says so. Without a leader, it waits for the end of these leases.
+    pub async fn await_settled(&self) {
+        let leases = &self.inner.leases;
+        let Some(end) = leases
+            .ledger
+            .lock()
+            .unsettled_until(leases.clock.monotonic())
+        else {
+            return;
+        };
+        let wait = async {
+            tokio::select! {
+                biased;
+                Ok(()) = self.read_barrier_anywhere(IfNotLeader::Forward, Freshness::Settled) => {}
+                () = self.wait_while(end, || true) => {}
+            }
+        };
+        wait.boxed().await;
+    }
+
+    async fn await_holder(&self, holder: &Holder, revision: Revision) {
+        if is_planted(PlantedBug::HoldersNotAwaited) {
+            return;
+        }
+        let ledger = &self.inner.leases.ledger;
+        let ClusterMember { id, server, .. } = &holder.member;
+        let began = self.inner.leases.clock.monotonic();
+        let lacks = || ledger.lock().lacks(*id, revision);
+        let tell = async {
+            let _line = holder.line.lock().await;
+            while lacks() {
+                let floor = ledger.lock().last_change();
+                let mut client = self
+                    .inner
+                    .peers
+                    .standing_client(Lane::Heartbeats, *id, server);
+                match client
+                    .raise_floor(proto::RaiseFloorRequest { floor: floor.0 })
+                    .await
+                {
+                    Ok(_) => ledger.lock().confirm(*id, floor),
+                    Err(_) => sleep(PAUSE).await,
+                }
+            }
+        };
+        tokio::select! {
+            biased;
+            () = self.wait_while(holder.end, lacks) => {}
+            () = tell => {}
+        }
+        self.suspend_if_late(&holder.member, began);
+    }
+
+    /// Judges a holder for which a change has waited since `began`.
+    fn suspend_if_late(&self, holder: &ClusterMember, began: Instant) {
+        let leases = &self.inner.leases;
+        let now = leases.clock.monotonic();
+        let length = leases.length();
+        // A lease should last five round trips, so a distant holder is not a late one.
+        if length.is_zero() || now - began <= length / 4 {
+            return;
+        }
+        let suspension = leases
+            .suspensions
+            .lock()
+            .record_delay(holder.id, began, now, length);
+        if let Some(suspension) = suspension {
+            let server = &holder.server.name;
+            warn!(
+                event = "read_lease_suspended",
+                server,
+                "{server} keeps delaying changes, so it gets no read lease for {suspension:?}"
+            );
+        }
+    }
+
+    /// Waits while a condition holds, but not beyond `end` on the clock of the leases.
+    async fn wait_while(&self, end: Instant, condition: impl Fn() -> bool) {
+        let clock = &self.inner.leases.clock;
+        while condition() && clock.monotonic() < end {
+            sleep(PAUSE.min(end - clock.monotonic())).await;
+        }
+    }
+}

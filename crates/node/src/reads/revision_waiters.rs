@@ -1,0 +1,143 @@
+//! Queue of readers that wait until this server has applied a revision.
+//!
+//! Each reader is woken only when its revision is applied. If every change woke all readers,
+//! thousands of readers that wait for a revision which never comes would use up the leader's
+//! processor time.
+
+use std::collections::BTreeMap;
+
+use parking_lot::Mutex;
+use quorid_directory::Revision;
+use tokio::sync::oneshot;
+
+/// Maximum number of readers that wait for a revision.
+const READERS_MAX: usize = 16_384;
+/// Maximum distance between the last applied revision and a revision that a reader waits for. No
+/// server is ever that far behind, so a higher revision does not exist.
+const AHEAD_MAX: u64 = 1_000_000_000;
+
+/// Queue of the readers that wait for a revision on this server.
+#[derive(Default)]
+pub(crate) struct SharedRevisionWaiterQueue(Mutex<RevisionWaiterQueue>);
+
+#[derive(Default)]
+struct RevisionWaiterQueue {
+    /// Waiting readers by the revision that they wait for. The second number in the key is unique
+    /// for each reader.
+    readers: BTreeMap<(Revision, u64), oneshot::Sender<()>>,
+    joined: u64,
+    is_followed: bool,
+}
+
+/// A reader that waits for a revision. Dropping this value removes the reader from the queue.
+pub(crate) struct RevisionWaiter<'w> {
+    waiting: &'w SharedRevisionWaiterQueue,
+    key: (Revision, u64),
+    woken: oneshot::Receiver<()>,
+}
+
+impl SharedRevisionWaiterQueue {
+    /// Adds a reader to the queue for a revision. Returns `None` if too many readers wait, or if the revision is too
+    /// far ahead to exist.
+    pub(crate) fn join(&self, wanted: Revision, applied: Revision) -> Option<RevisionWaiter<'_>> {
+        let mut queue = self.0.lock();
+        if queue.readers.len() == READERS_MAX || wanted.0.saturating_sub(applied.0) > AHEAD_MAX {
+            return None;
+        }
+        queue.joined += 1;
+        let key = (wanted, queue.joined);
+        let (wake, woken) = oneshot::channel();
+        queue.readers.insert(key, wake);
+        Some(RevisionWaiter {
+            waiting: self,
+            key,
+            woken,
+        })
+    }
+
+    /// Returns true if the caller has to start a task that wakes the readers waiting for a
+    /// revision. The task calls [`wake`](Self::wake) after each change until `wake` returns false.
+    /// Only the first caller gets true.
+    pub(crate) fn start_following(&self) -> bool {
+        !std::mem::replace(&mut self.0.lock().is_followed, true)
+    }
+
+    /// Wakes all readers whose revision this server has applied. Returns true if other readers
+    /// still wait.
+    pub(crate) fn wake(&self, applied: Revision) -> bool {
+        let mut queue = self.0.lock();
+        while let Some(reader) = queue.readers.first_entry()
+            && reader.key().0 <= applied
+        {
+            // Sending fails only if the reader does not wait any more.
+            let _ = reader.remove().send(());
+        }
+        queue.is_followed = !queue.readers.is_empty();
+        queue.is_followed
+    }
+
+    /// Wakes all waiting readers with an error, because this server will apply no further entries.
+    pub(crate) fn end(&self) {
+        let mut queue = self.0.lock();
+        queue.readers.clear();
+        queue.is_followed = false;
+    }
+}
+
+impl RevisionWaiter<'_> {
+    /// Waits until this server has applied the reader's revision. Returns false if the server shuts
+    /// down first.
+    pub(crate) async fn woken(&mut self) -> bool {
+        (&mut self.woken).await.is_ok()
+    }
+}
+
+impl Drop for RevisionWaiter<'_> {
+    fn drop(&mut self) {
+        self.waiting.0.lock().readers.remove(&self.key);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use futures_util::FutureExt as _;
+
+    use super::*;
+
+    const NOW: Revision = Revision(7);
+
+    #[test]
+    fn each_reader_is_woken_by_its_revision() {
+        let waiting = SharedRevisionWaiterQueue::default();
+        let mut readers: Vec<_> = [9, 8, 9]
+            .map(|wanted| waiting.join(Revision(wanted), NOW).expect("a place"))
+            .into();
+        assert!(waiting.start_following());
+        assert!(!waiting.start_following());
+        let woken = |reader: &mut RevisionWaiter<'_>| reader.woken().now_or_never();
+        assert!(waiting.wake(Revision(8)));
+        assert_eq!(
+            readers.iter_mut().map(woken).collect::<Vec<_>>(),
+            [None, Some(true), None]
+        );
+        drop(readers.remove(0));
+        assert!(!waiting.wake(Revision(9)));
+        assert_eq!(woken(&mut readers[1]), Some(true));
+        assert!(waiting.start_following());
+
+        let mut last = waiting.join(Revision(10), NOW).expect("a place");
+        waiting.end();
+        assert_eq!(woken(&mut last), Some(false));
+    }
+
+    #[test]
+    fn impossible_revisions_and_too_many_readers_are_refused() {
+        let waiting = SharedRevisionWaiterQueue::default();
+        assert!(waiting.join(Revision(1 << 63), NOW).is_none());
+        let next = || waiting.join(Revision(8), NOW);
+        let crowd: Vec<_> = std::iter::repeat_with(next).map_while(|it| it).collect();
+        assert_eq!(crowd.len(), READERS_MAX);
+        drop(crowd);
+        assert!(next().is_some());
+    }
+}

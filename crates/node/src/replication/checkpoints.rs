@@ -1,0 +1,124 @@
+//! Checkpoints: synced commits of the directory's state, which never include entries beyond the
+//! synced part of the Raft log.
+
+use std::sync::Arc;
+
+use quorid_runtime::seams::Executor;
+use quorid_state::DirectoryStore;
+use quorid_storage::{Fault, IntoStorageFault as _, StatePosition};
+use tokio::sync::watch;
+
+/// Index of the last Raft log entry that is synced to this server's disk. Clones share the same
+/// value.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct LastSyncedRaftLogIndex(watch::Sender<RaftLogSyncProgress>);
+
+#[derive(Debug, Clone, Copy, Default)]
+struct RaftLogSyncProgress {
+    /// Index of the last Raft log entry that is synced to disk.
+    index: Option<u64>,
+    /// True if a write to the Raft log failed. No further entry will be synced then.
+    failed: bool,
+}
+
+impl LastSyncedRaftLogIndex {
+    /// Records that the Raft log is synced to disk up to this index.
+    pub(crate) fn note(&self, index: Option<u64>) {
+        self.0.send_if_modified(|known| {
+            let further = index > known.index;
+            if further {
+                known.index = index;
+            }
+            further
+        });
+    }
+
+    /// Records that a write to the Raft log failed.
+    pub(crate) fn fail(&self) {
+        self.0.send_modify(|known| known.failed = true);
+    }
+
+    /// Records that all Raft log entries after this index were removed.
+    pub(crate) fn note_truncation(&self, index: Option<u64>) {
+        self.0
+            .send_modify(|known| known.index = index.min(known.index));
+    }
+
+    /// Waits until the Raft log is synced to disk up to this index. Returns a fault if a write to
+    /// the log failed.
+    async fn wait_synced(&self, index: u64) -> Result<(), Fault> {
+        let mut known = self.0.subscribe();
+        let told = known.wait_for(|known| known.failed || known.index >= Some(index));
+        match told.await {
+            Ok(known) if known.index >= Some(index) => Ok(()),
+            // The channel cannot be closed, because `self` owns its sender.
+            Ok(_) | Err(_) => Err(Fault::new(
+                "making a checkpoint",
+                "the log could not be written",
+            )),
+        }
+    }
+}
+
+/// Writes checkpoints of the directory's state. Clones write checkpoints of the same state.
+#[derive(Clone)]
+pub(crate) struct CheckpointWriter {
+    store: Arc<DirectoryStore>,
+    threads: Arc<dyn Executor>,
+    flushed: LastSyncedRaftLogIndex,
+}
+
+impl CheckpointWriter {
+    pub(crate) fn new(
+        store: Arc<DirectoryStore>,
+        threads: Arc<dyn Executor>,
+        flushed: LastSyncedRaftLogIndex,
+    ) -> Self {
+        Self {
+            store,
+            threads,
+            flushed,
+        }
+    }
+
+    /// Waits until every log entry that was applied to the state is synced in this server's log.
+    async fn log_is_there(&self) -> Result<(), Fault> {
+        let received = self.store.durable().received.map(|at| at.index);
+        match self.store.last_sum() {
+            Some((applied, _)) if Some(applied) > received => {
+                self.flushed.wait_synced(applied).await
+            }
+            Some(_) | None => Ok(()),
+        }
+    }
+
+    /// Writes a checkpoint of the state with all changes so far.
+    ///
+    /// A server may apply an entry that a majority has synced before its own log is synced that far. The checkpoint
+    /// waits for this log. So a log that ends before the checkpoint has certainly lost entries.
+    pub(crate) async fn write(&self) -> Result<StatePosition, Fault> {
+        // The checkpoint waits twice for the log to be synced: first without the state's write
+        // lock, while entries are still applied, and then briefly with the lock.
+        let checkpoint_guard = self.store.lock_checkpoint().await;
+        self.log_is_there().await?;
+        let writer_guard = self.store.lock_writer().await;
+        self.log_is_there().await?;
+        let store = Arc::clone(&self.store);
+        let begin = move || {
+            let _writer_guard = writer_guard;
+            store.begin_checkpoint()
+        };
+        let Self { store, threads, .. } = self.clone();
+        // A begun checkpoint must be finished, also if the caller is aborted.
+        let task = tokio::spawn(async move {
+            // This step fills the cache of pages, which takes less memory if one thread allocates it.
+            let pending = threads.apply(begin).await??;
+            let finish = move || {
+                let _checkpoint_guard = checkpoint_guard;
+                store.finish_checkpoint(pending)
+            };
+            threads.run_in_pool(finish).await?
+        });
+        task.await.or_fault("making a checkpoint")?
+    }
+}

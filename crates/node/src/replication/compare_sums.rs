@@ -1,0 +1,311 @@
+//! Regular comparison of the servers' states, by a checksum over all rows after the same log entry. A server whose
+//! state differs from that of a majority stops, keeps that state in another file, and rebuilds it at its next start.
+
+use std::{
+    sync::{
+        Arc,
+        atomic::{AtomicBool, AtomicU64, Ordering},
+    },
+    time::Duration,
+};
+
+use futures_util::future::join_all;
+use openraft::async_runtime::watch::WatchReceiver as _;
+use quorid_directory::{PlantedBug, is_planted};
+use quorid_net::named_server::NamedServer;
+use quorid_state::DirectoryStore;
+use quorid_storage::{DIFFERING_STATE, Disk, Fault, StateRowHashSum, StateStore};
+use tokio::{
+    sync::watch,
+    time::{MissedTickBehavior, interval, timeout},
+};
+use tonic::Status;
+use tracing::{debug, error};
+
+use crate::{
+    metrics::Pick as _,
+    peer::{network::PeerClientFactory, peer_service::IntoGrpcStatus as _, wire::proto},
+    start::start_refusal::StartRefusal,
+    types::{RaftEngine, current_members},
+};
+
+/// Time-out for another server's answer when it is asked for the checksum of its state.
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
+/// Maximum time for which a server that is asked for a state checksum waits until it has applied
+/// the log entry. After that, it answers that it does not have the checksum.
+const APPLY_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// Results of the comparisons of this server's state with other servers, for the server's status.
+#[derive(Debug, Default)]
+pub(crate) struct ChecksumStatus {
+    count: AtomicU64,
+    differs: AtomicBool,
+}
+
+impl ChecksumStatus {
+    /// Number of state checksums of other servers that were compared with this server's checksum.
+    pub(crate) fn count(&self) -> u64 {
+        self.count.load(Ordering::Relaxed)
+    }
+
+    /// Returns true if the state checksum of any server differed in the last comparison.
+    pub(crate) fn differs(&self) -> bool {
+        self.differs.load(Ordering::Relaxed)
+    }
+}
+
+/// Compares the state checksums of the servers at regular intervals. Returns when this server's
+/// state turns out to be wrong.
+pub(crate) async fn compare(
+    every: Duration,
+    raft: RaftEngine,
+    store: Arc<DirectoryStore>,
+    peers: PeerClientFactory,
+    compared: Arc<ChecksumStatus>,
+    (disk, fault): (Arc<dyn Disk>, watch::Sender<Option<Fault>>),
+) {
+    let mut timer = interval(every);
+    timer.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    loop {
+        timer.tick().await;
+        let Some((index, own)) = store.last_sum().filter(|_| follows_current_log(&raft)) else {
+            continue;
+        };
+        let members = current_members(&raft);
+        let members = members.membership();
+        let this = peers.this();
+        let (mut voters, mut is_voter, mut asked) = (0, false, Vec::new());
+        for id in members.voter_ids() {
+            voters += 1;
+            is_voter |= id == this;
+            if let Some(member) = members.get_node(&id).filter(|_| id != this) {
+                asked.push(ask(&peers, id, &member.server, index));
+            }
+        }
+        let answers: Vec<(String, StateRowHashSum)> =
+            join_all(asked).await.into_iter().flatten().collect();
+        let count = answers.len() as u64;
+        compared.count.fetch_add(count, Ordering::Relaxed);
+        let verdict = judge(own, is_voter, voters, &answers);
+        compared
+            .differs
+            .store(!matches!(verdict, Verdict::Same), Ordering::Relaxed);
+        match verdict {
+            Verdict::Same => debug!(
+                event = "state_compared",
+                revision = index,
+                servers = count,
+                "the state at revision {index} is the same on {count} other servers"
+            ),
+            Verdict::OthersDiffer(names) => error!(
+                event = "state_differs",
+                revision = index,
+                "the state of {} at revision {index} is not that of the majority",
+                names.join(", ")
+            ),
+            Verdict::Undecided(names) => error!(
+                event = "state_differs",
+                revision = index,
+                "the state at revision {index} is not the same as on {}, and no majority tells which one is right; \
+                 try: quorid cluster verify, once all servers are there",
+                names.join(", ")
+            ),
+            Verdict::Wrong(names) => {
+                let why = format!(
+                    "the state at revision {index} is not that of the majority, {}",
+                    names.join(", ")
+                );
+                match StateStore::rename_differing_state(&*disk) {
+                    Ok(true) => {
+                        error!(
+                            event = "state_differs",
+                            revision = index,
+                            "{why}; this server stops, keeps the state as {DIFFERING_STATE}, and rebuilds it at its \
+                             next start; to list changes that only this file has: quorid salvage \
+                             DATA_DIR/{DIFFERING_STATE}"
+                        );
+                        let end = Fault::new("comparing the state with the other servers'", why);
+                        fault.send_replace(Some(end));
+                    }
+                    // Either the server's own log leads to the other state, or nobody has looked at the earlier one.
+                    Ok(false) => {
+                        let what = format!(
+                            "{why}, and {DIFFERING_STATE} has an earlier state that differed too"
+                        );
+                        error!(event = "state_differs", revision = index, "{what}");
+                        peers.roll().end(StartRefusal::Diverged { what });
+                    }
+                    Err(failed) => drop(fault.send_replace(Some(failed))),
+                }
+                return;
+            }
+        }
+    }
+}
+
+/// Whether this server has applied an entry of its present leader. Until then its log may be another one than the
+/// leader's, which `divergence` detects without setting the state aside.
+fn follows_current_log(raft: &RaftEngine) -> bool {
+    raft.metrics().pick(|metrics| {
+        let applied_term = metrics.last_applied.map(|last| last.leader_id.term);
+        metrics.current_leader.is_some() && applied_term == Some(metrics.current_term)
+    })
+}
+
+/// Result of a comparison of the servers' state checksums.
+#[derive(Debug, PartialEq, Eq)]
+enum Verdict {
+    /// The states of all servers that answered are equal.
+    Same,
+    /// This server and a majority have the same state checksum, and the named servers have others.
+    OthersDiffer(Vec<String>),
+    /// The state checksums of the listed servers differ from this server's, and no checksum has a
+    /// known majority.
+    Undecided(Vec<String>),
+    /// The named servers are a majority, and have a common state checksum that differs from this
+    /// server's.
+    Wrong(Vec<String>),
+}
+
+/// Decides which servers have a wrong state. `voters` is the number of voters, and `answers` has
+/// the names and state checksums of the other servers.
+fn judge(
+    own: StateRowHashSum,
+    is_voter: bool,
+    voters: usize,
+    answers: &[(String, StateRowHashSum)],
+) -> Verdict {
+    let names = |of: &dyn Fn(StateRowHashSum) -> bool| -> Vec<String> {
+        let those = answers.iter().filter(|(_, sum)| of(*sum));
+        those.map(|(name, _)| name.clone()).collect()
+    };
+    let differ = names(&|sum| sum != own);
+    if differ.is_empty() || is_planted(PlantedBug::SumNotCompared) {
+        return Verdict::Same;
+    }
+    let majority = voters / 2 + 1;
+    for (_, other) in answers.iter().filter(|(_, sum)| *sum != own) {
+        let same = names(&|sum| sum == *other);
+        if same.len() >= majority {
+            return Verdict::Wrong(same);
+        }
+    }
+    let with_own = answers.len() - differ.len() + usize::from(is_voter);
+    if with_own >= majority {
+        Verdict::OthersDiffer(differ)
+    } else {
+        Verdict::Undecided(differ)
+    }
+}
+
+/// Asks another server for its name and state checksum. Returns `None` if the server does not have
+/// the checksum or does not answer.
+async fn ask(
+    peers: &PeerClientFactory,
+    id: u64,
+    server: &NamedServer,
+    index: u64,
+) -> Option<(String, StateRowHashSum)> {
+    let mut client = peers.vote_connection_client(id, server);
+    let answer = timeout(
+        ANSWER_TIMEOUT,
+        client.row_sum(proto::RowSumRequest { index }),
+    )
+    .await;
+    let sum = answer.ok()?.ok()?.into_inner().sum;
+    let sum = StateRowHashSum::from_bytes(&sum).ok()?;
+    Some((server.name.clone(), sum))
+}
+
+/// Answers another server that asks for the checksum of this server's state after a log entry.
+/// Waits for a short time until the entry is applied.
+pub(crate) async fn answer(
+    raft: &RaftEngine,
+    store: &DirectoryStore,
+    index: u64,
+) -> Result<proto::RowSumResponse, Status> {
+    let mut metrics = raft.metrics();
+    let applied = async {
+        while metrics.pick(|now| now.last_applied).map(|last| last.index) < Some(index) {
+            metrics.changed().await.or_unavailable()?;
+        }
+        Ok::<_, Status>(())
+    };
+    let known = match timeout(APPLY_TIMEOUT, applied).await {
+        Ok(applied) => applied.map(|()| store.sum_at(index))?,
+        Err(_) => None,
+    };
+    let sum = known.map_or(Vec::new(), |sum| sum.to_bytes().to_vec());
+    Ok(proto::RowSumResponse { sum })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn sum(byte: u8) -> StateRowHashSum {
+        StateRowHashSum::from_bytes(&[byte; 16]).expect("a sum")
+    }
+
+    fn answers(of: &[(&str, u8)]) -> Vec<(String, StateRowHashSum)> {
+        of.iter()
+            .map(|(name, byte)| ((*name).to_owned(), sum(*byte)))
+            .collect()
+    }
+
+    #[test]
+    fn only_a_majority_makes_a_state_wrong() {
+        let names = |of: &[&str]| of.iter().map(|name| (*name).to_owned()).collect::<Vec<_>>();
+        let cases = [
+            (3, true, answers(&[]), Verdict::Same),
+            (3, true, answers(&[("b", 1), ("c", 1)]), Verdict::Same),
+            (
+                3,
+                true,
+                answers(&[("b", 2), ("c", 2)]),
+                Verdict::Wrong(names(&["b", "c"])),
+            ),
+            (
+                3,
+                true,
+                answers(&[("b", 1), ("c", 2)]),
+                Verdict::OthersDiffer(names(&["c"])),
+            ),
+            (
+                3,
+                true,
+                answers(&[("c", 2)]),
+                Verdict::Undecided(names(&["c"])),
+            ),
+            (
+                3,
+                true,
+                answers(&[("b", 2), ("c", 3)]),
+                Verdict::Undecided(names(&["b", "c"])),
+            ),
+            (
+                2,
+                true,
+                answers(&[("b", 2)]),
+                Verdict::Undecided(names(&["b"])),
+            ),
+            // This server is a learner, so its own state checksum does not count for a majority.
+            (
+                1,
+                false,
+                answers(&[("a", 2)]),
+                Verdict::Wrong(names(&["a"])),
+            ),
+            (
+                5,
+                true,
+                answers(&[("b", 2), ("c", 2), ("d", 2), ("e", 1)]),
+                Verdict::Wrong(names(&["b", "c", "d"])),
+            ),
+        ];
+        for (voters, is_voter, answers, expected) in cases {
+            let verdict = judge(sum(1), is_voter, voters, &answers);
+            assert_eq!(verdict, expected, "{answers:?} of {voters}");
+        }
+    }
+}

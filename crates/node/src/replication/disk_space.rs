@@ -1,0 +1,386 @@
+//! Free disk space of all servers. While less than a majority of the servers has enough space, the cluster refuses
+//! commands that make the directory larger. Otherwise servers with equal disks would all run out of space and stop at
+//! the same time.
+
+use std::{collections::BTreeMap, fmt, sync::Arc, time::Duration};
+
+use futures_util::future::join_all;
+use parking_lot::Mutex;
+use quorid_net::named_server::NamedServer;
+use quorid_storage::Disk;
+use tokio::{
+    sync::watch,
+    time::{Instant, MissedTickBehavior, interval, timeout},
+};
+use tonic::Code;
+use tracing::{info, warn};
+
+use crate::{
+    ClusterNodeConfig,
+    peer::{network::PeerClientFactory, wire::proto},
+    types::{RaftEngine, current_members},
+};
+
+/// Interval at which a server checks its free disk space and asks the other servers for theirs.
+/// Under full load, a disk loses about 30 MB in this time.
+const EVERY: Duration = Duration::from_secs(1);
+/// Time-out for another server's answer with its free disk space. The server is asked again in the
+/// next round.
+const ANSWER_TIMEOUT: Duration = Duration::from_millis(500);
+/// Time without an answer after which a voter counts as having no free disk space.
+const SILENCE_MAX: Duration = Duration::from_secs(30);
+
+/// Free space on the disk of a server's data directory.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct FreeDiskSpaceStatus {
+    /// Path of the server's data directory.
+    pub data_dir: String,
+    /// Number of free bytes on the disk of the data directory.
+    pub free_bytes: u64,
+    /// Number of bytes that should stay free on the disk, so that deletions and the cluster's own work remain possible.
+    pub reserve_bytes: u64,
+    /// True if the disk is low on space. Becomes true when the free space falls below the reserve,
+    /// and false again when it is a quarter more than the reserve.
+    pub is_low: bool,
+}
+
+/// Formats the free and the needed disk space, as in `12 MiB free in /var/lib/quorid, and needs 320 MiB`.
+impl fmt::Display for FreeDiskSpaceStatus {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let mebibytes = |bytes: u64| bytes >> 20;
+        write!(
+            f,
+            "{} MiB free in {}, and needs {} MiB",
+            mebibytes(self.free_bytes),
+            self.data_dir,
+            mebibytes(required_bytes(self.is_low, self.reserve_bytes))
+        )
+    }
+}
+
+/// Reason why the cluster refuses commands that make the directory larger: no majority of the
+/// voters has enough free disk space.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct VotersShortOfDiskSpace {
+    /// Names and free disk space of the voters that are low on space; at least one voter.
+    pub low: Vec<(String, FreeDiskSpaceStatus)>,
+    /// Names of the voters that do not answer the question for their free disk space.
+    pub silent: Vec<String>,
+}
+
+impl VotersShortOfDiskSpace {
+    /// Names of the voters that need more free disk space, such as `n1, n2`.
+    #[must_use]
+    pub fn servers(&self) -> String {
+        let names: Vec<&str> = self.low.iter().map(|(name, _)| name.as_str()).collect();
+        names.join(", ")
+    }
+}
+
+/// Formats the servers that are low on disk space, with their data directories and free space, for
+/// operators.
+impl fmt::Display for VotersShortOfDiskSpace {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let low = self
+            .low
+            .iter()
+            .map(|(name, room)| format!("{name} has {room}"));
+        let silent = self
+            .silent
+            .iter()
+            .map(|name| format!("{name} does not answer"));
+        let parts: Vec<String> = low.chain(silent).collect();
+        f.write_str(&parts.join("; "))
+    }
+}
+
+/// Checks this server's free disk space, and keeps the result of the last check.
+pub(crate) struct FreeDiskSpaceMonitor {
+    disk: Arc<dyn Disk>,
+    found: Mutex<FreeDiskSpaceStatus>,
+}
+
+impl FreeDiskSpaceMonitor {
+    pub(crate) fn new(disk: Arc<dyn Disk>, config: &ClusterNodeConfig) -> Self {
+        let own = Self {
+            disk,
+            found: Mutex::new(FreeDiskSpaceStatus {
+                data_dir: config.data_dir.display().to_string(),
+                free_bytes: 0,
+                reserve_bytes: config.disk_reserve_bytes,
+                is_low: false,
+            }),
+        };
+        own.refresh();
+        own
+    }
+
+    /// The free disk space of this server at the last check.
+    pub(crate) fn found(&self) -> FreeDiskSpaceStatus {
+        self.found.lock().clone()
+    }
+
+    /// The response to another server that asks for this server's free disk space.
+    pub(crate) fn answer(&self) -> proto::RoomResponse {
+        let FreeDiskSpaceStatus {
+            data_dir,
+            free_bytes,
+            reserve_bytes,
+            is_low,
+        } = self.found();
+        proto::RoomResponse {
+            data_dir,
+            free_bytes,
+            reserve_bytes,
+            is_low,
+        }
+    }
+
+    /// Checks the free space of this server's disk. If the check fails, the result of the last
+    /// check stays, because the next write will report the error.
+    fn refresh(&self) {
+        let Ok(free_bytes) = self.disk.free_bytes() else {
+            return;
+        };
+        let mut found = self.found.lock();
+        let was_low = found.is_low;
+        found.free_bytes = free_bytes;
+        found.is_low = free_bytes < required_bytes(was_low, found.reserve_bytes);
+        match (was_low, found.is_low) {
+            (false, true) => warn!(
+                event = "disk_low",
+                free_bytes,
+                "the disk of this server has {found}: make it larger, or free space on it; a server whose disk is \
+                 full stops"
+            ),
+            (true, false) => info!(
+                event = "disk_has_room",
+                free_bytes, "the disk of this server has room again: {found}"
+            ),
+            (true, true) | (false, false) => {}
+        }
+    }
+}
+
+/// Number of free bytes that a disk needs to count as having enough space. A disk that was low
+/// needs a quarter more than the reserve, so that the result does not change back and forth.
+fn required_bytes(was_low: bool, reserve_bytes: u64) -> u64 {
+    if was_low {
+        reserve_bytes.saturating_add(reserve_bytes / 4)
+    } else {
+        reserve_bytes
+    }
+}
+
+/// Free disk space of a voter, as far as this server knows it.
+#[derive(Debug, Clone)]
+enum VoterDiskSpaceStatus {
+    Room,
+    Low(FreeDiskSpaceStatus),
+    Silent,
+}
+
+/// Returns the reason to refuse commands that make the directory larger, if there is one. Full
+/// disks of a minority are no reason, because the other servers can commit without them.
+fn judge(voters: Vec<(String, VoterDiskSpaceStatus)>) -> Option<VotersShortOfDiskSpace> {
+    let majority = voters.len() / 2 + 1;
+    let with_room = voters
+        .iter()
+        .filter(|(_, known)| matches!(known, VoterDiskSpaceStatus::Room))
+        .count();
+    let (mut low, mut silent) = (Vec::new(), Vec::new());
+    for (name, known) in voters {
+        match known {
+            VoterDiskSpaceStatus::Room => {}
+            VoterDiskSpaceStatus::Low(room) => low.push((name, room)),
+            VoterDiskSpaceStatus::Silent => silent.push(name),
+        }
+    }
+    (with_room < majority && !low.is_empty()).then_some(VotersShortOfDiskSpace { low, silent })
+}
+
+/// Checks this server's free disk space and asks the other voters for theirs, at regular intervals.
+/// Every server does this, so that each can report a shortage and a new leader knows of it at once.
+pub(crate) async fn watch_room(
+    raft: RaftEngine,
+    peers: PeerClientFactory,
+    own: Arc<FreeDiskSpaceMonitor>,
+    shortage: watch::Sender<Option<Arc<VotersShortOfDiskSpace>>>,
+) {
+    let mut timer = interval(EVERY);
+    timer.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    // For each other voter by server id, the time and the result of its last answer about free disk
+    // space.
+    let mut heard: BTreeMap<u64, (Instant, VoterDiskSpaceStatus)> = BTreeMap::new();
+    loop {
+        timer.tick().await;
+        let looking = Arc::clone(&own);
+        if peers
+            .threads()
+            .run_in_pool(move || looking.refresh())
+            .await
+            .is_err()
+        {
+            return;
+        }
+        let members = current_members(&raft);
+        let members = members.membership();
+        let voters: Vec<(u64, &NamedServer)> = members
+            .voter_ids()
+            .filter_map(|id| Some((id, &members.get_node(&id)?.server)))
+            .collect();
+        let others = voters.iter().filter(|(id, _)| *id != peers.this());
+        let asked = others.map(|(id, server)| async { (*id, ask(&peers, *id, server).await) });
+        let answers = join_all(asked).await;
+        let now = Instant::now();
+        heard.retain(|id, _| voters.iter().any(|(voter, _)| voter == id));
+        for (id, answer) in answers {
+            match answer {
+                Some(known) => drop(heard.insert(id, (now, known))),
+                // A voter that never answered counts as having free disk space until it was silent for too long.
+                None => drop(heard.entry(id).or_insert((now, VoterDiskSpaceStatus::Room))),
+            }
+        }
+        let known = voters.iter().map(|(id, server)| {
+            let known = match heard.get(id) {
+                Some((at, _)) if at.elapsed() > SILENCE_MAX => VoterDiskSpaceStatus::Silent,
+                Some((_, known)) => known.clone(),
+                None => known_of(own.found()),
+            };
+            (server.name.clone(), known)
+        });
+        let found = judge(known.collect()).map(Arc::new);
+        let before = shortage.send_replace(found.clone());
+        match (before, found) {
+            (None, Some(shortage)) => warn!(
+                event = "creates_refused",
+                "the cluster takes no new accounts, groups and members until a majority of the servers has room on \
+                 its disks; {shortage}"
+            ),
+            (Some(_), None) => info!(
+                event = "creates_accepted",
+                "a majority of the servers has room on its disks: the cluster takes new accounts, groups and \
+                 members again"
+            ),
+            (Some(_), Some(_)) | (None, None) => {}
+        }
+    }
+}
+
+fn known_of(room: FreeDiskSpaceStatus) -> VoterDiskSpaceStatus {
+    if room.is_low {
+        VoterDiskSpaceStatus::Low(room)
+    } else {
+        VoterDiskSpaceStatus::Room
+    }
+}
+
+/// Asks another voter for its free disk space. Returns `None` if the voter does not answer.
+async fn ask(
+    peers: &PeerClientFactory,
+    id: u64,
+    server: &NamedServer,
+) -> Option<VoterDiskSpaceStatus> {
+    let mut client = peers.vote_connection_client(id, server);
+    let answer = timeout(ANSWER_TIMEOUT, client.room(proto::RoomRequest {})).await;
+    match answer.ok()? {
+        Ok(answer) => {
+            let proto::RoomResponse {
+                data_dir,
+                free_bytes,
+                reserve_bytes,
+                is_low,
+            } = answer.into_inner();
+            Some(known_of(FreeDiskSpaceStatus {
+                data_dir,
+                free_bytes,
+                reserve_bytes,
+                is_low,
+            }))
+        }
+        // The other server runs an older version, which does not know this gRPC call. It counts as
+        // having free disk space.
+        Err(status) if status.code() == Code::Unimplemented => Some(VoterDiskSpaceStatus::Room),
+        Err(_) => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const MIB: u64 = 1 << 20;
+
+    fn low(free_bytes: u64) -> VoterDiskSpaceStatus {
+        VoterDiskSpaceStatus::Low(FreeDiskSpaceStatus {
+            data_dir: "/data".to_owned(),
+            free_bytes,
+            reserve_bytes: 256 * MIB,
+            is_low: true,
+        })
+    }
+
+    #[test]
+    fn creates_are_refused_only_if_no_majority_has_room_and_some_disk_is_low() {
+        use VoterDiskSpaceStatus::{Room, Silent};
+        let cases = [
+            (vec![Room], false),
+            (vec![low(0)], true),
+            (vec![Room, Room, Room], false),
+            (vec![low(0), Room, Room], false),
+            (vec![low(0), low(0), Room], true),
+            (vec![low(0), low(0), low(0)], true),
+            // One of three voters does not answer, so a majority needs free disk space on both of
+            // the other two.
+            (vec![low(0), Silent, Room], true),
+            (vec![Room, Silent, Room], false),
+            // Without a majority, no command can be committed, so there is no need to refuse
+            // commands because of full disks.
+            (vec![Room, Silent, Silent], false),
+            (vec![low(0), Room], true),
+            (vec![low(0), low(0), Room, Room, Room], false),
+            (vec![low(0), Silent, low(0), Room, Room], true),
+        ];
+        for (voters, refused) in cases {
+            let shown = format!("{voters:?}");
+            let voters = voters.into_iter().map(|known| ("s".to_owned(), known));
+            assert_eq!(judge(voters.collect()).is_some(), refused, "{shown}");
+        }
+    }
+
+    #[test]
+    fn a_disk_that_was_low_needs_a_quarter_more_than_the_reserve() {
+        for (was_low, free, reserve, expected) in [
+            (false, 256, 256, false),
+            (false, 255, 256, true),
+            (true, 256, 256, true),
+            (true, 319, 256, true),
+            (true, 320, 256, false),
+            // No disk is low on space if the configured reserve is 0.
+            (false, 0, 0, false),
+            (false, u64::MAX - 1, u64::MAX, true),
+        ] {
+            assert_eq!(
+                free < required_bytes(was_low, reserve),
+                expected,
+                "{free} {reserve}"
+            );
+        }
+    }
+
+    #[test]
+    fn operators_read_which_server_directory_and_figures() {
+        let voters = [
+            ("n1", low(12 * MIB)),
+            ("n2", VoterDiskSpaceStatus::Silent),
+            ("n3", VoterDiskSpaceStatus::Room),
+        ];
+        let voters = voters.map(|(name, known)| (name.to_owned(), known));
+        let shortage = judge(voters.into()).expect("no majority has room");
+        assert_eq!(
+            shortage.to_string(),
+            "n1 has 12 MiB free in /data, and needs 320 MiB; n2 does not answer"
+        );
+        assert_eq!(shortage.servers(), "n1");
+    }
+}

@@ -1,0 +1,79 @@
+//! Looks for damage in the log of a running server, and removes it.
+//!
+//! The server has its vote in memory, and the effect of applied entries in its state. So it needs no damaged file: it
+//! writes a checkpoint and purges the log beyond that file. A follower that lacks these entries gets a snapshot.
+
+use std::{
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering},
+    },
+    time::Duration,
+};
+
+use openraft::errors::Fatal;
+use quorid_runtime::seams::Executor;
+use quorid_storage::{DurableRaftLog, LogDamage};
+use tokio::time::sleep;
+use tracing::{error, info};
+
+use crate::types::{RaftEngine, TypeConfig};
+
+/// Reads one file of the log after each pause of `every`, and counts the damaged ones in `damaged_files`.
+pub(crate) async fn run(
+    every: Duration,
+    raft: RaftEngine,
+    log: Arc<dyn DurableRaftLog>,
+    threads: Arc<dyn Executor>,
+    damaged_files: Arc<AtomicU64>,
+) {
+    let mut reported = None;
+    loop {
+        sleep(every).await;
+        let scrubbed = Arc::clone(&log);
+        // A log that cannot be written stops the engine, which reports that.
+        let Ok(Ok(found)) = threads.run_in_pool(move || scrubbed.scrub()).await else {
+            return;
+        };
+        let Some(LogDamage { file, error, last }) = found else {
+            if reported.take().is_some() {
+                info!(
+                    event = "log_mended",
+                    "the damage is gone from the log, and nothing is lost"
+                );
+            }
+            continue;
+        };
+        if reported.as_ref() != Some(&file) {
+            damaged_files.fetch_add(1, Ordering::Relaxed);
+            let file = reported.insert(file).display();
+            error!(
+                event = "log_damaged",
+                %file,
+                %error,
+                "the log's file {file} is damaged: {error}; keep this server running, so that it can replace the file \
+                 by a checkpoint; then make a backup, and test the disk"
+            );
+        }
+        // If the file's last entry was truncated, it takes a purge of an entry from a later term.
+        let unpurged = log.state().purged.map_or(0, |at| at.index + 1);
+        let index = last.map_or(0, |at| at.index).max(unpurged);
+        if purge(&raft, index, every).await.is_err() {
+            return;
+        }
+    }
+}
+
+/// Asks the engine to purge the log up to this index, or as far as it is applied.
+async fn purge(raft: &RaftEngine, index: u64, patience: Duration) -> Result<(), Fatal<TypeConfig>> {
+    raft.trigger().snapshot().await?;
+    // The engine purges only what its last snapshot, a checkpoint, has. After a time-out, the next round does the rest.
+    let _ = raft
+        .wait(Some(patience))
+        .metrics(
+            |it| it.snapshot.is_some_and(|at| at.index >= index),
+            "a checkpoint",
+        )
+        .await;
+    raft.trigger().purge_log(index).await
+}

@@ -1,0 +1,308 @@
+//! The log storage of `openraft`, on top of a [`DurableRaftLog`].
+//!
+//! **Invariant:** the engine grants a vote, and follows a leader, only through the log's `save_vote`. That records the
+//! vote in memory, for the read barriers of others, before it writes it to disk.
+
+use std::{
+    fmt::Debug,
+    io,
+    ops::{Bound, Range, RangeBounds},
+    sync::Arc,
+};
+
+use bytes::Bytes;
+use futures_util::{Stream, TryStreamExt as _, stream};
+use openraft::{
+    EntryPayload, OptionalSend, RaftLogReader,
+    storage::{IOFlushed, LogState, RaftLogStorage},
+};
+use quorid_runtime::seams::Executor;
+use quorid_storage::{DurableRaftLog, Fault, LogRead, RaftLogFlushCallback, RaftLogPosition};
+use tokio::{
+    sync::{Semaphore, oneshot, watch},
+    time::Instant,
+};
+
+use super::{checkpoints::LastSyncedRaftLogIndex, lag::LagTracker};
+use crate::{
+    peer::wire,
+    reads::last_vote::LastRaftVoteToPersist,
+    types::{RaftEntry, RaftLogId, RaftVote, TypeConfig},
+};
+
+/// Maximum size of the entries that wait in memory for the disk, in bytes. Above it, the Raft engine waits too.
+const UNSYNCED_BYTES_MAX: usize = 8 << 20;
+/// Size of the entries that are read at once for a message to a follower or for the state, in bytes. A larger entry is
+/// read alone.
+const READ_BYTES_MAX: u64 = 1 << 20;
+
+/// Size in bytes from which a committed command stays on disk until it is applied.
+const UNLOADED_BYTES_MIN: usize = 4 << 10;
+
+/// The Raft log. The Raft engine writes to the log, and the engine's replication tasks read from
+/// it.
+#[derive(Clone)]
+pub(crate) struct RaftLogStore {
+    log: Arc<dyn DurableRaftLog>,
+    given: Arc<LastRaftVoteToPersist>,
+    lag: Arc<LagTracker>,
+    flushed: LastSyncedRaftLogIndex,
+    /// One permit for each byte of entries that may wait for the disk.
+    unsynced_bytes: Arc<Semaphore>,
+    threads: Arc<dyn Executor>,
+    /// Stops the server after an error that the engine does not wait for.
+    fault: watch::Sender<Option<Fault>>,
+}
+
+impl RaftLogStore {
+    /// Creates the Raft log storage. `given` tracks this server's latest vote: first the one on
+    /// disk, then each new vote before it is saved.
+    pub(crate) fn new(
+        log: Arc<dyn DurableRaftLog>,
+        given: Arc<LastRaftVoteToPersist>,
+        lag: Arc<LagTracker>,
+        threads: Arc<dyn Executor>,
+        fault: watch::Sender<Option<Fault>>,
+    ) -> Self {
+        if let Some(vote) = log.state().vote {
+            given.note(wire::vote(vote));
+        }
+        let flushed = LastSyncedRaftLogIndex::default();
+        // Log entries that exist when the server starts count as synced to disk.
+        flushed.note(log.state().last.map(|last| last.index));
+        Self {
+            log,
+            given,
+            lag,
+            flushed,
+            unsynced_bytes: Arc::new(Semaphore::new(UNSYNCED_BYTES_MAX)),
+            threads,
+            fault,
+        }
+    }
+
+    /// The index up to which the Raft log is synced to disk.
+    pub(crate) fn flushed(&self) -> &LastSyncedRaftLogIndex {
+        &self.flushed
+    }
+
+    /// Records that the state has all entries up to this one.
+    pub(crate) fn record_applied(&self, index: u64) {
+        self.lag.record_applied(index);
+    }
+
+    /// Reads the command of an entry that `entries_stream` has returned without it.
+    pub(crate) async fn load_command(&self, entry: RaftEntry) -> io::Result<RaftEntry> {
+        if !matches!(&entry.payload, EntryPayload::Normal(command) if command.0.is_empty()) {
+            return Ok(entry);
+        }
+        let index = entry.log_id.index;
+        let loaded = self.read(index..index + 1).await?.pop();
+        loaded.ok_or_else(|| io::Error::other(format!("entry {index} is missing from the log")))
+    }
+
+    async fn read(&self, indexes: Range<u64>) -> io::Result<Vec<RaftEntry>> {
+        let entries = match self.log.begin_read(indexes.start, indexes.end)? {
+            LogRead::Cached(entries) => entries,
+            LogRead::OnDisk(read) => self.threads.run_in_pool(read).await??,
+        };
+        let entries = entries
+            .into_iter()
+            .map(|(at, payload)| wire::entry(at, payload));
+        entries.map(|it| it.map_err(io::Error::other)).collect()
+    }
+
+    /// Reads the first entries with these indexes, up to [`READ_BYTES_MAX`].
+    async fn read_limited(&self, indexes: Range<u64>) -> io::Result<Vec<RaftEntry>> {
+        let Range { start, end } = indexes;
+        self.read(start..self.log.end_index_within(start, end, READ_BYTES_MAX))
+            .await
+    }
+}
+
+fn unload_large_command(mut entry: RaftEntry) -> RaftEntry {
+    if let EntryPayload::Normal(command) = &mut entry.payload {
+        command.0 = if command.0.len() >= UNLOADED_BYTES_MIN {
+            Bytes::new()
+        } else {
+            // A slice would keep the buffer alive that it shares with large commands.
+            Bytes::copy_from_slice(&command.0)
+        };
+    }
+    entry
+}
+
+fn indexes_of(range: &impl RangeBounds<u64>) -> Range<u64> {
+    let from = match range.start_bound() {
+        Bound::Included(&index) => index,
+        Bound::Excluded(&index) => index.saturating_add(1),
+        Bound::Unbounded => 0,
+    };
+    let to = match range.end_bound() {
+        Bound::Included(&index) => index.saturating_add(1),
+        Bound::Excluded(&index) => index,
+        Bound::Unbounded => u64::MAX,
+    };
+    from..to
+}
+
+/// Writes to the Raft log and waits until the data is on disk.
+pub(crate) async fn write_durably(
+    write: impl FnOnce(RaftLogFlushCallback) -> io::Result<()>,
+) -> io::Result<()> {
+    let (tell, told) = oneshot::channel();
+    // The Raft engine does not wait for the result any more if it is shutting down, so an error
+    // is ignored.
+    write(Box::new(move |result| drop(tell.send(result))))?;
+    told.await
+        .map_err(|_| io::Error::other("the log was closed"))?
+}
+
+impl RaftLogReader<TypeConfig> for RaftLogStore {
+    async fn try_get_log_entries<RB: RangeBounds<u64> + Clone + Debug + OptionalSend>(
+        &mut self,
+        range: RB,
+    ) -> Result<Vec<RaftEntry>, io::Error> {
+        self.read(indexes_of(&range)).await
+    }
+
+    /// Reads the entries for one message to a follower, which refuses messages above a size.
+    async fn limited_get_log_entries(
+        &mut self,
+        start: u64,
+        end: u64,
+    ) -> Result<Vec<RaftEntry>, io::Error> {
+        self.read_limited(start..end).await
+    }
+
+    /// Reads committed entries for the state machine. The engine collects them all in memory, and a
+    /// backlog of large commands may not fit, so those are left for [`Self::load_command`].
+    ///
+    /// The engine purges none of them meanwhile: a checkpoint covers only applied entries, and a
+    /// received snapshot is installed after these.
+    async fn entries_stream<RB: RangeBounds<u64> + Clone + Debug + OptionalSend>(
+        &mut self,
+        range: RB,
+    ) -> impl Stream<Item = Result<RaftEntry, io::Error>> + OptionalSend {
+        let Range { start, end } = indexes_of(&range);
+        let store = &*self;
+        let pieces = stream::try_unfold(start, move |next| async move {
+            let piece = if next < end {
+                store.read_limited(next..end).await?
+            } else {
+                Vec::new()
+            };
+            let after = piece.last().map(|last| last.log_id.index + 1);
+            let piece = stream::iter(piece.into_iter().map(unload_large_command).map(Ok));
+            Ok::<_, io::Error>(after.map(|after| (piece, after)))
+        });
+        pieces.try_flatten()
+    }
+
+    async fn read_vote(&mut self) -> Result<Option<RaftVote>, io::Error> {
+        Ok(self.log.state().vote.map(wire::vote))
+    }
+}
+
+impl RaftLogStorage<TypeConfig> for RaftLogStore {
+    type LogReader = Self;
+
+    async fn get_log_state(&mut self) -> Result<LogState<TypeConfig>, io::Error> {
+        let state = self.log.state();
+        Ok(LogState {
+            last_purged_log_id: state.purged.map(wire::log_id),
+            last_log_id: state.last.map(wire::log_id),
+        })
+    }
+
+    async fn get_log_reader(&mut self) -> Self::LogReader {
+        self.clone()
+    }
+
+    async fn save_vote(&mut self, vote: &RaftVote) -> Result<(), io::Error> {
+        self.given.note(*vote);
+        let kept = wire::log_vote(vote);
+        let began = Instant::now();
+        write_durably(|done| self.log.save_vote(kept, done)).await?;
+        self.given.note_kept(vote, began.elapsed());
+        Ok(())
+    }
+
+    async fn save_committed(&mut self, committed: Option<RaftLogId>) -> Result<(), io::Error> {
+        if let Some(leader) = self.given.get() {
+            self.lag.record_commit(&leader, committed);
+        }
+        match committed {
+            Some(committed) => self.log.save_committed(wire::log_pos(&committed)),
+            None => Ok(()),
+        }
+    }
+
+    async fn read_committed(&mut self) -> Result<Option<RaftLogId>, io::Error> {
+        Ok(self.log.state().committed.map(wire::log_id))
+    }
+
+    async fn append<I>(
+        &mut self,
+        entries: I,
+        callback: IOFlushed<TypeConfig>,
+    ) -> Result<(), io::Error>
+    where
+        I: IntoIterator<Item = RaftEntry> + OptionalSend,
+        I::IntoIter: OptionalSend,
+    {
+        let entries: Vec<_> = entries.into_iter().map(wire::payload).collect();
+        let index = |entry: Option<&(RaftLogPosition, _)>| entry.map_or(0, |(at, _)| at.index);
+        let (first, last) = (index(entries.first()), index(entries.last()));
+        let bytes: usize = entries.iter().map(|(_, it)| it.bytes().len()).sum();
+        let permits = Arc::clone(&self.unsynced_bytes)
+            .acquire_many_owned(bytes.min(UNSYNCED_BYTES_MAX) as u32)
+            .await
+            .map_err(io::Error::other)?;
+        tell_entries("appended", first, last);
+        let flushed = self.flushed.clone();
+        self.log.append(
+            entries,
+            Box::new(move |result| {
+                drop(permits);
+                tell_entries("synced", first, last);
+                match &result {
+                    Ok(()) => flushed.note(Some(last)),
+                    Err(_) => flushed.fail(),
+                }
+                callback.io_completed(result);
+            }),
+        )
+    }
+
+    async fn truncate_after(&mut self, last_log_id: Option<RaftLogId>) -> Result<(), io::Error> {
+        let index = last_log_id.map_or(0, |last| last.index + 1);
+        write_durably(|done| self.log.truncate(index, done)).await?;
+        self.flushed.note_truncation(index.checked_sub(1));
+        Ok(())
+    }
+
+    /// Does not wait for the disk, because the engine sends no heartbeats meanwhile. A purge that a crash undoes leaves
+    /// only entries that a checkpoint has too.
+    async fn purge(&mut self, log_id: RaftLogId) -> Result<(), io::Error> {
+        let upto = wire::log_pos(&log_id);
+        let fault = self.fault.clone();
+        let done = move |result: io::Result<()>| {
+            if let Err(error) = result {
+                fault.send_replace(Some(Fault::new("purging the log", error)));
+            }
+        };
+        self.log.purge(upto, Box::new(done))
+    }
+}
+
+/// Traces when Raft log entries are appended, synced and applied. Enabled by the log target `quorid::entries`.
+pub(crate) fn tell_entries(event: &'static str, first: u64, last: u64) {
+    tracing::trace!(
+        target: "quorid::entries",
+        event,
+        first,
+        last,
+        "entries {first} to {last}: {event}"
+    );
+}

@@ -1,0 +1,409 @@
+//! The state machine of `openraft`: it applies committed log entries to the directory's state.
+//!
+//! **Invariant:** the log is sent and applied in pieces of bounded size, however far a server is behind. A batch also
+//! ends after 2,500 changed rows. At a start, `openraft` reads the log 64 entries at a time.
+
+use std::{collections::VecDeque, io, sync::Arc};
+
+use futures_util::{Stream, TryStreamExt as _};
+use openraft::{
+    EntryPayload, OptionalSend, RaftSnapshotBuilder,
+    storage::{ApplyResponder, EntryResponder, RaftStateMachine},
+};
+use quorid_directory::{
+    CommandReply, FeatureLevel, Impact, LOGIN_NAME, Operation, PlantedBug, RequestId, is_planted,
+};
+use quorid_runtime::seams::Executor;
+use quorid_state::{
+    DirectoryStore, PartlyDecodedLogCommand, StateWriteBatch, decode_command, encode_command,
+};
+use quorid_storage::{Fault, IntoStorageFault as _, StatePosition};
+use tokio::{task::yield_now, time::Instant};
+use tracing::info;
+
+use super::{
+    checkpoints::{CheckpointWriter, LastSyncedRaftLogIndex},
+    log_store::{RaftLogStore, tell_entries},
+};
+use crate::{
+    peer::wire,
+    reads::read_lease::Leases,
+    snapshot::RaftSnapshotData,
+    types::{
+        AppliedLogEntryResult, RaftEntry, RaftLogId, RaftMembership, RaftSnapshot,
+        RaftSnapshotMetadata, StoredMembership, TypeConfig,
+    },
+};
+
+/// Maximum number of log entries that are applied in one transaction. Applying so many takes some
+/// milliseconds.
+const BATCH_ENTRIES_MAX: usize = 256;
+/// Size of the commands at which a batch ends, in bytes.
+const BATCH_BYTES: usize = 64 << 10;
+/// Number of changed rows at which a batch ends. A command of a few bytes can change thousands of memberships.
+const BATCH_ROWS: usize = 2_500;
+/// Size from which a command may name hundreds of objects, in bytes.
+const LARGE_COMMAND_BYTES: usize = 4 << 10;
+
+/// Applies committed log entries to the directory's state, in batches.
+pub(crate) struct DirectoryRaftStateMachine {
+    /// `None` if the caller passes whole entries, and no engine runs.
+    log: Option<RaftLogStore>,
+    store: Arc<DirectoryStore>,
+    threads: Arc<dyn Executor>,
+    checkpoints: CheckpointWriter,
+    /// The highest feature level that this server supports.
+    supports: FeatureLevel,
+    leases: Arc<Leases>,
+}
+
+impl DirectoryRaftStateMachine {
+    /// `flushed` is the index up to which the log is synced to disk. Checkpoints do not go beyond
+    /// it.
+    pub(crate) fn new(
+        log: Option<RaftLogStore>,
+        store: Arc<DirectoryStore>,
+        threads: Arc<dyn Executor>,
+        flushed: LastSyncedRaftLogIndex,
+        supports: FeatureLevel,
+        leases: Arc<Leases>,
+    ) -> Self {
+        let checkpoints = CheckpointWriter::new(Arc::clone(&store), Arc::clone(&threads), flushed);
+        Self {
+            log,
+            store,
+            threads,
+            checkpoints,
+            supports,
+            leases,
+        }
+    }
+
+    /// Writes the checkpoints of the directory's state.
+    pub(crate) fn checkpoints(&self) -> &CheckpointWriter {
+        &self.checkpoints
+    }
+
+    /// Applies log entries on their own thread, and answers the clients that wait for them.
+    async fn apply_in_batches(
+        &self,
+        mut waiting: VecDeque<EntryResponder<TypeConfig>>,
+    ) -> Result<(), Fault> {
+        while !waiting.is_empty() {
+            let began = Instant::now();
+            let turn = self.store.lock_writer().await;
+            let applier = Applier {
+                store: Arc::clone(&self.store),
+                supports: self.supports,
+                leases: Arc::clone(&self.leases),
+            };
+            let apply = move || {
+                let _turn = turn;
+                applier
+                    .apply_batch(&mut waiting)
+                    .map(|answers| (answers, waiting))
+            };
+            let applied = self.threads.apply(apply).await;
+            // The engine must end by a panic too, because only then the server may restart.
+            let (answers, rest) = applied.expect("applying commands does not panic")?;
+            waiting = rest;
+            if let Some((index, _)) = self.store.last_sum() {
+                self.record_applied(index);
+            }
+            for (responder, reply, impact) in answers {
+                responder.send(AppliedLogEntryResult {
+                    reply,
+                    impact,
+                    began,
+                });
+            }
+            // A quick batch is done without a yield, and heartbeats must not wait for a series of them.
+            yield_now().await;
+        }
+        Ok(())
+    }
+
+    fn record_applied(&self, index: u64) {
+        if let Some(log) = &self.log {
+            log.record_applied(index);
+        }
+    }
+
+    async fn read<T: Send + 'static>(
+        &self,
+        read: fn(&DirectoryStore) -> Result<T, Fault>,
+    ) -> Result<T, Fault> {
+        let store = Arc::clone(&self.store);
+        self.threads.run_in_pool(move || read(&store)).await?
+    }
+}
+
+/// A client that waits for an entry, and the outcome of its command.
+type Answer = (ApplyResponder<TypeConfig>, Option<CommandReply>, Impact);
+
+/// The part of the state machine that waits for the disk.
+struct Applier {
+    store: Arc<DirectoryStore>,
+    supports: FeatureLevel,
+    leases: Arc<Leases>,
+}
+
+impl Applier {
+    /// Applies the first of the waiting log entries to the directory's state in one transaction.
+    fn apply_batch(
+        &self,
+        waiting: &mut VecDeque<EntryResponder<TypeConfig>>,
+    ) -> Result<Vec<Answer>, Fault> {
+        if waiting
+            .iter()
+            .any(|(entry, _)| command_bytes(entry) >= LARGE_COMMAND_BYTES)
+        {
+            // Readers share this view meanwhile. Without one, their threads would wait for the batch.
+            self.store.view()?;
+        }
+        let mut answers = Vec::new();
+        let first = waiting.front().map_or(0, |(entry, _)| entry.log_id.index);
+        let mut last = first;
+        let again = is_planted(PlantedBug::CommandAppliedTwice)
+            && self.store.durable().applied == self.store.read()?.position()?.applied;
+        let (level, raised) = self.store.write(|state| {
+            let level = state.level()?;
+            while state.changed_rows() < BATCH_ROWS
+                && let Some((entry, responder)) = waiting.pop_front()
+            {
+                last = entry.log_id.index;
+                let at = wire::log_pos(&entry.log_id);
+                let mut impact = Impact::Answer;
+                let outcome = match entry.payload {
+                    EntryPayload::Blank => {
+                        state.applied(at);
+                        None
+                    }
+                    EntryPayload::Normal(proposal)
+                        if (responder.is_none() && is_left_out(&proposal.0)?)
+                            || self.is_ignored(&proposal.0)? =>
+                    {
+                        state.applied(at);
+                        None
+                    }
+                    EntryPayload::Normal(proposal) => {
+                        let outcome;
+                        (outcome, impact) = state.command_with_impact(at, &proposal.0)?;
+                        if responder.is_none() && is_planted(PlantedBug::SumNotCompared) {
+                            state.plant_outcome(&proposal.0)?;
+                        }
+                        if again {
+                            state.command(at, &as_another_request(&proposal.0)?)?;
+                        }
+                        Some(outcome)
+                    }
+                    EntryPayload::Membership(membership) => {
+                        store_membership(state, entry.log_id, membership)?;
+                        None
+                    }
+                };
+                self.leases.applied(at, impact, state.read_lease());
+                answers.extend(responder.map(|responder| (responder, outcome, impact)));
+            }
+            Ok((level, self.check_level(state.level()?)?))
+        })?;
+        if raised != level {
+            info!(
+                event = "level_raised",
+                level = raised.0,
+                "the directory is at feature level {raised}"
+            );
+        }
+        tell_entries("applied", first, last);
+        Ok(answers)
+    }
+
+    /// Returns a fault, which stops the server, if the directory's feature level is above the
+    /// highest one that the server supports.
+    fn check_level(&self, level: FeatureLevel) -> Result<FeatureLevel, Fault> {
+        let supports = self.supports;
+        if level > supports && !is_planted(PlantedBug::FieldIgnored) {
+            let why = format!(
+                "the directory was raised to feature level {level}, and this version of quorid supports \
+                 {supports} at most; install the version that the other servers run"
+            );
+            return Err(Fault::new("applying the log", why));
+        }
+        Ok(level)
+    }
+
+    /// Returns true if a bug that is injected for testing makes this server skip a command that
+    /// needs a higher feature level than it supports.
+    fn is_ignored(&self, command: &[u8]) -> Result<bool, Fault> {
+        if !is_planted(PlantedBug::FieldIgnored) {
+            return Ok(false);
+        }
+        Ok(PartlyDecodedLogCommand::read(command)?.level() > self.supports)
+    }
+}
+
+impl RaftStateMachine<TypeConfig> for DirectoryRaftStateMachine {
+    type SnapshotData = RaftSnapshotData;
+    type SnapshotBuilder = RaftCheckpointBuilder;
+
+    async fn applied_state(&mut self) -> Result<(Option<RaftLogId>, StoredMembership), io::Error> {
+        let durable = self.read(|store| store.read()?.position()).await?;
+        self.record_applied(durable.applied.map_or(0, |at| at.index));
+        Ok(position(&durable)?)
+    }
+
+    async fn apply<Strm>(&mut self, mut entries: Strm) -> Result<(), io::Error>
+    where
+        Strm: Stream<Item = Result<EntryResponder<TypeConfig>, io::Error>> + Unpin + OptionalSend,
+    {
+        let (mut waiting, mut bytes) = (VecDeque::new(), 0);
+        while let Some((entry, responder)) = entries.try_next().await? {
+            let entry = match &self.log {
+                Some(log) => log.load_command(entry).await?,
+                None => entry,
+            };
+            bytes += command_bytes(&entry);
+            waiting.push_back((entry, responder));
+            if waiting.len() == BATCH_ENTRIES_MAX || bytes >= BATCH_BYTES {
+                self.apply_in_batches(std::mem::take(&mut waiting)).await?;
+                bytes = 0;
+            }
+        }
+        Ok(self.apply_in_batches(waiting).await?)
+    }
+
+    async fn get_snapshot_builder(&mut self) -> Self::SnapshotBuilder {
+        RaftCheckpointBuilder(self.checkpoints.clone())
+    }
+
+    async fn install_snapshot(
+        &mut self,
+        meta: &RaftSnapshotMetadata,
+        snapshot: RaftSnapshotData,
+    ) -> Result<(), io::Error> {
+        let loaded = match snapshot {
+            RaftSnapshotData::Incoming(loaded) => *loaded,
+            RaftSnapshotData::Outgoing(mut reader) => {
+                // In tests, a snapshot may come from another state on this machine. Its rows were
+                // not sent over the network, so they are copied here.
+                let mut loader = self.store.loader()?;
+                while let Some(chunk) = reader.next_chunk()? {
+                    loader.add(&chunk)?;
+                }
+                loader.finish(reader.totals())?
+            }
+            // At a restart, `openraft` restores state machines that are only in memory from the
+            // last snapshot. This state is on disk and already has everything that its checkpoint
+            // has, so nothing is restored.
+            RaftSnapshotData::Checkpoint => {
+                let (applied, _) = self.applied_state().await?;
+                if applied >= meta.last_log_id {
+                    return Ok(());
+                }
+                return Err(io::Error::other(
+                    "a checkpoint of this state is newer than the state",
+                ));
+            }
+        };
+        let turn = self.store.lock_writer().await;
+        let store = Arc::clone(&self.store);
+        let leases = Arc::clone(&self.leases);
+        let install = move || {
+            let _turn = turn;
+            let durable = store.install(loaded)?;
+            leases.opened(&store).map(|()| durable)
+        };
+        let durable = self.threads.run_in_pool(install).await??;
+        let revision = durable.applied.map_or(0, |at| at.index);
+        self.record_applied(revision);
+        info!(
+            event = "snapshot_installed",
+            revision, "snapshot installed at revision {revision}"
+        );
+        Ok(())
+    }
+
+    async fn get_current_snapshot(&mut self) -> Result<Option<RaftSnapshot>, io::Error> {
+        let reader = self.read(|store| store.snapshot()).await?;
+        let (last_log_id, last_membership) = position(reader.position())?;
+        if last_log_id.is_none() {
+            return Ok(None);
+        }
+        Ok(Some(RaftSnapshot {
+            meta: RaftSnapshotMetadata {
+                last_log_id,
+                last_membership,
+            },
+            snapshot: RaftSnapshotData::Outgoing(Box::new(reader)),
+        }))
+    }
+}
+
+/// Writes a checkpoint of the directory's state, so that the Raft engine may remove the log entries
+/// before it.
+pub(crate) struct RaftCheckpointBuilder(CheckpointWriter);
+
+impl RaftSnapshotBuilder<TypeConfig> for RaftCheckpointBuilder {
+    type SnapshotData = RaftSnapshotData;
+
+    async fn build_snapshot(&mut self) -> Result<RaftSnapshot, io::Error> {
+        let durable = self.0.write().await?;
+        let (last_log_id, last_membership) = position(&durable)?;
+        Ok(RaftSnapshot {
+            meta: RaftSnapshotMetadata {
+                last_log_id,
+                last_membership,
+            },
+            snapshot: RaftSnapshotData::Checkpoint,
+        })
+    }
+}
+
+fn command_bytes(entry: &RaftEntry) -> usize {
+    match &entry.payload {
+        EntryPayload::Normal(command) => command.0.len(),
+        EntryPayload::Blank | EntryPayload::Membership(_) => 0,
+    }
+}
+
+/// Stores the cluster membership of a log entry in the directory's state.
+pub(crate) fn store_membership(
+    state: &mut StateWriteBatch<'_, '_>,
+    log_id: RaftLogId,
+    membership: RaftMembership,
+) -> Result<(), Fault> {
+    let highest = membership.nodes().map(|(id, _)| *id).max();
+    let stored = StoredMembership::new(Some(log_id), membership);
+    let bytes = wire::encode_stored_membership(&stored);
+    let level = wire::level_of(stored.membership());
+    state.membership(wire::log_pos(&log_id), &bytes, highest.unwrap_or(0), level)
+}
+
+pub(crate) fn position(
+    durable: &StatePosition,
+) -> Result<(Option<RaftLogId>, StoredMembership), Fault> {
+    let membership = wire::decode_stored_membership(&durable.membership)?;
+    Ok((durable.applied.map(wire::log_id), membership))
+}
+
+/// Returns true if a bug that is injected for testing skips this command on servers where no client
+/// waits for its answer. The bug affects changes of attributes other than login names.
+fn is_left_out(command: &[u8]) -> Result<bool, Fault> {
+    if !is_planted(PlantedBug::EditSkippedByFollower) {
+        return Ok(false);
+    }
+    let Operation::Change { edits, members, .. } = decode_command(command)?.operation else {
+        return Ok(false);
+    };
+    Ok(members.is_none() && edits.iter().all(|edit| edit.attribute != LOGIN_NAME))
+}
+
+/// Copies a command with another request id, so that it is executed a second time. Simulations
+/// inject this bug to test that their checks detect it.
+fn as_another_request(command: &[u8]) -> Result<Vec<u8>, Fault> {
+    let mut command = decode_command(command)?;
+    let other = command.request.uuid().as_u128() ^ 1;
+    let other = RequestId::from_uuid(uuid::Uuid::from_u128(other));
+    command.request = other.or_fault("planting a bug")?;
+    Ok(encode_command(&command))
+}

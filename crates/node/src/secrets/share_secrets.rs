@@ -1,0 +1,206 @@
+//! Distribution of the cluster secrets. The server that creates a secret sends it to all members, and a server that
+//! lacks the current one asks the others for it.
+
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
+
+use futures_util::{StreamExt as _, stream::FuturesUnordered};
+use quorid_oidc::ClusterSecret;
+use quorid_storage::Fault;
+use tokio::time::timeout;
+use tonic::Status;
+use tracing::{info, warn};
+
+use super::secret_store::ClusterSecretStore;
+use crate::{
+    RaftNode, ServerUnavailable,
+    peer::{network::PeerClientFactory, peer_service::IntoGrpcStatus as _, wire::proto},
+    secrets::ADVICE,
+    types::{RaftEngine, RaftMembership, current_members},
+};
+
+/// Time-out for another server's answer with a cluster secret. The server is asked again in the next round.
+const ANSWER_TIMEOUT: Duration = Duration::from_millis(500);
+/// Pause between two rounds in which a server asks all other members for the current cluster secret.
+const ROUND: Duration = Duration::from_secs(1);
+/// Number of failed rounds of asking for the cluster secret after which the server logs a warning.
+/// Earlier failures are normal while other members start.
+const WARNING_ROUND: u64 = 5;
+
+impl RaftNode {
+    /// Returns the cluster secret with this fingerprint, if this server has it. Does not read the disk.
+    #[must_use]
+    pub fn secret(&self, fingerprint: [u8; 16]) -> Option<Arc<ClusterSecret>> {
+        self.inner.secrets.get(fingerprint)
+    }
+
+    /// Like [`secret`](Self::secret), but also searches damaged files and asks the other members.
+    pub async fn obtain_secret(
+        &self,
+        fingerprint: [u8; 16],
+    ) -> Result<Option<Arc<ClusterSecret>>, Fault> {
+        obtain(
+            self.raft(),
+            &self.inner.peers,
+            &self.inner.secrets,
+            fingerprint,
+        )
+        .await
+    }
+
+    /// Stores a new cluster secret on the disks of this server and of a majority of the voters. The other members get it
+    /// too, if they are reachable. Call this before a command names the secret in the directory's state.
+    pub async fn share_secret(&self, secret: ClusterSecret) -> Result<(), ServerUnavailable> {
+        let bytes = secret.expose().to_vec();
+        self.inner.secrets.add(secret).await?;
+        let members = current_members(self.raft());
+        let members = members.membership();
+        let (peers, patience) = (&self.inner.peers, self.config().write_timeout);
+        let others = members.nodes().filter(|(id, _)| **id != peers.this());
+        let mut answers: FuturesUnordered<_> = others
+            .map(|(id, member)| {
+                let mut client = peers.vote_connection_client(*id, &member.server);
+                let secret = bytes.clone();
+                let send = async move {
+                    let request = proto::StoreSecretRequest { secret };
+                    timeout(patience, client.store_secret(request)).await
+                };
+                // Each transfer of the secret is a separate task, so that it continues after a
+                // majority has answered and this function has returned.
+                let sent = tokio::spawn(send);
+                async { matches!(sent.await, Ok(Ok(Ok(_)))).then_some(*id) }
+            })
+            .collect();
+        let mut having = BTreeSet::from([peers.this()]);
+        while !is_majority(members, &having) {
+            let answer = answers.next().await;
+            having.extend(answer.ok_or(ServerUnavailable::NoQuorum)?);
+        }
+        Ok(())
+    }
+}
+
+/// Returns true if these servers are a majority of the voters. During a change of the voters, they must be a majority of
+/// both the old and the new ones.
+fn is_majority(members: &RaftMembership, servers: &BTreeSet<u64>) -> bool {
+    let mut configurations = members.get_joint_config().iter();
+    configurations.all(|voters| voters.intersection(servers).count() > voters.len() / 2)
+}
+
+/// Answers another member that sends a cluster secret.
+pub(crate) async fn store(
+    node: &RaftNode,
+    request: proto::StoreSecretRequest,
+) -> Result<proto::StoreSecretResponse, Status> {
+    let secret = secret_from(&request.secret)
+        .ok_or_else(|| Status::invalid_argument("a cluster secret has 32 bytes"))?;
+    node.inner.secrets.add(secret).await.or_internal()?;
+    Ok(proto::StoreSecretResponse {})
+}
+
+/// Answers another member that lacks a cluster secret.
+pub(crate) fn fetch(
+    node: &RaftNode,
+    request: &proto::FetchSecretRequest,
+) -> Result<proto::FetchSecretResponse, Status> {
+    let fingerprint = request.fingerprint.as_slice().try_into();
+    let fingerprint = fingerprint.map_err(|_| {
+        Status::invalid_argument("the fingerprint of a cluster secret has 16 bytes")
+    })?;
+    let secret = node.secret(fingerprint);
+    Ok(proto::FetchSecretResponse {
+        secret: secret.map_or(Vec::new(), |secret| secret.expose().to_vec()),
+    })
+}
+
+fn secret_from(bytes: &[u8]) -> Option<ClusterSecret> {
+    bytes.try_into().ok().map(ClusterSecret::new)
+}
+
+/// Obtains the current cluster secret whenever this server lacks it.
+pub(crate) async fn fetch_current(
+    raft: RaftEngine,
+    peers: PeerClientFactory,
+    secrets: Arc<ClusterSecretStore>,
+) {
+    let mut current = secrets.current();
+    let mut rounds = 0;
+    loop {
+        let named = *current.borrow_and_update();
+        let Some(missing) = named.filter(|named| secrets.get(*named).is_none()) else {
+            rounds = 0;
+            if current.changed().await.is_err() {
+                return;
+            }
+            continue;
+        };
+        match obtain(&raft, &peers, &secrets, missing).await {
+            Ok(Some(_)) => continue,
+            Ok(None) => {}
+            // Storing the secret fails only with a disk error, which stops the server.
+            Err(_) => return,
+        }
+        rounds += 1;
+        let is_alone = current_members(&raft)
+            .nodes()
+            .all(|(id, _)| *id == peers.this());
+        if is_alone || rounds == WARNING_ROUND {
+            secrets.mark_lost(missing);
+        }
+        if rounds == WARNING_ROUND {
+            warn!(
+                event = "secret_missing",
+                "this server lacks the cluster secret, and no member that answers has it, so single sign-on does not \
+                 work here; try: {ADVICE}"
+            );
+        }
+        match timeout(ROUND, current.changed()).await {
+            Ok(Ok(())) => rounds = 0,
+            Ok(Err(_)) => return,
+            Err(_) => {}
+        }
+    }
+}
+
+/// Returns a cluster secret from memory, or else stores it from a damaged file or from another member.
+async fn obtain(
+    raft: &RaftEngine,
+    peers: &PeerClientFactory,
+    secrets: &Arc<ClusterSecretStore>,
+    fingerprint: [u8; 16],
+) -> Result<Option<Arc<ClusterSecret>>, Fault> {
+    secrets.salvage(fingerprint).await?;
+    if secrets.get(fingerprint).is_none()
+        && let Some((from, secret)) = ask_others(raft, peers, fingerprint).await
+    {
+        secrets.add(secret).await?;
+        info!(
+            event = "secret_fetched",
+            from, "fetched the cluster secret from {from}"
+        );
+    }
+    Ok(secrets.get(fingerprint))
+}
+
+/// Asks the other members for a cluster secret, one after the other. Returns it with the name of the server that had it.
+async fn ask_others(
+    raft: &RaftEngine,
+    peers: &PeerClientFactory,
+    fingerprint: [u8; 16],
+) -> Option<(String, ClusterSecret)> {
+    let members = current_members(raft);
+    let members = members.membership().nodes();
+    for (id, member) in members.filter(|(id, _)| **id != peers.this()) {
+        let mut client = peers.vote_connection_client(*id, &member.server);
+        let request = proto::FetchSecretRequest {
+            fingerprint: fingerprint.to_vec(),
+        };
+        let Ok(Ok(answer)) = timeout(ANSWER_TIMEOUT, client.fetch_secret(request)).await else {
+            continue;
+        };
+        let secret = secret_from(&answer.into_inner().secret);
+        if let Some(secret) = secret.filter(|secret| secret.fingerprint() == fingerprint) {
+            return Some((member.server.name.clone(), secret));
+        }
+    }
+    None
+}

@@ -1,0 +1,430 @@
+//! Makes a server with an empty data directory a member of a cluster.
+//!
+//! The initial servers contact each other. When all of them answer, have no data and have the same
+//! list, the first server of the list creates the cluster id and enlists the others. Each of them
+//! writes its cluster id and server id to disk before it answers. Only then does the first server
+//! start the log. After a crash in between, the servers continue from what is on their disks.
+//!
+//! **Invariant:** an empty server that finds the cluster formed waits to be added, and gets a new
+//! id. Under its old one it could undo votes and changes that it acknowledged.
+
+use std::{collections::BTreeMap, time::Duration};
+
+use quorid_directory::FeatureLevel;
+use quorid_net::named_server::NamedServer;
+use quorid_runtime::seams::RandomByteSource;
+use quorid_storage::{ROW_FORMATS, ServerIdentity};
+use tokio::time::{Instant, sleep, timeout};
+use tonic::Status;
+use tracing::{info, warn};
+
+use super::{
+    own_identity::{FormedCluster, OwnServerIdentityStore},
+    start_refusal::StartRefusal,
+};
+use crate::{
+    ClusterNodeConfig,
+    peer::{
+        dialer::PeerDialer,
+        network::PeerClientFactory,
+        wire::{
+            self,
+            proto::{self, peer_client::PeerClient},
+        },
+    },
+    types::RaftMember,
+};
+
+/// Pause between two attempts to reach all initial servers of a new cluster.
+const ROUND: Duration = Duration::from_millis(100);
+
+/// Time-out for one greeting message to an initial server. The server is asked again in the next
+/// round.
+const HELLO_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// Interval of the log lines that name the initial servers which do not answer yet.
+const REPORT: Duration = Duration::from_secs(5);
+
+/// Identity of this server, and whether the server has to start the log of a new cluster.
+pub(crate) struct Enlistment {
+    pub(crate) identity: ServerIdentity,
+    /// The initial members of a new cluster, if this server has to start the log with them;
+    /// otherwise `None`.
+    pub(crate) initial_members: Option<BTreeMap<u64, RaftMember>>,
+}
+
+/// Determines the cluster id and server id of this server. In a new cluster, waits until all initial servers are ready.
+pub(crate) async fn find_cluster(
+    own: &OwnServerIdentityStore,
+    config: &ClusterNodeConfig,
+    dialer: &PeerDialer,
+    entropy: &dyn RandomByteSource,
+    log_is_empty: bool,
+) -> Result<Enlistment, StartRefusal> {
+    let known = own.known().clone();
+    if let Some(identity) = known {
+        if identity.name != config.own.name {
+            return Err(StartRefusal::OtherName {
+                name: config.own.name.clone(),
+                found: identity.name,
+            });
+        }
+        StartRefusal::check_identity(&identity)?;
+        let begins = !identity.formed && log_is_empty && !config.join && config.is_first();
+        if !begins {
+            return Ok(Enlistment {
+                identity,
+                initial_members: None,
+            });
+        }
+        // This server was stopped while it formed the cluster, after creating the cluster id and
+        // before starting the Raft log. It resumes forming the cluster.
+        return form(own, config, dialer, identity).await;
+    }
+    if config.join {
+        log_how_to_add(&config.own);
+        return Ok(Enlistment {
+            identity: own.enlisted().await,
+            initial_members: None,
+        });
+    }
+    if !config
+        .initial_servers
+        .iter()
+        .any(|server| server.name == config.own.name)
+    {
+        return Err(StartRefusal::NotListed {
+            name: config.own.name.clone(),
+            list: describe(&config.initial_servers),
+        });
+    }
+    if config.others().next().is_none() && !config.form_alone {
+        let name = config.own.name.clone();
+        return Err(StartRefusal::Alone { name });
+    }
+    tokio::select! {
+        // `biased` gives priority to the case that the founding server has already added this
+        // server to the new cluster. The other servers may then report it as a known member, which
+        // would be mistaken for lost data.
+        biased;
+        identity = own.enlisted() => Ok(Enlistment { identity, initial_members: None }),
+        agreed = agree(config, dialer) => {
+            if let Some(formed) = agreed? {
+                log_formed(&config.own, &formed);
+                own.note_formed(formed);
+            }
+            if own.has_found_formed() || !config.is_first() {
+                return Ok(Enlistment { identity: own.enlisted().await, initial_members: None });
+            }
+            let cluster_id = new_cluster_id(entropy);
+            own.enlist(&cluster_id, 1).map_err(StartRefusal::Identity)?;
+            let identity = own.enlisted().await;
+            form(own, config, dialer, identity).await
+        }
+    }
+}
+
+fn log_how_to_add(own: &NamedServer) {
+    info!(
+        "waiting to be taken in; run: quorid cluster add {} --client-address {} \
+         --peer-address {} (or: quorid cluster replace)",
+        own.name, own.client_address, own.peer_address
+    );
+}
+
+fn log_formed(own: &NamedServer, formed: &FormedCluster) {
+    let cluster_id = &formed.cluster_id;
+    let name = &own.name;
+    if let Some(server_id) = formed.former_id {
+        warn!(
+            event = "cluster_exists",
+            "the data directory is empty, but cluster {cluster_id} knows this server, {name}, as \
+             member {server_id}; waiting to be added under a new id; check that the disk is \
+             mounted, and if the data is lost, run: quorid cluster replace {name}"
+        );
+    } else {
+        warn!(
+            event = "cluster_exists",
+            "cluster {cluster_id} already exists, and does not know this server"
+        );
+        log_how_to_add(own);
+    }
+}
+
+/// Refuses to start with a copy of another server's data directory while the original server runs. If the configured
+/// peer address differs from the address that the cluster knows for this server id, the original server would answer at
+/// the known address.
+pub(crate) async fn check_address(
+    config: &ClusterNodeConfig,
+    identity: &ServerIdentity,
+    peers: &PeerClientFactory,
+) -> Result<(), StartRefusal> {
+    let id = identity.server_id;
+    let mut known = identity.members.iter().filter(|it| it.server_id == id);
+    let Some(known) = known.find(|it| it.peer_address != config.own.peer_address) else {
+        return Ok(());
+    };
+    let server = NamedServer::from(known);
+    let mut client = peers.client(id, &server);
+    let hello = client.hello(hello_request(config, &server));
+    let answer = match timeout(HELLO_TIMEOUT, hello).await {
+        Ok(Ok(answer)) => answer.into_inner(),
+        // No server answers at the address that the cluster knows, so this server has moved. An operator has to change
+        // its address in the cluster.
+        Ok(Err(_)) | Err(_) => return Ok(()),
+    };
+    let same = answer.server_id == id && answer.cluster_id == identity.cluster_id;
+    // An answer from this very process shows no copy: the address that the cluster knows and the
+    // configured address may both lead to this server.
+    if !same || answer.mark == peers.roll().mark() {
+        return Ok(());
+    }
+    Err(StartRefusal::Copied {
+        cluster_id: identity.cluster_id.clone(),
+        name: identity.name.clone(),
+        server_id: id,
+        address: server.peer_address,
+    })
+}
+
+/// Creates the UUID of a new cluster.
+pub fn new_cluster_id(entropy: &dyn RandomByteSource) -> String {
+    let mut random = [0; 16];
+    entropy.fill(&mut random);
+    let id = uuid::Builder::from_random_bytes(random);
+    id.into_uuid().to_string()
+}
+
+/// Contacts all other initial servers until each one answers, has no data and has the same list of
+/// initial servers. Returns early if one of them belongs to a cluster.
+async fn agree(
+    config: &ClusterNodeConfig,
+    dialer: &PeerDialer,
+) -> Result<Option<FormedCluster>, StartRefusal> {
+    let mut reported = Instant::now();
+    let mut first = true;
+    loop {
+        let mut missing = Vec::new();
+        // A disagreement does not matter if a later server has the cluster.
+        let mut refusal = None;
+        for other in config.others() {
+            match hello(config, dialer, other).await {
+                Ok(answer) => match check(config, other, &answer) {
+                    Ok(PeerState::Empty) => {}
+                    Ok(PeerState::Pending(why)) => missing.push(format!("{} ({why})", other.name)),
+                    Ok(PeerState::Member(formed)) => return Ok(Some(formed)),
+                    Err(why) => refusal = refusal.or(Some(why)),
+                },
+                Err(status) => missing.push(format!(
+                    "{} at {} ({})",
+                    other.name,
+                    other.peer_address,
+                    status_text(&status)
+                )),
+            }
+        }
+        if let Some(refusal) = refusal {
+            return Err(refusal);
+        }
+        if missing.is_empty() {
+            return Ok(None);
+        }
+        if first || reported.elapsed() >= REPORT {
+            info!("waiting for {}", missing.join(", "));
+            (first, reported) = (false, Instant::now());
+        }
+        sleep(ROUND).await;
+    }
+}
+
+/// The state of another initial server, as an empty one sees it.
+pub(crate) enum PeerState {
+    /// Ready to form a cluster with this server.
+    Empty,
+    /// To be asked again, for this reason.
+    Pending(&'static str),
+    Member(FormedCluster),
+}
+
+/// Checks the answer of another initial server.
+pub(crate) fn check(
+    config: &ClusterNodeConfig,
+    other: &NamedServer,
+    answer: &proto::HelloResponse,
+) -> Result<PeerState, StartRefusal> {
+    let other = other.name.clone();
+    let cluster_id = answer.cluster_id.clone();
+    if !ROW_FORMATS.read(answer.format_version) {
+        return Err(StartRefusal::Format {
+            other,
+            theirs: answer.format_version,
+            ours: ROW_FORMATS,
+        });
+    }
+    if answer.formed {
+        let former_id = (answer.asker_id != 0).then_some(answer.asker_id);
+        // A member that knows no leader may have just started, with an outdated list of members, so
+        // it is asked again later.
+        if former_id.is_none() && answer.leader_id == 0 {
+            return Ok(PeerState::Pending(
+                "it is a member of a cluster, and looks for the others",
+            ));
+        }
+        return Ok(PeerState::Member(FormedCluster {
+            cluster_id,
+            former_id,
+        }));
+    }
+    if answer.found_formed {
+        return Ok(PeerState::Pending(
+            "it waits to be added to an existing cluster",
+        ));
+    }
+    if answer.initial_servers != config.initial_messages() {
+        let theirs = if answer.initial_servers.is_empty() {
+            "none: it was started with --join".to_owned()
+        } else {
+            describe_messages(&answer.initial_servers)
+        };
+        let ours = describe(&config.initial_servers);
+        return Err(StartRefusal::ListsDiffer {
+            other,
+            ours,
+            theirs,
+        });
+    }
+    if cluster_id.is_empty() {
+        return Ok(PeerState::Empty);
+    }
+    if config.is_first() {
+        return Err(StartRefusal::HalfFormed { other, cluster_id });
+    }
+    Ok(PeerState::Pending(
+        "the first server is about to form the cluster",
+    ))
+}
+
+/// Tells all other initial servers their server ids, and returns them as the initial members of the
+/// cluster.
+async fn form(
+    own: &OwnServerIdentityStore,
+    config: &ClusterNodeConfig,
+    dialer: &PeerDialer,
+    identity: ServerIdentity,
+) -> Result<Enlistment, StartRefusal> {
+    debug_assert!(own.known().is_some(), "the first server is enlisted itself");
+    let mut members = BTreeMap::new();
+    for (id, other) in (1_u64..).zip(&config.initial_servers) {
+        let mut reported = None::<Instant>;
+        let level = loop {
+            if other.name == config.own.name {
+                break config.supports;
+            }
+            let status = match enlist(dialer, other, &identity.cluster_id, id).await {
+                Ok(level) => break level,
+                Err(status) => status,
+            };
+            if status.code() == tonic::Code::FailedPrecondition {
+                let (other, cluster_id) = (other.name.clone(), identity.cluster_id.clone());
+                let why = status.message().to_owned();
+                return Err(StartRefusal::NotEnlisted {
+                    other,
+                    cluster_id,
+                    why,
+                });
+            }
+            if reported.is_none_or(|at| at.elapsed() >= REPORT) {
+                warn!(
+                    "cannot enlist {}: {}; trying again",
+                    other.name,
+                    status_text(&status)
+                );
+                reported = Some(Instant::now());
+            }
+            sleep(ROUND).await;
+        };
+        let server = other.clone();
+        members.insert(id, RaftMember { server, level });
+    }
+    Ok(Enlistment {
+        identity,
+        initial_members: Some(members),
+    })
+}
+
+/// Tells a server without data its cluster id and server id. Returns the highest feature level that the server
+/// supports.
+pub(crate) async fn enlist(
+    dialer: &PeerDialer,
+    fresh: &NamedServer,
+    cluster_id: &str,
+    server_id: u64,
+) -> Result<FeatureLevel, Status> {
+    let mut client = PeerClient::new(dialer.channel(fresh));
+    let order = proto::EnlistRequest {
+        cluster_id: cluster_id.to_owned(),
+        server_id,
+        name: fresh.name.clone(),
+    };
+    match timeout(HELLO_TIMEOUT, client.enlist(order)).await {
+        Ok(answer) => Ok(level(answer?.into_inner().level)),
+        Err(_) => Err(Status::deadline_exceeded("no answer")),
+    }
+}
+
+/// Sends a greeting message to another server. The answer has that server's identity, and what it
+/// knows of this server.
+pub(crate) async fn hello(
+    config: &ClusterNodeConfig,
+    dialer: &PeerDialer,
+    other: &NamedServer,
+) -> Result<proto::HelloResponse, Status> {
+    let mut client = PeerClient::new(dialer.channel(other));
+    match timeout(HELLO_TIMEOUT, client.hello(hello_request(config, other))).await {
+        Ok(answer) => answer.map(tonic::Response::into_inner),
+        Err(_) => Err(Status::deadline_exceeded("no answer")),
+    }
+}
+
+/// The greeting message that this server sends to another server.
+pub(crate) fn hello_request(
+    config: &ClusterNodeConfig,
+    other: &NamedServer,
+) -> proto::HelloRequest {
+    proto::HelloRequest {
+        name: config.own.name.clone(),
+        format_version: ROW_FORMATS.newest,
+        initial_servers: config.initial_messages(),
+        to: other.name.clone(),
+    }
+}
+
+/// The feature level in another server's answer. Versions without feature levels send 0.
+pub(crate) fn level(said: u32) -> FeatureLevel {
+    FeatureLevel(said).max(FeatureLevel::BASE)
+}
+
+/// The message of a gRPC status with its causes, such as a TLS error.
+pub(crate) fn status_text(status: &Status) -> String {
+    let mut text = status.message().to_owned();
+    let mut source = std::error::Error::source(status);
+    while let Some(error) = source {
+        let more = error.to_string();
+        if !text.contains(&more) {
+            text.push_str(": ");
+            text.push_str(&more);
+        }
+        source = error.source();
+    }
+    text
+}
+
+fn describe(servers: &[NamedServer]) -> String {
+    let servers: Vec<String> = servers.iter().map(ToString::to_string).collect();
+    servers.join(" ")
+}
+
+fn describe_messages(servers: &[proto::InitialServer]) -> String {
+    let servers: Vec<_> = servers.iter().map(wire::initial_server_from).collect();
+    describe(&servers)
+}

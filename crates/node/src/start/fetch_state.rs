@@ -1,0 +1,193 @@
+//! Opens the directory's state when the server starts. A damaged state is renamed. If the log
+//! cannot restore the state, the server fetches it from another member.
+
+use std::{io, sync::Arc, time::Duration};
+
+use quorid_directory::FeatureLevel;
+use quorid_net::named_server::NamedServer;
+use quorid_state::DirectoryStore;
+use quorid_storage::{
+    Disk, DurableRaftLog, Fault, LogCoverage, RaftLogSummary, ServerIdentity, StateStore,
+    StateStoreOptions, StoredRaftVote,
+};
+use tokio::time::{Instant, sleep};
+use tonic::Status;
+use tracing::{error, info, warn};
+
+use super::{
+    ServerStartError,
+    bootstrap::{self, status_text},
+};
+use crate::{
+    ClusterNodeConfig,
+    peer::{network::PeerClientFactory, wire::proto},
+    replication::log_store::write_durably,
+    snapshot::{RaftSnapshotData, receive_snapshot, send_snapshot::SNAPSHOT_PING_TIMEOUT},
+};
+
+/// Pause between two rounds in which a server asks all other members for the directory's state.
+const ROUND: Duration = Duration::from_millis(500);
+/// Interval of the log lines of a server that waits for another member to send the directory's
+/// state.
+const REPORT: Duration = Duration::from_secs(5);
+
+/// Opens the directory's state on disk. A damaged state file is renamed, and an empty state takes
+/// its place. The damaged file is kept until the server has a complete state again.
+pub(crate) fn open(
+    disk: &Arc<dyn Disk>,
+    options: &StateStoreOptions,
+) -> Result<DirectoryStore, Fault> {
+    let open = || DirectoryStore::open(Arc::clone(disk), options.clone());
+    match open() {
+        Err(damage) if damage.is_damage() => {
+            error!(
+                event = "state_damaged",
+                error = %damage,
+                "the state of this server is damaged, and set aside"
+            );
+            StateStore::rename_damaged_state(&**disk)?;
+            open()
+        }
+        opened => opened,
+    }
+}
+
+/// Fetches the directory's state from another member if log entries are missing between this
+/// server's state and the beginning of its log. Waits until a member can send the state.
+pub(crate) async fn complete(
+    config: &ClusterNodeConfig,
+    identity: &ServerIdentity,
+    log: &RaftLogSummary,
+    store: &Arc<DirectoryStore>,
+    peers: &PeerClientFactory,
+) -> Result<(), ServerStartError> {
+    match store.durable().log_coverage(log.last, log.purged) {
+        LogCoverage::StateBehind => {}
+        LogCoverage::Whole | LogCoverage::LogBehind => return Ok(()),
+    }
+    let purged = log.purged.map_or(0, |at| at.index);
+    let others = others(config, identity);
+    if others.is_empty() {
+        return Err(ServerStartError::StateGone { purged });
+    }
+    let mut reported = None::<Instant>;
+    loop {
+        let mut answers = Vec::new();
+        for other in &others {
+            match fetch(config, identity, (other, purged), store, peers).await {
+                Ok(()) => {
+                    info!(
+                        event = "state_fetched",
+                        revision = store.durable().applied.map_or(0, |at| at.index),
+                        "the state of this server was taken from {}",
+                        other.name
+                    );
+                    return Ok(());
+                }
+                Err(status) => answers.push(format!(
+                    "{} at {}: {}",
+                    other.name,
+                    other.peer_address,
+                    status_text(&status)
+                )),
+            }
+        }
+        if reported.is_none_or(|at| at.elapsed() >= REPORT) {
+            warn!(
+                event = "state_missing",
+                "the state of this server is missing, and its log is too short to restore it; waiting for another \
+                 server to send its state: {}",
+                answers.join("; ")
+            );
+            reported = Some(Instant::now());
+        }
+        sleep(ROUND).await;
+    }
+}
+
+/// After a snapshot was fetched, removes log entries beyond it if their term is older than the
+/// snapshot's. Such entries were never committed, and the Raft engine would report the log as
+/// corrupted.
+pub(crate) async fn cut_off_replaced(
+    log: &dyn DurableRaftLog,
+    store: &DirectoryStore,
+) -> io::Result<()> {
+    let (last, applied) = (log.state().last, store.durable().applied);
+    let Some((last, applied)) = last.zip(applied) else {
+        return Ok(());
+    };
+    if last >= applied || last.index < applied.index {
+        return Ok(());
+    }
+    write_durably(|done| log.truncate(applied.index, done)).await
+}
+
+/// Raises this server's vote to the term of a fetched snapshot. The Raft engine moves the log up to the snapshot, and a
+/// server whose vote is older than its log could follow a deposed leader.
+///
+/// The server votes for itself, like a candidate that has crashed: it supports nobody else in this term, and follows
+/// the term's leader.
+pub(crate) async fn raise_vote(
+    log: &dyn DurableRaftLog,
+    store: &DirectoryStore,
+    server_id: u64,
+) -> io::Result<()> {
+    let term = store.durable().applied.map_or(0, |applied| applied.term);
+    if log.state().vote.is_none_or(|vote| vote.term >= term) {
+        return Ok(());
+    }
+    let vote = StoredRaftVote {
+        term,
+        candidate: server_id,
+        committed: false,
+    };
+    write_durably(|done| log.save_vote(vote, done)).await
+}
+
+/// The members that may have a complete state of the directory, without this server.
+fn others(config: &ClusterNodeConfig, identity: &ServerIdentity) -> Vec<NamedServer> {
+    let known = identity.members.iter().map(NamedServer::from);
+    let mut others: Vec<NamedServer> = known
+        .filter(|member| member.name != config.own.name)
+        .collect();
+    for initial in config.others() {
+        if !others.contains(initial) {
+            others.push(initial.clone());
+        }
+    }
+    others
+}
+
+async fn fetch(
+    config: &ClusterNodeConfig,
+    identity: &ServerIdentity,
+    (from, revision): (&NamedServer, u64),
+    store: &Arc<DirectoryStore>,
+    peers: &PeerClientFactory,
+) -> Result<(), Status> {
+    let hello = bootstrap::hello(config, peers.standing().dialer(), from).await?;
+    if hello.cluster_id != identity.cluster_id {
+        return Err(Status::failed_precondition("it is in another cluster"));
+    }
+    if let Some(heard) = hello.roll {
+        peers.roll().update_from_peer(heard);
+    }
+    let mut client = peers.bulk_client(hello.server_id, from, SNAPSHOT_PING_TIMEOUT);
+    let request = proto::FetchSnapshotRequest {};
+    let parts = client.fetch_snapshot(request).await?.into_inner();
+    let (threads, supports): (_, FeatureLevel) = (peers.threads(), config.supports);
+    let why = "this server's own state was damaged or is gone";
+    let (_, snapshot) =
+        receive_snapshot::load(store, &**threads, supports, parts, (revision, why)).await?;
+    match snapshot.snapshot {
+        RaftSnapshotData::Incoming(loaded) => {
+            let installed = store.install(*loaded);
+            installed
+                .map(drop)
+                .map_err(|fault| Status::internal(fault.to_string()))
+        }
+        RaftSnapshotData::Checkpoint | RaftSnapshotData::Outgoing(_) => {
+            Err(Status::internal("the received data is not a snapshot"))
+        }
+    }
+}

@@ -1,0 +1,155 @@
+//! Creates a new cluster of one server from the state of another cluster, for `quorid restore` and
+//! `quorid recover`. The server must not be running.
+
+use std::{collections::BTreeMap, io, sync::mpsc};
+
+use openraft::EntryPayload;
+use quorid_directory::{FeatureLevel, Revision};
+use quorid_net::named_server::NamedServer;
+use quorid_runtime::seams::RandomByteSource;
+use quorid_state::DirectoryStore;
+use quorid_storage::{
+    DIRECTORY_FORMATS, Disk, DurableRaftLog, Fault, IdentityFileClusterMember,
+    IntoStorageFault as _, LogPayload, RaftLogFlushCallback, RaftLogPosition, ServerIdentity,
+    StoredRaftVote,
+};
+
+use super::bootstrap::new_cluster_id;
+use crate::{
+    peer::wire,
+    replication::state_machine::store_membership,
+    types::{RaftMember, RaftMembership, StoredMembership},
+};
+
+/// Number of revisions that a cluster skips after a restore or a recovery. Clients may have seen
+/// revisions of changes that the old cluster lost, so no other change may get these revisions. The
+/// number is more than a cluster needs in a week, and the digits of the old revision stay
+/// recognizable.
+const REVISIONS_LEFT_OUT: u64 = 10_000_000_000;
+
+/// Upper limit for Raft terms, revisions and server ids. Request ids have 60 bits for a revision.
+const NUMBER_MAX: u64 = 1 << 60;
+
+/// Number of log entries that are applied to the state in one transaction.
+const BATCH_ENTRIES: usize = 1024;
+
+/// Applies consecutive log entries to the directory's state.
+pub fn apply_entries(
+    state: &DirectoryStore,
+    entries: &[(RaftLogPosition, LogPayload)],
+) -> Result<(), Fault> {
+    let mut batches = entries.chunks(BATCH_ENTRIES);
+    batches.try_for_each(|batch| apply_batch(state, batch))
+}
+
+fn apply_batch(
+    state: &DirectoryStore,
+    entries: &[(RaftLogPosition, LogPayload)],
+) -> Result<(), Fault> {
+    state.write(|changes| {
+        for (at, payload) in entries.iter().cloned() {
+            let entry = wire::entry(at, payload)?;
+            match entry.payload {
+                EntryPayload::Blank => changes.applied(at),
+                EntryPayload::Normal(proposal) => drop(changes.command(at, &proposal.0)?),
+                EntryPayload::Membership(membership) => {
+                    store_membership(changes, entry.log_id, membership)?;
+                }
+            }
+        }
+        Ok(())
+    })
+}
+
+/// The id and the addresses of the cluster's only member; `None` if the state knows no member or several.
+pub fn sole_member(state: &DirectoryStore) -> Result<Option<(u64, NamedServer)>, Fault> {
+    let stored = state.read()?.position()?.membership;
+    let stored = wire::decode_stored_membership(&stored)?;
+    let mut members = stored.membership().nodes();
+    let only = members.next().filter(|_| members.next().is_none());
+    Ok(only.map(|(id, member)| (*id, member.server.clone())))
+}
+
+/// Converts the directory's state and the log into those of a new cluster with one member. The
+/// member gets a server id that was never used.
+pub fn begin_new_cluster(
+    disk: &dyn Disk,
+    log: &dyn DurableRaftLog,
+    state: &DirectoryStore,
+    server: NamedServer,
+    entropy: &dyn RandomByteSource,
+) -> Result<ServerIdentity, Fault> {
+    const BEGINNING: &str = "beginning a new cluster";
+    let (view, held) = (state.read()?, log.state());
+    let last = view.position()?.applied.unwrap_or_default();
+    let terms = [
+        last.term,
+        held.last.map_or(0, |at| at.term),
+        held.vote.map_or(0, |vote| vote.term),
+    ];
+    // The log position and the server ids may come from a damaged or forged backup, so they are
+    // checked against a limit.
+    let beyond = |number: u64, by| {
+        let next = number.checked_add(by).filter(|next| *next < NUMBER_MAX);
+        next.ok_or_else(|| {
+            Fault::new(
+                BEGINNING,
+                format!("a revision, term or server id is {number}, and has no successor"),
+            )
+        })
+    };
+    let at = RaftLogPosition {
+        term: beyond(terms.into_iter().max().unwrap_or(0), 1)?,
+        index: beyond(last.index, REVISIONS_LEFT_OUT)?,
+    };
+    let id = beyond(view.server_id_max()?, 1)?;
+    let level = FeatureLevel::SUPPORTED;
+    let member = RaftMember {
+        server: server.clone(),
+        level,
+    };
+    let membership = RaftMembership::new(vec![[id].into()], BTreeMap::from([(id, member)]));
+    let membership = membership.or_fault(BEGINNING)?;
+    let stored = StoredMembership::new(Some(wire::log_id(at)), membership);
+    let stored = wire::encode_stored_membership(&stored);
+    drop(view);
+    state.write(|changes| {
+        changes.skip_revisions(Revision(last.index), Revision(at.index))?;
+        changes.membership(at, &stored, id, level)
+    })?;
+    state.checkpoint()?;
+    // Saves a vote in the new cluster's first term, so that the server never votes or appends log
+    // entries in an earlier term.
+    let vote = StoredRaftVote {
+        term: at.term,
+        candidate: id,
+        committed: false,
+    };
+    write_durably(|done| log.save_vote(vote, done)).or_fault(BEGINNING)?;
+    write_durably(|done| log.purge(at, done)).or_fault(BEGINNING)?;
+    let identity = ServerIdentity {
+        format_version: DIRECTORY_FORMATS.newest,
+        cluster_id: new_cluster_id(entropy),
+        server_id: id,
+        name: server.name.clone(),
+        formed: true,
+        member_as_of: Some(at.index),
+        members: vec![IdentityFileClusterMember {
+            server_id: id,
+            name: server.name,
+            peer_address: server.peer_address,
+            client_address: server.client_address,
+            ..IdentityFileClusterMember::default()
+        }],
+        ..ServerIdentity::default()
+    };
+    disk.save_identity(&identity).or_fault(BEGINNING)?;
+    Ok(identity)
+}
+
+/// Writes to the Raft log and waits until the data is on disk.
+fn write_durably(write: impl FnOnce(RaftLogFlushCallback) -> io::Result<()>) -> io::Result<()> {
+    let (tell, told) = mpsc::channel();
+    write(Box::new(move |result| drop(tell.send(result))))?;
+    told.recv().map_err(io::Error::other)?
+}

@@ -1,0 +1,186 @@
+//! Identity of this server: its cluster id and server id. The server gets them once and keeps them
+//! on disk.
+
+use std::sync::{Arc, OnceLock};
+
+use parking_lot::Mutex;
+use quorid_storage::{
+    DIRECTORY_FORMATS, Disk, Fault, IdentityFileClusterMember, IntoStorageFault as _,
+    ServerIdentity, StoredStartRefusal,
+};
+use tokio::sync::watch;
+use tracing::info;
+
+use super::start_refusal::StartRefusal;
+
+/// A cluster that an initial server without data has found to exist already.
+#[derive(Debug, Clone)]
+pub(crate) struct FormedCluster {
+    pub(crate) cluster_id: String,
+    /// The id of the member that has this server's name.
+    pub(crate) former_id: Option<u64>,
+}
+
+/// The cluster id and server id of this server, in memory and on disk.
+pub(crate) struct OwnServerIdentityStore {
+    name: String,
+    disk: Arc<dyn Disk>,
+    known: watch::Sender<Option<ServerIdentity>>,
+    formed: OnceLock<FormedCluster>,
+    /// Locked while this server's identity is changed.
+    changing: Mutex<()>,
+}
+
+impl OwnServerIdentityStore {
+    /// `known` is the server identity that is on disk, if there is one.
+    pub(crate) fn new(name: String, disk: Arc<dyn Disk>, known: Option<ServerIdentity>) -> Self {
+        Self {
+            name,
+            disk,
+            known: watch::Sender::new(known),
+            formed: OnceLock::new(),
+            changing: Mutex::new(()),
+        }
+    }
+
+    /// The cluster id and server id of this server, or `None` if it belongs to no cluster yet.
+    pub(crate) fn known(&self) -> watch::Ref<'_, Option<ServerIdentity>> {
+        self.known.borrow()
+    }
+
+    /// Lets any leader add this server from now on, but not under its former id.
+    pub(crate) fn note_formed(&self, cluster: FormedCluster) {
+        self.formed.get_or_init(|| cluster);
+    }
+
+    pub(crate) fn has_found_formed(&self) -> bool {
+        self.formed.get().is_some()
+    }
+
+    /// Waits until this server belongs to a cluster, and returns the server's identity.
+    pub(crate) async fn enlisted(&self) -> ServerIdentity {
+        let mut known = self.known.subscribe();
+        loop {
+            if let Some(identity) = known.borrow_and_update().clone() {
+                return identity;
+            }
+            // The channel cannot be closed, because its sender is `self`.
+            if known.changed().await.is_err() {
+                std::future::pending::<()>().await;
+            }
+        }
+    }
+
+    /// Makes this server a permanent member of a cluster. The error describes why the server cannot
+    /// join it.
+    pub(crate) fn enlist(&self, cluster_id: &str, server_id: u64) -> Result<(), String> {
+        let _one = self.changing.lock();
+        if let Some(known) = self.known.borrow().as_ref() {
+            if known.cluster_id == cluster_id && known.server_id == server_id {
+                return Ok(());
+            }
+            return Err(format!(
+                "{} already belongs to cluster {} as server {}; \
+                 try: move its data directory aside",
+                known.name, known.cluster_id, known.server_id
+            ));
+        }
+        if let Some(formed) = self.formed.get()
+            && formed.cluster_id == cluster_id
+            && formed.former_id == Some(server_id)
+        {
+            return Err(format!(
+                "{} has lost its data, and cannot be server {server_id} again",
+                self.name
+            ));
+        }
+        let identity = ServerIdentity {
+            format_version: DIRECTORY_FORMATS.newest,
+            cluster_id: cluster_id.to_owned(),
+            server_id,
+            name: self.name.clone(),
+            ..ServerIdentity::default()
+        };
+        self.disk
+            .save_identity(&identity)
+            .map_err(|error| format!("cannot write the identity: {error}"))?;
+        info!(
+            event = "enlisted",
+            cluster_id, server_id, "enlisted as server {server_id}"
+        );
+        self.known.send_replace(Some(identity));
+        Ok(())
+    }
+
+    /// Stores a start of this server with its random number, and returns the number of starts.
+    pub(crate) fn begin(&self, mark: u64) -> Result<u64, Fault> {
+        self.change(|identity| {
+            identity.starts += 1;
+            identity.marks.rotate_right(1);
+            identity.marks[0] = mark;
+        })?;
+        Ok(self.known.borrow().as_ref().map_or(0, |it| it.starts))
+    }
+
+    /// Stores the members of the cluster in the identity file, with the log index of the last
+    /// membership that included this server. Also records that this server's Raft log exists.
+    pub(crate) fn note_members(
+        &self,
+        member_as_of: Option<u64>,
+        members: Vec<IdentityFileClusterMember>,
+    ) -> Result<(), Fault> {
+        self.change(|identity| {
+            identity.formed = true;
+            identity.member_as_of = member_as_of;
+            identity.members = members;
+        })
+    }
+
+    /// Stores that this start begins to apply the log after this checkpoint. Returns how many starts before it
+    /// did the same.
+    pub(crate) fn note_replay(&self, checkpoint: u64) -> Result<u32, Fault> {
+        let mut earlier = 0;
+        self.change(|identity| {
+            if identity.replay_checkpoint == checkpoint {
+                earlier = identity.replay_attempts;
+            }
+            identity.replay_checkpoint = checkpoint;
+            identity.replay_attempts = earlier.saturating_add(1);
+        })?;
+        Ok(earlier)
+    }
+
+    /// Stores why this server stops being a member, so that it does not start again.
+    pub(crate) fn note_end(&self, why: &StartRefusal) -> Result<(), Fault> {
+        self.change(|identity| {
+            if let StartRefusal::Forgot { what, .. } = why {
+                identity.start_refusal = Some(StoredStartRefusal::Outdated(what.clone()));
+            } else if let StartRefusal::Diverged { what } = why {
+                identity.start_refusal = Some(StoredStartRefusal::Diverged(what.clone()));
+            } else if let StartRefusal::Removed { .. } = why {
+                identity.removed = true;
+            }
+        })
+    }
+
+    /// Changes this server's identity on disk. Does nothing if the server belongs to no cluster.
+    fn change(&self, change: impl FnOnce(&mut ServerIdentity)) -> Result<(), Fault> {
+        let _one = self.changing.lock();
+        let known = self.known.borrow().clone();
+        let Some(known) = known else {
+            return Ok(());
+        };
+        let mut changed = known.clone();
+        change(&mut changed);
+        if changed != known {
+            // If another directory has replaced this server's data directory, the changed identity is not written to
+            // that directory.
+            let in_place = self.disk.check_not_replaced();
+            in_place.or_fault("looking for the data directory")?;
+            let saved = self.disk.save_identity(&changed);
+            saved.or_fault("writing the server's identity")?;
+            self.known.send_replace(Some(changed));
+        }
+        Ok(())
+    }
+}
