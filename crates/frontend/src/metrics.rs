@@ -494,7 +494,7 @@ impl Metrics {
     }
 
     /// Sets the state of the receivers of deliveries.
-    pub fn show_receivers(&self, receivers: &[quorid_service::deliveries::Status]) {
+    pub fn show_receivers(&self, receivers: &[quorid_service::provisioning::Status]) {
         self.deliveries.set(receivers);
     }
 

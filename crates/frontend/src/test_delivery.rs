@@ -2,7 +2,7 @@
 
 use quorid_directory::{ObjectSelector, provisioning::Protocol};
 use quorid_outbound::deliveries::Findings;
-use quorid_service::{Caller, deliveries::Error};
+use quorid_service::{Caller, provisioning::Error};
 
 use super::Frontend;
 

@@ -13,7 +13,7 @@ use quorid_directory::{
 };
 use quorid_service::{
     AtRevision,
-    deliveries::{Answer, Confirmation, FailedItem, Intention, Receipt, Status},
+    provisioning::{Answer, Confirmation, FailedItem, Intention, Receipt, Status},
 };
 use zeroize::Zeroizing;
 

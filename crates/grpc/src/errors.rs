@@ -223,14 +223,14 @@ pub(crate) fn to_status(error: ServiceError) -> Status {
     info.status(message)
 }
 
-impl From<quorid_service::deliveries::Error> for CallError {
-    fn from(error: quorid_service::deliveries::Error) -> Self {
+impl From<quorid_service::provisioning::Error> for CallError {
+    fn from(error: quorid_service::provisioning::Error) -> Self {
         match error {
-            quorid_service::deliveries::Error::Invalid(message) => {
+            quorid_service::provisioning::Error::Invalid(message) => {
                 let info = info(Code::FailedPrecondition, Reason::InvalidSetting);
                 Self(info.with("setting", "receiver").status(message))
             }
-            quorid_service::deliveries::Error::Failed(error) => error.into(),
+            quorid_service::provisioning::Error::Failed(error) => error.into(),
         }
     }
 }

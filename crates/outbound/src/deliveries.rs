@@ -24,7 +24,7 @@ use quorid_directory::{
 use quorid_runtime::http_client::Client;
 use quorid_service::{
     DirectoryService, ServiceError,
-    deliveries::{Outlook, Target},
+    provisioning::{Outlook, Target},
 };
 use tokio::{
     sync::{mpsc, watch},

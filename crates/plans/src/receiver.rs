@@ -8,7 +8,7 @@ use quorid_api::{
     proto::{TestReceiverResponse, control_receiver_request::Control},
 };
 use quorid_directory::{AttributeSyntax, provisioning::Protocol};
-use quorid_service::deliveries::{State, check_secret, normal_header};
+use quorid_service::provisioning::{State, check_secret, normal_header};
 
 pub use self::options::ScimOptions;
 use crate::{Error, Result, names::Names};

@@ -1,6 +1,8 @@
 //! Operations on the Raft cluster: members, leadership, replicated settings, certificate
 //! revocations and backups.
 
+pub(crate) mod invitations;
+
 use std::{collections::BTreeMap, sync::Arc};
 
 use quorid_directory::{

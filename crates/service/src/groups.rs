@@ -1,5 +1,9 @@
 //! Groups: clients read those that are visible to them; operators and user managers change them.
 
+pub mod delegation;
+pub(crate) mod staged_members;
+pub(crate) mod timed_members;
+
 use quorid_directory::{
     Action, AttributeSyntax, AttributeValue, DirectoryObject, FeatureLevel, GROUP_NAME,
     GroupMemberEdits, GroupMembership, HashChange, ObjectId, ObjectKind, ObjectSelector,
@@ -10,7 +14,8 @@ use quorid_runtime::turns::{SEARCHES, turn};
 
 use super::{
     AtRevision, Caller, ChangeRequest, DeleteRequest, DirectoryService, ListPage, PAGE_BYTES_MAX,
-    ReadConsistency, ServiceError, VisibleObject, audit::refused, objects::find_existing,
+    ReadConsistency, ServiceError, VisibleObject, engine::audit::refused,
+    model::objects::find_existing,
 };
 
 /// Member of a group.

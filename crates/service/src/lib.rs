@@ -7,59 +7,25 @@
 //!
 //! This crate is internal: its public items may change in any version.
 
-mod account_authorization;
-mod account_invitations;
-mod audit;
-mod authorization;
-mod bare_password;
-mod by_token;
-mod changes;
+mod accounts;
+mod apps;
+mod authentication;
 mod cluster;
-mod deadlines;
-pub mod delegation;
-mod deleted;
-pub mod deliveries;
-mod disk_limits;
-mod dormancy;
+mod engine;
 mod error;
-mod factors;
-mod failure_counters;
-mod forgotten_passwords;
 mod groups;
-mod guard;
-mod housekeeping;
-mod invitations;
-mod keyed_lock;
-mod last_login;
-mod lock;
-mod login_names;
-mod logins;
-mod objects;
-mod owner_notices;
-mod password_links;
-mod passwords;
+mod history;
+mod model;
+mod permissions;
 pub mod providers;
-mod read_path;
-mod reading;
-mod recent_logins;
-mod rehash;
-pub mod reports;
+pub mod provisioning;
 mod requests;
-mod schema;
 mod secret_fingerprint;
-mod sessions;
-mod sso;
-mod staged_members;
-mod timed_members;
-mod tokens;
-mod unused_invitations;
-mod visibility;
-mod write_path;
 
 use std::sync::{Arc, atomic::AtomicUsize};
 
 /// Parameters and results of operations on the Raft cluster.
-pub use dormancy::{DormancyReport, DormantAccount};
+pub use accounts::dormancy::{DormancyReport, DormantAccount};
 use parking_lot::Mutex;
 use quorid_directory::Time;
 use quorid_node::RaftNode;
@@ -83,39 +49,63 @@ pub use quorid_storage::Fault;
 pub use quorid_storage::{ROW_FORMATS, SnapshotChunk, SnapshotTotals};
 
 pub use self::{
-    account_invitations::{
-        AccountInvitations, InvitationCounts, InvitationList, InvitationMail, InvitationOutcome,
-        InvitationQuery, ShownInvitation,
+    accounts::{
+        account_invitations::{
+            AccountInvitations, InvitationCounts, InvitationList, InvitationMail,
+            InvitationOutcome, InvitationQuery, ShownInvitation,
+        },
+        owner_notices::{CredentialChange, OwnerNotice},
     },
-    changes::{
-        ChangePageLimits, ChangeSearch, ChangeSubscription, ChangeSubscriptionStart,
-        DirectoryChangesPage, FoundChanges, ObjectChangesPage, ObjectHistoryCursor, VisibleChange,
+    apps::{
+        reports,
+        sso::{
+            ActiveGrant, AppIconChange, AuthenticatedClient, CurrentIssuer, ForwardAuth,
+            GrantError, GrantRefusal, InvalidLoginPageAppearance, Issuer, LoginApi,
+            LoginPageAppearanceChange, LoginRefusal, PendingDeviceLogin, Preview, PreviewRequest,
+            Redeemed, SamlError, SignedLogoutNotice, SiteUpdate, Sso, SsoApp, SsoAppListItem,
+            SsoAvailability, SsoConfigurationOverview, SsoUpdate, SsoUpdateError, VerifiedCode,
+        },
+    },
+    authentication::{
+        factors::{
+            AccountSecondFactors, BrowserStateAtLogin, Factors, ForeignCredentials, ImportError,
+            ImportTarget, NewBrowserSession, PasskeyPrompt, PasswordLoginOutcome,
+            RecoveryCodeTexts, SecondFactorAnswer, SecondFactorError, SecondFactorPrompt,
+            SecondFactorReset, TotpEnrolment,
+        },
+        forgotten_passwords::PasswordResetLinkMail,
+        guard::FailedLoginCounts,
+        password_links::PasswordResetLinkAccount,
+        recent_logins::{
+            AllLogins, HourlyLogins, Interface, LoginCounts, LoginEntry, LoginFailure, LoginWay,
+            Logins, RecentLogins,
+        },
+        sessions::{AllowedObjectActions, BrowserSessionTimeLimits, SessionUser},
+        tokens::{NewTokenWithSecret, TokenCreationRequest, TokenWithLoginName},
     },
     cluster::{
         Cluster, ClusterWatch, RevocationTimesByHolder, ServerReplacementRequest,
         ServerStateChecksums, ServerStatusWithChecksums, SettingValue,
+        invitations::{
+            Exchange, InvitationId, InvitationStatusForInvitee, Invitations, InviteCommandMessage,
+            PendingInviteeRequest,
+        },
     },
-    deleted::{ReservedLoginName, VisibleTombstone},
     error::ServiceError,
-    factors::{
-        AccountSecondFactors, BrowserStateAtLogin, Factors, ForeignCredentials, ImportError,
-        ImportTarget, NewBrowserSession, PasskeyPrompt, PasswordLoginOutcome, RecoveryCodeTexts,
-        SecondFactorAnswer, SecondFactorError, SecondFactorPrompt, SecondFactorReset,
-        TotpEnrolment,
+    groups::{
+        GroupMember, delegation,
+        timed_members::{JoinObstacle, JoinableGroup},
     },
-    forgotten_passwords::PasswordResetLinkMail,
-    groups::GroupMember,
-    guard::FailedLoginCounts,
-    invitations::{
-        Exchange, InvitationId, InvitationStatusForInvitee, Invitations, InviteCommandMessage,
-        PendingInviteeRequest,
+    history::{
+        changes::{
+            ChangePageLimits, ChangeSearch, ChangeSubscription, ChangeSubscriptionStart,
+            DirectoryChangesPage, FoundChanges, ObjectChangesPage, ObjectHistoryCursor,
+            VisibleChange,
+        },
+        deleted::{ReservedLoginName, VisibleTombstone},
     },
-    owner_notices::{CredentialChange, OwnerNotice},
-    password_links::PasswordResetLinkAccount,
-    reading::{AccountCursor, GroupMemberCursor, ParentGroup, Reader, RunningDirectorySearch},
-    recent_logins::{
-        AllLogins, HourlyLogins, Interface, LoginCounts, LoginEntry, LoginFailure, LoginWay,
-        Logins, RecentLogins,
+    model::reading::{
+        AccountCursor, GroupMemberCursor, ParentGroup, Reader, RunningDirectorySearch,
     },
     requests::{
         AtRevision, Caller, ChangeRequest, CreateRequest, DeleteRequest, ListPage,
@@ -123,22 +113,16 @@ pub use self::{
         ReferencedAccount, VisibleObject,
     },
     secret_fingerprint::secret_fingerprint,
-    sessions::{AllowedObjectActions, BrowserSessionTimeLimits, SessionUser},
-    sso::{
-        ActiveGrant, AppIconChange, AuthenticatedClient, CurrentIssuer, ForwardAuth, GrantError,
-        GrantRefusal, InvalidLoginPageAppearance, Issuer, LoginApi, LoginPageAppearanceChange,
-        LoginRefusal, PendingDeviceLogin, Preview, PreviewRequest, Redeemed, SamlError,
-        SignedLogoutNotice, SiteUpdate, Sso, SsoApp, SsoAppListItem, SsoAvailability,
-        SsoConfigurationOverview, SsoUpdate, SsoUpdateError, VerifiedCode,
-    },
-    timed_members::{JoinObstacle, JoinableGroup},
-    tokens::{NewTokenWithSecret, TokenCreationRequest, TokenWithLoginName},
 };
 use self::{
-    audit::RefusalAuditRateLimiter, by_token::TokenLastUseTimes,
-    forgotten_passwords::PasswordResetRateLimiter, guard::PasswordGuessThrottle,
-    invitations::OpenClusterInvitations, logins::VerifiedLoginCache, reading::RecentListPositions,
-    recent_logins::LoginTable,
+    apps::sso,
+    authentication::{
+        by_token::TokenLastUseTimes, forgotten_passwords::PasswordResetRateLimiter,
+        guard::PasswordGuessThrottle, logins::VerifiedLoginCache, recent_logins::LoginTable,
+    },
+    cluster::invitations::OpenClusterInvitations,
+    engine::audit::RefusalAuditRateLimiter,
+    model::reading::RecentListPositions,
 };
 
 /// Maximum size of the accounts on one page of a list, in bytes as stored. This is half of the

@@ -1,7 +1,7 @@
 //! Metrics of the receivers of deliveries.
 
 use prometheus::{IntGaugeVec, Opts};
-use quorid_service::deliveries::Status;
+use quorid_service::provisioning::Status;
 
 /// Name, help and value of a gauge.
 type Gauge = (&'static str, &'static str, fn(&Status) -> u64);

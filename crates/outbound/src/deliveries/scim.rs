@@ -25,7 +25,7 @@ use quorid_runtime::{
     http_client::Client,
     turns::{SEARCHES, turn},
 };
-use quorid_service::deliveries::{Backlog, ReceiverView, Target};
+use quorid_service::provisioning::{Backlog, ReceiverView, Target};
 use tokio::sync::mpsc;
 
 pub(super) use self::examination::examine;

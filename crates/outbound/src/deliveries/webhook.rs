@@ -12,7 +12,7 @@ use quorid_directory::{PlantedBug, Time, is_planted};
 use quorid_runtime::http_client::{Client, Session};
 use quorid_service::{
     DirectoryService,
-    deliveries::{Backlog, Target, webhook_key},
+    provisioning::{Backlog, Target, webhook_key},
 };
 use sha2::Sha256;
 use tracing::warn;

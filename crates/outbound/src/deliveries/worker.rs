@@ -8,7 +8,7 @@ use quorid_directory::{
 };
 use quorid_service::{
     DirectoryService, Fault, ServiceError,
-    deliveries::{ReceiverView, Target},
+    provisioning::{ReceiverView, Target},
 };
 use tokio::{
     sync::watch,

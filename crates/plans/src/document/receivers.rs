@@ -5,7 +5,7 @@ use quorid_api::{
 };
 use quorid_directory::{Schema, WEBHOOK_ADDRESS, provisioning::Protocol};
 use quorid_service::{
-    deliveries::{check_secret, normal_header},
+    provisioning::{check_secret, normal_header},
     secret_fingerprint,
 };
 

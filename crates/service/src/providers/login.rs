@@ -14,7 +14,7 @@ use super::{
 };
 use crate::{
     BrowserStateAtLogin, Caller, CurrentIssuer, PasswordLoginOutcome, PasswordResetLinkAccount,
-    SessionUser, factors::Vouched,
+    SessionUser, authentication::factors::Vouched,
 };
 
 /// Purpose under which attempts are encrypted.

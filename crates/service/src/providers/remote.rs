@@ -12,7 +12,7 @@ use quorid_runtime::http_client::{self, Answer, Client};
 use zeroize::Zeroizing;
 
 use super::{Error, Preset, ProtocolError, Provider, Providers, Settings, invalid};
-use crate::keyed_lock::KeyedLock;
+use crate::authentication::keyed_lock::KeyedLock;
 
 /// Time limit of each request. A person waits for it.
 const TIMEOUT: Duration = Duration::from_secs(10);

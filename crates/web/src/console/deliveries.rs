@@ -8,7 +8,7 @@ use quorid_plans::receiver::{ReceiverSpec, ScimOptions};
 use quorid_presets::SCIM_PRESETS;
 use quorid_service::{
     ServiceError,
-    deliveries::{State, Status},
+    provisioning::{State, Status},
 };
 use strum::{Display, EnumString};
 

@@ -7,7 +7,7 @@ use quorid_api::{Receiver, proto::control_receiver_request::Control};
 use quorid_directory::provisioning::Protocol;
 use quorid_plans::receiver::{ReceiverSpec, ScimOptions};
 use quorid_runtime::seams::{RandomByteSource as _, ThreadRandom};
-use quorid_service::deliveries::{check_secret, normal_header, webhook_secret};
+use quorid_service::provisioning::{check_secret, normal_header, webhook_secret};
 use serde_json::json;
 
 use super::{AppArgs, Selection, show};

@@ -6,7 +6,7 @@ use quorid_directory::{
     provisioning::{Feature, Features},
 };
 use quorid_runtime::http_client::Client;
-use quorid_service::{DirectoryService, deliveries::Target};
+use quorid_service::{DirectoryService, provisioning::Target};
 use serde_json::Value;
 
 use super::{

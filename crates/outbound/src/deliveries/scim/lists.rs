@@ -8,7 +8,7 @@ use quorid_directory::{
     DirectoryObject, ObjectId, Revision,
     provisioning::{CopyChange, CopyState, Feature, Item, Plan, RemoteCopy, Wanted},
 };
-use quorid_service::{Fault, deliveries::ReceiverView};
+use quorid_service::{Fault, provisioning::ReceiverView};
 use tracing::warn;
 
 use super::{

@@ -4,7 +4,7 @@ use http::{Method, Request, StatusCode, header};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use quorid_directory::provisioning::{Feature, Features, Options};
 use quorid_runtime::http_client::{Client, Error, Session};
-use quorid_service::deliveries::Target;
+use quorid_service::provisioning::Target;
 use serde_json::{Value, json};
 use tokio::{sync::watch, time::Instant};
 use zeroize::Zeroizing;

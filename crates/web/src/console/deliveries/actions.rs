@@ -9,7 +9,7 @@ use quorid_directory::{
 use quorid_plans::receiver::describe_findings;
 use quorid_service::{
     ChangeRequest, ServiceError,
-    deliveries::{Error, check_secret, webhook_secret},
+    provisioning::{Error, check_secret, webhook_secret},
 };
 use zeroize::Zeroizing;
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 use quorid_directory::{DirectoryObject, ObjectId, ObjectKind, ObjectSelector, Role};
 use quorid_service::{
     ServiceError,
-    deliveries::{Answer, Confirmation, Receipt},
+    provisioning::{Answer, Confirmation, Receipt},
 };
 use strum::{Display, EnumString};
 

@@ -1,0 +1,191 @@
+//! Finds dormant accounts: for a report, and for the leader, which warns and disables them.
+
+use futures_util::future::join_all;
+use quorid_directory::{
+    Action, DORMANCY_DEADLINE, DirectorySetting, Dormancy, MAIL, ObjectId, ObjectView as _,
+    Operation, StateView as _, Time,
+};
+use quorid_runtime::turns::{SEARCHES, turn};
+use tracing::warn;
+
+use crate::{AtRevision, Caller, DirectoryService, IfNotLeader, ServiceError, engine::audit};
+
+const HOUR_MS: u64 = 60 * 60 * 1_000;
+/// Number of objects that are read in one view.
+const PAGE: usize = 256;
+/// Maximum number of accounts in a report.
+const LISTED_MAX: usize = 10_000;
+/// Number of accounts that one round of housekeeping changes. Their mails are sent before the next round, so a new leader
+/// misses few.
+const ROUND: usize = 64;
+
+/// A person who has not logged in for long.
+#[derive(Debug)]
+pub struct DormantAccount {
+    /// Id of the account.
+    pub id: ObjectId,
+    /// Its login name.
+    pub login_name: String,
+    /// Day of the last login, if one is recorded.
+    pub last_login: Option<Time>,
+    /// Time at which it is disabled; `None` before the warning.
+    pub deadline: Option<Time>,
+    /// Whether it has an address for the warning.
+    pub has_mail: bool,
+}
+
+/// The dormant accounts for one value of `dormant_after`.
+#[derive(Debug, Default)]
+pub struct DormancyReport {
+    /// That value.
+    pub after_ms: u64,
+    /// The setting `dormant_limit`.
+    pub limit: u64,
+    /// Number of dormant accounts.
+    pub total: u64,
+    /// Up to 10,000 of them, by login name.
+    pub accounts: Vec<DormantAccount>,
+    /// Accounts that need a step now.
+    steps: Vec<ObjectId>,
+}
+
+impl DormancyReport {
+    /// Whether so many accounts are dormant that none is warned or disabled.
+    #[must_use]
+    pub fn is_held(&self) -> bool {
+        self.total > self.limit
+    }
+}
+
+/// The leader's last search. It is repeated each hour, and when a setting changes.
+#[derive(Default)]
+pub(crate) struct Sweep {
+    hour: u64,
+    after_ms: u64,
+    limit: u64,
+    steps: Vec<ObjectId>,
+}
+
+impl DirectoryService {
+    /// Lists the accounts that are dormant, or would be with `after_ms` as the setting.
+    pub async fn dormant_accounts(
+        &self,
+        caller: &Caller,
+        after_ms: Option<u64>,
+    ) -> Result<AtRevision<DormancyReport>, ServiceError> {
+        self.update_rights(caller).await?;
+        self.authorize(
+            caller,
+            Action::ReadHistory(None),
+            "listing dormant accounts",
+        )
+        .await?;
+        let setting = self.node.read()?.setting(DirectorySetting::DormantAfter)?;
+        let revision = self.revision();
+        let value = self
+            .find_dormant(Some(caller), after_ms.unwrap_or(setting))
+            .await?;
+        Ok(AtRevision { value, revision })
+    }
+
+    /// Takes the next steps. The rules judge each account again.
+    pub(crate) async fn follow_dormancy(&self, sweep: &mut Sweep) -> Result<(), ServiceError> {
+        let hour = self.clock.now().0 / HOUR_MS;
+        let after_ms = self.node.read()?.setting(DirectorySetting::DormantAfter)?;
+        let limit = self.node.read()?.setting(DirectorySetting::DormantLimit)?;
+        if sweep.hour != hour || sweep.after_ms != after_ms || sweep.limit != limit {
+            let report = self.find_dormant(None, after_ms).await?;
+            if report.is_held() {
+                let total = report.total;
+                warn!(
+                    event = "dormancy_held",
+                    total,
+                    "{total} accounts are dormant, so none is warned or disabled; check them, and raise dormant_limit"
+                );
+            }
+            *sweep = Sweep {
+                hour,
+                after_ms,
+                limit,
+                steps: report.steps,
+            };
+        }
+        let round = sweep
+            .steps
+            .split_off(sweep.steps.len().saturating_sub(ROUND));
+        let steps: Vec<_> = round
+            .into_iter()
+            .map(|account| self.propose_dormancy(account))
+            .collect();
+        join_all(steps).await.into_iter().collect()
+    }
+
+    async fn propose_dormancy(&self, account: ObjectId) -> Result<(), ServiceError> {
+        let command = self.own_command(Operation::FollowDormancy { account });
+        let line = self.command_line(&command);
+        let step = self.propose_command(IfNotLeader::Refuse, command);
+        self.execute_audited(line, step, audit::tell_proposed)
+            .await
+            .map(drop)
+    }
+
+    async fn find_dormant(
+        &self,
+        caller: Option<&Caller>,
+        after_ms: u64,
+    ) -> Result<DormancyReport, ServiceError> {
+        let limit = self.node.read()?.setting(DirectorySetting::DormantLimit)?;
+        let mut report = DormancyReport {
+            after_ms,
+            limit,
+            ..DormancyReport::default()
+        };
+        if after_ms == 0
+            && self
+                .node
+                .read()?
+                .holders_with_prefix(DORMANCY_DEADLINE, "", 1)?
+                .is_empty()
+        {
+            return Ok(report);
+        }
+        let now = self.clock.now();
+        let mut reprieved = Vec::new();
+        let mut next = Some(ObjectId::from_bytes([0; 16]));
+        while let Some(after) = next {
+            turn(&SEARCHES, caller.and_then(Caller::source)).await;
+            let view = self.node.read()?;
+            let objects = view.objects_after(&after, PAGE)?;
+            next = objects.last().map(|last| last.id);
+            for account in objects {
+                match Dormancy::judge(&view, &account, after_ms, now)? {
+                    Dormancy::Unaffected => continue,
+                    Dormancy::Reprieved => {
+                        reprieved.push(account.id);
+                        continue;
+                    }
+                    Dormancy::Unwarned | Dormancy::Due => report.steps.push(account.id),
+                    Dormancy::Warned => {}
+                }
+                report.total += 1;
+                if report.accounts.len() < LISTED_MAX {
+                    report.accounts.push(DormantAccount {
+                        id: account.id,
+                        login_name: account.login_name().to_owned(),
+                        last_login: view.last_login(&account.id)?,
+                        deadline: account.dormancy_deadline(),
+                        has_mail: !account.values(MAIL).is_empty(),
+                    });
+                }
+            }
+        }
+        if report.is_held() {
+            report.steps.clear();
+        }
+        report.steps.extend(reprieved);
+        report
+            .accounts
+            .sort_by(|a, b| a.login_name.cmp(&b.login_name));
+        Ok(report)
+    }
+}

@@ -1,0 +1,43 @@
+//! Records the day of a login with a password. The rules record sessions and tokens without a command of their own.
+
+use std::time::Duration;
+
+use quorid_directory::{ObjectId, Operation, Principal, should_store_login};
+use tokio::time::{Instant, timeout};
+
+use crate::{Caller, DirectoryService, IfNotLeader, ServiceError};
+
+/// Maximum time by which a login is delayed so that its day is stored.
+const STORED_WITHIN: Duration = Duration::from_secs(1);
+/// Time for which no login waits after one has waited in vain.
+const PAUSE: Duration = Duration::from_secs(10);
+
+impl DirectoryService {
+    /// Stores the day of an account's first login on that day. The login succeeds even if the cluster cannot store it;
+    /// then a later login tries again.
+    pub(crate) async fn record_login(
+        &self,
+        caller: &Caller,
+        account: ObjectId,
+    ) -> Result<(), ServiceError> {
+        if !caller.dry_run
+            && should_store_login(&self.node.read()?, &account, self.clock.now())?
+            && self.node.knows_leader(IfNotLeader::Forward)
+            && self
+                .last_logins_paused_until
+                .lock()
+                .is_none_or(|until| until <= Instant::now())
+        {
+            let operation = Operation::NoteLogin { account };
+            let command =
+                self.command(&caller.address, Principal::Unauthenticated, None, operation);
+            if timeout(STORED_WITHIN, self.node.propose_anywhere(command))
+                .await
+                .is_err()
+            {
+                *self.last_logins_paused_until.lock() = Some(Instant::now() + PAUSE);
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,182 @@
+//! Finds the changes in the history about which the owner of an account is told.
+
+use quorid_directory::{
+    ChangeAuthor, ChangeRecord, DORMANCY_DEADLINE, InvitationState, LOCALE, MAIL, ObjectChangeKind,
+    ObjectKind, ObjectView as _, PROVIDER_LINK, PasswordEffect, Revision, SecondFactorKind,
+    StateView as _, Time, TokenPurpose, object_at_version,
+};
+use quorid_state::ReadView;
+use quorid_storage::Fault;
+
+use crate::{DirectoryService, LOOKED_AT_MAX, ServerUnavailable};
+
+/// Change of something that opens an account.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub enum CredentialChange {
+    /// The account has a new password.
+    PasswordSet,
+    /// The account has no password any more.
+    PasswordRemoved,
+    /// A second factor was added.
+    FactorAdded,
+    /// A second factor was removed.
+    FactorRemoved,
+    /// New recovery codes were made.
+    RecoveryCodes,
+    /// An account at a provider was linked.
+    Linked,
+    /// A link to a provider was removed.
+    Unlinked,
+    /// The mail address has changed.
+    Address,
+    /// The account is disabled at this time, unless its owner logs in.
+    Dormant(Time),
+}
+
+/// Notice of one change, for one mail address.
+#[derive(Debug)]
+pub struct OwnerNotice {
+    /// Login name of the account.
+    pub login_name: String,
+    /// Mail address that gets the notice.
+    pub address: String,
+    /// The account's attribute `locale`; may be empty.
+    pub locale: String,
+    /// The change to report.
+    pub change: CredentialChange,
+    /// Time of the change.
+    pub time: Time,
+}
+
+impl DirectoryService {
+    /// Returns the notices for some changes after the revision `seen`, and the revision after which to continue.
+    /// Followers skip the changes, because the leader sends their notices.
+    pub fn owner_notices(&self, seen: Revision) -> Result<(Vec<OwnerNotice>, Revision), Fault> {
+        let (mut notices, applied) = (Vec::new(), self.node.applied());
+        match self.node.check_leader() {
+            Ok(()) if applied > seen => {}
+            Err(ServerUnavailable::NotLeader {
+                leader: Some(_), ..
+            }) => return Ok((notices, applied.max(seen))),
+            // During an election, this server keeps its position, because it may win.
+            Ok(()) | Err(_) => return Ok((notices, seen)),
+        }
+        let view = self.node.read()?;
+        let (mut next, mut left) = (view.revision()?, LOOKED_AT_MAX);
+        view.changes(seen, |revision, record| {
+            if let Some(record) = record.object() {
+                notices.extend(notices_of(&view, revision, record)?);
+            }
+            left -= 1;
+            if left == 0 {
+                next = revision;
+            }
+            Ok(left > 0)
+        })?;
+        Ok((notices, next))
+    }
+}
+
+fn notices_of(
+    view: &ReadView,
+    revision: Revision,
+    record: &ChangeRecord,
+) -> Result<Vec<OwnerNotice>, Fault> {
+    let change = match login_change(record) {
+        Some(_) if answers_invitation(view, revision, record)? => None,
+        change => change,
+    };
+    // The first address of an account replaces none, so there is nobody to warn.
+    let mail = record
+        .attributes
+        .get(&MAIL)
+        .filter(|it| !it.before.is_empty());
+    let is_warning = record
+        .attributes
+        .get(&DORMANCY_DEADLINE)
+        .is_some_and(|deadline| !deadline.after.is_empty());
+    let is_told = (record.kind, record.done) == (ObjectKind::Person, ObjectChangeKind::Changed)
+        && (change.is_some() || mail.is_some() || is_warning);
+    if !is_told {
+        return Ok(Vec::new());
+    }
+    let Some(current) = view.object(&record.id)? else {
+        return Ok(Vec::new());
+    };
+    let account = object_at_version(view, current.clone(), revision)?.unwrap_or(current);
+    let former = mail.map_or(&[][..], |it| &it.before);
+    let lost = former.iter().filter(|it| !account.has_address(it));
+    let mut addresses: Vec<_> = lost
+        .chain(former.first())
+        .chain(account.values(MAIL).first())
+        .map(ToString::to_string)
+        .collect();
+    addresses.sort_by_key(|it| it.to_ascii_lowercase());
+    addresses.dedup_by(|a, b| a.eq_ignore_ascii_case(b));
+    let deadline = account.dormancy_deadline().filter(|_| is_warning);
+    let changes = change
+        .into_iter()
+        .chain(deadline.map(CredentialChange::Dormant))
+        .chain(mail.map(|_| CredentialChange::Address));
+    let locale = account.text(LOCALE);
+    let notices = changes.flat_map(|change| {
+        addresses.iter().map(move |address| OwnerNotice {
+            login_name: record.name.clone(),
+            address: address.clone(),
+            locale: locale.to_owned(),
+            change,
+            time: record.stamp.time,
+        })
+    });
+    Ok(notices.collect())
+}
+
+/// Whether an invited person has chosen her first password or passkey herself, which the invitation has asked for.
+fn answers_invitation(
+    view: &ReadView,
+    revision: Revision,
+    record: &ChangeRecord,
+) -> Result<bool, Fault> {
+    let state = view.invitation(&record.id)?.map(|it| it.state);
+    Ok(record.stamp.actor == ChangeAuthor::Account(record.id)
+        && matches!(state, Some(InvitationState::Answered { revision: at, .. }) if at == revision))
+}
+
+/// The change of the password, of links or of second factors in a record. A first passkey that replaces the random password of a new
+/// operator is a new factor.
+fn login_change(record: &ChangeRecord) -> Option<CredentialChange> {
+    match record.password {
+        PasswordEffect::Set { .. } => return Some(CredentialChange::PasswordSet),
+        PasswordEffect::Removed { .. } if record.tokens.is_empty() => {
+            return Some(CredentialChange::PasswordRemoved);
+        }
+        PasswordEffect::Removed { .. } | PasswordEffect::Kept => {}
+    }
+    if let Some(links) = record.attributes.get(&PROVIDER_LINK) {
+        let is_added = links.after.iter().any(|it| !links.before.contains(it));
+        return Some(if is_added {
+            CredentialChange::Linked
+        } else {
+            CredentialChange::Unlinked
+        });
+    }
+    // A reset by somebody else has its own mail, whose outcome is a part of the response.
+    if record.stamp.actor != ChangeAuthor::Account(record.id) {
+        return None;
+    }
+    let mut factors = record
+        .tokens
+        .iter()
+        .filter(|it| matches!(it.purpose, TokenPurpose::SecondFactor(_)));
+    let Some(added) = factors.clone().find(|it| it.created) else {
+        return factors.next().map(|_| CredentialChange::FactorRemoved);
+    };
+    // A record lists recovery codes after the factor with which they came.
+    Some(
+        if added.purpose == TokenPurpose::SecondFactor(SecondFactorKind::RecoveryCode) {
+            CredentialChange::RecoveryCodes
+        } else {
+            CredentialChange::FactorAdded
+        },
+    )
+}

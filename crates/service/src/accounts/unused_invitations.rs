@@ -1,0 +1,42 @@
+//! Deletes the accounts of links for new operators that nobody has used.
+
+use quorid_directory::{
+    INVITED_LOGIN_NAME_PREFIX, LOGIN_NAME, ObjectId, ObjectView as _, Operation,
+    is_unused_invitation,
+};
+use tracing::info;
+
+use crate::{DirectoryService, ServiceError};
+
+/// Maximum number of login names that the leader examines. Reserved names of used invitations count too.
+const CANDIDATES_MAX: usize = 1_000;
+
+impl DirectoryService {
+    pub(crate) async fn delete_unused_invitations(&self) -> Result<(), ServiceError> {
+        for (account, login_name) in self.unused_invitations()? {
+            let operation = Operation::DeleteUnusedInvitation { account };
+            let command = self.own_command(operation);
+            let line = self.command_line(&command);
+            let delete = async { Ok(self.node.propose(command).await?) };
+            let reply = self.execute_audited(line, delete, |reply, line| {
+                line.revision = reply.outcome.revision.0
+            });
+            if reply.await?.object.is_some() {
+                info!(event = "invitation_expired", %account, "deleted the account {login_name}: nobody used its link");
+            }
+        }
+        Ok(())
+    }
+
+    fn unused_invitations(&self) -> Result<Vec<(ObjectId, String)>, ServiceError> {
+        let (view, mut unused) = (self.node.read()?, Vec::new());
+        for id in view.holders_with_prefix(LOGIN_NAME, INVITED_LOGIN_NAME_PREFIX, CANDIDATES_MAX)? {
+            if let Some(account) = view.object(&id)?
+                && is_unused_invitation(&view, &account, self.clock.now())?
+            {
+                unused.push((id, account.login_name().to_owned()));
+            }
+        }
+        Ok(unused)
+    }
+}

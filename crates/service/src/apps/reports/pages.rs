@@ -1,0 +1,230 @@
+//! Finds the period of a report in the history, and computes one page of it.
+
+use std::ops::Bound;
+
+use quorid_directory::{
+    ObjectId, Rejection, Revision, StateView as _, Time,
+    access::{
+        report::{Cause, Change, Entry, Holder, Obstacle, Query, Report},
+        timeline::{Index, Setup, Timeline},
+    },
+};
+use quorid_state::ReadView;
+use quorid_storage::Fault;
+use tokio::time::Instant;
+
+use super::{Cursor, Error, Page, Point, Request, WORK_TIME};
+use crate::{
+    ServiceError,
+    history::changes::{check_since, last_before},
+};
+
+/// Size of the rows from which a page takes no further account. gRPC libraries accept messages of 4 MiB.
+const BYTES_MAX: usize = 3 << 20;
+/// The same for a report about the present. Logins on the client's thread wait while a page is encoded. Pages about the past
+/// stay large, because each reads the history again.
+const PRESENT_BYTES_MAX: usize = 768 << 10;
+/// Maximum size of the index of a period. It is enough for five million changes of members.
+const INDEX_BYTES_MAX: usize = 256 << 20;
+
+/// A row of a report.
+pub(super) trait Row: Send + 'static {
+    /// Approximate size in a response.
+    fn bytes(&self) -> usize;
+}
+
+impl Row for Entry {
+    fn bytes(&self) -> usize {
+        let rights = self
+            .decision
+            .iter()
+            .flat_map(|admission| admission.roles.iter().chain(&admission.scopes));
+        let refusal = self.decision.as_ref().map_or(100, |_| 0);
+        refusal
+            + bytes(
+                &self.holder,
+                self.paths
+                    .iter()
+                    .flatten()
+                    .chain(rights)
+                    .chain(&self.clients)
+                    .chain([&self.resource.name]),
+            )
+    }
+}
+
+impl Row for Change {
+    fn bytes(&self) -> usize {
+        let cause = match &self.cause {
+            Some(Cause::Record {
+                author_name,
+                reason,
+                ..
+            }) => 80 + author_name.len() + reason.len(),
+            Some(Cause::Time(_)) | None => 40,
+        };
+        cause
+            + bytes(
+                &self.holder,
+                self.paths
+                    .iter()
+                    .flatten()
+                    .chain(&self.gained)
+                    .chain(&self.lost)
+                    .chain([&self.resource.name]),
+            )
+    }
+}
+
+fn bytes<'a>(holder: &'a Holder, texts: impl Iterator<Item = &'a String>) -> usize {
+    120 + texts
+        .chain([&holder.login_name, &holder.real_name])
+        .map(|text| text.len() + 3)
+        .sum::<usize>()
+}
+
+pub(super) fn read<T: Row>(
+    view: &ReadView,
+    setup: Setup,
+    now: Time,
+    request: Request,
+    since: Option<Time>,
+    rows: fn(&Report<'_, ReadView>, &ObjectId) -> Result<Vec<T>, Fault>,
+) -> Result<Page<T>, Error> {
+    let end = end(view, &request, now)?;
+    let start = since.map_or(Ok(end), |since| start(view, since, end))?;
+    let timeline = Timeline::new(view, setup, start.revision, index(view, start.revision)?)?;
+    let query = Query {
+        is_present: request.time.is_none(),
+        ..request.query
+    };
+    let report = Report::new(
+        query,
+        timeline.at(start.revision, start.time),
+        timeline.at(end.revision, end.time),
+    )?;
+    let revision = view.revision()?;
+    let report = report.map_err(|obstacle| explain(obstacle, revision))?;
+    let mut candidates = report.candidates()?;
+    if request.cursor.is_some() {
+        candidates.purged.clear();
+    }
+    let mut page = Page {
+        rows: Vec::new(),
+        purged: candidates.purged,
+        point: end,
+        next: None,
+    };
+    let after = request
+        .cursor
+        .map_or(Bound::Unbounded, |cursor| Bound::Excluded(cursor.after));
+    let mut accounts = candidates.accounts.range((after, Bound::Unbounded));
+    let bytes_max = if request.time.or(since).is_some() {
+        BYTES_MAX
+    } else {
+        PRESENT_BYTES_MAX
+    };
+    let began = Instant::now();
+    let mut size = 40 * page.purged.len();
+    while let Some(&account) = accounts.next() {
+        let found = rows(&report, &account)?;
+        size += found.iter().map(Row::bytes).sum::<usize>();
+        page.rows.extend(found);
+        if page.rows.len() >= request.rows || size >= bytes_max || began.elapsed() > WORK_TIME {
+            page.next = accounts.next().map(|_| Cursor {
+                point: end,
+                after: account,
+            });
+            break;
+        }
+    }
+    Ok(page)
+}
+
+fn end(view: &ReadView, request: &Request, now: Time) -> Result<Point, Error> {
+    match (request.cursor, request.time, request.revision) {
+        (Some(cursor), _, _) => Ok(cursor.point),
+        (None, None, None) => Ok(Point {
+            revision: view.revision()?,
+            time: now,
+        }),
+        (None, None, Some(_)) => Err(Error::Invalid("a revision needs its time".to_owned())),
+        (None, Some(time), _) if time.day() > now.day() => {
+            Err(Error::Invalid(format!("{time} is in the future")))
+        }
+        (None, Some(time), Some(revision)) => Ok(Point { revision, time }),
+        (None, Some(time), None) => match last_change_before(view, time.after(1))? {
+            Some(revision) => Ok(Point {
+                revision,
+                time: time.min(now),
+            }),
+            None => Err(before_history(view, time)?),
+        },
+    }
+}
+
+/// The last moment before a period. A history that has lost nothing covers the time before the directory too.
+fn start(view: &ReadView, since: Time, end: Point) -> Result<Point, Error> {
+    if since > end.time {
+        return Err(Error::Invalid(format!(
+            "the period begins at {since}, after its end at {}",
+            end.time
+        )));
+    }
+    let revision = match last_change_before(view, since)? {
+        None if view.changes_floor()?.0 > 0 => return Err(before_history(view, since)?),
+        last => last.unwrap_or_default().min(end.revision),
+    };
+    Ok(Point {
+        revision,
+        time: Time(since.0.saturating_sub(1)),
+    })
+}
+
+fn last_change_before(view: &ReadView, time: Time) -> Result<Option<Revision>, Fault> {
+    view.last_change_until(last_before(view, time, view.revision()?)?)
+}
+
+fn before_history(view: &ReadView, time: Time) -> Result<Error, Fault> {
+    Ok(Error::Unknown(match view.oldest_changes(1)?.first() {
+        Some(oldest) => format!(
+            "{time} is before the history, which begins at {}",
+            oldest.time
+        ),
+        None => format!("{time} is before the history, which is empty"),
+    }))
+}
+
+fn index(view: &ReadView, after: Revision) -> Result<Index, Error> {
+    check_since(view, after, view.changes_floor()?)?;
+    let mut index = Index::default();
+    view.changes(after, |revision, record| {
+        index.add(revision, &record);
+        Ok(index.bytes() <= INDEX_BYTES_MAX)
+    })?;
+    if index.bytes() > INDEX_BYTES_MAX {
+        return Err(Error::Unknown(
+            "too much has changed since then for one report; ask for a later time".to_owned(),
+        ));
+    }
+    Ok(index)
+}
+
+fn explain(obstacle: Obstacle, revision: Revision) -> Error {
+    match obstacle {
+        Obstacle::Missing(object) => {
+            ServiceError::rejected(Rejection::NotFound { object }, revision).into()
+        }
+        Obstacle::Absent(name) => Error::Unknown(format!("`{name}` did not exist at that time")),
+        Obstacle::NoService(name) => {
+            Error::Invalid(format!("`{name}` is neither an app nor an API"))
+        }
+        Obstacle::Purged { kind, id, deleted } => Error::Unknown(format!(
+            "the {kind} {id} was purged, so its part in the access before its deletion at {deleted} is not known"
+        )),
+        Obstacle::MembersUnknown { group, deleted } => Error::Unknown(format!(
+            "the members that the group `{group}` had before its deletion at {deleted} are not known: it was older than the \
+             history, and can no longer be restored"
+        )),
+    }
+}

@@ -1,0 +1,487 @@
+//! Set-up of single sign-on, and the rotation of its signing keys.
+
+use std::{
+    sync::{Arc, Weak},
+    time::Duration,
+};
+
+use quorid_directory::{
+    FeatureLevel, LoginPageAppearance, ObjectView as _, Operation, Revision,
+    SigningKeyRotationStep, Site, SsoConfiguration, SsoSigningKey, StateView as _, is_app,
+};
+use quorid_oidc::{
+    ClusterSecret, JwtSigningAlgorithm, JwtSigningKey, OidcIssuerUrl, SignatureNonces, generate_key,
+};
+use quorid_runtime::seams::Executor;
+use quorid_saml::Certificate;
+use quorid_storage::{Fault, IntoStorageFault as _};
+use tokio::time::sleep;
+use tracing::{info, warn};
+use zeroize::Zeroizing;
+
+use super::{
+    AppIconChange, LoginPageAppearanceChange, SiteUpdate, Sso, SsoAvailability,
+    issuer::{EARLIER_SECRET, PRIVATE_KEY},
+};
+use crate::{AtRevision, Caller, DirectoryService, ServiceError};
+
+/// Interval at which the leader checks whether the signing keys must change.
+const ROTATION_INTERVAL: Duration = Duration::from_secs(600);
+/// Maximum number of attempts to store the configuration of single sign-on, if concurrent changes
+/// conflict.
+const TRIES: usize = 5;
+
+/// Requested change of the configuration of single sign-on. Fields that are `None` keep their value.
+#[derive(Debug, Default)]
+pub struct SsoUpdate {
+    /// New issuer URL: the common address at which browsers and apps reach the cluster.
+    pub issuer: Option<OidcIssuerUrl>,
+    /// Whether the request may replace an existing issuer URL. All apps must then be reconfigured.
+    pub replaces_issuer: bool,
+    /// Change of the login page's appearance.
+    pub appearance: LoginPageAppearanceChange,
+    /// New icon of an app.
+    pub app_icon: Option<AppIconChange>,
+    /// Change of mail and backups.
+    pub site: SiteUpdate,
+    /// Whether a new cluster secret and new signing keys replace the present ones at once, for example after a server
+    /// was stolen. All codes and tokens of apps become invalid.
+    pub renews_keys: bool,
+    /// Number of keys for SAML that there should be at least.
+    pub saml_keys_min: usize,
+    /// Id of a key for SAML to remove. The last one stays.
+    pub removed_saml_key: String,
+}
+
+/// Reason why the configuration of single sign-on was not changed.
+#[derive(Debug, thiserror::Error)]
+pub enum SsoUpdateError {
+    /// Single sign-on is not set up yet, and the request has no issuer URL.
+    #[error(
+        "single sign-on is not set up; give the address under which browsers reach all servers, such as https://id.example.org"
+    )]
+    NoIssuer,
+    /// The request has another issuer URL but does not confirm the replacement, after which all
+    /// apps must be reconfigured.
+    #[error(
+        "the issuer is {issuer}; if it changes, all apps must be configured anew, and passkeys do not work at another host; \
+         if you want that, replace it explicitly"
+    )]
+    IssuerIsSet {
+        /// Issuer URL that is configured now.
+        issuer: String,
+    },
+    /// The account that should get an icon is no app.
+    #[error("only an app can have an icon, and this account has no redirect URI")]
+    NoApp,
+    /// The icons of all apps would exceed their limit.
+    #[error(
+        "the icons of all apps may have {} KiB together; use a smaller file, or remove another icon",
+        LoginPageAppearance::ALL_ICONS_BYTES_MAX / 1024
+    )]
+    IconsTooLarge,
+    /// A setting of the site is invalid, or does not work.
+    #[error("{why}")]
+    Invalid {
+        /// Name of the setting, such as `mail.server`.
+        setting: &'static str,
+        /// The cause.
+        why: String,
+    },
+    /// Every attempt to store the configuration conflicted with a concurrent change.
+    #[error("others changed the configuration at the same time; try again")]
+    ChangedMeanwhile,
+    /// The request failed for a reason that is not specific to single sign-on.
+    #[error(transparent)]
+    Failed(#[from] ServiceError),
+}
+
+impl From<Fault> for SsoUpdateError {
+    fn from(fault: Fault) -> Self {
+        Self::Failed(fault.into())
+    }
+}
+
+/// Configuration of single sign-on, without its private keys.
+#[derive(Debug)]
+pub struct SsoConfigurationOverview {
+    /// Stored configuration; `None` if single sign-on was never set up.
+    pub configuration: Option<SsoConfiguration>,
+    /// Whether this server has the cluster secret, which it needs to log people in to apps.
+    pub has_secret: bool,
+}
+
+impl DirectoryService {
+    /// Starts a task that rotates the signing keys whenever this server is the Raft leader. The
+    /// task ends when the server stops.
+    pub fn rotate_signing_keys_when_due(self: &Arc<Self>, threads: Arc<dyn Executor>) {
+        // The key rotation task holds only a weak reference to the service, so that it does not
+        // keep a stopped server alive.
+        let service: Weak<Self> = Arc::downgrade(self);
+        threads.connection_runtime().spawn(async move {
+            loop {
+                sleep(ROTATION_INTERVAL).await;
+                let Some(service) = service.upgrade() else {
+                    return;
+                };
+                service.sso().rotate_signing_keys_or_warn(&threads).await;
+            }
+        });
+    }
+}
+
+impl Sso<'_> {
+    /// Returns the configuration of single sign-on.
+    pub async fn overview(
+        self,
+        caller: &Caller,
+    ) -> Result<AtRevision<SsoConfigurationOverview>, ServiceError> {
+        self.service
+            .operator(caller, "reading the configuration of single sign-on")
+            .await?;
+        self.service.read_barrier(caller).await?;
+        self.read_overview()
+    }
+
+    /// Sets up single sign-on or changes its configuration. Returns the new one.
+    pub async fn configure(
+        self,
+        caller: &Caller,
+        change: SsoUpdate,
+        threads: &Arc<dyn Executor>,
+    ) -> Result<AtRevision<SsoConfigurationOverview>, SsoUpdateError> {
+        // Only the leader can share a new cluster secret.
+        let is_first =
+            change.issuer.is_some() && matches!(self.availability()?, SsoAvailability::Off);
+        let principal = if is_first || change.renews_keys {
+            self.service.authorize_cluster_change(caller).await?
+        } else {
+            self.service
+                .operator(caller, "changing the cluster")
+                .await?
+        };
+        for _ in 0..TRIES {
+            self.service.read_barrier(caller).await?;
+            let stored = self.service.node.read()?.sso_configuration()?;
+            let new = self.apply_update(stored.clone(), &change, threads).await?;
+            if stored.as_ref() == Some(&new) {
+                return Ok(self.read_overview()?);
+            }
+            let operation = Operation::ConfigureSso(Box::new(new.clone()));
+            self.service
+                .propose_any(caller, principal.clone(), None, operation)
+                .await?;
+            let now = self.service.node.read()?.sso_configuration()?;
+            if now.is_some_and(|now| {
+                new == SsoConfiguration {
+                    version: new.version,
+                    ..now
+                }
+            }) {
+                info!(
+                    event = "sso_configured",
+                    issuer = new.issuer,
+                    "single sign-on: {}",
+                    new.issuer
+                );
+                return Ok(self.read_overview()?);
+            }
+        }
+        Err(SsoUpdateError::ChangedMeanwhile)
+    }
+
+    /// Computes the configuration that a change leads to. A new issuer gets signing keys at once, because no app knows
+    /// earlier ones.
+    async fn apply_update(
+        self,
+        stored: Option<SsoConfiguration>,
+        change: &SsoUpdate,
+        threads: &Arc<dyn Executor>,
+    ) -> Result<SsoConfiguration, SsoUpdateError> {
+        let (issuer, version, mut appearance) = match (&stored, &change.issuer) {
+            (None, None) => return Err(SsoUpdateError::NoIssuer),
+            (None, Some(issuer)) => (
+                issuer.to_string(),
+                Revision(0),
+                LoginPageAppearance::default(),
+            ),
+            (Some(stored), wanted) => {
+                let wanted = wanted
+                    .as_ref()
+                    .map_or(stored.issuer.as_str(), OidcIssuerUrl::as_str);
+                if wanted != stored.issuer && !change.replaces_issuer {
+                    let issuer = stored.issuer.clone();
+                    return Err(SsoUpdateError::IssuerIsSet { issuer });
+                }
+                (wanted.to_owned(), stored.version, stored.appearance.clone())
+            }
+        };
+        change.appearance.apply(&mut appearance);
+        if let Some(icon) = &change.app_icon {
+            self.set_icon(icon, &mut appearance)?;
+        }
+        let site = self.changed_site(stored.as_ref(), change)?;
+        if let Some(stored) = stored.as_ref().filter(|_| change.renews_keys) {
+            // Without the present secret, the seeds of authenticator apps are lost.
+            self.service.node.obtain_secret(stored.secret).await?;
+        }
+        let uses_saml = stored.as_ref().is_some_and(|it| !it.saml_keys.is_empty());
+        let saml_keys_min = change.saml_keys_min.max(uses_saml.into());
+        if let Some(mut kept) = stored.filter(|_| !change.renews_keys) {
+            if kept.saml_keys.len() > 1 {
+                kept.saml_keys
+                    .retain(|it| Certificate(it.public.clone()).id() != change.removed_saml_key);
+            }
+            if kept.saml_keys.len() < saml_keys_min {
+                let secret = self
+                    .service
+                    .node
+                    .secret(kept.secret)
+                    .ok_or(ServiceError::SecretMissing)?;
+                self.add_saml_keys(&mut kept, saml_keys_min, &secret, threads)
+                    .await?;
+            }
+            return Ok(SsoConfiguration {
+                issuer,
+                appearance,
+                site,
+                ..kept
+            });
+        }
+        let mut random = Zeroizing::new([0; 32]);
+        self.service.entropy.fill(random.as_mut_slice());
+        let secret = ClusterSecret::new(*random);
+        let mut new = SsoConfiguration {
+            issuer,
+            secret: secret.fingerprint(),
+            earlier_secrets: self.earlier_secrets(&secret)?,
+            keys: Vec::new(),
+            saml_keys: Vec::new(),
+            appearance,
+            site,
+            version,
+        };
+        for algorithm in self.signing_algorithms()? {
+            new.publish_key(self.new_signing_key(algorithm, &secret, threads).await?);
+        }
+        self.add_saml_keys(&mut new, saml_keys_min, &secret, threads)
+            .await?;
+        self.service
+            .node
+            .share_secret(secret)
+            .await
+            .map_err(ServiceError::from)?;
+        Ok(new)
+    }
+
+    fn changed_site(
+        self,
+        stored: Option<&SsoConfiguration>,
+        change: &SsoUpdate,
+    ) -> Result<Site, Fault> {
+        let mut site = stored.map(|stored| stored.site.clone()).unwrap_or_default();
+        let next = Revision(self.service.node.read()?.revision()?.0 + 1);
+        change.site.apply(&mut site, next);
+        if !self.has_site_settings()? {
+            return Ok(site);
+        }
+        // Earlier backups lack the new cluster secret.
+        if stored.is_none() || change.renews_keys {
+            site.backup_due = Some(next);
+        }
+        let old = stored.and_then(|stored| OidcIssuerUrl::parse(&stored.issuer).ok());
+        if let Some((old, new)) = old.zip(change.issuer.as_ref())
+            && old.host() != new.host()
+        {
+            site.leave_host(old.host(), self.service.clock.now());
+        }
+        Ok(site)
+    }
+
+    /// A deleted app keeps its icon for a restore, until another one needs the room.
+    fn set_icon(
+        self,
+        icon: &AppIconChange,
+        to: &mut LoginPageAppearance,
+    ) -> Result<(), SsoUpdateError> {
+        if icon.image.is_empty() {
+            to.app_icons.remove(&icon.app);
+            return Ok(());
+        }
+        let view = self.service.node.read()?;
+        if !view.object(&icon.app)?.is_some_and(|it| is_app(&it)) {
+            return Err(SsoUpdateError::NoApp);
+        }
+        to.app_icons.insert(icon.app, icon.image.clone());
+        for app in Vec::from_iter(to.app_icons.keys().copied()) {
+            if !to.icons_fit() && view.object(&app)?.is_none() {
+                to.app_icons.remove(&app);
+            }
+        }
+        to.icons_fit()
+            .then_some(())
+            .ok_or(SsoUpdateError::IconsTooLarge)
+    }
+
+    /// Returns the algorithms for which the feature level of the directory allows keys.
+    fn signing_algorithms(self) -> Result<Vec<JwtSigningAlgorithm>, Fault> {
+        let level = self.service.node.read()?.level()?;
+        let is_allowed =
+            |it: &JwtSigningAlgorithm| FeatureLevel::of_signing_algorithm(it.as_str()) <= level;
+        Ok(JwtSigningAlgorithm::ALL
+            .into_iter()
+            .filter(is_allowed)
+            .collect())
+    }
+
+    /// Encrypts the present cluster secret and its predecessors with a new one, so that authenticator apps keep working.
+    fn earlier_secrets(self, new: &ClusterSecret) -> Result<Vec<Vec<u8>>, ServiceError> {
+        let SsoAvailability::Ready(sso) = self.availability()? else {
+            return Ok(Vec::new());
+        };
+        if self.service.node.read()?.level()? < FeatureLevel::SECOND_FACTORS {
+            return Ok(Vec::new());
+        }
+        let all = sso.earlier_secrets.iter().chain([&*sso.secret]);
+        let surplus =
+            (sso.earlier_secrets.len() + 1).saturating_sub(SsoConfiguration::EARLIER_SECRETS_MAX);
+        let encrypt =
+            |it: &ClusterSecret| new.wrap(EARLIER_SECRET, self.service.random_bytes(), it.expose());
+        Ok(all.skip(surplus).map(encrypt).collect())
+    }
+
+    /// Generates a key for signing tokens. This needs up to a second of processor time, so it runs
+    /// in the thread pool.
+    async fn new_signing_key(
+        self,
+        algorithm: JwtSigningAlgorithm,
+        secret: &ClusterSecret,
+        threads: &Arc<dyn Executor>,
+    ) -> Result<SsoSigningKey, Fault> {
+        const GENERATING: &str = "generating a signing key";
+        let entropy = Arc::clone(&self.service.entropy);
+        let generate = move || generate_key(algorithm, &mut |bytes| entropy.fill(bytes));
+        let private = threads.run_in_pool(generate).await?;
+        let key = JwtSigningKey::from_pkcs8(algorithm, &private, SignatureNonces::Repeatable)
+            .or_fault(GENERATING)?;
+        let salt = self.service.random_bytes();
+        Ok(SsoSigningKey {
+            algorithm: algorithm.as_str().to_owned(),
+            public: key.public().to_bytes(),
+            private: secret.wrap(PRIVATE_KEY, salt, &private),
+            published: self.service.clock.now(),
+            signs_from: None,
+            replaced: None,
+        })
+    }
+
+    /// Adds keys for SAML until there are `count`.
+    async fn add_saml_keys(
+        self,
+        to: &mut SsoConfiguration,
+        count: usize,
+        secret: &ClusterSecret,
+        threads: &Arc<dyn Executor>,
+    ) -> Result<(), Fault> {
+        while to.saml_keys.len() < count.min(SsoConfiguration::SAML_KEYS_MAX) {
+            let key = self
+                .new_signing_key(JwtSigningAlgorithm::Rs256, secret, threads)
+                .await?;
+            let private = secret
+                .unwrap_bytes(PRIVATE_KEY, &key.private)
+                .unwrap_or_default();
+            let Certificate(public) = Certificate::issue(&private, key.published.0)
+                .or_fault("making a certificate for SAML")?;
+            to.saml_keys.push(SsoSigningKey { public, ..key });
+        }
+        Ok(())
+    }
+
+    fn read_overview(self) -> Result<AtRevision<SsoConfigurationOverview>, ServiceError> {
+        let view = self.service.node.read()?;
+        let configuration = view.sso_configuration()?;
+        let secret = configuration
+            .as_ref()
+            .and_then(|it| self.service.node.secret(it.secret));
+        Ok(AtRevision {
+            value: SsoConfigurationOverview {
+                has_secret: secret.is_some(),
+                configuration,
+            },
+            revision: view.revision()?,
+        })
+    }
+
+    /// Whether an operator has replaced the keys within this time, in ms.
+    pub fn has_keys_younger_than(self, age_ms: u64) -> bool {
+        let replaced = || {
+            let view = self.service.node.read().ok()?;
+            view.login_epoch().ok().filter(|it| *it > Revision(0))?;
+            Some(view.sso_configuration().ok()??.keys.first()?.published)
+        };
+        replaced().is_some_and(|time| self.service.clock.now() < time.after(age_ms))
+    }
+
+    /// Does the changes of the signing keys that are due, if this server leads. An algorithm without a key gets one.
+    pub async fn rotate_signing_keys(
+        self,
+        threads: &Arc<dyn Executor>,
+    ) -> Result<(), ServiceError> {
+        if self.service.node.check_leader().is_err() {
+            return Ok(());
+        }
+        for algorithm in self.signing_algorithms()? {
+            self.rotate_keys_of(algorithm, threads).await?;
+        }
+        Ok(())
+    }
+
+    /// Does the changes of the signing keys that are due, and logs a failure. The leader tries again later.
+    pub async fn rotate_signing_keys_or_warn(self, threads: &Arc<dyn Executor>) {
+        if let Err(error) = self.rotate_signing_keys(threads).await {
+            warn!(
+                event = "signing_keys_failed",
+                "cannot rotate the signing keys: {error}"
+            );
+        }
+    }
+
+    async fn rotate_keys_of(
+        self,
+        algorithm: JwtSigningAlgorithm,
+        threads: &Arc<dyn Executor>,
+    ) -> Result<(), ServiceError> {
+        let (name, now) = (algorithm.as_str(), self.service.clock.now());
+        let Some(mut sso) = self.service.node.read()?.sso_configuration()? else {
+            return Ok(());
+        };
+        let (Some(step), Some(secret)) = (
+            sso.next_rotation_step(name, now),
+            self.service.node.secret(sso.secret),
+        ) else {
+            return Ok(());
+        };
+        let what = match step {
+            SigningKeyRotationStep::Publish => {
+                sso.publish_key(self.new_signing_key(algorithm, &secret, threads).await?);
+                "published the next one"
+            }
+            SigningKeyRotationStep::Activate => {
+                sso.activate_newest_key(name, now);
+                "the next one signs from now on"
+            }
+            SigningKeyRotationStep::Remove => {
+                sso.remove_oldest_key(name);
+                "removed the previous one"
+            }
+        };
+        self.service
+            .propose_own(Operation::ConfigureSso(Box::new(sso)))
+            .await?;
+        info!(
+            event = "signing_keys",
+            "signing keys of single sign-on for {name}: {what}"
+        );
+        Ok(())
+    }
+}

@@ -1,0 +1,171 @@
+//! The authorization code grant (RFC 6749, section 4.1).
+//!
+//! No server stores a request or a code: the browser carries them, encrypted with the cluster secret.
+
+use std::ops::Deref;
+
+use quorid_directory::{
+    GrantState, OauthAppGrant, ObjectId, PlantedBug, Principal, RequestId, Time, TokenId,
+    is_planted,
+};
+use quorid_oidc::{
+    AuthorizationCode, AuthorizationRequest, ChosenApi, OauthError, OauthScopeSet,
+    PendingAuthorization, ProofKey, SecretFromOauthClient,
+};
+
+use super::{
+    create_grant,
+    error::{GrantError, GrantRefusal},
+};
+use crate::{
+    Caller, SessionUser,
+    apps::sso::{
+        CurrentIssuer, Issuer, LoginApi, Sso, SsoApp, apis::stored_access, tokens::Redeemed,
+    },
+};
+
+/// Authorization code that has passed [`Sso::verify_code`]. No other can be redeemed.
+pub struct VerifiedCode(AuthorizationCode);
+
+impl VerifiedCode {
+    /// Lets only this key repeat the redemption.
+    pub(super) fn bind(&mut self, key: Option<ProofKey>) {
+        self.0.proof_key = key;
+    }
+}
+
+impl Deref for VerifiedCode {
+    type Target = AuthorizationCode;
+
+    fn deref(&self) -> &Self::Target {
+        &self.0
+    }
+}
+
+impl Sso<'_> {
+    /// Encrypts an authorization request for the time in which the person logs in. The request proves nothing, so a
+    /// stale issuer will do.
+    #[must_use]
+    pub fn seal_authorization(self, sso: &Issuer, pending: &PendingAuthorization) -> String {
+        pending.seal(&sso.secret, self.service.random_bytes())
+    }
+
+    /// Decrypts an authorization request. Returns none unless the current cluster secret has encrypted it.
+    #[must_use]
+    pub fn open_authorization(self, sso: &Issuer, sealed: &str) -> Option<PendingAuthorization> {
+        PendingAuthorization::open(&sso.secret, sealed, self.service.clock.now().0).ok()
+    }
+
+    /// Returns a code for a person who is logged in. The rules check the person's access when it is redeemed.
+    #[must_use]
+    pub fn issue_code(
+        self,
+        sso: &CurrentIssuer,
+        request: &AuthorizationRequest,
+        user: &SessionUser,
+        apis: Vec<LoginApi>,
+    ) -> String {
+        let mut code = AuthorizationCode::new(
+            request,
+            *self.service.new_request_id().as_bytes(),
+            user.account.id.to_string(),
+            user.session.to_string(),
+            user.logged_in.0,
+            self.service.clock.now().0,
+        );
+        let mut apis = apis.into_iter().map(|admitted| ChosenApi {
+            id: admitted.api.id.to_string(),
+            scopes: admitted.scopes,
+            is_optional: admitted.is_optional,
+        });
+        code.api = apis.next();
+        code.further_apis = apis.collect();
+        code.seal(&sso.secret, self.service.random_bytes())
+    }
+
+    /// Decrypts a code, and checks that it is fresh and was issued for this app, redirect URI and PKCE verifier.
+    pub fn verify_code(
+        self,
+        sso: &CurrentIssuer,
+        app: &SsoApp,
+        text: &str,
+        redirect_uri: Option<&str>,
+        verifier: Option<&SecretFromOauthClient>,
+    ) -> Result<VerifiedCode, GrantError> {
+        let code = AuthorizationCode::open(&sso.secret, text, self.service.clock.now().0)
+            .map_err(OauthError::from)?;
+        code.check_redemption(&app.registration.client_id, redirect_uri, verifier)?;
+        if app.registration.needs_pkce && code.code_challenge.is_none() {
+            return Err(GrantError::Code(GrantRefusal::NoChallenge));
+        }
+        Ok(VerifiedCode(code))
+    }
+
+    /// Redeems a verified code: creates a grant that gives the app access to the person's data.
+    ///
+    /// Ids and secrets are derived from the code, so two servers that get it create only one grant. A retry within a few
+    /// seconds returns the same grant. A later one means that the code was stolen, so it ends the grant.
+    pub async fn redeem_code(
+        self,
+        caller: &Caller,
+        sso: &CurrentIssuer,
+        app: &SsoApp,
+        code: &VerifiedCode,
+    ) -> Result<Redeemed, GrantError> {
+        let (account, session, mut request) = parse_ids(code).ok_or(GrantError::DamagedCode)?;
+        if is_planted(PlantedBug::CodeRedeemedAgain) {
+            request = self.service.new_request_id();
+        }
+        let id = sso.derive_id("grant id", request.as_bytes());
+        let key = code.proof_key.as_ref().map_or("", ProofKey::as_str);
+        let secret = sso.derive_secret(
+            "refresh token",
+            &[request.as_bytes(), key.as_bytes()].concat(),
+        );
+        // The wait for the command is not the app's delay, so it must not make a retry look like a theft.
+        let asked = self.service.clock.now();
+        let principal = Principal::Token {
+            id: session,
+            account,
+        };
+        let logged_in = Time(code.authenticated_at_ms);
+        let scopes = self.scopes_of_grant(app, &account, code.scopes, &code.optional_scopes)?;
+        let mut grant = OauthAppGrant::new(app.id, session, scopes, logged_in);
+        let api = code.api.as_ref().and_then(stored_access);
+        grant.further_apis = code.further_apis.iter().filter_map(stored_access).collect();
+        let lifetime_ms =
+            self.grant_lifetime_ms(app, &grant, api.iter().chain(&grant.further_apis))?;
+        let operation = create_grant(account, app, id, &secret, grant, api, lifetime_ms);
+        self.service
+            .propose_any(caller, principal, Some(request), operation)
+            .await
+            .map_err(|error| GrantError::of_proposal(error, GrantError::Code))?;
+        let active = self
+            .grant(&id)
+            .await?
+            .map_err(|invalid| GrantError::Code(invalid.into()))?;
+        if !active.token.allows_retry(GrantState::Redeemed, asked) {
+            self.end_login(caller, &active.token).await?;
+            return Err(GrantError::Code(GrantRefusal::Reused));
+        }
+        // A retry with another key, or with none, would take the binding off the refresh token.
+        if active.token.digest != secret.digest() {
+            return Err(GrantError::OtherKey);
+        }
+        Ok(Redeemed {
+            scopes: OauthScopeSet::parse(&active.grant.scopes),
+            active,
+            nonce: code.nonce.clone(),
+            refresh_token: self.refresh_text(sso, id, &secret)?,
+        })
+    }
+}
+
+/// Returns the account, the session and the request id of a code.
+fn parse_ids(code: &AuthorizationCode) -> Option<(ObjectId, TokenId, RequestId)> {
+    Some((
+        code.account_id.parse().ok()?,
+        code.session_id.parse().ok()?,
+        RequestId::from_bytes(code.request_id).ok()?,
+    ))
+}

@@ -1,0 +1,70 @@
+//! The client credentials grant (RFC 6749, section 4.4): a machine gets a token for itself. Nothing is stored.
+
+use quorid_directory::client::{Flow, FlowRefusal, has_own_tokens};
+use quorid_oidc::{ApiRequest, OauthScope, OauthTokenResponse};
+
+use super::error::GrantError;
+use crate::{
+    Caller,
+    apps::sso::{
+        AuthenticatedClient, CurrentIssuer, Sso, access::Access, apis::choose_api,
+        keycloak::Requested,
+    },
+};
+
+impl Sso<'_> {
+    pub(super) async fn issue_machine_token(
+        self,
+        caller: &Caller,
+        sso: &CurrentIssuer,
+        client: &AuthenticatedClient,
+        request: &ApiRequest,
+    ) -> Result<OauthTokenResponse, GrantError> {
+        let access = self.machine_access(client, request)?;
+        let (claims, response) = self.sign_access_token(caller, sso, client, &access).await?;
+        self.service.token_issued(
+            caller,
+            "issue_token",
+            client,
+            access.profile.account(),
+            &claims,
+        );
+        Ok(response)
+    }
+
+    /// Decides the access of a machine. For an API, scopes of OpenID Connect are left out: there is no person.
+    pub(in crate::apps::sso) fn machine_access(
+        self,
+        client: &AuthenticatedClient,
+        request: &ApiRequest,
+    ) -> Result<Access, GrantError> {
+        let machine = &*client.app.account;
+        Flow::ClientCredentials.check(machine)?;
+        let credential = client.credential.clone().ok_or(FlowRefusal::NoMachine)?;
+        let view = self.service.node.read()?;
+        let requested = Requested::new(&client.app, request);
+        let wanted = choose_api(&view, machine, &requested.rest)?;
+        let access = Access::of_machine(self.profile(&view, machine.clone())?, credential);
+        let Some(wanted) = wanted else {
+            if !has_own_tokens(machine) {
+                return Err(GrantError::NoTarget);
+            }
+            let scopes = requested.identity.iter();
+            let access = Access {
+                until: client.credential_until,
+                scopes: scopes
+                    .filter(|scope| *scope != OauthScope::OfflineAccess)
+                    .collect(),
+                asked: request.scopes.clone(),
+                ..access
+            };
+            return Ok(self.admit_machine(&view, access)??);
+        };
+        let api = self.grant_scopes(&view, access.first_call(), wanted.or_all_scopes())??;
+        Ok(Access {
+            api: Some(api),
+            until: client.credential_until,
+            ..access
+        })
+    }
+}

@@ -1,0 +1,342 @@
+//! Logins for devices without a browser (RFC 8628). The device shows a code, and a person approves
+//! the login in a browser on another machine.
+//!
+//! For each device that waits for a login, the directory stores a token of the device's app. When a
+//! person approves the login, a grant takes its place. The id and the secret of the grant are derived from the random
+//! digest of that token, which the device code carries, so that every server can find the grant.
+
+use std::{collections::HashMap, time::Duration};
+
+use parking_lot::Mutex;
+use quorid_directory::{
+    AccountToken, NewTokenSpec, OauthAppGrant, ObjectSelector, ObjectView as _, Operation,
+    PresentedToken, Principal, TokenId, TokenLabel, TokenPurpose, TokenScope, TokenSecret,
+    TokenSecretDigest, client::Flow,
+};
+use quorid_oidc::{
+    ApiRequest, ChosenApi, DeviceLoginUserCode, OauthScopeSet, SecretFromOauthClient,
+};
+use serde::{Deserialize, Serialize};
+use tokio::time::Instant;
+
+use super::{
+    create_grant,
+    error::{GrantError, GrantRefusal},
+};
+use crate::{
+    Caller, ServiceError, SessionUser,
+    apps::sso::{
+        AuthenticatedClient, CurrentIssuer, LoginApi, Sso, SsoApp, apis::stored_access,
+        apps::to_sso_app, keycloak::Requested, tokens::Redeemed,
+    },
+    authentication::failure_counters::LoginTarget,
+};
+
+/// Minimum interval at which a device may poll for its tokens (RFC 8628).
+const POLL_INTERVAL: Duration = Duration::from_secs(5);
+/// Time by which a poll may be early, because the network has delayed the one before.
+const POLL_SLACK: Duration = Duration::from_secs(1);
+const REMEMBERED_MAX: usize = 16_384;
+/// Label for deriving the key that encrypts OAuth device codes.
+const DEVICE_CODE: &str = "device code";
+
+/// Content of a device code, with which the device asks for its tokens.
+#[derive(Serialize, Deserialize)]
+struct DeviceCode {
+    client_id: String,
+    user_code: String,
+    /// Random digest of the pending login.
+    digest: Option<[u8; 32]>,
+}
+
+/// Time at which each device with a pending login last polled this server.
+#[derive(Default)]
+pub(crate) struct DeviceLoginPollTimes(Mutex<HashMap<TokenId, Instant>>);
+
+impl DeviceLoginPollTimes {
+    /// Records that a device has polled for its tokens. Returns true if the minimum interval since
+    /// its last poll has not passed.
+    fn is_too_soon(&self, id: TokenId, now: Instant) -> bool {
+        let mut last = self.0.lock();
+        if last.len() >= REMEMBERED_MAX {
+            last.retain(|_, at| now < *at + POLL_INTERVAL);
+        }
+        let before = last.insert(id, now);
+        before.is_some_and(|at| now + POLL_SLACK < at + POLL_INTERVAL)
+    }
+}
+
+/// Pending login of a device, for the page on which a person approves or refuses it.
+pub struct PendingDeviceLogin {
+    /// App that requests the login on the device.
+    pub app: SsoApp,
+    /// Token record that stores the pending login, with the device's network address and the
+    /// requested OAuth scopes.
+    pub token: AccountToken,
+}
+
+impl PendingDeviceLogin {
+    /// The API that the device wants to call.
+    #[must_use]
+    pub fn api(&self) -> Option<ChosenApi> {
+        self.token.api.as_ref().map(|it| ChosenApi {
+            id: it.api.to_string(),
+            scopes: it.scopes.clone(),
+            is_optional: it.is_optional,
+        })
+    }
+}
+
+impl Sso<'_> {
+    /// Minimum interval at which a device may poll for its tokens, in seconds.
+    pub const DEVICE_POLL_S: u64 = POLL_INTERVAL.as_secs();
+
+    /// Stores a pending login of an app on a device. Returns the user code, which the device shows, and the device code,
+    /// with which it polls.
+    pub async fn begin_device_login(
+        self,
+        caller: &Caller,
+        sso: &CurrentIssuer,
+        app: &SsoApp,
+        request: &ApiRequest,
+    ) -> Result<(DeviceLoginUserCode, SecretFromOauthClient), GrantError> {
+        let requested = Requested::new(app, request);
+        let api = self.choose_login_api(app, Flow::DeviceCode, &requested.rest)?;
+        let scopes = requested.identity;
+        let code = DeviceLoginUserCode::from_random(self.service.random_bytes());
+        let digest = TokenSecret::new(self.service.random_bytes()).digest();
+        let token = NewTokenSpec {
+            id: pending_id(sso, &code),
+            digest,
+            purpose: TokenPurpose::DeviceLogin,
+            scope: TokenScope::Read,
+            // Parsing cannot fail here: even the list of all OAuth scopes fits into a token's
+            // label.
+            label: TokenLabel::parse(&scopes.to_string()).unwrap_or_default(),
+            lifetime_ms: Some(OauthAppGrant::DEVICE_CODE_MS),
+            grant: None,
+            api: api.as_ref().and_then(stored_access),
+        };
+        let account = ObjectSelector::AccountId(app.id);
+        let operation = Operation::CreateToken { account, token };
+        self.service
+            .propose_any(caller, Principal::Unauthenticated, None, operation)
+            .await?;
+        let content = DeviceCode {
+            client_id: app.registration.client_id.clone(),
+            user_code: code.as_str().to_owned(),
+            digest: Some(*digest.as_bytes()),
+        };
+        let content = serde_json::to_vec(&content).unwrap_or_default();
+        let sealed = self.seal(sso, DEVICE_CODE, &content);
+        Ok((code, SecretFromOauthClient::new(sealed)))
+    }
+
+    /// Finds a device's pending login by the code that a person has typed. Returns none if the code has expired or was
+    /// used. Wrong codes are delayed like wrong passwords, for the session and its address (RFC 8628, section 5.1).
+    pub async fn waiting_device(
+        self,
+        caller: &Caller,
+        sso: &CurrentIssuer,
+        user: &SessionUser,
+        code: &DeviceLoginUserCode,
+    ) -> Result<Option<PendingDeviceLogin>, ServiceError> {
+        // Apps know the session's id, and wrong tokens with it are counted too. They must not hold the person up.
+        let counter = sso.derive_id("device code guesses", user.session.as_bytes());
+        let target = LoginTarget::of_token(counter);
+        self.service
+            .guard
+            .check_delay(caller, target, self.service.limits()?)?;
+        let found = self.find_waiting_device(sso, code)?;
+        if found.is_none() {
+            let guess = PresentedToken {
+                id: counter,
+                digest: derived_grant(sso, code.as_str().as_bytes()).1.digest(),
+            };
+            self.service.count_wrong_token(caller, &guess).await?;
+        }
+        Ok(found)
+    }
+
+    fn find_waiting_device(
+        self,
+        sso: &CurrentIssuer,
+        code: &DeviceLoginUserCode,
+    ) -> Result<Option<PendingDeviceLogin>, ServiceError> {
+        let view = self.service.node.read()?;
+        let now = self.service.clock.now();
+        let token = view.token(&pending_id(sso, code))?;
+        let Some(token) = token.filter(|it| it.is_pending_login(now)) else {
+            return Ok(None);
+        };
+        // Servers of version 0.2 do not use up a login that they approve.
+        let (approved, _) = derived_grant(sso, code.as_str().as_bytes());
+        if view.token(&approved)?.is_some() {
+            return Ok(None);
+        }
+        let app = view.object(&token.account)?;
+        Ok(app.map(|app| PendingDeviceLogin {
+            app: to_sso_app(app),
+            token,
+        }))
+    }
+
+    /// Allows or refuses the login of a device.
+    pub async fn decide_device_login(
+        self,
+        caller: &Caller,
+        sso: &CurrentIssuer,
+        user: &SessionUser,
+        (code, device): (&DeviceLoginUserCode, &PendingDeviceLogin),
+        api: Option<&LoginApi>,
+        allow: bool,
+    ) -> Result<(), ServiceError> {
+        let principal = Principal::Token {
+            id: user.session,
+            account: user.account.id,
+        };
+        let (pending, has_states) = (device.token.id, self.has_grant_states()?);
+        if allow {
+            let asked = OauthScopeSet::parse(device.token.label.as_str());
+            let scopes = self.scopes_of_grant(&device.app, &user.account.id, asked, &[])?;
+            let grant = OauthAppGrant::new(device.app.id, user.session, scopes, user.logged_in);
+            let (grant, seed) = if has_states {
+                (
+                    grant.for_device(pending),
+                    device.token.digest.as_bytes().as_slice(),
+                )
+            } else {
+                (grant, code.as_str().as_bytes())
+            };
+            let (id, secret) = derived_grant(sso, seed);
+            let api = api.map(LoginApi::access);
+            let lifetime_ms = self.grant_lifetime_ms(&device.app, &grant, api.iter())?;
+            let operation = create_grant(
+                user.account.id,
+                &device.app,
+                id,
+                &secret,
+                grant,
+                api,
+                lifetime_ms,
+            );
+            self.service
+                .propose_any(caller, principal.clone(), None, operation)
+                .await?;
+            self.service
+                .logins()
+                .app_visited(caller, user.account.id, &device.app, None);
+        }
+        // Below feature level 13, an approval does not use up the pending login by itself.
+        if !allow || !has_states {
+            let operation = Operation::NoteTokenUse { token: pending };
+            self.service
+                .propose_any(caller, principal, None, operation)
+                .await?;
+        }
+        Ok(())
+    }
+
+    /// Redeems an approved login for the device that polls for it.
+    pub(super) async fn redeem_device_code(
+        self,
+        caller: &Caller,
+        sso: &CurrentIssuer,
+        client: &AuthenticatedClient,
+        sealed: &SecretFromOauthClient,
+        request: &ApiRequest,
+    ) -> Result<Redeemed, GrantError> {
+        let app = &client.app;
+        let (code, digest) =
+            open_device_code(sso, app, sealed).ok_or(GrantError::InvalidDeviceCode)?;
+        let now = self.service.clock.now();
+        // Read before the grant: an approval in between removes the pending login.
+        let pending = self.service.node.read()?.token(&pending_id(sso, &code))?;
+        let random = digest.map(|it| derived_grant(sso, it.as_bytes()));
+        for (grant, secret) in random
+            .into_iter()
+            .chain([derived_grant(sso, code.as_str().as_bytes())])
+        {
+            let Some(active) = self
+                .grant(&grant)
+                .await?
+                .ok()
+                .filter(|it| it.grant.app == app.id)
+            else {
+                continue;
+            };
+            // A refused request must not use up the code.
+            self.target(client, request, active.token.apis())?;
+            if active.grant.device.is_some() {
+                let operation = Operation::RedeemGrant { grant };
+                self.service
+                    .propose_any(caller, Principal::Unauthenticated, None, operation)
+                    .await
+                    .map_err(|error| GrantError::of_proposal(error, GrantError::DeviceCode))?;
+            } else {
+                let approved = active.token.created.time;
+                if now >= approved.after(OauthAppGrant::DEVICE_CODE_MS)
+                    || active.grant.previous.is_some()
+                {
+                    return Err(GrantError::DeviceCode(GrantRefusal::Expired));
+                }
+            }
+            return Ok(Redeemed {
+                scopes: OauthScopeSet::parse(&active.grant.scopes),
+                nonce: None,
+                refresh_token: self.refresh_text(sso, active.token.id, &secret)?,
+                active,
+            });
+        }
+        let is_own = |it: &AccountToken| it.account == app.id && !it.is_expired(now);
+        let polls = &self.service.sso.device_polls;
+        Err(match pending.filter(is_own) {
+            None => GrantError::DeviceCode(GrantRefusal::Expired),
+            Some(token) if token.used.is_some() => GrantError::Denied,
+            Some(token) if polls.is_too_soon(token.id, Instant::now()) => GrantError::TooSoon,
+            Some(_) => GrantError::Pending,
+        })
+    }
+}
+
+/// Decrypts a device code of this app. Those of version 0.2 have no digest.
+fn open_device_code(
+    sso: &CurrentIssuer,
+    app: &SsoApp,
+    sealed: &SecretFromOauthClient,
+) -> Option<(DeviceLoginUserCode, Option<TokenSecretDigest>)> {
+    let content = sso.secret.open(DEVICE_CODE, sealed.expose())?;
+    let content: DeviceCode = serde_json::from_slice(&content).ok()?;
+    if content.client_id != app.registration.client_id {
+        return None;
+    }
+    let code = DeviceLoginUserCode::parse(&content.user_code).ok()?;
+    Some((code, content.digest.map(TokenSecretDigest::from_bytes)))
+}
+
+/// Derives the id and the refresh token of a device's grant. Below feature level 13, `seed` is the code that the device
+/// shows, because servers of version 0.2 look for the grant there.
+fn derived_grant(sso: &CurrentIssuer, seed: &[u8]) -> (TokenId, TokenSecret) {
+    let secret = sso.derive_secret("device refresh token", seed);
+    (sso.derive_id("device grant", seed), secret)
+}
+
+fn pending_id(sso: &CurrentIssuer, code: &DeviceLoginUserCode) -> TokenId {
+    sso.derive_id("device code", code.as_str().as_bytes())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_device_that_polls_every_five_seconds_is_not_slowed_down() {
+        let (polls, start) = (DeviceLoginPollTimes::default(), Instant::now());
+        let id = TokenId::from_bytes([1; 8]);
+        let is_too_soon = |ms| polls.is_too_soon(id, start + Duration::from_millis(ms));
+        assert_eq!(
+            [300, 5_010, 10_000, 12_000].map(is_too_soon),
+            [false, false, false, true]
+        );
+    }
+}

@@ -1,0 +1,185 @@
+//! Reasons why a client gets no tokens or data.
+
+use quorid_directory::{InvalidGrant, access::Refusal, client::FlowRefusal};
+use quorid_oidc::OauthError;
+use quorid_storage::Fault;
+
+use crate::ServiceError;
+
+/// Reason why a client gets no tokens or data. No message contains a secret.
+#[derive(Debug, thiserror::Error)]
+pub enum GrantError {
+    /// The protocol refuses a code, an assertion or a parameter.
+    #[error(transparent)]
+    Protocol(#[from] OauthError),
+    /// No enabled client has the client id.
+    #[error("no enabled app, API or machine has this client id")]
+    UnknownClient,
+    /// The client secret is not one of this client.
+    #[error("the client secret is wrong or was revoked")]
+    WrongSecret {
+        /// Login name of the client.
+        app: String,
+    },
+    /// The client assertion is valid, but not new.
+    #[error("the client_assertion was used before; sign a new one with another jti")]
+    ReplayedAssertion,
+    /// The client, its API or its token needs a proof of possession.
+    #[error("the request needs a DPoP proof")]
+    NoProof,
+    /// The code or the refresh token is bound to another key than the request has proved.
+    #[error("the grant is bound to another key than that of the DPoP proof")]
+    OtherKey,
+    /// A pushed request is valid, but not new.
+    #[error("the request_uri has expired or was used before; push the request again")]
+    UsedRequest,
+    /// The client may not use the grant type.
+    #[error(transparent)]
+    Flow(#[from] FlowRefusal),
+    /// The request names something that is not among the client's APIs.
+    #[error("the client has no API `{0}` in its calls_api")]
+    UnknownTarget(String),
+    /// The request fits none or several of the client's APIs.
+    #[error("a token is for one API; name it by the parameter resource")]
+    NoTarget,
+    /// The request names another API than its login did.
+    #[error(
+        "the login was not for this API, or the person has no access to it; begin another one with it as a resource"
+    )]
+    OtherTarget,
+    /// The API does not have a requested scope.
+    #[error("the API has no scope `{0}`")]
+    UnknownScope(String),
+    /// A login names scopes, but none of this API among its several.
+    #[error("the request names the API `{0}`, but none of its scopes")]
+    NoScopeOf(String),
+    /// A login would give the app neither data nor an API.
+    #[error("the request has no known scope. Add openid to the scopes of the app")]
+    NoKnownScope,
+    /// The machine, or the subject of an exchange, has no access to the API.
+    #[error("the API is refused: {0}")]
+    Api(#[from] Refusal),
+    /// The token that an API wants to exchange is not good for that.
+    #[error("the subject_token is refused: {0}")]
+    SubjectToken(GrantRefusal),
+    /// An exchange would give more than its subject token has.
+    #[error("an exchange gives only scopes that the subject_token has under the same name")]
+    Widened,
+    /// No record stands for the token, so nothing can end it alone.
+    #[error(
+        "a machine's token ends with its secret or key, and an exchanged one with the original"
+    )]
+    NotRevocable,
+    /// A client wants to revoke the valid token of another one (RFC 7009, section 2.1).
+    #[error("the token was issued to another client")]
+    OtherClient,
+    /// The token is for an API alone, not for the userinfo endpoint.
+    #[error("the access token is for an API, and lacks the scope openid")]
+    NoOpenid,
+    /// The access token is signed, but its access has ended.
+    #[error("the person has logged out, or may not open this app any more")]
+    AccessEnded,
+    /// An id within the authorization code cannot be read.
+    #[error("the authorization code is damaged")]
+    DamagedCode,
+    /// The authorization code is valid, but leads to no grant.
+    #[error("the authorization code is refused: {0}")]
+    Code(GrantRefusal),
+    /// The refresh token leads to no grant.
+    #[error("the refresh token is refused: {0}")]
+    RefreshToken(GrantRefusal),
+    /// The app asks for no scope, or for one that the person has not allowed.
+    #[error("the scopes are not among those of the grant")]
+    Scopes,
+    /// The device code cannot be decrypted, or was issued to another app.
+    #[error("the device code is not valid")]
+    InvalidDeviceCode,
+    /// The device code is valid, but leads to no grant.
+    #[error("the device code is refused: {0}")]
+    DeviceCode(GrantRefusal),
+    /// Nobody has approved or refused the device's login yet.
+    #[error("the login of the device is pending")]
+    Pending,
+    /// The device polls more often than allowed.
+    #[error("the device polls too often")]
+    TooSoon,
+    /// A person has refused the device's login.
+    #[error("the person has refused the login of the device")]
+    Denied,
+    /// The server could not execute the request.
+    #[error(transparent)]
+    Failed(#[from] ServiceError),
+}
+
+/// Reason why a code or a token leads to no access. It is for the logs; only an API that exchanges a token learns it.
+#[derive(Debug, thiserror::Error)]
+pub enum GrantRefusal {
+    /// The text is no token.
+    #[error("it is malformed")]
+    Malformed,
+    /// The text is no access token of this issuer, or has expired.
+    #[error("it is no valid access token, or has expired")]
+    Invalid,
+    /// The token is for another API.
+    #[error("it is addressed to another audience")]
+    OtherAudience,
+    /// The token is bound to a key, and the client has no credential.
+    #[error("it is bound to a key, so a public app cannot introspect it")]
+    Bound,
+    /// The token is the result of too many exchanges.
+    #[error("it was exchanged too often")]
+    TooManyActors,
+    /// The person has no access to the grant's API.
+    #[error(transparent)]
+    Api(Refusal),
+    /// The grant is invalid.
+    #[error(transparent)]
+    Grant(#[from] InvalidGrant),
+    /// The access that an access token gave has ended.
+    #[error("its access has ended")]
+    Ended,
+    /// The grant has `offline_access`, and the person no longer may have that scope.
+    #[error("the person has lost the role for offline access")]
+    NotOffline,
+    /// The grant belongs to another app.
+    #[error("it belongs to another app")]
+    OtherApp,
+    /// The secret is not the grant's current one.
+    #[error("its secret is wrong or was replaced")]
+    WrongSecret,
+    /// The code was redeemed before, and the time for a retry is over.
+    #[error("it was used before")]
+    Reused,
+    /// The code is from before its app began to need PKCE.
+    #[error("its login had no code_challenge")]
+    NoChallenge,
+    /// The login of the device is over.
+    #[error("it has expired or is used up")]
+    Expired,
+    /// The rules have refused the command.
+    #[error(transparent)]
+    Rules(Box<ServiceError>),
+}
+
+impl GrantError {
+    /// Converts the error of a proposal. `refused` is the variant for a refusal by the rules.
+    pub(in crate::apps::sso) fn of_proposal(
+        error: ServiceError,
+        refused: fn(GrantRefusal) -> Self,
+    ) -> Self {
+        if matches!(
+            error,
+            ServiceError::Rejected { .. } | ServiceError::Denied(_)
+        ) {
+            refused(GrantRefusal::Rules(Box::new(error)))
+        } else {
+            Self::Failed(error)
+        }
+    }
+}
+
+impl From<Fault> for GrantError {
+    fn from(fault: Fault) -> Self {
+        Self::Failed(fault.into())
+    }
+}

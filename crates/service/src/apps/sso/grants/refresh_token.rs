@@ -1,0 +1,154 @@
+//! The refresh token grant (RFC 6749, section 6).
+
+use std::sync::Arc;
+
+use quorid_directory::{CALLS_API, Operation, PresentedToken, Principal, TokenSecret};
+use quorid_oidc::{ApiRequest, OauthScope, OauthScopeSet, SecretFromOauthClient};
+
+use super::{
+    ActiveGrant,
+    error::{GrantError, GrantRefusal},
+};
+use crate::{
+    Caller,
+    apps::sso::{
+        AuthenticatedClient, CurrentIssuer, Sso,
+        apis::{ScopedApi, api_scopes},
+        keycloak::may_be_offline,
+        refresh_text::{RefreshToken, next_secret},
+        tokens::Redeemed,
+    },
+};
+
+impl Sso<'_> {
+    /// Redeems a refresh token. A confidential app keeps it. A public app gets a new one, which is derived from the old
+    /// one so that a retry returns the same token.
+    pub(super) async fn redeem_refresh_token(
+        self,
+        caller: &Caller,
+        sso: &CurrentIssuer,
+        client: &AuthenticatedClient,
+        mut refresh_token: SecretFromOauthClient,
+        narrowed: Option<OauthScopeSet>,
+        request: &ApiRequest,
+    ) -> Result<(Redeemed, Option<ScopedApi>), GrantError> {
+        let app = &client.app;
+        let refused = GrantError::RefreshToken;
+        let sent = RefreshToken::parse(sso, refresh_token.expose())
+            .ok_or(refused(GrantRefusal::Malformed))?;
+        // This comes first, so that an earlier token without its key does not count as a reuse.
+        client.check_binding(sent.key.as_ref())?;
+        let token = sent.presented;
+        let mut active = self
+            .grant(&token.id)
+            .await?
+            .map_err(|invalid| refused(invalid.into()))?;
+        if active.grant.app != app.id {
+            return Err(refused(GrantRefusal::OtherApp));
+        }
+        if !sent.was_issued(sso, &active.token) {
+            return Err(refused(GrantRefusal::WrongSecret));
+        }
+        // The scopes are checked first, so that a refused request does not use up the token.
+        let granted = OauthScopeSet::parse(&active.grant.scopes);
+        if granted.contains(OauthScope::OfflineAccess)
+            && !may_be_offline(&active.profile, &app.account)
+        {
+            return Err(refused(GrantRefusal::NotOffline));
+        }
+        let scopes = narrowed.unwrap_or(granted);
+        let allowed = self.target(client, request, active.token.apis())?;
+        let mut of_api = api_scopes(request);
+        // An app without APIs may send any scope.
+        of_api.retain(|_| !app.account.values(CALLS_API).is_empty());
+        let is_allowed = |scope| {
+            active
+                .token
+                .apis()
+                .any(|access| access.scopes.contains(scope))
+        };
+        if scopes.is_empty() && allowed.is_none()
+            || !scopes.is_subset(granted)
+            || !of_api.iter().all(is_allowed)
+        {
+            return Err(GrantError::Scopes);
+        }
+        // Apps repeat the scopes of all their APIs.
+        let names_scopes = !of_api.is_empty();
+        of_api.retain(|scope| allowed.is_some_and(|access| access.scopes.contains(scope)));
+        if names_scopes
+            && of_api.is_empty()
+            && allowed.is_some_and(|access| !access.scopes.is_empty())
+        {
+            return Err(GrantError::Scopes);
+        }
+        let narrowed = Some(of_api).filter(|scopes| !scopes.is_empty());
+        let mut api = self.api_of_grant(&active, allowed, narrowed, refused)?;
+        if api.is_none() {
+            self.target(client, request, [].into_iter())?;
+        }
+        if api.is_none() && !active.grant.further_apis.is_empty() {
+            api = self.remaining_api(client, &active)?;
+            if api.is_none() && scopes.is_empty() {
+                return Err(GrantError::OtherTarget);
+            }
+        }
+        let mut expected = token.digest;
+        if app.registration.is_public {
+            let next = next_secret(sso, &token.digest);
+            active = Box::pin(self.replace_refresh_token(caller, &token, &next)).await?;
+            expected = next.digest();
+            refresh_token = self.refresh_text(sso, token.id, &next)?;
+        }
+        // The digest covers 256 random bits, so comparing it in variable time reveals nothing.
+        if active.token.digest != expected {
+            return Err(refused(GrantRefusal::WrongSecret));
+        }
+        self.grant_used(caller, &active);
+        let redeemed = Redeemed {
+            active,
+            scopes,
+            nonce: None,
+            refresh_token,
+        };
+        Ok((redeemed, api))
+    }
+
+    /// The first API of a login that the person may still call.
+    fn remaining_api(
+        self,
+        client: &AuthenticatedClient,
+        active: &ActiveGrant,
+    ) -> Result<Option<ScopedApi>, GrantError> {
+        for allowed in active.token.apis() {
+            if let Some(scoped) =
+                self.api_of_grant(active, Some(allowed), None, GrantError::RefreshToken)?
+            {
+                client.check_proof_for(&scoped.api)?;
+                return Ok(Some(scoped));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Proposes that `next` replaces the presented secret. Returns the grant as it is afterwards.
+    async fn replace_refresh_token(
+        self,
+        caller: &Caller,
+        presented: &PresentedToken,
+        next: &TokenSecret,
+    ) -> Result<Arc<ActiveGrant>, GrantError> {
+        let operation = Operation::ReplaceRefreshToken {
+            grant: presented.id,
+            presented: presented.digest,
+            next: next.digest(),
+        };
+        self.service
+            .propose_any(caller, Principal::Unauthenticated, None, operation)
+            .await
+            .map_err(|error| GrantError::of_proposal(error, GrantError::RefreshToken))?;
+        self.grant(&presented.id)
+            .await?
+            .map_err(|invalid| GrantError::RefreshToken(invalid.into()))
+    }
+}

@@ -1,0 +1,200 @@
+//! Logins to apps by SAML. Each stores a grant, as a login by OpenID Connect does, so the same rules admit the person.
+
+mod attributes;
+
+use quorid_directory::{
+    DirectoryObject, ID_TOKEN_LIFETIME, OauthAppGrant, ObjectSelector, Principal,
+    SAML_CONSUMER_INDEX, SAML_ENTITY, SAML_KEY, SAML_RELAY_STATE, SAML_SCOPE, SAML_STRICT, SUBJECT,
+    Subject, is_app,
+};
+use quorid_oidc::{AuthorizationRequest, SamlLogin};
+use quorid_saml::{
+    Assertion, ForbiddenCharacter, METADATA_PATH, NameFormat, Refusal, Registration, Status,
+    authn_context,
+};
+
+use self::attributes::Attributes;
+pub(in crate::apps::sso) use self::attributes::preview;
+use super::{create_grant, error::GrantError};
+use crate::{
+    Caller, ServiceError, SessionUser,
+    apps::sso::{CurrentIssuer, Issuer, Sso, SsoApp, apps::to_sso_app},
+};
+
+/// Reason why a person gets no assertion.
+#[derive(Debug, thiserror::Error)]
+pub enum SamlError {
+    /// No operator has made a key yet.
+    #[error("there is no key for SAML yet; an operator adds one by `quorid sso saml-key add`")]
+    NoKey,
+    /// A value of the account cannot be sent.
+    #[error("{0}; change it in the account or the group")]
+    Value(#[from] ForbiddenCharacter),
+    /// The rules refuse the login, or the request has failed.
+    #[error(transparent)]
+    Grant(#[from] GrantError),
+}
+
+impl From<ServiceError> for SamlError {
+    fn from(error: ServiceError) -> Self {
+        Self::Grant(error.into())
+    }
+}
+
+impl SsoApp {
+    /// The settings of an app that uses SAML.
+    #[must_use]
+    pub fn saml(&self) -> Registration<'_> {
+        let app = &*self.account;
+        Registration {
+            entity_id: app.text(SAML_ENTITY),
+            consumers: &self.registration.redirect_uris,
+            indexes: app
+                .texts(SAML_CONSUMER_INDEX)
+                .filter_map(|pair| pair.split_once('='))
+                .collect(),
+            format: match Subject::chosen_by(app) {
+                Subject::Id | Subject::Former => NameFormat::Persistent,
+                Subject::Mail => NameFormat::Mail,
+                Subject::LoginName => NameFormat::Unspecified,
+            },
+            has_subject: !app.values(SUBJECT).is_empty(),
+            is_strict: app.text(SAML_STRICT) == "true",
+            relay_state: app.text(SAML_RELAY_STATE),
+            scope: app.text(SAML_SCOPE),
+            key: app.text(SAML_KEY),
+        }
+    }
+}
+
+impl Sso<'_> {
+    /// Finds an enabled SAML app by its entity id.
+    pub fn saml_app(self, entity_id: &str) -> Result<Option<SsoApp>, ServiceError> {
+        Ok(self.enabled_saml_app(
+            self.service
+                .node
+                .read()?
+                .holder_of(SAML_ENTITY, entity_id)?,
+        ))
+    }
+
+    /// Finds an enabled SAML app by its id or login name.
+    pub fn saml_app_named(self, named: &ObjectSelector) -> Result<Option<SsoApp>, ServiceError> {
+        Ok(self.enabled_saml_app(self.service.node.read()?.find(named)?.ok()))
+    }
+
+    fn enabled_saml_app(self, account: Option<DirectoryObject>) -> Option<SsoApp> {
+        let app = account
+            .filter(|it| is_app(it) && self.service.may_log_in(it))
+            .map(to_sso_app);
+        app.filter(|it| it.saml_entity().is_some())
+    }
+
+    /// Returns the unsigned response that tells an app why nobody is logged in.
+    pub fn refuse_saml(
+        self,
+        sso: &Issuer,
+        request: &AuthorizationRequest,
+        status: Status,
+        message: &str,
+    ) -> Result<String, ForbiddenCharacter> {
+        let refusal = Refusal {
+            id: &self.new_token_id(),
+            issuer: &sso.issuer.url(METADATA_PATH),
+            consumer: &request.target.redirect_uri,
+            request: request
+                .saml
+                .as_ref()
+                .and_then(|login| login.request_id.as_deref()),
+            status,
+            message,
+            issued_at_ms: self.service.clock.now().0,
+        };
+        refusal.response()
+    }
+
+    /// Stores the login, and returns the signed response for the app.
+    pub async fn issue_assertion(
+        self,
+        caller: &Caller,
+        sso: &CurrentIssuer,
+        app: &SsoApp,
+        (request, saml): (&AuthorizationRequest, &SamlLogin),
+        user: &SessionUser,
+    ) -> Result<String, SamlError> {
+        let (certificate, key) = sso
+            .saml_signing_key(app.account.text(SAML_KEY))
+            .cloned()
+            .ok_or(SamlError::NoKey)?;
+        let (account, seed) = (user.account.id, self.service.random_bytes::<16>());
+        let id = sso.derive_id("grant id", &seed);
+        let grant = OauthAppGrant::new(
+            app.id,
+            user.session,
+            request.scopes.to_string(),
+            user.logged_in,
+        );
+        // Nobody gets the secret, so the grant gives no tokens.
+        let operation = create_grant(
+            account,
+            app,
+            id,
+            &sso.derive_secret("refresh token", &seed),
+            grant,
+            None,
+            None,
+        );
+        let principal = Principal::Token {
+            id: user.session,
+            account,
+        };
+        let proposed = self
+            .service
+            .propose_any(caller, principal, None, operation)
+            .await;
+        proposed.map_err(|error| GrantError::of_proposal(error, GrantError::Code))?;
+        let active = self
+            .grant(&id)
+            .await?
+            .map_err(|invalid| GrantError::Code(invalid.into()))?;
+
+        let (app_account, now_ms) = (&*active.app, self.service.clock.now().0);
+        let attributes = Attributes::new(app_account, &active.user, &account);
+        let claimed_until = active.profile.claimed_until(attributes.groups);
+        let relied_until_ms = claimed_until.min(active.valid.admission.until).0;
+        let limit_ms = app_account
+            .texts(ID_TOKEN_LIFETIME)
+            .next()
+            .map(|_| now_ms + app.id_token_lifetime_ms);
+        let (format, name) = if saml.is_transient {
+            (NameFormat::Transient, format!("_{}", self.new_token_id()))
+        } else {
+            (app.saml().format, active.user.sub.clone())
+        };
+        let assertion = Assertion {
+            id: &format!("{}{}", self.new_token_id(), id),
+            issuer: &sso.issuer.url(METADATA_PATH),
+            audience: app.saml_entity().unwrap_or_default(),
+            consumer: &request.target.redirect_uri,
+            request: saml.request_id.as_deref(),
+            name: (format, &name),
+            attributes: &attributes.values,
+            context: authn_context(
+                &saml.contexts,
+                self.authentication_methods(app, &active).contains(&"mfa"),
+            ),
+            session: &format!("_{id}"),
+            authenticated_at_ms: user.logged_in.0,
+            issued_at_ms: now_ms,
+            session_ends_ms: limit_ms
+                .into_iter()
+                .chain([relied_until_ms])
+                .min()
+                .filter(|it| *it < u64::MAX),
+        };
+        let response = assertion.response();
+        let sign = move || response.sign(&certificate, |message| key.signature(message));
+        let signed = self.service.signer.run(caller.source(), sign).await;
+        Ok(signed.map_err(GrantError::from)??)
+    }
+}

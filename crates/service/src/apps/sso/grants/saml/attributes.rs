@@ -1,0 +1,82 @@
+//! The attributes that a SAML app gets.
+
+use std::collections::BTreeMap;
+
+use quorid_directory::{
+    DirectoryObject, ObjectId, SAML_ATTRIBUTE, SAML_REQUESTED_ATTRIBUTE, SAML_SCOPE, fill_template,
+};
+use quorid_oidc::{OauthScopeSet, OidcUserClaims};
+use quorid_saml::{SCOPED_ATTRIBUTES, usual_value};
+use serde_json::{Map, Value};
+
+use crate::apps::sso::mapped_claims::texts;
+
+/// Claims that an app gets only if it names them.
+const UNUSUAL_CLAIMS: [&str; 3] = ["account_id", "email_verified", "updated_at"];
+
+/// The attributes of one assertion.
+pub(super) struct Attributes<'a> {
+    /// Values by name. An attribute has one for each value of its claim, and is left out if there is none.
+    pub(super) values: BTreeMap<String, Vec<String>>,
+    /// Names of the groups among the values.
+    pub(super) groups: &'a [String],
+}
+
+impl<'a> Attributes<'a> {
+    pub(super) fn new(app: &DirectoryObject, user: &'a OidcUserClaims, account: &ObjectId) -> Self {
+        let mut claims = user.claims(&OauthScopeSet::parse("openid profile email groups"));
+        claims.insert("account_id".to_owned(), account.to_string().into());
+        let mut values = BTreeMap::<_, Vec<_>>::new();
+        if app.values(SAML_ATTRIBUTE).is_empty() {
+            let usual = claims
+                .iter()
+                .filter(|(name, _)| !UNUSUAL_CLAIMS.contains(&name.as_str()));
+            values.extend(usual.map(|(name, value)| (name.clone(), texts(value))));
+        }
+        let mut has_groups = app.values(SAML_ATTRIBUTE).is_empty() || user.maps_groups;
+        for (name, template) in templates(app) {
+            has_groups |= template.contains("{groups}");
+            let filled = fill_template(&template, |claim| {
+                claims
+                    .get(claim)
+                    .or(user.sources.get(claim))
+                    .map_or_else(Vec::new, texts)
+            });
+            let values = values.entry(name.to_owned()).or_default();
+            let is_usual = app.values(SAML_ATTRIBUTE).is_empty() && *values == filled;
+            values.extend(filled.into_iter().filter(|_| !is_usual));
+        }
+        values.retain(|_, values| !values.is_empty());
+        Self {
+            values,
+            groups: if has_groups { &user.groups } else { &[] },
+        }
+    }
+}
+
+/// The attributes that an operator has written, and the well-known ones with other names.
+fn templates(app: &DirectoryObject) -> Vec<(&str, String)> {
+    let written = app
+        .texts(SAML_ATTRIBUTE)
+        .filter_map(|pair| pair.split_once('='));
+    let mut templates = Vec::from_iter(written.map(|(name, template)| (name, template.to_owned())));
+    for name in app.texts(SAML_REQUESTED_ATTRIBUTE).chain(SCOPED_ATTRIBUTES) {
+        if templates.iter().all(|(known, _)| *known != name) {
+            templates.extend(usual_value(name, app.text(SAML_SCOPE)).map(|value| (name, value)));
+        }
+    }
+    templates
+}
+
+/// The `NameID` and the attributes that an app would get.
+pub(in crate::apps::sso) fn preview(
+    app: &DirectoryObject,
+    user: &OidcUserClaims,
+    account: &ObjectId,
+) -> Map<String, Value> {
+    let attributes = Attributes::new(app, user, account).values.into_iter();
+    attributes
+        .map(|(name, values)| (name, values.into()))
+        .chain([("NameID".to_owned(), user.sub.as_str().into())])
+        .collect()
+}

@@ -1,0 +1,128 @@
+//! Limits of a *bare password*: the password of a person with a second factor, given without that factor.
+//!
+//! It still logs in, because LDAP clients cannot ask for more. But it uses no role, and creates no other way in.
+//!
+//! The replicated rules cannot check this: the web console asks for the password within a session that had the factor,
+//! and its commands have the same principal.
+
+use std::collections::BTreeSet;
+
+use quorid_directory::{
+    Action, AttributeEdit, AttributeSyntax, Command, ObjectId, ObjectView as _, Operation,
+    PasswordAction, Principal, Role, Schema, WriteAccess, has_second_factor, roles_of,
+};
+use quorid_node::RaftNode;
+use quorid_runtime::access::AccessDenied;
+use quorid_state::ReadView;
+use quorid_storage::Fault;
+
+use crate::{Caller, ServiceError};
+
+/// The roles that the client's login may use.
+pub(crate) fn usable_roles(
+    caller: &Caller,
+    view: &ReadView,
+    principal: &Principal,
+) -> Result<BTreeSet<Role>, Fault> {
+    let roles = principal.account().map(|id| roles_of(view, &id));
+    let mut roles = roles.transpose()?.unwrap_or_default();
+    if !roles.is_empty() && owner(caller, view, principal)?.is_some() {
+        roles.clear();
+    }
+    Ok(roles)
+}
+
+/// Refuses an action if the client has a bare password that is not enough for it.
+pub(crate) fn check_action(
+    caller: &Caller,
+    view: &ReadView,
+    principal: &Principal,
+    action: Action<'_>,
+) -> Result<(), ServiceError> {
+    if owner(caller, view, principal)?.is_some_and(|own| !allows(view.schema(), own, action)) {
+        return Err(AccessDenied::BarePassword.into());
+    }
+    Ok(())
+}
+
+/// Like [`check_action`], for a command. Some commands are proposed without an earlier check of rights.
+#[allow(clippy::wildcard_enum_match_arm, reason = "new operations are refused")]
+pub(crate) fn check_command(
+    caller: &Caller,
+    node: &RaftNode,
+    command: &Command,
+) -> Result<(), ServiceError> {
+    // Opening a view commits the current batch, which would slow down the writes of all other clients.
+    if !matches!(command.principal, Principal::Account { .. }) {
+        return Ok(());
+    }
+    let view = node.read()?;
+    let Some(own) = owner(caller, &view, &command.principal)? else {
+        return Ok(());
+    };
+    let is_allowed = match &command.operation {
+        // These commands carry the second factor.
+        Operation::LogIn(_) | Operation::CountWrongCode { .. } => true,
+        // Every revocation of an existing token has passed `check_action`.
+        Operation::RevokeTokens { .. } => true,
+        Operation::Change {
+            target,
+            edits,
+            verifier,
+            ..
+        } => view.find(target)?.is_ok_and(|target| {
+            let action = Action::Change(&target, edits, verifier.into());
+            allows(view.schema(), own, action)
+        }),
+        _ => false,
+    };
+    if !is_allowed {
+        return Err(AccessDenied::BarePassword.into());
+    }
+    Ok(())
+}
+
+/// The person whose bare password the client has given; `None` for every other login.
+fn owner(
+    caller: &Caller,
+    view: &ReadView,
+    principal: &Principal,
+) -> Result<Option<ObjectId>, Fault> {
+    if let Principal::Account { id, .. } = principal
+        && !caller.checks_second_factor
+    {
+        return Ok(view.object(id)?.filter(has_second_factor).map(|it| it.id));
+    }
+    Ok(None)
+}
+
+fn allows(schema: &Schema, own: ObjectId, action: Action<'_>) -> bool {
+    // Hosts admit people by their SSH keys, and some apps by their login names.
+    let is_harmless = |edit: &AttributeEdit| {
+        schema.by_number(edit.attribute).is_some_and(|row| {
+            row.changed_by == WriteAccess::Owner
+                && !matches!(
+                    row.syntax,
+                    AttributeSyntax::SshKey | AttributeSyntax::LoginName
+                )
+        })
+    };
+    match action {
+        // A new password opens no more than the old one, and `passwd` on a host must be able to set it.
+        Action::Change(target, edits, password) => {
+            target.id == own && password != PasswordAction::Remove && edits.iter().all(is_harmless)
+        }
+        Action::RevokeTokens(target) => target.id == own,
+        Action::ReadHistory(of) => of == Some(own),
+        Action::Create(..)
+        | Action::Delete(_)
+        | Action::Restore(_)
+        | Action::ChangeMembers(_)
+        | Action::CreateToken(..)
+        | Action::ChangeFactors(_)
+        | Action::ExplainAccess
+        | Action::Invite
+        | Action::ReadInvitations
+        | Action::Operate => false,
+    }
+}

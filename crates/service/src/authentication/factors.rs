@@ -1,0 +1,304 @@
+//! Second factors: logins with them, and adding, listing and removing them.
+//!
+//! `quorid_factors` verifies codes and signatures, and the replicated rules accept each of them once. No server stores a
+//! login or an enrolment that is in progress: the browser carries it encrypted, so any server can continue it.
+
+mod confirmation;
+mod enrolment;
+mod first_passkey;
+mod import;
+mod login;
+mod provider;
+mod sealed;
+
+use quorid_directory::{
+    AccountToken, Action, DirectoryObject, DirectorySetting, LOCALE, LoginRequirement, MAIL,
+    ObjectId, ObjectKind, ObjectSelector, ObjectView as _, Operation, Principal, Rejection,
+    RequestId, Role, StateView as _, Time, TokenId, TokenPurpose,
+};
+use quorid_factors::PasskeyError;
+use quorid_runtime::access::AccessDenied;
+use quorid_storage::Fault;
+use tracing::info;
+
+pub(crate) use self::provider::Vouched;
+pub use self::{
+    enrolment::{RecoveryCodeTexts, TotpEnrolment},
+    import::{ForeignCredentials, ImportError, ImportTarget},
+    login::{
+        BrowserStateAtLogin, NewBrowserSession, PasskeyPrompt, PasswordLoginOutcome,
+        SecondFactorAnswer, SecondFactorPrompt,
+    },
+};
+use super::bare_password::usable_roles;
+use crate::{
+    AtRevision, Caller, DirectoryService, LoginFailure, LoginWay, ReadConsistency, ServiceError,
+    SessionUser, SsoApp,
+};
+
+/// Reason why a login with a second factor, or the enrolment of one, failed.
+#[derive(Debug, thiserror::Error)]
+pub enum SecondFactorError {
+    /// The one-time code or recovery code does not fit.
+    #[error(
+        "the code is wrong; enter the one that your app shows now, and check the clock of its device"
+    )]
+    WrongCode,
+    /// No cluster secret decrypts the seed of the authenticator app, because the cluster was restored without it.
+    #[error(
+        "the codes of your app no longer work here; use a recovery code or a passkey, then add the app again"
+    )]
+    SeedLost,
+    /// The encrypted state that the browser sent is damaged or too old, or the account's password has changed since.
+    #[error("this page was open for too long; try again")]
+    Expired,
+    /// The passkey belongs to no account, or to another one than the password.
+    #[error(
+        "this passkey is not known here, or its account cannot log in; it may have been removed"
+    )]
+    UnknownPasskey,
+    /// The response of the passkey is not valid.
+    #[error(transparent)]
+    Passkey(#[from] PasskeyError),
+    /// Single sign-on was never set up, so there is no cluster secret, and no host name for passkeys.
+    #[error("second factors need single sign-on, which an operator sets up with: quorid sso init")]
+    NotSetUp,
+    /// This server has not received the cluster secret yet.
+    #[error(
+        "this server is still waiting for the keys of single sign-on; try again in a moment, and if that does not help, ask an operator to run: quorid sso show"
+    )]
+    SecretMissing,
+    /// The request failed for a reason that does not concern second factors alone.
+    #[error(transparent)]
+    Failed(#[from] ServiceError),
+}
+
+impl From<Fault> for SecondFactorError {
+    fn from(fault: Fault) -> Self {
+        Self::Failed(fault.into())
+    }
+}
+
+/// Second factors and remembered devices of one account.
+#[derive(Debug)]
+pub struct AccountSecondFactors {
+    /// Login name of the account that has these second factors.
+    pub login_name: String,
+    /// Passkeys, the authenticator app and unused recovery codes, the oldest first.
+    pub factors: Vec<AccountToken>,
+    /// Browsers that need no second factor, the oldest first.
+    pub devices: Vec<AccountToken>,
+    /// Whether a group or a role of the account requires a second factor.
+    pub is_required: bool,
+    /// Time until which one-time codes are refused, after too many wrong ones; `None` if they are accepted now.
+    pub codes_locked_until: Option<Time>,
+}
+
+/// Account whose second factors a request has reset.
+#[derive(Debug)]
+pub struct SecondFactorReset {
+    /// Id of the account whose second factors were reset.
+    pub account: ObjectId,
+    /// Login name of the account whose second factors were reset.
+    pub login_name: String,
+    /// First mail address of the account; empty if it has none.
+    pub mail_address: String,
+    /// The account's attribute `locale`; may be empty.
+    pub locale: String,
+    /// Whether the account had a second factor before the reset.
+    pub had_factors: bool,
+}
+
+/// The service's operations for second factors and the logins in a browser.
+#[derive(Clone, Copy)]
+pub struct Factors<'a> {
+    service: &'a DirectoryService,
+}
+
+impl DirectoryService {
+    /// Returns the operations for second factors and the logins in a browser.
+    #[must_use]
+    pub fn factors(&self) -> Factors<'_> {
+        Factors { service: self }
+    }
+}
+
+impl Factors<'_> {
+    /// Finds an account whose ways to log in the client may see: its own, or any if it has a role.
+    pub(crate) async fn readable_account(
+        self,
+        caller: &Caller,
+        named: &ObjectSelector,
+        consistency: ReadConsistency,
+    ) -> Result<DirectoryObject, ServiceError> {
+        self.service.wait_until_fresh(caller, consistency).await?;
+        let reader = match caller.operator {
+            Some(_) => None,
+            None => Some(self.service.authenticate(caller).await?),
+        };
+        let view = self.service.node.read()?;
+        let revision = view.revision()?;
+        let rejected = |rejection| ServiceError::rejected(rejection, revision);
+        let account = view.find(named)?.map_err(rejected)?;
+        if let Some(reader) = reader.filter(|reader| reader.account() != Some(account.id))
+            && usable_roles(caller, &view, &reader)?.is_empty()
+        {
+            let (attribute, role) = (None, Role::Reader);
+            return Err(rejected(Rejection::NotPermitted { attribute, role }));
+        }
+        Ok(account)
+    }
+
+    /// Lists the second factors of an account, for its owner and for clients with a role.
+    pub async fn list(
+        self,
+        caller: &Caller,
+        named: &ObjectSelector,
+        consistency: ReadConsistency,
+    ) -> Result<AtRevision<AccountSecondFactors>, ServiceError> {
+        let account = self.readable_account(caller, named, consistency).await?;
+        let view = self.service.node.read()?;
+        let mut tokens = view.tokens_at(&account.id, None)?;
+        tokens.sort_by_key(|token| token.created.time);
+        let (factors, mut devices): (Vec<_>, Vec<_>) = tokens
+            .into_iter()
+            .partition(|token| token.second_factor().is_some());
+        let remembered_ms = view.setting(DirectorySetting::RememberedDevices)?;
+        devices.retain(|token| self.is_remembered(token, remembered_ms));
+        let mut credentials = factors.iter().filter_map(|it| it.credential.as_ref());
+        let codes_locked_until =
+            credentials.find_map(|it| it.active_lock(self.service.clock.now()));
+        let value = AccountSecondFactors {
+            codes_locked_until,
+            login_name: account.login_name().to_owned(),
+            factors,
+            devices,
+            is_required: LoginRequirement::SecondFactor.applies_to(&view, &account.id)?,
+        };
+        AtRevision::read_from(&view, value)
+    }
+
+    /// Whether a token is a remembered device that still counts. An operator may have shortened the time since the
+    /// token was created.
+    fn is_remembered(self, token: &AccountToken, remembered_ms: u64) -> bool {
+        let now = self.service.clock.now();
+        token.purpose == TokenPurpose::RememberedDevice
+            && !token.is_expired(now)
+            && now < token.created.time.after(remembered_ms)
+    }
+
+    /// Removes one of the second factors of the person who is logged in.
+    pub async fn remove_own(self, caller: &Caller, factor: TokenId) -> Result<(), ServiceError> {
+        let principal = self.service.authenticate(caller).await?;
+        let account = principal.account().ok_or(AccessDenied::LoginNeeded)?;
+        let operation = Operation::RemoveFactors {
+            account: ObjectSelector::AccountId(account),
+            factor: Some(factor),
+        };
+        self.service
+            .propose_any(caller, principal, None, operation)
+            .await?;
+        Ok(())
+    }
+
+    /// Removes all second factors and remembered devices of an account, and ends its sessions.
+    pub async fn reset(
+        self,
+        caller: &Caller,
+        named: ObjectSelector,
+        request: Option<RequestId>,
+    ) -> Result<AtRevision<SecondFactorReset>, ServiceError> {
+        const WHAT: &str = "resetting second factors";
+        self.service.update_rights(caller).await?;
+        let found = self.service.node.read()?.find(&named)?;
+        let principal = match &found {
+            // A client that has logged in may read the directory, so it may learn that the account does not exist.
+            Err(_) if caller.has_login() => self.service.authenticate(caller).await?,
+            found => {
+                let action = match found {
+                    Ok(account) => Action::ChangeFactors(account),
+                    Err(_) => Action::Create(ObjectKind::Service, &[]),
+                };
+                self.service.authorize(caller, action, WHAT).await?
+            }
+        };
+        let by = principal.actor();
+        let operation = Operation::RemoveFactors {
+            account: named,
+            factor: None,
+        };
+        self.service.check_before_proposal(caller, request).await?;
+        let proposed = self.service.propose(caller, principal, request, operation);
+        let AtRevision { value, revision } = proposed.await?;
+        let account = value.object;
+        // A dry run returns the revision of the state that it read, and changes the account at the next one.
+        let had_factors = if caller.dry_run {
+            account.version > revision
+        } else {
+            account.version == revision
+        };
+        let login_name = account.login_name().to_owned();
+        if had_factors && !caller.dry_run {
+            info!(event = "factors_reset", login_name, %by, "{by} reset the second factors of {login_name:?}");
+        }
+        let value = SecondFactorReset {
+            account: account.id,
+            login_name,
+            mail_address: account.text(MAIL).to_owned(),
+            locale: account.text(LOCALE).to_owned(),
+            had_factors,
+        };
+        Ok(AtRevision { value, revision })
+    }
+
+    /// Returns a requirement of the app or the person that the person's login does not meet.
+    pub fn unmet_login_requirement(
+        self,
+        app: &SsoApp,
+        user: &SessionUser,
+    ) -> Result<Option<LoginRequirement>, ServiceError> {
+        let view = self.service.node.read()?;
+        let fresh_ms = view.setting(DirectorySetting::FreshLogin)?;
+        let is_fresh = self.service.clock.now() < user.logged_in.after(fresh_ms)
+            && !user.login.is_remembered()
+            && !user.login.is_silent();
+        let app = view.object(&app.id)?;
+        for (requirement, is_met) in [
+            (LoginRequirement::FreshLogin, is_fresh),
+            (LoginRequirement::SecondFactor, user.login.is_multi_factor()),
+        ] {
+            if let Some(app) = app.as_ref().filter(|_| !is_met)
+                && requirement.applies_at_app(&view, &user.account.id, app)?
+            {
+                return Ok(Some(requirement));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Refuses the correct password of a person who needs a second factor, unless the interface asks for one.
+    pub(crate) fn check_password_is_enough(
+        self,
+        caller: &Caller,
+        principal: &Principal,
+    ) -> Result<(), ServiceError> {
+        let Principal::Account { id, .. } = principal else {
+            return Ok(());
+        };
+        if caller.checks_second_factor
+            || !LoginRequirement::SecondFactor.applies_to(&self.service.node.read()?, id)?
+        {
+            return Ok(());
+        }
+        let (way, failure) = (LoginWay::Password, LoginFailure::SecondFactorNeeded);
+        self.service
+            .logins()
+            .failed(caller, Some(*id), way, failure);
+        let refusal = AccessDenied::SecondFactorNeeded;
+        if let Some(account) = self.service.node.read()?.object(id)? {
+            self.service
+                .login_refused(caller, &account, &refusal.to_string());
+        }
+        Err(refusal.into())
+    }
+}

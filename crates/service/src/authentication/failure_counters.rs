@@ -1,0 +1,546 @@
+//! Counters of wrong passwords in memory, and the login delays that follow from the counters.
+//!
+//! | Counter | Delays |
+//! | --- | --- |
+//! | account, or login name without an account | logins from addresses that are new for the account |
+//! | account and address, after a successful login | logins from this address |
+//! | address | its logins to accounts that it is new for |
+//!
+//! So attackers cannot lock users out at the addresses from which they usually log in. Repeating the last wrong
+//! password does not count as another failure, because a program with an old password may send it for days.
+
+use std::{
+    collections::HashMap,
+    hash::{BuildHasher as _, Hash, RandomState},
+    time::Duration,
+};
+
+use quorid_directory::{
+    AttributeSyntax, ClearTextPassword, DirectoryObject, DirectorySetting, ObjectSelector,
+    PresentedToken, Revision, TokenId,
+};
+use quorid_passwords::PasswordHashPriority;
+use quorid_runtime::source::SourceAddress;
+use quorid_storage::Fault;
+use sha2::{Digest as _, Sha256};
+use tokio::time::Instant;
+
+/// Number of wrong passwords for an account that cause no login delay, to allow for typing errors.
+const FREE_FOR_ACCOUNT: u32 = 2;
+/// Number of wrong passwords from a client address that cause no login delay. Several people may share the address.
+const FREE_FROM_ADDRESS: u32 = 20;
+/// Login delay after the first wrong password beyond the number that causes no delay. Each further wrong password
+/// doubles the delay.
+const DELAY_FIRST: Duration = Duration::from_secs(1);
+const DELAY_MAX: Duration = Duration::from_secs(60);
+/// Maximum number of counters for wrong passwords, and maximum number of remembered pairs of account and address.
+const REMEMBERED_MAX: usize = 65_536;
+
+/// Limits for wrong passwords, from the replicated settings of the directory.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct WrongPasswordLimits {
+    /// Number of wrong passwords after which an account is locked. 0 disables locking.
+    pub(crate) failures_max: u32,
+    /// Time for which an account is locked after too many wrong passwords. Wrong passwords are forgotten after the same
+    /// time.
+    pub(crate) lock: Duration,
+}
+
+impl WrongPasswordLimits {
+    pub(crate) fn of(
+        setting: impl Fn(DirectorySetting) -> Result<u64, Fault>,
+    ) -> Result<Self, Fault> {
+        Ok(Self {
+            failures_max: u32::try_from(setting(DirectorySetting::LockoutFailures)?)
+                .unwrap_or(u32::MAX),
+            lock: Duration::from_millis(setting(DirectorySetting::Lockout)?),
+        })
+    }
+}
+
+/// Target of a login: an account, or a login name without an account. Wrong passwords for both are counted in the same
+/// way, so the delays do not reveal whether the account exists.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub(crate) struct LoginTarget([u8; 16]);
+
+impl LoginTarget {
+    pub(crate) fn of_account(account: &DirectoryObject) -> Self {
+        Self(*account.id.as_bytes())
+    }
+
+    /// Returns the key under which wrong passwords are counted: that of the account `found`, or, if
+    /// there is no such account, one derived from the requested name or id.
+    pub(crate) fn of(selector: &ObjectSelector, found: Option<&DirectoryObject>) -> Self {
+        if let Some(account) = found {
+            return Self::of_account(account);
+        }
+        // The spellings of an account's name share a count, so those of an unknown name must too.
+        let hash = Sha256::digest(AttributeSyntax::LoginName.fold(&selector.to_string()));
+        Self(std::array::from_fn(|byte| hash[byte]))
+    }
+
+    /// Returns the key under which failed logins with an access token are counted. It differs from
+    /// the keys of all accounts.
+    pub(crate) fn of_token(id: TokenId) -> Self {
+        let hash = Sha256::new_with_prefix(b"quorid token").chain_update(id.as_bytes());
+        let hash = hash.finalize();
+        Self(std::array::from_fn(|byte| hash[byte]))
+    }
+
+    /// Encodes the key under which wrong passwords are counted, for messages between servers. For
+    /// an account, the bytes are the account id.
+    pub(crate) fn bytes(self) -> [u8; 16] {
+        self.0
+    }
+
+    /// Decodes the key under which wrong passwords are counted, from the result of
+    /// [`bytes`](Self::bytes).
+    pub(crate) fn from_bytes(bytes: [u8; 16]) -> Self {
+        Self(bytes)
+    }
+}
+
+/// Digest of a wrong password, by which the server recognizes the same password in the next attempt. The digest depends
+/// on the account, so it does not reveal that another account has the same password.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub(crate) struct WrongPasswordDigest(pub(crate) u64);
+
+impl WrongPasswordDigest {
+    pub(crate) fn of(target: LoginTarget, password: &ClearTextPassword) -> Self {
+        let digest = Sha256::new_with_prefix(b"quorid wrong password")
+            .chain_update(target.0)
+            .chain_update(password.as_typed())
+            .finalize();
+        let mark = u64::from_be_bytes(std::array::from_fn(|byte| digest[byte]));
+        // In messages between servers, a digest of zero means that there is no digest.
+        Self(mark.max(1))
+    }
+
+    /// Creates the digest of an invalid access token.
+    pub(crate) fn of_token(token: &PresentedToken) -> Self {
+        let digest = token.digest.as_bytes();
+        Self(u64::from_be_bytes(std::array::from_fn(|byte| digest[byte])).max(1))
+    }
+}
+
+/// Account or login name of a login attempt, and the address of the client.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct AttemptOrigin {
+    pub(crate) target: LoginTarget,
+    pub(crate) source: Option<SourceAddress>,
+    /// Whether many people share the client address. Then the address has no counter for wrong passwords.
+    pub(crate) shared: bool,
+}
+
+/// Key of a counter for wrong passwords.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub(crate) enum CounterKey {
+    Target(LoginTarget),
+    Familiar(LoginTarget, SourceAddress),
+    Source(SourceAddress),
+}
+
+impl CounterKey {
+    fn free(self) -> u32 {
+        match self {
+            Self::Target(_) | Self::Familiar(..) => FREE_FOR_ACCOUNT,
+            Self::Source(_) => FREE_FROM_ADDRESS,
+        }
+    }
+}
+
+#[derive(Debug, Clone, Copy)]
+struct WrongPasswordCounterEntry {
+    failures: u32,
+    last: Instant,
+    /// Keyed hash of the last wrong password.
+    password: u64,
+    /// Revision at which the account was locked. If the account has a later version that is not locked, somebody has
+    /// unlocked it.
+    locked: Option<Revision>,
+}
+
+/// Result of counting a wrong password: the number of wrong passwords so far, and whether the limit was reached.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct UpdatedWrongPasswordCount {
+    /// Number of wrong passwords in the account's counter.
+    pub(crate) failures: u32,
+    /// Whether this wrong password reached the limit, so that the account must be locked.
+    pub(crate) reached_limit: bool,
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct WrongPasswordCounterTable {
+    counts: HashMap<CounterKey, WrongPasswordCounterEntry>,
+    /// Time of the last successful login for each pair of account and client address.
+    familiar: HashMap<(LoginTarget, SourceAddress), Instant>,
+    /// Random key for hashing the digests of wrong passwords in memory.
+    key: RandomState,
+}
+
+impl WrongPasswordCounterTable {
+    /// Returns the key of the counter that counts wrong passwords of this login attempt.
+    pub(crate) fn counter_key(&self, origin: AttemptOrigin) -> CounterKey {
+        let source = origin.source;
+        let familiar = source.filter(|it| self.familiar.contains_key(&(origin.target, *it)));
+        match familiar {
+            Some(source) => CounterKey::Familiar(origin.target, source),
+            None => CounterKey::Target(origin.target),
+        }
+    }
+
+    /// Returns the priority with which the password of a login attempt may be checked now, or the time to wait first.
+    pub(crate) fn check_delay(
+        &self,
+        origin: AttemptOrigin,
+        limits: WrongPasswordLimits,
+        now: Instant,
+    ) -> Result<PasswordHashPriority, Duration> {
+        let own = self.counter_key(origin);
+        let all = [Some(own), by_source(origin, own)];
+        let counts = all.into_iter().flatten();
+        let counts = counts.filter_map(|by| Some((by, self.count(by, limits, now)?)));
+        let mut failures = 0_u32;
+        let mut until = now;
+        for (by, count) in counts {
+            failures = failures.saturating_add(count.failures);
+            until = until.max(count.last + delay_after(by, count.failures, limits));
+        }
+        if until > now {
+            return Err(until - now);
+        }
+        Ok(match own {
+            CounterKey::Familiar(..) if failures == 0 => PasswordHashPriority::Known,
+            CounterKey::Familiar(..) | CounterKey::Target(_) | CounterKey::Source(_) => {
+                PasswordHashPriority::Unknown {
+                    from: origin.source.filter(|_| !origin.shared),
+                    failures,
+                }
+            }
+        })
+    }
+
+    /// Whether recent wrong passwords were counted for the account.
+    pub(crate) fn has_failures(
+        &self,
+        origin: AttemptOrigin,
+        limits: WrongPasswordLimits,
+        now: Instant,
+    ) -> bool {
+        self.count(self.counter_key(origin), limits, now).is_some()
+    }
+
+    /// Records the revision at which the account was locked on all servers.
+    pub(crate) fn record_lock(&mut self, origin: AttemptOrigin, at: Revision) {
+        let own = self.counter_key(origin);
+        if let Some(count) = self.counts.get_mut(&own) {
+            count.locked = Some(at);
+        }
+    }
+
+    /// Resets an account's counter of wrong passwords if somebody has unlocked the account.
+    /// `version` is a version of the account in which it is not locked.
+    pub(crate) fn reset_if_unlocked(&mut self, origin: AttemptOrigin, version: Revision) {
+        let own = self.counter_key(origin);
+        let locked = self.counts.get(&own).and_then(|count| count.locked);
+        if locked.is_some_and(|at| at < version) {
+            self.counts.remove(&own);
+        }
+    }
+
+    /// Records that a client logged in with the correct password.
+    pub(crate) fn record_success(&mut self, origin: AttemptOrigin, now: Instant) {
+        // Only the counter for this pair of account and client address is reset. If a login also reset the account's
+        // counter for all other addresses, attackers would get new attempts each time.
+        if let own @ CounterKey::Familiar(..) = self.counter_key(origin) {
+            self.counts.remove(&own);
+        }
+        self.record_known_address(origin, now);
+    }
+
+    /// Records that a client has logged in to the account from this address.
+    pub(crate) fn record_known_address(&mut self, origin: AttemptOrigin, now: Instant) {
+        if let Some(source) = origin.source {
+            make_room(&mut self.familiar, |last| *last);
+            self.familiar.insert((origin.target, source), now);
+        }
+    }
+
+    /// Counts a wrong password, unless it is the same as the last wrong one.
+    pub(crate) fn record_failure(
+        &mut self,
+        origin: AttemptOrigin,
+        password: WrongPasswordDigest,
+        limits: WrongPasswordLimits,
+        now: Instant,
+    ) -> UpdatedWrongPasswordCount {
+        let own = self.counter_key(origin);
+        let password = self.key.hash_one(password);
+        if let Some(count) = self.count(own, limits, now)
+            && count.password == password
+        {
+            return UpdatedWrongPasswordCount {
+                failures: count.failures,
+                reached_limit: false,
+            };
+        }
+        if let Some(source) = by_source(origin, own) {
+            self.add(source, password, limits, now);
+        }
+        let failures = self.add(own, password, limits, now);
+        UpdatedWrongPasswordCount {
+            failures,
+            reached_limit: failures == limits.failures_max,
+        }
+    }
+
+    fn add(
+        &mut self,
+        by: CounterKey,
+        password: u64,
+        limits: WrongPasswordLimits,
+        now: Instant,
+    ) -> u32 {
+        let before = self.count(by, limits, now).map_or(0, |it| it.failures);
+        make_room(&mut self.counts, |count| {
+            if now < count.last + limits.lock {
+                count.failures
+            } else {
+                0
+            }
+        });
+        let count = WrongPasswordCounterEntry {
+            failures: before.saturating_add(1),
+            last: now,
+            password,
+            locked: None,
+        };
+        self.counts.insert(by, count);
+        count.failures
+    }
+
+    fn count(
+        &self,
+        by: CounterKey,
+        limits: WrongPasswordLimits,
+        now: Instant,
+    ) -> Option<&WrongPasswordCounterEntry> {
+        let count = self.counts.get(&by)?;
+        (now < count.last + limits.lock).then_some(count)
+    }
+}
+
+/// Returns the key of the counter for the client address. `None` if the account has logged in from this address before,
+/// so that other people at the address cannot delay the account's owner. Also `None` for addresses that many people
+/// share.
+fn by_source(origin: AttemptOrigin, own: CounterKey) -> Option<CounterKey> {
+    match own {
+        CounterKey::Target(_) if !origin.shared => origin.source.map(CounterKey::Source),
+        CounterKey::Target(_) | CounterKey::Familiar(..) | CounterKey::Source(_) => None,
+    }
+}
+
+/// Returns the login delay after this number of wrong passwords.
+fn delay_after(by: CounterKey, failures: u32, limits: WrongPasswordLimits) -> Duration {
+    let counts_for_account = !matches!(by, CounterKey::Source(_));
+    if counts_for_account && limits.failures_max > 0 && failures >= limits.failures_max {
+        return limits.lock;
+    }
+    match failures.checked_sub(by.free() + 1) {
+        None => Duration::ZERO,
+        Some(doubled) => {
+            let times = 2_u32.saturating_pow(doubled);
+            DELAY_FIRST
+                .saturating_mul(times)
+                .min(DELAY_MAX)
+                .min(limits.lock)
+        }
+    }
+}
+
+/// Makes room in a full map by removing at least half of its entries, those with the lowest result of `worth`.
+fn make_room<K: Hash + Eq, V, W: Ord>(map: &mut HashMap<K, V>, worth: impl Fn(&V) -> W) {
+    if map.len() < REMEMBERED_MAX {
+        return;
+    }
+    let mut all: Vec<W> = map.values().map(&worth).collect();
+    let (_, median, _) = all.select_nth_unstable(REMEMBERED_MAX / 2);
+    map.retain(|_, value| worth(value) > *median);
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const LIMITS: WrongPasswordLimits = WrongPasswordLimits {
+        failures_max: 6,
+        lock: Duration::from_secs(900),
+    };
+
+    fn origin(account: u16, address: &str) -> AttemptOrigin {
+        let mut id = [0; 16];
+        id[..2].copy_from_slice(&account.to_be_bytes());
+        AttemptOrigin {
+            target: LoginTarget(id),
+            source: SourceAddress::parse(&format!("{address}:50000")),
+            shared: false,
+        }
+    }
+
+    fn mark(origin: AttemptOrigin, typed: &str) -> WrongPasswordDigest {
+        WrongPasswordDigest::of(
+            origin.target,
+            &ClearTextPassword::parse(typed).expect("valid"),
+        )
+    }
+
+    /// Simulates password guesses as often as the delays allow. Returns the delay before each guess, in seconds.
+    fn guess(
+        guesses: &mut WrongPasswordCounterTable,
+        origin: AttemptOrigin,
+        times: u32,
+        now: &mut Instant,
+    ) -> Vec<u64> {
+        let mut waits = Vec::new();
+        for _ in 0..times {
+            let wait = guesses
+                .check_delay(origin, LIMITS, *now)
+                .err()
+                .unwrap_or_default();
+            waits.push(wait.as_secs());
+            *now += wait;
+            assert!(
+                guesses.check_delay(origin, LIMITS, *now).is_ok(),
+                "its time has come"
+            );
+            let typed = mark(origin, &format!("guess at {now:?} {}", waits.len()));
+            guesses.record_failure(origin, typed, LIMITS, *now);
+        }
+        waits
+    }
+
+    #[test]
+    fn each_wrong_password_doubles_the_delay_until_the_account_is_locked() {
+        let (mut guesses, mut now) = (WrongPasswordCounterTable::default(), Instant::now());
+        let waits = guess(&mut guesses, origin(1, "10.0.0.1"), 7, &mut now);
+        assert_eq!(waits, [0, 0, 0, 1, 2, 4, 900]);
+        let elsewhere = origin(1, "10.0.0.2");
+        assert_eq!(
+            guess(&mut guesses, elsewhere, 1, &mut now),
+            [0],
+            "all are forgotten by now"
+        );
+    }
+
+    #[test]
+    fn unlocking_an_account_resets_its_counter() {
+        let (mut guesses, mut now) = (WrongPasswordCounterTable::default(), Instant::now());
+        let ana = origin(1, "10.0.0.1");
+        guess(&mut guesses, ana, 6, &mut now);
+        guesses.reset_if_unlocked(ana, Revision(6));
+        assert!(
+            guesses.check_delay(ana, LIMITS, now).is_err(),
+            "it was not locked yet"
+        );
+        guesses.record_lock(ana, Revision(7));
+        guesses.reset_if_unlocked(ana, Revision(6));
+        assert!(
+            guesses.check_delay(ana, LIMITS, now).is_err(),
+            "who asks has read it before it was locked"
+        );
+        guesses.reset_if_unlocked(ana, Revision(8));
+        assert!(guesses.check_delay(ana, LIMITS, now).is_ok());
+    }
+
+    #[test]
+    fn repeating_a_wrong_password_is_not_another_guess() {
+        let (mut guesses, now) = (WrongPasswordCounterTable::default(), Instant::now());
+        let ana = origin(1, "10.0.0.1");
+        for _ in 0..100 {
+            let missed = guesses.record_failure(ana, mark(ana, "the old one"), LIMITS, now);
+            assert_eq!((missed.failures, missed.reached_limit), (1, false));
+        }
+        assert!(guesses.check_delay(ana, LIMITS, now).is_ok());
+    }
+
+    #[test]
+    fn a_known_address_is_not_locked_out_by_others() {
+        let (mut guesses, mut now) = (WrongPasswordCounterTable::default(), Instant::now());
+        let (home, elsewhere) = (origin(1, "10.0.0.1"), origin(1, "10.0.0.2"));
+        guesses.record_success(home, now);
+        guess(&mut guesses, elsewhere, 6, &mut now);
+        assert_eq!(
+            guesses.check_delay(elsewhere, LIMITS, now),
+            Err(LIMITS.lock)
+        );
+        assert_eq!(
+            guesses.check_delay(home, LIMITS, now),
+            Ok(PasswordHashPriority::Known)
+        );
+
+        // Password guesses are also limited at an address from which the account has logged in before.
+        guess(&mut guesses, home, 6, &mut now);
+        assert!(guesses.check_delay(home, LIMITS, now).is_err());
+    }
+
+    #[test]
+    fn a_login_gives_attackers_no_new_guesses() {
+        let (mut guesses, mut now) = (WrongPasswordCounterTable::default(), Instant::now());
+        let stranger = origin(1, "10.0.0.9");
+        guess(&mut guesses, stranger, 6, &mut now);
+        guesses.record_success(origin(1, "10.0.0.1"), now);
+        assert_eq!(guesses.check_delay(stranger, LIMITS, now), Err(LIMITS.lock));
+    }
+
+    #[test]
+    fn an_address_that_guesses_at_many_accounts_must_wait_unless_it_is_shared() {
+        let (mut guesses, now) = (WrongPasswordCounterTable::default(), Instant::now());
+        guesses.record_success(origin(0, "10.0.0.1"), now);
+        for (shared, address) in [(false, "10.0.0.1"), (true, "10.0.0.2")] {
+            let at = |account| AttemptOrigin {
+                shared,
+                ..origin(account, address)
+            };
+            for account in 1..=21 {
+                assert!(
+                    guesses.check_delay(at(account), LIMITS, now).is_ok(),
+                    "{account}"
+                );
+                guesses.record_failure(at(account), mark(at(account), "123456"), LIMITS, now);
+            }
+            assert_eq!(guesses.check_delay(at(22), LIMITS, now).is_err(), !shared);
+        }
+        // Logins are not delayed at an address from which the account has logged in before.
+        assert_eq!(
+            guesses.check_delay(origin(0, "10.0.0.1"), LIMITS, now),
+            Ok(PasswordHashPriority::Known)
+        );
+    }
+
+    #[test]
+    fn the_memory_is_bounded_and_keeps_the_accounts_that_are_guessed_at() {
+        let (mut guesses, mut now) = (WrongPasswordCounterTable::default(), Instant::now());
+        let victim = origin(1, "10.0.0.1");
+        guess(&mut guesses, victim, 6, &mut now);
+        let names = u32::try_from(REMEMBERED_MAX).expect("small") + 10;
+        for name in 0..names {
+            let source = SourceAddress::parse(&format!(
+                "[2001:db8:{:x}:{:x}::]:1",
+                name >> 16,
+                name & 0xffff
+            ));
+            let mut target = [7; 16];
+            target[..4].copy_from_slice(&name.to_be_bytes());
+            let other = AttemptOrigin {
+                target: LoginTarget(target),
+                source,
+                shared: false,
+            };
+            guesses.record_failure(other, mark(other, "123456"), LIMITS, now);
+            guesses.record_success(other, now);
+        }
+        assert!(guesses.counts.len() <= REMEMBERED_MAX + 1);
+        assert!(guesses.familiar.len() <= REMEMBERED_MAX);
+        assert!(guesses.check_delay(victim, LIMITS, now).is_err());
+    }
+}

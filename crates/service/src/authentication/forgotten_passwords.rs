@@ -1,0 +1,154 @@
+//! Forgotten passwords: anybody can request a link by mail with which the owner of an account sets
+//! a new password.
+//!
+//! The client that requests a password link is not authenticated, so the response reveals nothing.
+//! The link is sent only to the mail address that the account has in the directory.
+
+use std::{collections::HashMap, time::Duration};
+
+use parking_lot::Mutex;
+use quorid_directory::{
+    DirectoryObject, LOCALE, MAIL, ObjectSelector, ObjectView as _, Principal, Time,
+};
+use quorid_runtime::source::SourceAddress;
+use tokio::time::Instant;
+use tracing::info;
+use zeroize::Zeroizing;
+
+use super::login_names::find_by_name_or_mail;
+use crate::{Caller, DirectoryService, ServiceError, TokenCreationRequest};
+
+/// Validity of a password link that was sent by mail, in ms.
+const LIFETIME_MS: u64 = 60 * 60 * 1_000;
+/// Maximum number of password links that one client address may request within a day.
+const FROM_SOURCE_MAX: usize = 20;
+const DAY: Duration = Duration::from_secs(24 * 60 * 60);
+/// Maximum number of client addresses whose requests for password links are remembered. When a
+/// further address sends a request, the address with the oldest last request is removed.
+const SOURCES_MAX: usize = 16_384;
+
+/// Password link that the server has to send by mail.
+#[derive(Debug)]
+pub struct PasswordResetLinkMail {
+    /// Mail address to which the password link has to be sent.
+    pub address: String,
+    /// Login name of the account whose password the link can set.
+    pub login_name: String,
+    /// The account's attribute `locale`; may be empty.
+    pub locale: String,
+    /// Secret token in the password link.
+    pub code: Zeroizing<String>,
+    /// Time at which the password link expires.
+    pub expires: Time,
+}
+
+/// Times of recent requests for password links, by client address.
+#[derive(Debug, Default)]
+pub(crate) struct PasswordResetRateLimiter(Mutex<HashMap<SourceAddress, Vec<Instant>>>);
+
+impl PasswordResetRateLimiter {
+    /// Whether this client address may request another password link. Records the request if so.
+    fn try_admit(&self, source: SourceAddress, now: Instant) -> bool {
+        let mut all = self.0.lock();
+        let is_recent = |asked: &Instant| now < *asked + DAY;
+        if all.len() >= SOURCES_MAX && !all.contains_key(&source) {
+            let oldest = all.iter().min_by_key(|(_, times)| times.last());
+            if let Some(oldest) = oldest.map(|(source, _)| *source) {
+                all.remove(&oldest);
+            }
+        }
+        let times = all.entry(source).or_default();
+        times.retain(is_recent);
+        let may = times.len() < FROM_SOURCE_MAX;
+        if may {
+            times.push(now);
+        }
+        may
+    }
+}
+
+impl DirectoryService {
+    /// Creates a password link for the account with this login name or mail address. Returns none
+    /// if the account does not exist, has no mail address, is disabled, expired or not valid yet,
+    /// if too many links were requested, or if the command fails.
+    pub async fn create_reset_mail(
+        &self,
+        caller: &Caller,
+        named: &str,
+    ) -> Result<Option<PasswordResetLinkMail>, ServiceError> {
+        let source = caller.source();
+        // For client addresses that many people share, only the limit of password links for each
+        // account applies.
+        let source = source.filter(|source| !self.passwords.shares(*source));
+        if source.is_some_and(|source| !self.asked_for_mail.try_admit(source, Instant::now())) {
+            info!(event = "link_not_mailed", address = %caller.address, "no password link sent: too many requests from {}", caller.address);
+            return Ok(None);
+        }
+        self.read_barrier(caller).await?;
+        let view = self.node.read()?;
+        let gets_mail =
+            |account: &DirectoryObject| self.may_log_in(account) && !account.text(MAIL).is_empty();
+        let found = find_by_name_or_mail(&view, named)?.filter(gets_mail);
+        drop(view);
+        let (id, secret) = self.new_token();
+        let Some(account) = found else {
+            // A request for a password link writes a Raft log entry even if the account does not
+            // exist. Otherwise the length of the log, which anybody can read, would reveal which
+            // accounts exist.
+            self.propose_use(caller, id);
+            return Ok(None);
+        };
+        let now = self.clock.now();
+        let address = account.text(MAIL).to_owned();
+        let link = TokenCreationRequest::password_link(
+            ObjectSelector::AccountId(account.id),
+            Some(LIFETIME_MS),
+            None,
+            None,
+        );
+        let operation = link.operation(id, &secret);
+        // The state machine enforces the limit of password links for each account, because requests
+        // may reach several servers at the same time.
+        let proposed = self.propose_any(caller, Principal::Unauthenticated, None, operation);
+        if let Err(why) = proposed.await {
+            info!(event = "link_not_mailed", account = %account.id, %why, "no password link sent to account {}: {why}", account.id);
+            return Ok(None);
+        }
+        // An address that was replaced just before the link was stored has not ended it.
+        let current = self.node.read()?.object(&account.id)?;
+        if current.is_none_or(|it| it.text(MAIL) != address) {
+            return Ok(None);
+        }
+        Ok(Some(PasswordResetLinkMail {
+            address,
+            login_name: account.login_name().to_owned(),
+            locale: account.text(LOCALE).to_owned(),
+            code: secret.text(id),
+            expires: now.after(LIFETIME_MS),
+        }))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn requests_for_links_are_limited_by_address_in_bounded_memory() {
+        let asked = PasswordResetRateLimiter::default();
+        let now = Instant::now();
+        let source = |number: u32| SourceAddress::of(std::net::Ipv4Addr::from_bits(number).into());
+        let first = (0..2 * FROM_SOURCE_MAX).filter(|_| asked.try_admit(source(1), now));
+        assert_eq!(first.count(), FROM_SOURCE_MAX);
+        assert!(asked.try_admit(source(2), now));
+        assert!(asked.try_admit(source(1), now + DAY));
+        // When the limit of remembered client addresses is reached, a new address is accepted and
+        // the oldest one is removed.
+        let many = 10..10 + u32::try_from(SOURCES_MAX).expect("few");
+        for number in many {
+            assert!(asked.try_admit(source(number), now + DAY), "{number}");
+        }
+        let remembered = asked.0.lock().len();
+        assert_eq!(remembered, SOURCES_MAX);
+    }
+}

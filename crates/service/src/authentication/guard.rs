@@ -1,0 +1,402 @@
+//! Protection against password guessing.
+//!
+//! Attackers are refused before the server does expensive work: a refusal costs one look-up in a
+//! table in memory. Existing accounts, unknown login names and accounts that cannot log in get the
+//! same responses after the same time. The login delays are defined in
+//! [`failure_counters`](super::failure_counters).
+//!
+//! Each server counts the wrong passwords that it has checked. A follower also reports each wrong
+//! password to the Raft leader, and asks the leader before it checks the next one. So attackers get
+//! no more attempts by using all servers.
+//!
+//! **Invariant:** every password passes this module before it is compared with a hash. Only here wrong passwords are
+//! counted, and names without an account are counted like accounts. See docs/decisions/passwords.md.
+
+use std::{
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering},
+    },
+    time::Duration,
+};
+
+use parking_lot::Mutex;
+use quorid_directory::{
+    ClearTextPassword, DirectoryObject, ObjectSelector, PresentedToken, Revision, StoredHash,
+};
+use quorid_node::{AttemptOutcome, PasswordAttemptAtFollower, RaftNode, ThrottleDecision};
+use quorid_passwords::{HashPool, PasswordHashPriority};
+use quorid_runtime::source::SourceAddress;
+use tokio::time::Instant;
+use tracing::info;
+
+use super::{
+    failure_counters::{
+        AttemptOrigin, CounterKey, LoginTarget, WrongPasswordCounterTable, WrongPasswordDigest,
+        WrongPasswordLimits,
+    },
+    keyed_lock::KeyedLock,
+};
+use crate::{Caller, ServiceError};
+
+/// Attempt of a client to log in to an account.
+pub(crate) struct LoginAttempt<'a> {
+    pub(crate) caller: &'a Caller,
+    pub(crate) named: &'a ObjectSelector,
+    /// Account to which the client tries to log in. None if the account does not exist.
+    pub(crate) account: Option<&'a DirectoryObject>,
+    /// Passwords that the client sent for the login. One of them must match.
+    pub(crate) passwords: &'a [&'a ClearTextPassword],
+    /// Stored password hash of the account. None if the account does not exist, has no password, or
+    /// is disabled, expired or not valid yet.
+    pub(crate) verifier: Option<StoredHash>,
+    /// Whether the same password was already correct on this connection. Then the login attempt
+    /// cannot be a guess.
+    pub(crate) proven: bool,
+}
+
+/// Result of checking a password at a login.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum PasswordCheckResult {
+    Right,
+    Wrong {
+        /// Whether this wrong password reached the limit, so that the account must be locked.
+        last: bool,
+    },
+}
+
+impl LoginAttempt<'_> {
+    pub(crate) fn target(&self) -> LoginTarget {
+        LoginTarget::of(self.named, self.account)
+    }
+
+    /// Login name that the client claims, for the server's log.
+    fn login_name(&self) -> String {
+        match (self.account, self.named) {
+            (Some(account), _) => account.login_name().to_owned(),
+            (None, ObjectSelector::LoginName(name)) => name.to_string(),
+            (None, ObjectSelector::AccountId(id) | ObjectSelector::GroupId(id)) => id.to_string(),
+            (None, ObjectSelector::GroupName(name)) => name.to_string(),
+        }
+    }
+}
+
+/// Numbers of failed logins since the server started.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct FailedLoginCounts {
+    /// Number of logins that failed because of a wrong password or an invalid access token, or
+    /// because the account does not exist, is locked, disabled, expired or not valid yet.
+    pub wrong: u64,
+    /// Number of logins whose password was not checked, because there were too many wrong passwords
+    /// before.
+    pub held_up: u64,
+}
+
+pub(crate) struct PasswordGuessThrottle {
+    passwords: Arc<HashPool>,
+    guesses: Mutex<WrongPasswordCounterTable>,
+    /// Lock that allows one password check at a time for each failure counter. Without it,
+    /// simultaneous guesses could exceed the limit before they are counted.
+    lines: KeyedLock<CounterKey>,
+    wrong: AtomicU64,
+    held_up: AtomicU64,
+}
+
+impl PasswordGuessThrottle {
+    pub(crate) fn new(passwords: Arc<HashPool>) -> Self {
+        Self {
+            passwords,
+            guesses: Mutex::default(),
+            lines: KeyedLock::default(),
+            wrong: AtomicU64::new(0),
+            held_up: AtomicU64::new(0),
+        }
+    }
+
+    /// Checks a password, unless the client must wait after earlier wrong passwords. `locked` tells
+    /// whether the account is locked. `elsewhere` is set on a follower, because the Raft leader
+    /// also counts wrong passwords.
+    pub(crate) async fn check(
+        &self,
+        attempt: LoginAttempt<'_>,
+        locked: bool,
+        limits: WrongPasswordLimits,
+        elsewhere: Option<&RaftNode>,
+    ) -> Result<PasswordCheckResult, ServiceError> {
+        let origin = self.origin(attempt.caller, attempt.target());
+        let by = self.guesses.lock().counter_key(origin);
+        if let Some(account) = attempt.account.filter(|_| !locked) {
+            self.guesses
+                .lock()
+                .reset_if_unlocked(origin, account.version);
+        }
+        // A login to a locked account from a new address is refused even if this server has not
+        // counted the wrong passwords. The stored hash is withheld, so the response and its
+        // duration are the same as for a wrong password.
+        let kept_out = locked && !attempt.proven && matches!(by, CounterKey::Target(_));
+        let verifier = attempt.verifier.clone().filter(|_| !kept_out);
+        let line = self.lines.entry(by);
+        let _turn = line.acquire().await;
+        let asker = if attempt.proven {
+            PasswordHashPriority::Known
+        } else {
+            self.ask(origin, limits)?
+        };
+        // Other servers may have counted more wrong passwords, so the Raft leader decides whether
+        // the client must wait.
+        let counts_too = elsewhere.filter(|_| {
+            let guesses = self.guesses.lock();
+            !attempt.proven && guesses.has_failures(origin, limits, Instant::now())
+        });
+        if let Some(node) = counts_too {
+            let guess = self.attempt_report(attempt.caller, origin, AttemptOutcome::NotYet);
+            let counted = node.count_guess(guess).await;
+            if let Some(ThrottleDecision { wait, .. }) = counted.filter(|it| !it.wait.is_zero()) {
+                return Err(self.refuse(wait));
+            }
+        }
+        let target = origin.target.bytes();
+        let scope = attempt.caller.scope(&target);
+        for password in attempt.passwords {
+            let verifier = verifier.clone();
+            let fits = self
+                .passwords
+                .verify((*password).clone(), verifier, asker, scope);
+            if fits.await? {
+                self.guesses.lock().record_success(origin, Instant::now());
+                if let Some(node) = counts_too {
+                    let guess = self.attempt_report(attempt.caller, origin, AttemptOutcome::Right);
+                    node.count_guess(guess).await;
+                }
+                return Ok(PasswordCheckResult::Right);
+            }
+        }
+        let Some(password) = attempt.passwords.first() else {
+            return Ok(PasswordCheckResult::Wrong { last: false });
+        };
+        let mark = WrongPasswordDigest::of(origin.target, password);
+        let (caller, login_name) = (attempt.caller, attempt.login_name());
+        let missed =
+            self.count_failed_login(caller, &login_name, (origin, mark), limits, elsewhere);
+        let last = missed.await;
+        Ok(PasswordCheckResult::Wrong { last })
+    }
+
+    /// Counts an invalid access token for the client's address, unless that address must already
+    /// wait. Valid tokens never pass this check: nobody can guess them, and attackers must not be
+    /// able to delay them.
+    pub(crate) async fn refuse_token(
+        &self,
+        caller: &Caller,
+        token: &PresentedToken,
+        limits: WrongPasswordLimits,
+        elsewhere: Option<&RaftNode>,
+    ) -> Result<(), ServiceError> {
+        let origin = self.origin(caller, LoginTarget::of_token(token.id));
+        self.ask(origin, limits)?;
+        let named = format!("token {}", token.id);
+        let what = (origin, WrongPasswordDigest::of_token(token));
+        self.count_failed_login(caller, &named, what, limits, elsewhere)
+            .await;
+        Ok(())
+    }
+
+    /// Counts a wrong password or access token at this server and at the Raft leader. Returns true
+    /// if the failure reached the limit.
+    async fn count_failed_login(
+        &self,
+        caller: &Caller,
+        login_name: &str,
+        (origin, mark): (AttemptOrigin, WrongPasswordDigest),
+        limits: WrongPasswordLimits,
+        elsewhere: Option<&RaftNode>,
+    ) -> bool {
+        let missed = self
+            .guesses
+            .lock()
+            .record_failure(origin, mark, limits, Instant::now());
+        self.report(caller, login_name, Some(missed.failures));
+        let counted = match elsewhere {
+            Some(node) => {
+                let guess = self.attempt_report(caller, origin, AttemptOutcome::Wrong(mark.0));
+                node.count_guess(guess).await
+            }
+            None => None,
+        };
+        counted.map_or(missed.reached_limit, |it| it.last)
+    }
+
+    /// Counts a login attempt that a follower reports to this server, the Raft leader. `account`
+    /// has the account, if it exists, and whether it is locked.
+    pub(crate) fn count(
+        &self,
+        guess: &PasswordAttemptAtFollower,
+        limits: WrongPasswordLimits,
+        account: Option<(&DirectoryObject, bool)>,
+    ) -> ThrottleDecision {
+        let origin = AttemptOrigin {
+            target: LoginTarget::from_bytes(guess.target),
+            source: SourceAddress::parse(guess.client.as_str()),
+            shared: guess.shared,
+        };
+        let now = Instant::now();
+        let mut guesses = self.guesses.lock();
+        if guess.familiar {
+            guesses.record_known_address(origin, now);
+        }
+        if let Some((account, false)) = account {
+            guesses.reset_if_unlocked(origin, account.version);
+        }
+        let last = match guess.tried {
+            AttemptOutcome::NotYet => {
+                let wait = guesses
+                    .check_delay(origin, limits, now)
+                    .err()
+                    .unwrap_or_default();
+                return ThrottleDecision { wait, last: false };
+            }
+            AttemptOutcome::Right => {
+                guesses.record_success(origin, now);
+                false
+            }
+            AttemptOutcome::Wrong(mark) => {
+                guesses
+                    .record_failure(origin, WrongPasswordDigest(mark), limits, now)
+                    .reached_limit
+            }
+        };
+        if let Some((account, _)) = account.filter(|_| last) {
+            // The Raft leader does not propose to lock the account, because the follower that
+            // reported the attempt does so.
+            guesses.record_lock(origin, account.version);
+        }
+        ThrottleDecision {
+            wait: Duration::ZERO,
+            last,
+        }
+    }
+
+    /// Records the revision at which the account was locked on all servers.
+    pub(crate) fn locked(&self, caller: &Caller, target: LoginTarget, at: Revision) {
+        let origin = self.origin(caller, target);
+        self.guesses.lock().record_lock(origin, at);
+    }
+
+    /// Whether this client must wait before the server checks another password for the account.
+    pub(crate) fn must_wait(
+        &self,
+        caller: &Caller,
+        target: LoginTarget,
+        limits: WrongPasswordLimits,
+    ) -> bool {
+        let origin = self.origin(caller, target);
+        let asked = self
+            .guesses
+            .lock()
+            .check_delay(origin, limits, Instant::now());
+        asked.is_err()
+    }
+
+    /// Whether this server remembers recent wrong passwords for the account.
+    pub(crate) fn has_failures(
+        &self,
+        caller: &Caller,
+        target: LoginTarget,
+        limits: WrongPasswordLimits,
+    ) -> bool {
+        let origin = self.origin(caller, target);
+        self.guesses
+            .lock()
+            .has_failures(origin, limits, Instant::now())
+    }
+
+    /// Refuses a client that must wait after wrong secrets for this target, or from its address.
+    pub(crate) fn check_delay(
+        &self,
+        caller: &Caller,
+        target: LoginTarget,
+        limits: WrongPasswordLimits,
+    ) -> Result<(), ServiceError> {
+        self.ask(self.origin(caller, target), limits).map(drop)
+    }
+
+    pub(crate) fn failed(&self) -> FailedLoginCounts {
+        FailedLoginCounts {
+            wrong: self.wrong.load(Ordering::Relaxed),
+            held_up: self.held_up.load(Ordering::Relaxed),
+        }
+    }
+
+    fn ask(
+        &self,
+        origin: AttemptOrigin,
+        limits: WrongPasswordLimits,
+    ) -> Result<PasswordHashPriority, ServiceError> {
+        let asked = self
+            .guesses
+            .lock()
+            .check_delay(origin, limits, Instant::now());
+        asked.map_err(|wait| self.refuse(wait))
+    }
+
+    /// Counts a login for the metrics whose password or code was not checked, after too many wrong ones.
+    pub(crate) fn count_refusal(&self) {
+        self.held_up.fetch_add(1, Ordering::Relaxed);
+    }
+
+    fn refuse(&self, wait: Duration) -> ServiceError {
+        self.count_refusal();
+        ServiceError::TooManyFailures { wait }
+    }
+
+    /// Creates the report of a login attempt for the Raft leader.
+    fn attempt_report(
+        &self,
+        caller: &Caller,
+        origin: AttemptOrigin,
+        tried: AttemptOutcome,
+    ) -> PasswordAttemptAtFollower {
+        PasswordAttemptAtFollower {
+            target: origin.target.bytes(),
+            client: caller.address.clone(),
+            familiar: matches!(
+                self.guesses.lock().counter_key(origin),
+                CounterKey::Familiar(..)
+            ),
+            shared: origin.shared,
+            tried,
+        }
+    }
+
+    fn origin(&self, caller: &Caller, target: LoginTarget) -> AttemptOrigin {
+        let source = caller.source();
+        // A program with an operator's certificate may check passwords for many people, so its
+        // address counts as shared.
+        let shared =
+            caller.operator.is_some() || source.is_some_and(|it| self.passwords.shares(it));
+        AttemptOrigin {
+            target,
+            source,
+            shared,
+        }
+    }
+
+    /// Counts a failed login for the metrics, and writes it to the server's log. `failures` is the number of recent
+    /// wrong passwords, if the login failed by one.
+    pub(crate) fn report(&self, caller: &Caller, login_name: &str, failures: Option<u32>) {
+        self.wrong.fetch_add(1, Ordering::Relaxed);
+        let address = caller.address.without_port();
+        // In the log message, the client address precedes the login name, so that programs that
+        // read the log cannot mistake a login name for the address.
+        info!(
+            event = "login_failed",
+            %address,
+            login_name,
+            failures,
+            "login from {address} failed: {login_name:?}"
+        );
+    }
+}
+
+#[cfg(test)]
+mod tests;

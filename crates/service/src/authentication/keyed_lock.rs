@@ -1,0 +1,75 @@
+//! Lock with keys: tasks with the same key wait for each other, in the order of their arrival.
+//! Tasks with different keys do not wait for each other.
+
+use parking_lot::Mutex;
+
+use std::{collections::HashMap, hash::Hash, sync::Arc};
+
+type SharedPerKeyMutex = Arc<tokio::sync::Mutex<()>>;
+
+pub(crate) struct KeyedLock<K>(Mutex<HashMap<K, SharedPerKeyMutex>>);
+
+impl<K> Default for KeyedLock<K> {
+    fn default() -> Self {
+        Self(Mutex::default())
+    }
+}
+
+/// Reference to the lock of one key. The lock is removed from the map with its last reference.
+pub(crate) struct KeyedLockEntry<'a, K: Hash + Eq> {
+    lines: &'a KeyedLock<K>,
+    key: K,
+    place: SharedPerKeyMutex,
+}
+
+impl<K: Hash + Eq + Copy> KeyedLock<K> {
+    pub(crate) fn entry(&self, key: K) -> KeyedLockEntry<'_, K> {
+        KeyedLockEntry {
+            lines: self,
+            key,
+            place: Arc::clone(self.0.lock().entry(key).or_default()),
+        }
+    }
+}
+
+impl<K: Hash + Eq> KeyedLockEntry<'_, K> {
+    /// Waits until no other task holds the lock of this key.
+    pub(crate) async fn acquire(&self) -> tokio::sync::MutexGuard<'_, ()> {
+        self.place.lock().await
+    }
+}
+
+impl<K: Hash + Eq> Drop for KeyedLockEntry<'_, K> {
+    fn drop(&mut self) {
+        let mut lines = self.lines.0.lock();
+        // Only two references to the lock remain, that of the map and the one being dropped, so no
+        // other task needs the lock.
+        if Arc::strong_count(&self.place) <= 2 {
+            lines.remove(&self.key);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use futures_util::{FutureExt as _, poll};
+
+    use super::*;
+
+    #[tokio::test]
+    async fn the_same_key_waits_and_its_lock_is_removed_after_the_last_use() {
+        let lines = KeyedLock::default();
+        let first = lines.entry(1);
+        let turn = first.acquire().await;
+        let second = lines.entry(1);
+        let mut waits = second.acquire().boxed();
+        assert!(poll!(&mut waits).is_pending());
+        assert!(lines.entry(2).acquire().now_or_never().is_some());
+        drop(turn);
+        drop(first);
+        drop(waits.await);
+        assert_eq!(lines.0.lock().len(), 1);
+        drop(second);
+        assert_eq!(lines.0.lock().len(), 0);
+    }
+}

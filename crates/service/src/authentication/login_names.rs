@@ -1,0 +1,108 @@
+//! Finds the account that a person names on a login page, by login name or mail address.
+
+use data_encoding::HEXLOWER;
+use quorid_directory::{
+    AttributeSyntax, AttributeValue, DirectoryObject, LoginName, MAIL, ObjectSelector,
+    ObjectView as _, UniqueValueKey, aliases,
+};
+use quorid_state::ReadView;
+use sha2::{Digest as _, Sha256};
+
+use crate::{Caller, DirectoryService, ServiceError};
+
+impl DirectoryService {
+    /// Returns the login name under which to check a password, so that name and addresses share one count of wrong
+    /// passwords. `None` if the text is neither a name nor an address. The result must not be shown to the client.
+    pub async fn resolve_login_name(
+        &self,
+        caller: &Caller,
+        typed: &str,
+    ) -> Result<Option<LoginName>, ServiceError> {
+        let name = LoginName::parse(typed).ok();
+        let normal = name.as_ref().map_or(typed, LoginName::as_str);
+        if !normal.contains('@') {
+            return Ok(name);
+        }
+        self.read_barrier(caller).await?;
+        let view = self.node.read()?;
+        if let Some(account) = find_by_name_or_mail(&view, typed)? {
+            return Ok(LoginName::from_stored(account.login_name().to_owned()).ok());
+        }
+        let folded = fold(typed);
+        Ok(match LoginName::parse(&folded) {
+            Ok(name)
+                if view
+                    .find(&ObjectSelector::LoginName(name.clone()))?
+                    .is_err() =>
+            {
+                Some(name)
+            }
+            Ok(_) | Err(_) => stand_in(&folded),
+        })
+    }
+}
+
+/// Whether this login name leads to the account.
+pub(crate) fn is_name_of(
+    view: &ReadView,
+    name: &LoginName,
+    account: &DirectoryObject,
+) -> Result<bool, ServiceError> {
+    if name.as_str() == account.login_name() {
+        return Ok(true);
+    }
+    let found = view.find(&ObjectSelector::LoginName(name.clone()))?;
+    Ok(found.is_ok_and(|it| it.id == account.id))
+}
+
+/// The text under which wrong passwords for all spellings of an unknown address are counted.
+fn fold(typed: &str) -> String {
+    let name = LoginName::parse(typed).map(|it| it.folded().to_string());
+    let address = |_| AttributeSyntax::Mail.parse(typed).map(|it| it.to_string());
+    AttributeSyntax::Mail.fold(name.or_else(address).as_deref().unwrap_or(typed))
+}
+
+/// Returns a name that no account can have, for an unknown address that is no valid login name. Its passwords are hashed
+/// and counted like all others; a quick refusal would reveal that the address is unknown.
+fn stand_in(address: &str) -> Option<LoginName> {
+    let digest = Sha256::digest(address.to_ascii_lowercase());
+    LoginName::from_stored(format!("mail:{}", HEXLOWER.encode(&digest[..8]))).ok()
+}
+
+/// Finds an account by its login name, or else by its mail address. Other spellings of either count only if the exact
+/// ones lead to nobody.
+pub(crate) fn find_by_name_or_mail(
+    view: &ReadView,
+    named: &str,
+) -> Result<Option<DirectoryObject>, ServiceError> {
+    let name = LoginName::parse(named).ok();
+    let normal = name.as_ref().map_or(named, LoginName::as_str);
+    let by_name = name
+        .clone()
+        .map(|it| view.find(&ObjectSelector::LoginName(it)));
+    let by_name = by_name.transpose()?.and_then(Result::ok);
+    if by_name.as_ref().is_some_and(|it| it.login_name() == normal) {
+        return Ok(by_name);
+    }
+    let key = |text: &str| UniqueValueKey {
+        attribute: MAIL,
+        key: AttributeSyntax::Mail.key(&AttributeValue::Text(text.to_owned())),
+    };
+    // Addresses are never reserved: a row of the index leads to an account that has the address, or to a deleted one.
+    for text in [named, normal] {
+        if let Some(owner) = view.unique_value_owner(&key(text))? {
+            return Ok(view.object(&owner)?);
+        }
+    }
+    if by_name.is_some() {
+        return Ok(by_name);
+    }
+    // Spellings that share a count as an unknown name must also share one as a known address.
+    for key in [key(named), key(&fold(named))] {
+        let alias = aliases(view, &key)?.pop().map(|(_, owner)| owner);
+        if let Some(owner) = view.unique_value_owner(&key)?.or(alias) {
+            return Ok(view.object(&owner)?);
+        }
+    }
+    Ok(None)
+}

@@ -1,0 +1,501 @@
+//! Cache of verified logins.
+//!
+//! Clients send their login with each request, and checking a password takes tens of milliseconds.
+//! So the server remembers a correct login as a keyed digest, for five minutes at most, and only
+//! while the account has the same password and may log in. A wrong login is always hashed.
+//!
+//! While somebody guesses passwords of the account, the cache applies only to connections that
+//! already logged in. So their requests continue, and attackers cannot use the cache to test
+//! passwords without passing the [`guard`](super::guard). The guard does not see a guess that is cancelled when no quick
+//! answer comes, so the cache also counts the passwords that it is asked for.
+
+use std::{
+    collections::{HashMap, VecDeque},
+    fmt,
+    time::Duration,
+};
+
+use hmac::{Hmac, Mac as _};
+use parking_lot::Mutex;
+use quorid_directory::{
+    ClearTextPassword, ClientAddress, LoginName, ObjectId, ObjectSelector, ObjectView as _,
+    Principal, Revision, StateView as _,
+};
+use quorid_runtime::{
+    access::AccessDenied,
+    seams::{BoxFuture, RandomByteSource},
+};
+use sha2::Sha256;
+use tokio::time::Instant;
+use zeroize::Zeroizing;
+
+use super::{guard::LoginAttempt, keyed_lock::KeyedLock};
+use crate::{Caller, DirectoryService, LoginCredentials, ReadConsistency, ServiceError};
+
+const REMEMBERED_MAX: usize = 16_384;
+const REMEMBERED_FOR: Duration = Duration::from_secs(300);
+/// Maximum number of connections that the login cache remembers for each account.
+const CONNECTIONS_MAX: usize = 16;
+/// Number of other passwords within [`REMEMBERED_FOR`] from which the cache admits no new connection.
+const MISSES_MAX: usize = 4;
+
+impl DirectoryService {
+    /// Verifies a login, for interfaces with one login for each connection, such as LDAP. Returns
+    /// the account, and the login for later requests, which contains no password.
+    pub async fn log_in(
+        &self,
+        caller: &Caller,
+        consistency: ReadConsistency,
+    ) -> Result<(ObjectId, LoginCredentials), ServiceError> {
+        let (account, principal) = self.verify_login(caller, consistency).await?;
+        let login = caller.login.as_ref().ok_or(AccessDenied::LoginNeeded)?;
+        Ok((account, later_login(&principal, login)))
+    }
+
+    /// Verifies a login with which a client logs in explicitly. Returns its account and principal.
+    pub(crate) async fn verify_login(
+        &self,
+        caller: &Caller,
+        consistency: ReadConsistency,
+    ) -> Result<(ObjectId, Principal), ServiceError> {
+        let login = caller.login.as_ref().ok_or(AccessDenied::LoginNeeded)?;
+        self.wait_until_fresh(caller, consistency).await?;
+        let (principal, remembered) = self.recognize(caller, login).await?;
+        let account = principal.account().ok_or(AccessDenied::LoginNeeded)?;
+        if remembered {
+            // If a login is found in the cache of verified logins, no audit line is written. But
+            // here the client logs in explicitly, so the audit line is written now.
+            self.login_noted(self.known_login_line(caller, &principal)?, true);
+            match login {
+                LoginCredentials::Password { .. } => {
+                    self.logins().password_accepted(caller, account)
+                }
+                LoginCredentials::Token { purpose, .. } => {
+                    self.logins().token_accepted(caller, account, *purpose)
+                }
+                LoginCredentials::Verified { .. } => {}
+            }
+        }
+        Ok((account, principal))
+    }
+
+    /// Prepares a client for a request that reads the directory and then changes it. The state of this
+    /// server becomes current, and the client is authenticated, once for the whole request. The login
+    /// of the returned client contains no password.
+    pub async fn begin_change(&self, caller: &Caller) -> Result<Caller, ServiceError> {
+        let mut caller = self.after_read_barrier(caller).await?;
+        // A client with an operator's certificate is already authenticated, so a login that it also
+        // sends is not verified.
+        if let Some(login) = caller.login.as_ref().filter(|_| caller.operator.is_none()) {
+            let principal = self.authenticate(&caller).await?;
+            caller.login = Some(later_login(&principal, login));
+            caller.principal = Some(principal);
+        }
+        Ok(caller)
+    }
+
+    /// Authenticates a client by its login, using this server's state, unless an earlier step of the
+    /// same request has done so.
+    pub(crate) async fn authenticate(&self, caller: &Caller) -> Result<Principal, ServiceError> {
+        if let Some(principal) = &caller.principal {
+            return Ok(principal.clone());
+        }
+        let login = caller.login.as_ref().ok_or(AccessDenied::LoginNeeded)?;
+        let (principal, _) = self.recognize(caller, login).await?;
+        Ok(principal)
+    }
+
+    /// Authenticates a client by its login. Also returns whether the login was verified earlier, so
+    /// that this time no line was written to the audit log.
+    fn recognize<'a>(
+        &'a self,
+        caller: &'a Caller,
+        login: &'a LoginCredentials,
+    ) -> BoxFuture<'a, Result<(Principal, bool), ServiceError>> {
+        Box::pin(async move {
+            let (principal, remembered) = match login {
+                LoginCredentials::Password {
+                    login_name,
+                    password,
+                } => self.recognize_password(caller, login_name, password).await,
+                LoginCredentials::Token {
+                    login_name,
+                    token,
+                    purpose,
+                } => {
+                    let login_name = login_name.as_ref();
+                    let recognized = self.recognize_token(caller, login_name, token, *purpose);
+                    recognized.await
+                }
+                LoginCredentials::Verified {
+                    account,
+                    password_version,
+                } => {
+                    let found = self.node.read()?.object(account)?;
+                    let is_valid = found.is_some_and(|found| {
+                        found.password_version == Some(*password_version) && self.may_log_in(&found)
+                    });
+                    if is_valid {
+                        Ok((
+                            Principal::Account {
+                                id: *account,
+                                password: *password_version,
+                            },
+                            true,
+                        ))
+                    } else {
+                        Err(AccessDenied::PasswordChanged.into())
+                    }
+                }
+            }?;
+            self.factors()
+                .check_password_is_enough(caller, &principal)?;
+            // A login in a browser counts when its session begins, because a second factor may still fail.
+            // An LDAP connection may stay logged in for weeks, so each of its requests counts.
+            if let Principal::Account { id, .. } = principal
+                && (!remembered || matches!(login, LoginCredentials::Verified { .. }))
+                && !caller.checks_second_factor
+            {
+                self.record_login(caller, id).await?;
+                if !remembered {
+                    self.logins().password_accepted(caller, id);
+                }
+            }
+            Ok((principal, remembered))
+        })
+    }
+
+    async fn recognize_password(
+        &self,
+        caller: &Caller,
+        login_name: &LoginName,
+        password: &ClearTextPassword,
+    ) -> Result<(Principal, bool), ServiceError> {
+        let view = self.node.read()?;
+        let named = ObjectSelector::LoginName(login_name.clone());
+        let found = view.find(&named)?.ok();
+        let attempt = LoginAttempt {
+            caller,
+            named: &named,
+            account: found.as_ref(),
+            passwords: &[password],
+            verifier: None,
+            proven: false,
+        };
+        let now = self.clock.now();
+        let account = found.as_ref().filter(|account| account.may_log_in(now));
+        let with_password = account.and_then(|it| Some((it.id, it.password_version?, it)));
+        let Some((id, version, account)) = with_password else {
+            drop(view);
+            self.verify_password(attempt).await?;
+            return Err(AccessDenied::WrongPassword.into());
+        };
+        let principal = Principal::Account {
+            id,
+            password: version,
+        };
+        let digest = self
+            .logins
+            .digest(id, version, password.expose().as_bytes());
+        let connection = &caller.address;
+        let held_up = || {
+            let limits = self.limits();
+            limits.map_or(true, |it| {
+                self.guard.must_wait(caller, attempt.target(), it)
+            })
+        };
+        let remembers = || (self.logins).remembers(id, digest, connection, Instant::now(), held_up);
+        if remembers() {
+            return Ok((principal, true));
+        }
+        let verifier = view.verifier(&id)?;
+        drop(view);
+        // Simultaneous requests with the same login share one password check.
+        let line = self.logins.lines.entry(digest);
+        let _turn = line.acquire().await;
+        if remembers() {
+            return Ok((principal, true));
+        }
+        let fits = self.verify_password(LoginAttempt {
+            verifier: verifier.clone(),
+            proven: self.logins.was_right_on(connection, id, digest),
+            ..attempt
+        });
+        if !fits.await? {
+            return Err(AccessDenied::WrongPassword.into());
+        }
+        self.logins.remember(id, digest, connection, Instant::now());
+        // A new hash of the same password keeps the password's version, so the principal has the same
+        // version whether or not the hash was replaced.
+        self.hash_anew(caller, account, password.clone(), verifier)
+            .await;
+        Ok((principal, false))
+    }
+}
+
+/// Returns the login for later requests of a client whose login was just verified. It contains no password.
+fn later_login(principal: &Principal, login: &LoginCredentials) -> LoginCredentials {
+    match principal {
+        Principal::Account { id, password } => LoginCredentials::Verified {
+            account: *id,
+            password_version: *password,
+        },
+        Principal::Token { .. } | Principal::Operator(_) | Principal::Unauthenticated => {
+            login.clone()
+        }
+    }
+}
+
+/// Cache of recently verified logins.
+pub(crate) struct VerifiedLoginCache {
+    /// Random key for the digests of logins. The key exists only in this process, so the digests
+    /// are useless elsewhere.
+    key: Zeroizing<[u8; 32]>,
+    remembered: Mutex<HashMap<ObjectId, VerifiedLoginCacheEntry>>,
+    lines: KeyedLock<LoginCredentialsDigest>,
+}
+
+struct VerifiedLoginCacheEntry {
+    digest: LoginCredentialsDigest,
+    until: Instant,
+    /// Network addresses, with port, of the connections that used the cached login, in the order of
+    /// their first use.
+    connections: VecDeque<ClientAddress>,
+    /// The last other passwords that were looked up, each with the time of its first look-up.
+    misses: VecDeque<(LoginCredentialsDigest, Instant)>,
+}
+
+impl VerifiedLoginCacheEntry {
+    fn note_miss(&mut self, digest: LoginCredentialsDigest, now: Instant) {
+        if self.misses.iter().all(|(other, _)| *other != digest) {
+            self.misses.push_front((digest, now));
+            self.misses.truncate(MISSES_MAX);
+        }
+    }
+
+    fn is_guessed_at(&self, now: Instant) -> bool {
+        let oldest = self.misses.get(MISSES_MAX - 1);
+        oldest.is_some_and(|(_, at)| now < *at + REMEMBERED_FOR)
+    }
+
+    fn note(&mut self, connection: &ClientAddress) {
+        // A reverse proxy that does not report its client's port leaves it 0. Then the address does
+        // not identify a connection, because many people may share it.
+        if self.connections.contains(connection) || connection.as_str().ends_with(":0") {
+            return;
+        }
+        if self.connections.len() == CONNECTIONS_MAX {
+            self.connections.pop_front();
+        }
+        self.connections.push_back(connection.clone());
+    }
+}
+
+/// Keyed digest of an account id, the version of the account's password, and the password.
+type LoginCredentialsDigest = [u8; 32];
+
+impl fmt::Debug for VerifiedLoginCache {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Logins(..)")
+    }
+}
+
+impl VerifiedLoginCache {
+    pub(crate) fn new(entropy: &dyn RandomByteSource) -> Self {
+        let mut key = Zeroizing::new([0; 32]);
+        entropy.fill(key.as_mut_slice());
+        Self {
+            key,
+            remembered: Mutex::default(),
+            lines: KeyedLock::default(),
+        }
+    }
+
+    /// The password is hashed last and the fields before it have a fixed length, so different
+    /// logins never give the same input.
+    fn digest(
+        &self,
+        account: ObjectId,
+        verifier: Revision,
+        password: &[u8],
+    ) -> LoginCredentialsDigest {
+        let keyed = Hmac::<Sha256>::new_from_slice(self.key.as_slice());
+        keyed
+            .expect("HMAC accepts keys of any length")
+            .chain_update(account.as_bytes())
+            .chain_update(verifier.0.to_be_bytes())
+            .chain_update(password)
+            .finalize()
+            .into_bytes()
+            .into()
+    }
+
+    /// Whether the login is in the cache. While the client must wait after wrong passwords, only
+    /// earlier logins of the same connection count.
+    fn remembers(
+        &self,
+        account: ObjectId,
+        digest: LoginCredentialsDigest,
+        connection: &ClientAddress,
+        now: Instant,
+        held_up: impl FnOnce() -> bool,
+    ) -> bool {
+        let mut remembered = self.remembered.lock();
+        let Some(known) = remembered.get_mut(&account).filter(|it| now < it.until) else {
+            return false;
+        };
+        // Comparing the digests of logins in variable time is safe, because they are keyed and
+        // reveal nothing about passwords.
+        if known.digest != digest {
+            known.note_miss(digest, now);
+            return false;
+        }
+        if !known.connections.contains(connection) {
+            if known.is_guessed_at(now) || held_up() {
+                return false;
+            }
+            known.note(connection);
+        }
+        true
+    }
+
+    /// Whether this login was ever correct on this connection.
+    fn was_right_on(
+        &self,
+        connection: &ClientAddress,
+        account: ObjectId,
+        digest: LoginCredentialsDigest,
+    ) -> bool {
+        let remembered = self.remembered.lock();
+        let known = remembered.get(&account);
+        known.is_some_and(|it| it.digest == digest && it.connections.contains(connection))
+    }
+
+    fn remember(
+        &self,
+        account: ObjectId,
+        digest: LoginCredentialsDigest,
+        connection: &ClientAddress,
+        now: Instant,
+    ) {
+        let mut remembered = self.remembered.lock();
+        if remembered.len() >= REMEMBERED_MAX && !remembered.contains_key(&account) {
+            remembered.retain(|_, known| now < known.until);
+            if remembered.len() >= REMEMBERED_MAX {
+                // The login cache is full, and no entry has expired. Clearing the whole cache is
+                // cheaper than searching for the oldest entry at each login.
+                remembered.clear();
+            }
+        }
+        let until = now + REMEMBERED_FOR;
+        let known = remembered
+            .entry(account)
+            .or_insert_with(|| VerifiedLoginCacheEntry {
+                digest,
+                until,
+                connections: VecDeque::new(),
+                misses: VecDeque::new(),
+            });
+        if known.digest != digest {
+            known.connections.clear();
+            known.misses.clear();
+        }
+        (known.digest, known.until) = (digest, until);
+        known.note(connection);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use quorid_runtime::seams::ThreadRandom;
+
+    use super::*;
+
+    fn account(n: u32) -> ObjectId {
+        let mut bytes = [0; 16];
+        bytes[..4].copy_from_slice(&n.to_be_bytes());
+        ObjectId::from_bytes(bytes)
+    }
+
+    fn connection(port: u16) -> ClientAddress {
+        ClientAddress::parse(&format!("10.0.0.1:{port}")).expect("valid")
+    }
+
+    #[test]
+    fn a_login_is_remembered_for_five_minutes_and_one_verifier() {
+        let now = Instant::now();
+        let logins = VerifiedLoginCache::new(&ThreadRandom);
+        let remembers =
+            |digest, now| logins.remembers(account(1), digest, &connection(1), now, || false);
+        let right = logins.digest(account(1), Revision(7), b"right");
+        assert!(!remembers(right, now));
+        logins.remember(account(1), right, &connection(1), now);
+        assert!(remembers(right, now));
+        let others = [
+            logins.digest(account(1), Revision(7), b"wrong"),
+            logins.digest(account(1), Revision(8), b"right"),
+            VerifiedLoginCache::new(&ThreadRandom).digest(account(1), Revision(7), b"right"),
+        ];
+        for other in others {
+            assert!(!remembers(other, now));
+        }
+        assert!(!remembers(right, now + REMEMBERED_FOR));
+    }
+
+    #[test]
+    fn during_an_attack_a_cached_login_is_valid_only_on_its_connections() {
+        let now = Instant::now();
+        let logins = VerifiedLoginCache::new(&ThreadRandom);
+        let right = logins.digest(account(1), Revision(7), b"right");
+        let remembers =
+            |port, held_up| logins.remembers(account(1), right, &connection(port), now, || held_up);
+        logins.remember(account(1), right, &connection(1), now);
+        assert!(remembers(1, true));
+        assert!(!remembers(2, true));
+        assert!(remembers(2, false));
+        assert!(remembers(2, true), "it was right there too");
+
+        assert!(remembers(0, false));
+        assert!(!remembers(0, true), "a proxy reports no port");
+
+        assert!(logins.was_right_on(&connection(2), account(1), right));
+        assert!(!logins.was_right_on(&connection(3), account(1), right));
+    }
+
+    #[test]
+    fn guesses_that_are_cancelled_before_their_hash_close_the_cache_to_new_connections() {
+        let now = Instant::now();
+        let logins = VerifiedLoginCache::new(&ThreadRandom);
+        let remembers = |password, port, now| {
+            logins.remembers(account(1), [password; 32], &connection(port), now, || false)
+        };
+        logins.remember(account(1), [0; 32], &connection(1), now);
+        assert!((0..10).all(|_| !remembers(1, 2, now)));
+        assert!(remembers(0, 3, now), "one outdated password is no attack");
+
+        assert!((2..5).all(|guess| !remembers(guess, 2, now)));
+        assert!(!remembers(0, 2, now) && remembers(0, 1, now));
+        let later = now + REMEMBERED_FOR / 2;
+        logins.remember(account(1), [0; 32], &connection(4), later);
+        assert!(!remembers(0, 2, later), "a login gives no new guesses");
+        assert!(remembers(0, 2, now + REMEMBERED_FOR));
+    }
+
+    #[test]
+    fn the_memory_is_bounded() {
+        let now = Instant::now();
+        let logins = VerifiedLoginCache::new(&ThreadRandom);
+        let last = u32::try_from(REMEMBERED_MAX).expect("small") + 10;
+        for n in 0..=last {
+            logins.remember(account(n), [0; 32], &connection(1), now);
+            assert!(logins.remembered.lock().len() <= REMEMBERED_MAX);
+        }
+        for port in 0..100 {
+            assert!(logins.remembers(account(last), [0; 32], &connection(port), now, || false));
+        }
+        assert_eq!(
+            logins.remembered.lock()[&account(last)].connections.len(),
+            CONNECTIONS_MAX
+        );
+    }
+}

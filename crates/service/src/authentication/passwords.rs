@@ -1,0 +1,135 @@
+//! Checks an account's password for a client, and hashes new passwords.
+
+use quorid_directory::{
+    AttributeEdit, AttributeValue, ClearTextPassword, DirectoryObject, LOGIN_NAME, ObjectSelector,
+    ObjectView as _, PlantedBug, Principal, REAL_NAME, StateView as _, StoredHash,
+    WeakPasswordReason, is_planted,
+};
+use quorid_passwords::PasswordHashPriority;
+use quorid_runtime::access::AccessDenied;
+
+use crate::{
+    AtRevision, Caller, DirectoryService, FailedLoginCounts, Interface, ReadConsistency,
+    ServiceError, VisibleObject, authentication::guard::LoginAttempt,
+    permissions::visibility::Visibility,
+};
+
+impl DirectoryService {
+    /// Verifies the password of an account. Returns the account if the password is correct and the
+    /// account may log in.
+    ///
+    /// If unauthenticated clients may not read the directory, a missing account causes the same
+    /// error, after the same time, as a wrong password. Only operators learn that the account is
+    /// missing.
+    pub async fn check_password(
+        &self,
+        caller: &Caller,
+        account: &ObjectSelector,
+        password: ClearTextPassword,
+        consistency: ReadConsistency,
+    ) -> Result<AtRevision<VisibleObject>, ServiceError> {
+        self.wait_until_fresh(caller, consistency).await?;
+        let view = self.node.read()?;
+        let revision = view.revision()?;
+        let found = view.find(account)?;
+        if let Err(missing) = &found
+            && (self.access.anonymous_can_read() || caller.operator.is_some())
+        {
+            return Err(ServiceError::rejected(missing.clone(), revision));
+        }
+        let verifier = match &found {
+            Ok(account) if self.may_log_in(account) => view.verifier(&account.id)?,
+            Ok(_) | Err(_) => None,
+        };
+        let visibility = Visibility::all(view.schema());
+        drop(view);
+        let attempt = LoginAttempt {
+            caller,
+            named: account,
+            account: found.as_ref().ok(),
+            passwords: &[&password],
+            verifier: verifier.clone(),
+            proven: false,
+        };
+        let fits = self.verify_password(attempt).await?;
+        match found {
+            Ok(account) if fits => {
+                let (id, version) = (account.id, account.password_version.unwrap_or(revision));
+                self.factors().check_password_is_enough(
+                    caller,
+                    &Principal::Account {
+                        id,
+                        password: version,
+                    },
+                )?;
+                self.record_login(caller, id).await?;
+                self.logins().password_accepted(caller, id);
+                match self.hash_anew(caller, &account, password, verifier).await {
+                    Some(anew) => Ok(anew),
+                    None => Ok(AtRevision {
+                        value: self.with_references(visibility.show(account))?,
+                        revision,
+                    }),
+                }
+            }
+            Ok(_) | Err(_) => Err(AccessDenied::WrongPassword.into()),
+        }
+    }
+
+    /// Whether the account may log in now: it is not disabled, and the current time is within its
+    /// period of validity.
+    pub(crate) fn may_log_in(&self, account: &DirectoryObject) -> bool {
+        account.may_log_in(self.clock.now()) || is_planted(PlantedBug::DisabledLogsIn)
+    }
+
+    /// Returns the numbers of failed logins at this server.
+    #[must_use]
+    pub fn failed_logins(&self) -> FailedLoginCounts {
+        self.guard.failed()
+    }
+
+    /// Number of passwords that this server is hashing or that wait to be hashed.
+    #[must_use]
+    pub fn passwords_in_flight(&self) -> usize {
+        self.passwords.in_flight()
+    }
+
+    /// Minimum length of a new password at this server, in characters.
+    #[must_use]
+    pub fn password_length_min(&self) -> usize {
+        self.passwords.length_min()
+    }
+
+    /// Checks that a new password is hard to guess, and hashes it. In a dry run, returns a placeholder for the hash.
+    /// The password is compared with the account's present names, and with those that `edits` give it.
+    pub(crate) async fn hash_new(
+        &self,
+        caller: &Caller,
+        password: ClearTextPassword,
+        present: Option<&DirectoryObject>,
+        edits: &[AttributeEdit],
+    ) -> Result<(StoredHash, Option<WeakPasswordReason>), ServiceError> {
+        let names = |attribute| -> Vec<&str> {
+            let edits = edits.iter().filter(|edit| edit.attribute == attribute);
+            let new = edits.flat_map(|edit| edit.action.values());
+            let present = present.iter().flat_map(|it| it.values(attribute));
+            new.chain(present)
+                .filter_map(AttributeValue::as_text)
+                .collect()
+        };
+        let (logins, reals) = (names(LOGIN_NAME), names(REAL_NAME));
+        let weakness = self.passwords.check_strength(
+            &password,
+            &logins,
+            &reals,
+            caller.interface == Interface::Web,
+        )?;
+        if caller.dry_run {
+            return Ok((self.passwords.placeholder(), weakness));
+        }
+        let asker = PasswordHashPriority::at(&caller.address);
+        let account = logins.join(" ");
+        let scope = caller.scope(account.as_bytes());
+        Ok((self.passwords.hash(password, asker, scope).await?, weakness))
+    }
+}

@@ -1,0 +1,249 @@
+//! Recent logins of each account, and the numbers of logins in each hour.
+//!
+//! Each server keeps the logins that it has answered, in memory and in a file. In the replicated state, each wrong password would be a
+//! write that any stranger can cause. A reader gets the logins of all servers that answer.
+
+mod everybody;
+mod kinds;
+mod peers;
+mod recording;
+mod table;
+
+use std::{cmp::Reverse, net::IpAddr};
+
+use quorid_directory::{Action, ObjectId, ObjectSelector, ObjectView as _, Principal, Role, Time};
+use quorid_state::ReadView;
+
+pub use self::everybody::AllLogins;
+pub use self::kinds::{Interface, LoginFailure, LoginWay};
+pub(crate) use self::table::LoginTable;
+use self::table::{Attempt, HOUR_MS, HOURS, Repeats};
+use crate::{
+    AtRevision, Caller, DirectoryService, ReadConsistency, ServiceError, apps::sso::to_sso_app,
+    authentication::bare_password::usable_roles,
+};
+
+/// Recent logins of one account, at all servers.
+#[derive(Debug)]
+pub struct RecentLogins {
+    /// Login name of the account.
+    pub login_name: String,
+    /// Successful and failed logins, the newest first.
+    pub entries: Vec<LoginEntry>,
+    /// Names of the servers whose logins are missing.
+    pub missing_servers: Vec<String>,
+}
+
+impl RecentLogins {
+    /// Time for which an entry is kept after its last login, in ms.
+    pub const KEPT_MS: u64 = 7 * 24 * HOUR_MS;
+    /// Maximum number of an account's entries for successful logins, and of those for failed ones.
+    pub const OF_ACCOUNT_MAX: usize = 20;
+    /// Maximum number of a server's entries for successful logins, and of those for failed ones.
+    pub const OF_SERVER_MAX: usize = 50_000;
+}
+
+/// Equal logins of an account on one day (UTC).
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct LoginEntry {
+    /// Time of the last of these logins.
+    pub time: Time,
+    /// Time of the first of these logins.
+    pub first_time: Time,
+    /// Number of logins.
+    pub count: u64,
+    /// Address of the client. `None` unless the reader is an operator or the account itself.
+    pub address: Option<IpAddr>,
+    /// Proof that the client gave.
+    pub way: LoginWay,
+    /// Interface that the client used.
+    pub interface: Interface,
+    /// Name of the app that the person opened or was refused at.
+    pub app: Option<String>,
+    /// Reason for the refusal; `None` if the logins succeeded.
+    pub failure: Option<LoginFailure>,
+}
+
+/// Numbers of logins in the last 24 hours, at all servers.
+#[derive(Debug)]
+pub struct HourlyLogins {
+    /// The 24 hours, the oldest first. The last one is still running.
+    pub hours: Vec<LoginCounts>,
+    /// Names of the servers whose logins are missing.
+    pub missing_servers: Vec<String>,
+}
+
+/// Numbers of logins in one hour.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct LoginCounts {
+    /// Beginning of the hour.
+    pub start: Time,
+    /// Successful logins. Opening an app in a session is none.
+    pub succeeded: u64,
+    /// Failed logins, including those with an unknown name.
+    pub failed: u64,
+}
+
+/// The service's operations for recent logins.
+#[derive(Clone, Copy)]
+pub struct Logins<'a> {
+    service: &'a DirectoryService,
+}
+
+impl DirectoryService {
+    /// Returns the operations for recent logins.
+    #[must_use]
+    pub fn logins(&self) -> Logins<'_> {
+        Logins { service: self }
+    }
+}
+
+impl Logins<'_> {
+    /// Returns the recent logins of an account, for its owner and for those who may read its history or set its password.
+    pub async fn recent(
+        self,
+        caller: &Caller,
+        named: &ObjectSelector,
+        consistency: ReadConsistency,
+    ) -> Result<AtRevision<RecentLogins>, ServiceError> {
+        let service = self.service;
+        service.wait_until_fresh(caller, consistency).await?;
+        let reader = self.authorize(caller, named).await?;
+        let (others, missing_servers) = self.ask_others(Some(reader.account)).await;
+        let now = service.clock.now();
+        let mut all = service.login_table.lock().of_account(&reader.account, now);
+        all.extend(others.iter().flat_map(peers::repeats));
+        all.sort_by_key(|it| Reverse(it.last));
+        let mut merged = Vec::new();
+        for mut repeats in all {
+            repeats.attempt.address = repeats.attempt.address.filter(|_| reader.sees_addresses);
+            if !repeats.merge_into(&mut merged) {
+                merged.push(repeats);
+            }
+        }
+        let view = service.node.read()?;
+        let (mut entries, mut counts) = (Vec::new(), [0; 2]);
+        for repeats in merged {
+            let Repeats { attempt, .. } = repeats;
+            let count = &mut counts[usize::from(attempt.failure.is_some())];
+            *count += 1;
+            if *count > RecentLogins::OF_ACCOUNT_MAX {
+                continue;
+            }
+            entries.push(entry(&view, repeats)?);
+        }
+        let recent = RecentLogins {
+            login_name: reader.login_name,
+            entries,
+            missing_servers,
+        };
+        AtRevision::read_from(&view, recent)
+    }
+
+    /// Returns the numbers of logins in each of the last 24 hours, for user managers and operators.
+    pub async fn hourly(self, caller: &Caller) -> Result<AtRevision<HourlyLogins>, ServiceError> {
+        let service = self.service;
+        service.update_rights(caller).await?;
+        service
+            .authorize(caller, Action::ReadHistory(None), "counting logins")
+            .await?;
+        let (others, missing_servers) = self.ask_others(None).await;
+        let mut all = service.login_table.lock().hours();
+        all.extend(others.iter().flat_map(peers::hours));
+        let running = service.clock.now().0 / HOUR_MS;
+        let hours = (0..HOURS).rev().map(|ago| {
+            let start = Time(running.saturating_sub(ago) * HOUR_MS);
+            let parts = all.iter().filter(|it| it.start == start);
+            LoginCounts {
+                start,
+                succeeded: parts.clone().map(|it| it.succeeded).sum(),
+                failed: parts.map(|it| it.failed).sum(),
+            }
+        });
+        let hourly = HourlyLogins {
+            hours: hours.collect(),
+            missing_servers,
+        };
+        AtRevision::read_from(&service.node.read()?, hourly)
+    }
+
+    /// Authorizes a client to read the logins, sessions and connected apps of an account.
+    pub(crate) async fn authorize(
+        self,
+        caller: &Caller,
+        named: &ObjectSelector,
+    ) -> Result<LoginReader, ServiceError> {
+        let service = self.service;
+        let found = service.node.read()?.find(named)?;
+        let mut principal = None;
+        if caller.has_login() {
+            let own = service.authenticate(caller).await?;
+            let view = service.node.read()?;
+            // A client that has logged in may read the directory, so it may learn that the account does not exist.
+            let is_allowed = found.as_ref().map_or(true, |account| {
+                let action = Action::RevokeTokens(account);
+                service.check_right(caller, &view, &own, action).is_ok()
+            });
+            principal = is_allowed.then_some(own);
+        }
+        let principal = match principal {
+            Some(principal) => principal,
+            None => {
+                let action = Action::ReadHistory(found.as_ref().ok().map(|it| it.id));
+                service.authorize(caller, action, "reading logins").await?
+            }
+        };
+        let (view, revision) = (service.node.read()?, service.node.applied());
+        let account = found.map_err(|missing| ServiceError::rejected(missing, revision))?;
+        Ok(LoginReader {
+            sees_addresses: principal.account() == Some(account.id)
+                || is_operator(caller, &view, &principal)?,
+            account: account.id,
+            login_name: account.login_name().to_owned(),
+        })
+    }
+}
+
+fn entry(view: &ReadView, repeats: Repeats) -> Result<LoginEntry, ServiceError> {
+    let attempt = repeats.attempt;
+    let app = attempt.app.map(|id| {
+        let name = view
+            .object(&id)?
+            .map(|app| to_sso_app(app).registration.name);
+        Ok::<_, ServiceError>(name.unwrap_or_else(|| id.to_string()))
+    });
+    let Attempt {
+        address,
+        way,
+        interface,
+        failure,
+        ..
+    } = attempt;
+    Ok(LoginEntry {
+        time: repeats.last,
+        first_time: repeats.first,
+        count: repeats.count,
+        address,
+        way,
+        interface,
+        app: app.transpose()?,
+        failure,
+    })
+}
+
+fn is_operator(
+    caller: &Caller,
+    view: &ReadView,
+    principal: &Principal,
+) -> Result<bool, ServiceError> {
+    Ok(matches!(principal, Principal::Operator(_))
+        || usable_roles(caller, view, principal)?.contains(&Role::Operator))
+}
+
+/// Permission to read the logins of one account.
+pub(crate) struct LoginReader {
+    account: ObjectId,
+    login_name: String,
+    /// Whether the client may see network addresses. The rule is that of the history.
+    pub(crate) sees_addresses: bool,
+}

@@ -1,0 +1,100 @@
+//! Replacement of password hashes that other programs computed or that have outdated parameters.
+//! The server can replace a hash only at a login, when the password is known.
+//!
+//! The server proposes the new hash as a change by the account itself, which names the version of
+//! the checked password. So the change cannot replace another password, and has no effect on an
+//! account that may no longer log in. If there is no Raft leader, the next login tries again.
+
+use quorid_directory::{
+    Action, ClearTextPassword, DirectoryObject, FeatureLevel, HashChange, ObjectSelector,
+    Operation, Principal, StoredHash,
+};
+use quorid_passwords::PasswordHashPriority;
+use tracing::info;
+
+use crate::{
+    AtRevision, Caller, DirectoryService, ServiceError, VisibleObject, engine::audit::refused,
+};
+
+impl DirectoryService {
+    /// Replaces the hash of a password that was just verified, if this server would now compute the
+    /// hash in another way. Returns the changed account, or none if nothing was replaced.
+    pub(crate) async fn hash_anew(
+        &self,
+        caller: &Caller,
+        account: &DirectoryObject,
+        password: ClearTextPassword,
+        checked: Option<StoredHash>,
+    ) -> Option<AtRevision<VisibleObject>> {
+        let foreign = checked.is_some_and(|checked| !self.passwords.are_as_made_here(&checked));
+        if !foreign || caller.dry_run || !self.node.knows_leader(caller.if_not_leader) {
+            return None;
+        }
+        // Below this feature level, passwords are not rehashed, because a new hash would count as a
+        // new password and end the logins that were verified before.
+        let level = self.node.read().and_then(|view| view.level());
+        if !level.is_ok_and(|level| level >= FeatureLevel::REHASH_KEEPS_VERSION) {
+            return None;
+        }
+        // The future that replaces the password hash is boxed, because it rarely runs but would
+        // enlarge the future of every authenticated read request.
+        match Box::pin(self.replace_verifier(caller, account, password)).await {
+            Ok(answer) => {
+                info!(account = %account.id, "password hashed anew, with this server's settings");
+                answer
+            }
+            // Somebody changed the password after it was verified, so the stored hash must not be
+            // replaced by a hash of the old password.
+            Err(ServiceError::Denied(_)) => None,
+            Err(why) => {
+                info!(account = %account.id, %why, "password not hashed anew; the next login tries again");
+                None
+            }
+        }
+    }
+
+    async fn replace_verifier(
+        &self,
+        caller: &Caller,
+        account: &DirectoryObject,
+        password: ClearTextPassword,
+    ) -> Result<Option<AtRevision<VisibleObject>>, ServiceError> {
+        let Some(version) = account.password_version else {
+            return Ok(None);
+        };
+        let verifier = self
+            .passwords
+            .hash(
+                password,
+                PasswordHashPriority::Known,
+                caller.scope(account.id.as_bytes()),
+            )
+            .await?;
+        let operation = Operation::Change {
+            target: ObjectSelector::AccountId(account.id),
+            expected_version: None,
+            edits: Vec::new(),
+            verifier: HashChange::Rehash(verifier),
+            members: None,
+        };
+        let itself = Principal::Account {
+            id: account.id,
+            password: version,
+        };
+        let proposed = self.propose(caller, itself, None, operation).await;
+        proposed.map(Some)
+    }
+
+    /// Returns an error unless the client is an operator. Only operators may supply password
+    /// hashes, because a client that creates a hash knows the password. Replicated commands do not
+    /// show who computed a hash, so the right must be checked before the proposal.
+    pub(crate) fn may_give_hashes(
+        &self,
+        caller: &Caller,
+        principal: &Principal,
+    ) -> Result<(), ServiceError> {
+        let may = self.check_right(caller, &self.node.read()?, principal, Action::Operate);
+        let line = || refused(Action::Operate, "giving a password hash");
+        self.audit_refusal(caller, line, may)
+    }
+}

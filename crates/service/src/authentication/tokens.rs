@@ -1,0 +1,266 @@
+//! Access tokens for programs, and client secrets: creating, listing and revoking them.
+
+use quorid_directory::{
+    AccountToken, Action, Effect, LOGIN_NAME, NewTokenSpec, ObjectKind, ObjectSelector,
+    ObjectView as _, Operation, Principal, Rejection, RequestId, StateView as _, TokenId,
+    TokenLabel, TokenPurpose, TokenScope, TokenSecret, TokenSelector,
+};
+use quorid_state::{ApiTokenCursor, ReadView};
+use quorid_storage::Fault;
+use tracing::info;
+use zeroize::Zeroizing;
+
+use crate::{
+    AtRevision, Caller, DirectoryService, LOOKED_AT_MAX, ListPage, LoginCredentials,
+    ReadConsistency, ServiceError,
+};
+
+/// Request to create an access token for a program, a client secret, or the token of a password
+/// link.
+#[derive(Debug)]
+pub struct TokenCreationRequest {
+    /// Account to which the token will belong.
+    pub account: ObjectSelector,
+    /// Purpose of the token, which limits the interfaces that accept it.
+    pub purpose: TokenPurpose,
+    /// Scope of the token: the actions that a client may execute with it.
+    pub scope: TokenScope,
+    /// Description of the token that people can read.
+    pub label: TokenLabel,
+    /// Validity of the token in ms. None if the token is valid until it is revoked.
+    pub lifetime_ms: Option<u64>,
+    /// Secret of the token, which the client created so that a retry gets the same token. If it is
+    /// missing, the server creates a secret.
+    pub secret: Option<TokenSecret>,
+    /// Request id from the client. Without one, the server creates an id, and a retry counts as a
+    /// new request.
+    pub request: Option<RequestId>,
+}
+
+impl TokenCreationRequest {
+    /// Creates the replicated operation for the new token. The operation contains only the digest
+    /// of the token's secret.
+    pub(crate) fn operation(self, id: TokenId, secret: &TokenSecret) -> Operation {
+        Operation::CreateToken {
+            account: self.account,
+            token: NewTokenSpec {
+                id,
+                digest: secret.digest(),
+                purpose: self.purpose,
+                scope: self.scope,
+                label: self.label,
+                lifetime_ms: self.lifetime_ms,
+                grant: None,
+                api: None,
+            },
+        }
+    }
+}
+
+/// New access token with its secret.
+#[derive(Debug)]
+pub struct NewTokenWithSecret {
+    /// Access token as it is stored, without its secret.
+    pub shown: TokenWithLoginName,
+    /// Text of the access token, for the program that will use it. The text contains the secret and
+    /// cannot be read again later.
+    pub text: Zeroizing<String>,
+}
+
+/// Access token with the login name of its account.
+#[derive(Debug)]
+pub struct TokenWithLoginName {
+    /// Access token as it is stored, without its secret.
+    pub token: AccountToken,
+    /// Login name of the access token's account.
+    pub login_name: String,
+}
+
+impl TokenWithLoginName {
+    fn of(view: &ReadView, token: AccountToken) -> Result<Self, Fault> {
+        let name = view.text_of(&token.account, LOGIN_NAME)?;
+        let login_name = name.unwrap_or_default();
+        Ok(Self { token, login_name })
+    }
+}
+
+impl DirectoryService {
+    /// Creates an access token. Only this response contains the token's secret.
+    pub async fn create_token(
+        &self,
+        caller: &Caller,
+        new: TokenCreationRequest,
+    ) -> Result<AtRevision<NewTokenWithSecret>, ServiceError> {
+        let what = "creating a token";
+        self.update_rights(caller).await?;
+        let found = self.node.read()?.find(&new.account)?;
+        let action = match &found {
+            Ok(account) => Action::CreateToken(account, new.purpose),
+            // The error that an account does not exist is shown only to clients that would have the
+            // right to manage it.
+            Err(_) => Action::Create(ObjectKind::Service, &[]),
+        };
+        // Accounts with the help desk role may also create password links. If the login name in the
+        // request is mistyped, they get the error that there is no such account.
+        let is_mistyped = found.is_err() && new.purpose == TokenPurpose::PasswordLink;
+        let principal = if is_mistyped && caller.has_login() {
+            self.authenticate(caller).await?
+        } else {
+            self.authorize(caller, action, what).await?
+        };
+        let by = principal.actor();
+        let (id, made_here) = self.new_token();
+        let secret = new.secret.clone().unwrap_or(made_here);
+        let digest = secret.digest();
+        let (request, purpose) = (new.request, new.purpose.as_str());
+        let operation = new.operation(id, &secret);
+        let proposed = self.propose_any(caller, principal, request, operation);
+        let created = proposed.await?;
+        let Effect::Object(change) = created.effect else {
+            let why = "the outcome names no object";
+            return Err(Fault::new(what, why).into());
+        };
+        let view = self.node.read()?;
+        // A repeated request finds the access token of the first attempt by its digest. The id
+        // cannot be used, because the retry has created a new one.
+        let mut tokens = view.tokens_of(&change.id)?.into_iter();
+        let Some(token) = tokens.find(|token| token.digest == digest) else {
+            let request = request.unwrap_or_else(|| self.new_request_id());
+            let reused = Rejection::RequestReused { request };
+            return Err(ServiceError::rejected(reused, created.revision));
+        };
+        let (id, account) = (token.id, token.account);
+        info!(event = "token_created", token = %id, purpose, %account, %by, "{by} created the token {id} for account {account}");
+        Ok(created.answer(NewTokenWithSecret {
+            text: secret.text(id),
+            shown: TokenWithLoginName::of(&view, token)?,
+        }))
+    }
+
+    /// Creates the random id and secret of a new token.
+    pub(crate) fn new_token(&self) -> (TokenId, TokenSecret) {
+        let (mut id, mut random) = ([0; 8], Zeroizing::new([0; 32]));
+        self.entropy.fill(&mut id);
+        self.entropy.fill(random.as_mut_slice());
+        (TokenId::from_bytes(id), TokenSecret::new(*random))
+    }
+
+    /// Returns up to `limit` access tokens with this purpose that follow the token `after`, for one
+    /// account or for all accounts. A page may have fewer tokens than `limit` although more follow.
+    pub async fn tokens(
+        &self,
+        caller: &Caller,
+        purpose: TokenPurpose,
+        of: Option<&ObjectSelector>,
+        after: Option<ApiTokenCursor>,
+        limit: usize,
+        consistency: ReadConsistency,
+    ) -> Result<AtRevision<ListPage<TokenWithLoginName, ApiTokenCursor>>, ServiceError> {
+        self.wait_until_fresh(caller, consistency).await?;
+        let found = match of {
+            Some(named) => Some(self.node.read()?.find(named)?),
+            None => None,
+        };
+        // Clients that may read the change history of an account may also list its access tokens.
+        let account = found.as_ref().and_then(|found| found.as_ref().ok());
+        let action = Action::ReadHistory(account.map(|account| account.id));
+        self.authorize(caller, action, "reading tokens").await?;
+        let view = self.node.read()?;
+        let revision = view.revision()?;
+        let is_wanted = |token: &AccountToken| token.purpose == purpose;
+        let (tokens, next) = match found {
+            Some(Err(missing)) => return Err(ServiceError::rejected(missing, revision)),
+            // An account never has more access tokens than fit on a page.
+            Some(Ok(account)) => {
+                let mut tokens = view.tokens_of(&account.id)?;
+                tokens.retain(is_wanted);
+                (tokens, None)
+            }
+            None => view.tokens(after, limit, LOOKED_AT_MAX, is_wanted)?,
+        };
+        let shown = tokens
+            .into_iter()
+            .map(|token| TokenWithLoginName::of(&view, token));
+        let items = shown.collect::<Result<_, _>>()?;
+        AtRevision::read_from(&view, ListPage { items, next })
+    }
+
+    /// Revokes one token, or all tokens and sessions of an account. After the response, no server
+    /// accepts the revoked tokens.
+    pub async fn revoke_tokens(
+        &self,
+        caller: &Caller,
+        tokens: TokenSelector,
+        request: Option<RequestId>,
+    ) -> Result<AtRevision<()>, ServiceError> {
+        self.update_rights(caller).await?;
+        let principal = match self.has_revoked_itself(caller, request)? {
+            Some(principal) => principal,
+            None => self.who_revokes(caller, &tokens).await?,
+        };
+        let by = principal.actor();
+        let what = match &tokens {
+            TokenSelector::Id(id) => id.to_string(),
+            TokenSelector::AllOfAccount(account) => format!("all of {account}"),
+        };
+        let operation = Operation::RevokeTokens { tokens };
+        let proposed = self.propose_any(caller, principal, request, operation);
+        let revoked = proposed.await?;
+        info!(event = "token_revoked", token = what, %by, "{by} revoked tokens: {what}");
+        Ok(revoked.answer(()))
+    }
+
+    /// Detects a client that used a token to revoke this same token, and repeats the request
+    /// because the first response was lost. Returns the principal of the revoked token. This is
+    /// safe: only the client knows the request id, and the retry only returns the first answer
+    /// again.
+    fn has_revoked_itself(
+        &self,
+        caller: &Caller,
+        request: Option<RequestId>,
+    ) -> Result<Option<Principal>, ServiceError> {
+        let (Some(LoginCredentials::Token { token, .. }), Some(request)) = (&caller.login, request)
+        else {
+            return Ok(None);
+        };
+        let view = self.node.read()?;
+        if caller.operator.is_some() || view.token(&token.id)?.is_some() {
+            return Ok(None);
+        }
+        let outcome = view.outcome(&request)?;
+        Ok(match outcome.map(|outcome| outcome.result) {
+            Some(Ok(Effect::Object(change))) => Some(Principal::Token {
+                id: token.id,
+                account: change.id,
+            }),
+            Some(Ok(Effect::Directory) | Err(_)) | None => None,
+        })
+    }
+
+    pub(crate) async fn who_revokes(
+        &self,
+        caller: &Caller,
+        tokens: &TokenSelector,
+    ) -> Result<Principal, ServiceError> {
+        const WHAT: &str = "revoking a token";
+        let view = self.node.read()?;
+        let account = match tokens {
+            TokenSelector::AllOfAccount(named) => view.find(named)?.ok(),
+            TokenSelector::Id(id) => match view.token(id)? {
+                Some(token) => view.object(&token.account)?,
+                None => None,
+            },
+        };
+        drop(view);
+        let action = match (&account, tokens) {
+            (Some(account), _) => Action::RevokeTokens(account),
+            // The command is proposed although the token does not exist, because an earlier attempt
+            // may have revoked it. Token ids are random, so the response reveals nothing.
+            (None, TokenSelector::Id(_)) if caller.has_login() => {
+                return self.authenticate(caller).await;
+            }
+            (None, _) => Action::Create(ObjectKind::Service, &[]),
+        };
+        self.authorize(caller, action, WHAT).await
+    }
+}

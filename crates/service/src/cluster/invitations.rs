@@ -1,0 +1,266 @@
+//! Exchange of messages between the command with which an operator invites a server or another
+//! operator, and the invited machine. The Raft leader keeps the messages in memory only.
+//!
+//! The messages are authenticated with a secret that no server knows, so this module does not check
+//! them. The inviting command signs only one certificate for each invitation. If the Raft leader
+//! changes, the inviting command and the invited machine repeat their last message at the new
+//! leader.
+
+use std::{collections::BTreeMap, time::Duration};
+
+use parking_lot::Mutex;
+use quorid_directory::ClientAddress;
+use quorid_runtime::audit::AuditLine;
+use tokio::time::Instant;
+use tracing::info;
+
+use crate::{Caller, DirectoryService, ServiceError};
+
+/// Time after which an invitation is closed if the inviting command has not renewed it. Until then,
+/// the invited machine can fetch a lost answer again.
+const HELD_FOR: Duration = Duration::from_secs(15);
+
+/// Identifier of an invitation. It is derived from the invitation's secret without revealing it.
+pub type InvitationId = [u8; 32];
+
+/// Request of an invited machine, with the answer of the inviting command.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Exchange {
+    /// Request of the invited machine, authenticated with the secret of the invitation.
+    pub request: Vec<u8>,
+    /// Answer of the inviting command, authenticated with the secret of the invitation.
+    pub answer: Vec<u8>,
+}
+
+/// Message of the command that invites a server or an operator.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct InviteCommandMessage {
+    /// Answer to a request of the invited machine, if there is one.
+    pub answer: Option<Exchange>,
+    /// Whether the inviting command ends with this message, so that nobody will answer further
+    /// requests.
+    pub last: bool,
+}
+
+/// Request of an invited machine that waits for an answer.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PendingInviteeRequest {
+    /// Request of the invited machine, authenticated with the secret of the invitation.
+    pub request: Vec<u8>,
+    /// Network address of the invited machine.
+    pub from: ClientAddress,
+}
+
+/// State of an invitation as the invited machine sees it.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct InvitationStatusForInvitee {
+    /// Whether the inviting command is still running.
+    pub held: bool,
+    /// Answer to the last request of the invited machine, if there is one yet.
+    pub answer: Option<Vec<u8>>,
+}
+
+/// Open invitations at this server, by the id of the invitation.
+#[derive(Debug, Default)]
+pub(crate) struct OpenClusterInvitations(Mutex<BTreeMap<InvitationId, OpenClusterInvitation>>);
+
+#[derive(Debug)]
+struct OpenClusterInvitation {
+    until: Instant,
+    is_open: bool,
+    waiting: Option<PendingInviteeRequest>,
+    answered: Option<Exchange>,
+}
+
+/// State of an invitation after the inviting command has renewed it.
+#[derive(Debug, PartialEq, Eq)]
+struct InvitationStatus {
+    /// Whether the invitation is new to this server.
+    is_new: bool,
+    /// Whether the last message of the inviting command contained a new answer.
+    is_answered: bool,
+    /// Last request of the invited machine, if there is one.
+    waiting: Option<PendingInviteeRequest>,
+}
+
+impl OpenClusterInvitations {
+    /// Opens or renews an invitation, and stores the answer to the invited machine if there is one.
+    fn hold(&self, id: InvitationId, said: InviteCommandMessage) -> InvitationStatus {
+        let mut all = self.0.lock();
+        let now = Instant::now();
+        all.retain(|_, held| held.until > now);
+        let is_new = !all.contains_key(&id);
+        let held = all.entry(id).or_insert(OpenClusterInvitation {
+            until: now,
+            is_open: true,
+            waiting: None,
+            answered: None,
+        });
+        held.until = now + HELD_FOR;
+        held.is_open = !said.last;
+        let is_answered = said.answer.is_some() && said.answer != held.answered;
+        held.answered = said.answer.or(held.answered.take());
+        InvitationStatus {
+            is_new,
+            is_answered,
+            waiting: held.waiting.clone(),
+        }
+    }
+
+    /// Stores a request of the invited machine. Returns the answer if the inviting command has
+    /// already sent one.
+    fn take(
+        &self,
+        id: &InvitationId,
+        waiting: PendingInviteeRequest,
+    ) -> InvitationStatusForInvitee {
+        let mut all = self.0.lock();
+        let held = all.get_mut(id).filter(|held| held.until > Instant::now());
+        let Some(held) = held else {
+            return InvitationStatusForInvitee::default();
+        };
+        let answered = held.answered.as_ref();
+        let answer = answered.filter(|letter| letter.request == waiting.request);
+        let answer = answer.map(|letter| letter.answer.clone());
+        held.waiting = Some(waiting);
+        InvitationStatusForInvitee {
+            held: held.is_open,
+            answer,
+        }
+    }
+}
+
+/// The service's operations for invitations of servers and operators.
+#[derive(Clone, Copy)]
+pub struct Invitations<'a> {
+    service: &'a DirectoryService,
+}
+
+impl DirectoryService {
+    /// Returns the operations for invitations of servers and operators.
+    #[must_use]
+    pub fn invitations(&self) -> Invitations<'_> {
+        Invitations { service: self }
+    }
+}
+
+impl Invitations<'_> {
+    /// Opens or renews an invitation of a server or operator, and stores the answer to the invited
+    /// machine. Returns the last request of the invited machine.
+    pub async fn renew(
+        self,
+        caller: &Caller,
+        id: InvitationId,
+        invited: &str,
+        said: InviteCommandMessage,
+    ) -> Result<Option<PendingInviteeRequest>, ServiceError> {
+        let principal = self.service.authorize_cluster_change(caller).await?;
+        let by = principal.actor();
+        let held = self.service.invitations.hold(id, said);
+        let line = |action, added: Vec<String>| {
+            let line = self.service.cluster_line(caller, &principal, action, "")?;
+            Some(AuditLine {
+                display_name: invited.to_owned(),
+                added,
+                ..line
+            })
+        };
+        let done = async || Ok(());
+        if held.is_new {
+            info!(event = "invited", invited, %by, "{by} invites {invited}");
+            let line = line("invite", Vec::new());
+            self.service
+                .execute_audited(line, done(), |(), _| {})
+                .await?;
+        }
+        if let (true, Some(PendingInviteeRequest { from, .. })) = (held.is_answered, &held.waiting)
+        {
+            info!(event = "invitation_answered", invited, %from, %by, "{by} answered {invited}, who is at {from}");
+            let line = line("answer_invitation", vec![from.to_string()]);
+            self.service
+                .execute_audited(line, done(), |(), _| {})
+                .await?;
+        }
+        Ok(held.waiting)
+    }
+
+    /// Stores a request of the invited machine. Returns the answer if the inviting command has
+    /// already sent one.
+    pub fn submit_request(
+        self,
+        caller: &Caller,
+        id: &InvitationId,
+        request: Vec<u8>,
+    ) -> Result<InvitationStatusForInvitee, ServiceError> {
+        self.service.node.check_leader()?;
+        let from = caller.address.clone();
+        Ok(self
+            .service
+            .invitations
+            .take(id, PendingInviteeRequest { request, from }))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn waiting(request: &[u8]) -> PendingInviteeRequest {
+        PendingInviteeRequest {
+            request: request.to_vec(),
+            from: ClientAddress::parse("10.0.0.4").expect("an address"),
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn an_answer_belongs_to_one_request_of_an_open_invitation() {
+        let (all, id) = (OpenClusterInvitations::default(), [1; 32]);
+        let holding = |is_new, is_answered, waiting| InvitationStatus {
+            is_new,
+            is_answered,
+            waiting,
+        };
+        let taken = |held, answer: Option<&[u8]>| InvitationStatusForInvitee {
+            held,
+            answer: answer.map(<[u8]>::to_vec),
+        };
+        assert_eq!(all.take(&id, waiting(b"early")), taken(false, None));
+        let nothing = InviteCommandMessage::default();
+        assert_eq!(all.hold(id, nothing.clone()), holding(true, false, None));
+        assert_eq!(all.take(&[2; 32], waiting(b"another")), taken(false, None));
+        assert_eq!(all.take(&id, waiting(b"one")), taken(true, None));
+
+        let answer = Exchange {
+            request: b"one".to_vec(),
+            answer: b"yes".to_vec(),
+        };
+        let answered = InviteCommandMessage {
+            answer: Some(answer),
+            last: false,
+        };
+        let one = Some(waiting(b"one"));
+        for is_answered in [true, false] {
+            let held = all.hold(id, answered.clone());
+            assert_eq!(held, holding(false, is_answered, one.clone()));
+        }
+        // The invited machine can fetch a lost answer again, even after the inviting command has
+        // ended.
+        for last in [false, true] {
+            all.hold(
+                id,
+                InviteCommandMessage {
+                    last,
+                    ..answered.clone()
+                },
+            );
+            assert_eq!(all.take(&id, waiting(b"one")), taken(!last, Some(b"yes")));
+        }
+        assert_eq!(all.take(&id, waiting(b"two")), taken(false, None));
+        let two = Some(waiting(b"two"));
+        assert_eq!(all.hold(id, nothing.clone()), holding(false, false, two));
+
+        tokio::time::advance(HELD_FOR).await;
+        assert_eq!(all.take(&id, waiting(b"one")), taken(false, None));
+        assert_eq!(all.hold(id, nothing), holding(true, false, None));
+    }
+}

@@ -1,0 +1,689 @@
+//! Writes requests to the [audit log](quorid_runtime::audit): each proposed command, each checked password,
+//! each change of the cluster, and each request that is refused for lack of rights.
+//!
+//! The service writes the audit log, because the requests of all interfaces pass through the
+//! service. So no interface can omit the audit lines.
+
+mod delegation;
+mod invitations;
+mod logins;
+mod oauth;
+mod providers;
+
+use std::collections::BTreeSet;
+
+use quorid_directory::{
+    Action, AttributeEdit, ChangeAuthor, ChangeMetadata, Command, DirectoryObject, Effect,
+    GROUP_NAME, GroupMemberEdits, HashChange, ImportedAccount, ImportedCredentials, LOGIN_NAME,
+    ObjectKind, ObjectSelector, ObjectView as _, Operation, Principal, Rejection, Schema,
+    TokenPurpose, TokenSelector, provisioning::Control,
+};
+use quorid_node::{MembershipError, ServerUnavailable};
+use quorid_runtime::{
+    access::AccessDenied,
+    audit::{AuditLine, AuditLineQueue, AuditedRequestOutcome},
+};
+
+use super::write_path::AcceptedCommand;
+use crate::{
+    Caller, DirectoryService, LoginCredentials, ServiceError,
+    permissions::account_authorization::AccountChangeToAuthorize,
+};
+
+/// Maximum number of attributes or members in one audit line, because a line must fit into a syslog
+/// message.
+const NAMES_MAX: usize = 16;
+/// Maximum number of refused requests that the audit log records in one second. Clients can send
+/// such requests at no cost, and must not be able to fill the disk.
+const REFUSALS_MAX: u32 = 20;
+
+/// Counters that limit how many refused requests are written to the audit log in one second, and
+/// that count the omitted ones.
+#[derive(Debug, Default)]
+pub(crate) struct RefusalAuditRateLimiter {
+    second: u64,
+    noted: u32,
+    left_out: u64,
+}
+
+impl RefusalAuditRateLimiter {
+    /// Returns the number of earlier refused requests that are missing in the audit log. Returns
+    /// none if the current request must not be logged either.
+    fn next(&mut self, second: u64) -> Option<u64> {
+        if self.second != second {
+            (self.second, self.noted) = (second, 0);
+        }
+        if self.noted == REFUSALS_MAX {
+            self.left_out += 1;
+            return None;
+        }
+        self.noted += 1;
+        Some(std::mem::take(&mut self.left_out))
+    }
+}
+
+/// Audit line of a request that is still running. The line is written when this value is dropped,
+/// so that cancelled requests are logged too.
+struct InFlightRequestAuditLine<'a> {
+    audit: &'a AuditLineQueue,
+    line: Option<AuditLine>,
+}
+
+impl Drop for InFlightRequestAuditLine<'_> {
+    fn drop(&mut self) {
+        if let Some(line) = self.line.take() {
+            self.audit.add(line);
+        }
+    }
+}
+
+impl DirectoryService {
+    /// Executes `work` and writes its outcome to the audit log, even if the client disconnects
+    /// before the end. `tell` adds details of a successful result to the audit line.
+    pub(crate) async fn execute_audited<T>(
+        &self,
+        line: Option<AuditLine>,
+        work: impl Future<Output = Result<T, ServiceError>>,
+        tell: impl FnOnce(&T, &mut AuditLine),
+    ) -> Result<T, ServiceError> {
+        let (Some(audit), Some(_)) = (&self.audit, &line) else {
+            return work.await;
+        };
+        let mut unfinished = InFlightRequestAuditLine { audit, line };
+        let done = work.await;
+        if let Some(mut line) = unfinished.line.take() {
+            match &done {
+                Ok(value) => {
+                    line.outcome = AuditedRequestOutcome::Done;
+                    tell(value, &mut line);
+                }
+                // The request gets no audit line here, because only another server can execute it.
+                // The client repeats the request at that server, which logs it.
+                Err(error) if is_elsewhere(error) => return done,
+                Err(error) => {
+                    line.outcome = outcome(error);
+                    line.set_reason(&error.to_string());
+                    if let ServiceError::Rejected { revision, .. } = error {
+                        line.revision = revision.0;
+                    }
+                }
+            }
+            audit.add(line);
+        }
+        done
+    }
+
+    /// Writes a request that was refused for lack of rights to the audit log. `line` creates the
+    /// audit line that describes the request.
+    pub(crate) fn audit_refusal<T>(
+        &self,
+        caller: &Caller,
+        line: impl FnOnce() -> AuditLine,
+        answer: Result<T, ServiceError>,
+    ) -> Result<T, ServiceError> {
+        let Some(audit) = &self.audit else {
+            return answer;
+        };
+        let Err(error) = &answer else {
+            return answer;
+        };
+        if !is_by_rights(error) {
+            return answer;
+        }
+        if let Some(left_out) = self.admit_refusal() {
+            let mut line = line();
+            line.outcome = AuditedRequestOutcome::Refused;
+            let reason = match line.reason.as_str() {
+                "" => error.to_string(),
+                what => format!("{what}: {error}"),
+            };
+            line.set_reason(&reason);
+            line.left_out = left_out;
+            line.address = caller.address.to_string();
+            match (&caller.operator, &caller.login) {
+                _ if !line.actor.is_empty() => {}
+                (Some(name), _) => line.actor = ChangeAuthor::Operator(name.clone()).to_string(),
+                (None, Some(login)) => {
+                    let login_name = login.login_name().map(ToString::to_string);
+                    line.actor_login_name = login_name.unwrap_or_default();
+                    match login {
+                        LoginCredentials::Token { token, .. } => line.token = token.id.to_string(),
+                        LoginCredentials::Verified {
+                            account,
+                            password_version,
+                        } => {
+                            let principal = Principal::Account {
+                                id: *account,
+                                password: *password_version,
+                            };
+                            line = made_by(line, self.line_by(&principal, ""));
+                        }
+                        LoginCredentials::Password { .. } => {}
+                    }
+                }
+                (None, None) => line.actor = ChangeAuthor::Unauthenticated.to_string(),
+            }
+            audit.add(line);
+        }
+        answer
+    }
+
+    /// Counts a line that anybody can cause. Returns none if there were too many in this second, and otherwise the number
+    /// of those that were left out before it.
+    fn admit_refusal(&self) -> Option<u64> {
+        self.refusals.lock().next(self.clock.now().0 / 1_000)
+    }
+
+    /// Creates the audit line for a change of the cluster, or for an operation on the whole state
+    /// of a server. Returns none if the audit log is disabled.
+    pub(crate) fn cluster_line(
+        &self,
+        caller: &Caller,
+        principal: &Principal,
+        action: &'static str,
+        server: &str,
+    ) -> Option<AuditLine> {
+        self.audit.as_ref()?;
+        let mut line = self.line_by(principal, action);
+        line.address = caller.address.to_string();
+        if !server.is_empty() {
+            (line.kind, line.display_name) = ("server".to_owned(), server.to_owned());
+        }
+        Some(line)
+    }
+
+    /// Creates the audit line for a replicated command. Returns none if the audit log is disabled.
+    pub(crate) fn command_line(&self, command: &Command) -> Option<AuditLine> {
+        self.audit.as_ref()?;
+        let by = self.line_by(&command.principal, "");
+        let stamp = ChangeMetadata {
+            time: command.time,
+            actor: command.principal.actor(),
+            client: command.client.clone(),
+        };
+        Some(AuditLine {
+            actor: stamp.author(),
+            address: stamp.address().map(ToString::to_string).unwrap_or_default(),
+            request_id: command.request.to_string(),
+            ..operation_line(&command.operation, &self.schema(), by)
+        })
+    }
+
+    /// Creates the audit line for a request to change an account that was refused before the server
+    /// created a command.
+    pub(crate) fn account_line(
+        &self,
+        principal: &Principal,
+        claim: &AccountChangeToAuthorize<'_>,
+    ) -> AuditLine {
+        made_by(claim_line(claim), self.line_by(principal, ""))
+    }
+
+    fn line_by(&self, principal: &Principal, action: &'static str) -> AuditLine {
+        let mut line = AuditLine {
+            action,
+            actor: principal.actor().to_string(),
+            ..AuditLine::default()
+        };
+        // If the directory cannot be read, the audit line has no login name, and the request itself
+        // reports the error.
+        if let Some(id) = principal.account()
+            && let Ok(view) = self.node.read()
+        {
+            if let Ok(Some(account)) = view.object(&id) {
+                account.login_name().clone_into(&mut line.actor_login_name);
+            }
+            if let Principal::Token { id, .. } = principal {
+                line.token = id.to_string();
+                if let Ok(Some(token)) = view.token(id) {
+                    token.label.as_str().clone_into(&mut line.token_label);
+                }
+            }
+        }
+        line
+    }
+}
+
+/// Adds the revision and the changed object of an accepted command to its audit line.
+pub(crate) fn tell_proposed(accepted: &AcceptedCommand, line: &mut AuditLine) {
+    line.revision = accepted.revision.0;
+    if let Effect::Object(change) = &accepted.effect {
+        (line.kind, line.id) = (change.kind.to_string(), change.id.to_string());
+    }
+    if let (Some(object), "") = (&accepted.object, line.display_name.as_str()) {
+        line.display_name = object.name().to_owned();
+    }
+}
+
+/// Creates the audit line for an action that the client may not execute.
+pub(crate) fn refused(action: Action<'_>, what: &str) -> AuditLine {
+    let (action, mut line) = match action {
+        Action::Create(kind, edits) => ("create", created(kind, edits)),
+        Action::Change(object, _, _) => ("change", object_line(object)),
+        Action::Delete(object) => ("delete", object_line(object)),
+        Action::Restore(object) => ("restore", object_line(object)),
+        Action::ChangeMembers(group) => ("change_members", object_line(group)),
+        Action::CreateToken(account, purpose) => (created_token(purpose), object_line(account)),
+        Action::RevokeTokens(account) => ("revoke_tokens", object_line(account)),
+        Action::ChangeFactors(account) => ("reset_factors", object_line(account)),
+        Action::ReadHistory(id) => {
+            let line = AuditLine {
+                id: id.map_or_else(String::new, |id| id.to_string()),
+                ..AuditLine::default()
+            };
+            ("read_changes", line)
+        }
+        Action::ExplainAccess => ("read_access", AuditLine::default()),
+        Action::Invite => ("invite_accounts", AuditLine::default()),
+        Action::ReadInvitations => ("read_invitations", AuditLine::default()),
+        Action::Operate => ("operate", AuditLine::default()),
+    };
+    (line.action, line.reason) = (action, what.to_owned());
+    line
+}
+
+/// Creates the audit line for a refused request to change or delete an account.
+pub(crate) fn claim_line(claim: &AccountChangeToAuthorize<'_>) -> AuditLine {
+    AuditLine {
+        action: match claim.edits {
+            Some(_) => "change",
+            None => "delete",
+        },
+        ..selector_line(claim.account)
+    }
+}
+
+/// Creates the audit line for a replicated operation. The line has no attribute values, because the
+/// change history of the directory has them.
+fn operation_line(operation: &Operation, schema: &Schema, by: AuditLine) -> AuditLine {
+    let attributes = |edits: &[AttributeEdit]| {
+        // A request may contain the same attribute several times, so a set removes the duplicates.
+        let edited: BTreeSet<_> = edits.iter().map(|edit| edit.attribute).collect();
+        named_first(edited.iter().map(|it| schema.name(*it).name))
+    };
+    let (action, line) = match operation {
+        Operation::Create {
+            id: _, // The object id may stay unused, for example if the request is a retry.
+            kind,
+            edits,
+            verifier,
+            members,
+        } => {
+            let mut line = created(*kind, edits);
+            line.attributes = attributes(edits);
+            line.added = named_first(members.iter());
+            line.password = verifier.as_ref().map_or("", |_| "set");
+            ("create", line)
+        }
+        Operation::Change {
+            target,
+            expected_version: _,
+            edits,
+            verifier,
+            members,
+        } => {
+            let mut line = selector_line(target);
+            line.attributes = attributes(edits);
+            if let Some(GroupMemberEdits { add, remove }) = members {
+                (line.added, line.removed) = (named_first(add.iter()), named_first(remove.iter()));
+            }
+            line.password = match verifier {
+                HashChange::Keep => "",
+                HashChange::Set(_) => "set",
+                HashChange::Rehash(_) => "hashed anew",
+                HashChange::Remove => "removed",
+            };
+            let action = match operation.as_members_only() {
+                Some(_) => "change_members",
+                None => "change",
+            };
+            (action, line)
+        }
+        Operation::AddTimedMembers(timed) => {
+            let line = adding(
+                named_first(timed.members.iter()),
+                selector_line(&timed.group),
+            );
+            (
+                "change_members",
+                for_time(line, timed.duration_ms, &timed.reason),
+            )
+        }
+        Operation::Join(joining) => {
+            let line = selector_line(&ObjectSelector::GroupId(joining.group));
+            match joining.duration_ms {
+                0 => ("leave_group", line),
+                ms => ("join_group", for_time(line, Some(ms), &joining.reason)),
+            }
+        }
+        Operation::Delegation(step) => delegation::line(step),
+        Operation::NoteSweep(_) => ("note_sweep", AuditLine::default()),
+        Operation::PassDeadline => ("pass_deadline", AuditLine::default()),
+        Operation::ControlReceiver(request) => {
+            let attributes = vec![schema.name(request.protocol.address()).name.into_owned()];
+            let action = match request.control {
+                Control::Pause => "pause_deliveries",
+                Control::Resume => "resume_deliveries",
+                Control::Compare => "compare_receiver",
+                Control::Approve(_) => "approve_deactivations",
+                Control::Rewind(_) => "rewind_deliveries",
+                Control::SetSecret(_) => "set_receiver_secret",
+                Control::SetHeader(_) => "set_webhook_header",
+            };
+            (
+                action,
+                AuditLine {
+                    attributes,
+                    ..selector_line(&request.app)
+                },
+            )
+        }
+        Operation::ReportDeliveries(_) => ("deliver", AuditLine::default()),
+        Operation::AskReceivers(question) => (
+            "ask_receivers",
+            selector_line(&ObjectSelector::AccountId(question.account)),
+        ),
+        Operation::TickOff(tick) => {
+            let mut line = selector_line(&ObjectSelector::AccountId(tick.account));
+            let app = named_first([&ObjectSelector::AccountId(tick.app)].into_iter());
+            if tick.is_done {
+                line.added = app;
+            } else {
+                line.removed = app;
+            }
+            ("tick_off", line)
+        }
+        Operation::StageMembers { step, members } => {
+            let mut line = selector_line(&ObjectSelector::GroupId(step.group));
+            line.added = named_first(members.add.iter());
+            line.removed = named_first(members.remove.iter());
+            ("stage_members", line)
+        }
+        Operation::CommitStaged(commit) => return operation_line(&commit.operation(), schema, by),
+        Operation::FinishStaged { change: _ } => ("finish_staged_members", AuditLine::default()),
+        Operation::Lock { account, until: _ } => {
+            ("lock", selector_line(&ObjectSelector::AccountId(*account)))
+        }
+        Operation::Delete {
+            target,
+            expected_version: _,
+        } => ("delete", selector_line(target)),
+        Operation::Restore { target } => ("restore", selector_line(target)),
+        Operation::Purge { target } => ("purge", selector_line(target)),
+        Operation::FreeName { name } => ("free_name", named(name.as_str())),
+        Operation::Revert { revision } => ("revert", named(&format!("revision {revision}"))),
+        Operation::Configure(changes) => {
+            let settings = changes.iter().map(|change| change.setting().to_string());
+            let line = AuditLine {
+                attributes: settings.collect(),
+                ..AuditLine::default()
+            };
+            ("change_settings", line)
+        }
+        Operation::DefineAttribute { definition } => ("add_attribute", named(definition.name())),
+        Operation::Revoke(revocation) => ("revoke", named(&revocation.holder.to_string())),
+        Operation::CreateToken { account, token } => {
+            let line = adding(vec![format!("token {}", token.id)], selector_line(account));
+            (created_token(token.purpose), line)
+        }
+        Operation::Invitations(step) => invitations::line(step),
+        Operation::RevokeTokens { tokens } => {
+            let line = match tokens {
+                TokenSelector::Id(id) => removing(format!("token {id}"), AuditLine::default()),
+                TokenSelector::AllOfAccount(of) => removing("all tokens".into(), selector_line(of)),
+            };
+            ("revoke_tokens", line)
+        }
+        Operation::NoteTokenUse { token } => ("use_token", named(&token.to_string())),
+        Operation::ListAddress(tried) => (
+            "list_address",
+            selector_line(&ObjectSelector::AccountId(tried.app)),
+        ),
+        Operation::NoteLogin { account } => (
+            "note_login",
+            selector_line(&ObjectSelector::AccountId(*account)),
+        ),
+        Operation::FollowDormancy { account } => (
+            "follow_dormancy",
+            selector_line(&ObjectSelector::AccountId(*account)),
+        ),
+        Operation::DeleteUnusedInvitation { account } => (
+            "delete",
+            selector_line(&ObjectSelector::AccountId(*account)),
+        ),
+        Operation::ReplaceRefreshToken { grant, .. } => {
+            ("refresh_grant", named(&grant.to_string()))
+        }
+        Operation::RedeemGrant { grant } => ("redeem_grant", named(&grant.to_string())),
+        Operation::ReleaseGrant { grant } => (
+            "revoke_tokens",
+            removing(format!("token {grant}"), AuditLine::default()),
+        ),
+        Operation::EndStaleLogins { account } => (
+            "end_logins",
+            selector_line(&ObjectSelector::AccountId(*account)),
+        ),
+        Operation::UseAssertion(assertion) => ("use_assertion", named(&assertion.id.to_string())),
+        Operation::ConfigureSso(sso) => ("configure_sso", named(&sso.issuer)),
+        Operation::ForgetLogoutNotices(_) => ("tell_apps", AuditLine::default()),
+        Operation::LogIn(login) => {
+            let mut line = selector_line(&ObjectSelector::AccountId(login.account));
+            let tokens = [&login.session].into_iter().chain(&login.device);
+            line.added = tokens.map(|it| format!("token {}", it.id)).collect();
+            line.display_name = format!("factor {}", login.proof.token);
+            ("second_factor_login", line)
+        }
+        Operation::CountWrongCode { factor } => {
+            ("count_wrong_code", named(&format!("factor {factor}")))
+        }
+        Operation::AddFactors(factors) => {
+            let added = factors
+                .iter()
+                .map(|it| format!("{} {}", it.kind.as_str(), it.id));
+            let line = adding(named_first(added), AuditLine::default());
+            ("add_factors", line)
+        }
+        Operation::AddFirstPasskey(first) => {
+            let line = AuditLine {
+                attributes: attributes(&first.edits),
+                added: vec![
+                    format!("passkey {}", first.passkey.id),
+                    format!("token {}", first.session.id),
+                ],
+                ..AuditLine::default()
+            };
+            ("add_factors", line)
+        }
+        Operation::RemoveFactors { account, factor } => {
+            let line = selector_line(account);
+            match factor {
+                None => ("reset_factors", line),
+                Some(id) => ("remove_factor", removing(format!("factor {id}"), line)),
+            }
+        }
+        Operation::Import(import) => {
+            let ImportedCredentials { factors, links, .. } = &import.credentials;
+            let factors = factors
+                .iter()
+                .map(|it| format!("{} {}", it.kind.as_str(), it.id));
+            let added = Vec::from_iter(factors.chain(links.iter().map(|it| format!("link {it}"))));
+            let added = named_first(added.iter());
+            match &import.account {
+                ImportedAccount::New {
+                    edits, verifier, ..
+                } => {
+                    let mut line = adding(added, created(ObjectKind::Person, edits));
+                    line.attributes = attributes(edits);
+                    line.password = verifier.as_ref().map_or("", |_| "set");
+                    ("create", line)
+                }
+                ImportedAccount::Existing(account) => {
+                    ("import_credentials", adding(added, selector_line(account)))
+                }
+            }
+        }
+        Operation::Provider(step) => providers::line(step),
+        Operation::RaiseLevel { to } => ("raise_level", named(&format!("level {}", to.0))),
+    };
+    made_by(AuditLine { action, ..line }, by)
+}
+
+fn named(display_name: &str) -> AuditLine {
+    AuditLine {
+        display_name: display_name.to_owned(),
+        ..AuditLine::default()
+    }
+}
+
+fn adding(added: Vec<String>, line: AuditLine) -> AuditLine {
+    AuditLine { added, ..line }
+}
+
+fn removing(name: String, line: AuditLine) -> AuditLine {
+    AuditLine {
+        removed: vec![name],
+        ..line
+    }
+}
+
+/// Adds the length of a membership and its reason to a line.
+fn for_time(mut line: AuditLine, duration_ms: Option<u64>, reason: &str) -> AuditLine {
+    let length = duration_ms.map_or("permanent".to_owned(), |ms| format!("for {} s", ms / 1_000));
+    line.set_reason(format!("{length}: {reason}").trim_end_matches([':', ' ']));
+    line
+}
+
+fn created_token(purpose: TokenPurpose) -> &'static str {
+    match purpose {
+        TokenPurpose::Program
+        | TokenPurpose::Session
+        | TokenPurpose::SecondFactor(_)
+        | TokenPurpose::RememberedDevice
+        | TokenPurpose::ProviderSecret => "create_token",
+        TokenPurpose::PasswordLink => "create_password_link",
+        TokenPurpose::ClientSecret => "create_client_secret",
+        TokenPurpose::Grant => "open_app",
+        TokenPurpose::DeviceLogin => "begin_device_login",
+    }
+}
+
+/// Copies the identity of the client from one audit line to another.
+fn made_by(line: AuditLine, by: AuditLine) -> AuditLine {
+    AuditLine {
+        actor: by.actor,
+        actor_login_name: by.actor_login_name,
+        token: by.token,
+        token_label: by.token_label,
+        ..line
+    }
+}
+
+/// Shortens a list of names for an audit line. If names are omitted, the last element is their
+/// number.
+fn named_first(mut all: impl ExactSizeIterator<Item = impl ToString>) -> Vec<String> {
+    let first = all.by_ref().take(NAMES_MAX);
+    let mut names: Vec<_> = first.map(|it| it.to_string()).collect();
+    if all.len() > 0 {
+        names.push(format!("and {} more", all.len()));
+    }
+    names
+}
+
+/// Describes a newly created object for the audit log.
+fn created(kind: ObjectKind, edits: &[AttributeEdit]) -> AuditLine {
+    let name = match kind {
+        ObjectKind::Person | ObjectKind::Service => LOGIN_NAME,
+        ObjectKind::Group => GROUP_NAME,
+    };
+    let mut edits = edits.iter().filter(|edit| edit.attribute == name);
+    let value = edits.next().and_then(|edit| edit.action.values().first());
+    AuditLine {
+        kind: kind.to_string(),
+        display_name: value.map_or_else(String::new, ToString::to_string),
+        ..AuditLine::default()
+    }
+}
+
+/// Describes an object for the audit log, by the name or id in the request.
+fn selector_line(named: &ObjectSelector) -> AuditLine {
+    let (id, display_name) = match named {
+        ObjectSelector::AccountId(id) | ObjectSelector::GroupId(id) => {
+            (id.to_string(), String::new())
+        }
+        ObjectSelector::LoginName(name) => (String::new(), name.to_string()),
+        ObjectSelector::GroupName(name) => (String::new(), name.to_string()),
+    };
+    AuditLine {
+        kind: named.kind().to_string(),
+        id,
+        display_name,
+        ..AuditLine::default()
+    }
+}
+
+fn object_line(object: &DirectoryObject) -> AuditLine {
+    AuditLine {
+        kind: object.kind.to_string(),
+        id: object.id.to_string(),
+        display_name: object.name().to_owned(),
+        ..AuditLine::default()
+    }
+}
+
+fn outcome(error: &ServiceError) -> AuditedRequestOutcome {
+    match error {
+        ServiceError::Denied(_) | ServiceError::TooManyFailures { .. } => {
+            AuditedRequestOutcome::Refused
+        }
+        ServiceError::Rejected { .. } if is_by_rights(error) => AuditedRequestOutcome::Refused,
+        ServiceError::Unavailable(_)
+        | ServiceError::Membership(MembershipError::Unavailable(_))
+        | ServiceError::Fault(_) => AuditedRequestOutcome::Unknown,
+        ServiceError::Rejected { .. }
+        | ServiceError::Password(_)
+        | ServiceError::Membership(_)
+        | ServiceError::ChangesGone { .. }
+        | ServiceError::TooManyWatchers { .. }
+        | ServiceError::Overloaded(_)
+        | ServiceError::InsufficientStorage { .. }
+        | ServiceError::SecretMissing
+        | ServiceError::KeysPending
+        | ServiceError::NoChange { .. } => AuditedRequestOutcome::Rejected,
+    }
+}
+
+/// Whether the request failed because an authenticated client lacks a right.
+fn is_by_rights(error: &ServiceError) -> bool {
+    matches!(
+        error,
+        ServiceError::Denied(AccessDenied::OperatorNeeded { .. } | AccessDenied::BarePassword)
+            | ServiceError::Rejected {
+                rejection: Rejection::NotPermitted { .. } | Rejection::OutOfScope { .. },
+                ..
+            }
+    )
+}
+
+fn is_elsewhere(error: &ServiceError) -> bool {
+    matches!(
+        error,
+        ServiceError::Unavailable(ServerUnavailable::NotLeader { .. })
+            | ServiceError::Membership(MembershipError::Unavailable(
+                ServerUnavailable::NotLeader { .. }
+            ))
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn refusals_beyond_the_limit_per_second_are_counted() {
+        let mut refusals = RefusalAuditRateLimiter::default();
+        let noted = (0..50).filter(|_| refusals.next(1) == Some(0)).count();
+        assert_eq!(noted, 20);
+        assert_eq!(refusals.next(2), Some(30));
+        assert_eq!(refusals.next(2), Some(0));
+    }
+}

@@ -1,0 +1,87 @@
+//! Audit lines for logins.
+
+use quorid_directory::{ChangeAuthor, DirectoryObject, ObjectView as _, Principal, TokenId};
+use quorid_runtime::audit::{AuditLine, AuditedRequestOutcome};
+
+use super::{object_line, selector_line};
+use crate::{Caller, DirectoryService, ServiceError, authentication::guard::LoginAttempt};
+
+impl DirectoryService {
+    /// Writes the outcome of a login to the audit log.
+    pub(crate) fn login_noted(&self, line: Option<AuditLine>, fits: bool) {
+        let (Some(audit), Some(mut line)) = (&self.audit, line) else {
+            return;
+        };
+        line.outcome = if fits {
+            AuditedRequestOutcome::Done
+        } else {
+            AuditedRequestOutcome::Refused
+        };
+        audit.add(line);
+    }
+
+    /// Writes a login to the audit log that was refused for its second factor, or for the lack of one.
+    pub fn login_refused(&self, caller: &Caller, account: &DirectoryObject, reason: &str) {
+        let mut line = AuditLine {
+            action: "login",
+            address: caller.address.to_string(),
+            ..object_line(account)
+        };
+        line.set_reason(reason);
+        self.login_noted(Some(line), false);
+    }
+
+    /// Creates the audit line for a login whose password is about to be checked.
+    pub(crate) fn login_line(&self, attempt: &LoginAttempt<'_>) -> Option<AuditLine> {
+        self.audit.as_ref()?;
+        let mut line = match attempt.account {
+            Some(account) => object_line(account),
+            None => selector_line(attempt.named),
+        };
+        line.action = "login";
+        line.address = attempt.caller.address.to_string();
+        if let Some(name) = &attempt.caller.operator {
+            line.actor = ChangeAuthor::Operator(name.clone()).to_string();
+        }
+        Some(line)
+    }
+
+    /// Creates the audit line for a login with a token, or with a password that was verified
+    /// recently.
+    pub(crate) fn known_login_line(
+        &self,
+        caller: &Caller,
+        principal: &Principal,
+    ) -> Result<Option<AuditLine>, ServiceError> {
+        if self.audit.is_none() {
+            return Ok(None);
+        }
+        let account = match principal.account() {
+            Some(id) => self.node.read()?.object(&id)?,
+            None => None,
+        };
+        let by = self.line_by(principal, "");
+        Ok(Some(AuditLine {
+            action: "login",
+            address: caller.address.to_string(),
+            actor: match &caller.operator {
+                Some(name) => ChangeAuthor::Operator(name.clone()).to_string(),
+                None => String::new(),
+            },
+            token: by.token,
+            token_label: by.token_label,
+            ..account.as_ref().map(object_line).unwrap_or_default()
+        }))
+    }
+
+    /// Creates the audit line for a login with an invalid token.
+    pub(crate) fn token_line(&self, caller: &Caller, token: TokenId) -> Option<AuditLine> {
+        self.audit.as_ref()?;
+        Some(AuditLine {
+            action: "login",
+            address: caller.address.to_string(),
+            token: token.to_string(),
+            ..AuditLine::default()
+        })
+    }
+}

@@ -1,0 +1,67 @@
+//! The leader's task that ends memberships and sessions, and records the validity of accounts, when their time has come.
+
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
+
+use futures_util::future::try_join_all;
+use quorid_directory::{DueTask, Operation, StateView as _};
+use tokio::time::sleep;
+use tracing::debug;
+
+use super::audit;
+use crate::{DirectoryService, ServiceError};
+
+/// Longest time between two looks at the first deadline.
+const LOOK: Duration = Duration::from_millis(400);
+/// Number of deadlines that are read at once. The commands for them are proposed together.
+const AT_ONCE: usize = 32;
+
+impl DirectoryService {
+    /// Passes due deadlines, the earliest first, whenever this server is the leader. Returns when the server stops.
+    pub fn pass_deadlines(self: &Arc<Self>) -> impl Future<Output = ()> + use<> {
+        let service = Arc::downgrade(self);
+        async move {
+            while let Some(service) = service.upgrade() {
+                let pause = service.pass_due_deadlines().await.unwrap_or_else(|error| {
+                    debug!("deadlines are passed later: {error}");
+                    LOOK
+                });
+                drop(service);
+                sleep(pause).await;
+            }
+        }
+    }
+
+    /// Returns the time until the next look.
+    async fn pass_due_deadlines(&self) -> Result<Duration, ServiceError> {
+        if self.node.check_leader().is_err() {
+            return Ok(LOOK);
+        }
+        let (deadlines, now) = (self.node.read()?.deadlines(AT_ONCE)?, self.clock.now());
+        let wait = deadlines.first().map_or(LOOK, |it| {
+            Duration::from_millis(it.time.0.saturating_sub(now.0))
+        });
+        let (mut groups, due) = (
+            BTreeSet::new(),
+            deadlines.iter().filter(|it| it.time <= now),
+        );
+        let tasks = due
+            .map(|it| it.task)
+            .filter(|it| it.group().is_none_or(|group| groups.insert(group)));
+        let commands: Vec<_> = tasks.map(|task| self.pass_deadline(task)).collect();
+        try_join_all(commands).await?;
+        Ok(wait.min(LOOK))
+    }
+
+    async fn pass_deadline(&self, task: DueTask) -> Result<(), ServiceError> {
+        let command = self.own_command(Operation::PassDeadline);
+        let is_change = matches!(
+            task,
+            DueTask::EndMembership(_) | DueTask::PassValidity(_) | DueTask::ApplyRule(_)
+        );
+        let line = self.command_line(&command).filter(|_| is_change);
+        let pass = self.propose_command(quorid_node::IfNotLeader::Refuse, command);
+        self.execute_audited(line, pass, audit::tell_proposed)
+            .await
+            .map(drop)
+    }
+}

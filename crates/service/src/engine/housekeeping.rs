@@ -1,0 +1,41 @@
+//! Periodic work that no request starts.
+
+use std::{sync::Arc, time::Duration};
+
+use tokio::time::sleep;
+use tracing::debug;
+
+use crate::{DirectoryService, accounts::dormancy::Sweep};
+
+/// Interval at which the leader looks for work.
+const INTERVAL: Duration = Duration::from_secs(10);
+
+impl DirectoryService {
+    /// Finishes interrupted changes of members, deletes unused invitations and disables dormant accounts, whenever this server is
+    /// the Raft leader. Every server forgets its old logins. Returns when the server stops.
+    pub fn housekeeping(self: &Arc<Self>) -> impl Future<Output = ()> + use<> {
+        let service = Arc::downgrade(self);
+        async move {
+            let mut sweep = Sweep::default();
+            loop {
+                sleep(INTERVAL).await;
+                let Some(service) = service.upgrade() else {
+                    return;
+                };
+                service.login_table.lock().advance(service.clock.now());
+                if service.node.check_leader().is_err() {
+                    continue;
+                }
+                if let Err(error) = service.finish_interrupted_changes().await {
+                    debug!("interrupted changes of members are finished later: {error}");
+                }
+                if let Err(error) = service.follow_dormancy(&mut sweep).await {
+                    debug!("dormant accounts are warned or disabled later: {error}");
+                }
+                if let Err(error) = service.delete_unused_invitations().await {
+                    debug!("unused invitations are deleted later: {error}");
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,155 @@
+//! The read path: waits until this server's state is fresh enough, and authorizes the reader.
+//!
+//! **Invariant:** a read uses one view of the state, opened after the barrier. The revision in the answer comes from
+//! the same transaction as the data.
+
+use quorid_directory::{ObjectView as _, PlantedBug, Revision, is_planted};
+use quorid_node::{Freshness, IfNotLeader, ServerUnavailable};
+use quorid_runtime::{access::AccessDenied, traces::part};
+use quorid_state::ReadView;
+
+use crate::{
+    Caller, DirectoryService, ReadConsistency, ServiceError, permissions::visibility::Visibility,
+};
+
+impl DirectoryService {
+    /// Returns the last revision of the directory that this server has applied. Returns 0 if the
+    /// server's state cannot be read.
+    #[must_use]
+    pub fn revision(&self) -> Revision {
+        let revision = self.node.read().and_then(|view| view.revision());
+        revision.unwrap_or_default()
+    }
+
+    /// Authorizes a client to read the directory. Returns a read transaction that is fresh enough,
+    /// and the attributes that the client may see.
+    pub(crate) async fn authorize_reader(
+        &self,
+        caller: &Caller,
+        consistency: ReadConsistency,
+    ) -> Result<(ReadView, Visibility), ServiceError> {
+        let login_needed = !self.access.anonymous_can_read() && caller.operator.is_none();
+        if login_needed && caller.login.is_none() {
+            return Err(AccessDenied::LoginNeeded.into());
+        }
+        self.wait_until_fresh(caller, consistency).await?;
+        let (view, visibility) = if login_needed {
+            let principal = self.authenticate(caller).await?;
+            let view = self.node.read()?;
+            let visibility = self.visibility(caller, &view, &principal)?;
+            (view, visibility)
+        } else {
+            let view = self.node.read()?;
+            let visibility = Visibility::without_roles(view.schema(), caller.operator.is_some());
+            (view, visibility)
+        };
+        // The client may find that what it wants to change has just been changed, and rely on that.
+        if consistency == ReadConsistency::Linearizable && caller.freshness == Freshness::Settled {
+            self.await_settled().await;
+        }
+        Ok((view, visibility))
+    }
+
+    /// Waits until no read lease lacks a change that this server has shown. A request that succeeds if it finds nothing to do calls
+    /// this before its answer, which acknowledges the change of another request.
+    pub async fn await_settled(&self) {
+        self.node.await_settled().await;
+    }
+
+    /// Waits until this server's copy of the directory is as fresh as the client requested.
+    pub(crate) async fn wait_until_fresh(
+        &self,
+        caller: &Caller,
+        consistency: ReadConsistency,
+    ) -> Result<(), ServiceError> {
+        match consistency {
+            ReadConsistency::Linearizable => part("read_barrier", self.read_barrier(caller)).await,
+            // The client has chosen this server, so one without a lease asks the leader in its place.
+            ReadConsistency::Leased => {
+                part(
+                    "read_barrier",
+                    self.barrier(caller, IfNotLeader::Forward, Freshness::Leased),
+                )
+                .await
+            }
+            ReadConsistency::AtLeast(revision) => Ok(self.node.wait_applied(revision).await?),
+            ReadConsistency::Stale => Ok(()),
+        }
+    }
+
+    /// Waits until this server has applied all changes that the cluster acknowledged earlier. Then
+    /// checks again whether the client's certificate is revoked, because this server may not have
+    /// known of the revocation when it accepted the connection.
+    pub async fn read_barrier(&self, caller: &Caller) -> Result<(), ServiceError> {
+        self.barrier(caller, caller.if_not_leader, caller.freshness)
+            .await
+    }
+
+    pub(crate) async fn barrier(
+        &self,
+        caller: &Caller,
+        policy: IfNotLeader,
+        freshness: Freshness,
+    ) -> Result<(), ServiceError> {
+        if !caller.state_is_current {
+            self.node.read_barrier_anywhere(policy, freshness).await?;
+        }
+        let certificate = caller.certificate.as_ref();
+        if certificate.is_some_and(|it| self.node.has_revoked(it)) {
+            Err(AccessDenied::CertificateRevoked.into())
+        } else {
+            Ok(())
+        }
+    }
+
+    /// Looks for a session or a grant. A read lease does not cover new ones, so a refusal is never local: the server passes a
+    /// barrier, and looks again.
+    pub(crate) async fn find_login<T>(
+        &self,
+        find: impl Fn() -> Result<T, ServiceError>,
+        is_found: fn(&T) -> bool,
+    ) -> Result<T, ServiceError> {
+        let result = find()?;
+        if is_found(&result)
+            || !self.node.may_lack_logins()
+            || is_planted(PlantedBug::RefusalIsLocal)
+        {
+            return Ok(result);
+        }
+        Box::pin(
+            self.node
+                .read_barrier_anywhere(IfNotLeader::Forward, Freshness::Committed),
+        )
+        .await?;
+        find()
+    }
+
+    /// Passes a read barrier, and returns a client whose later steps in the same request need no other one.
+    pub async fn after_read_barrier(&self, caller: &Caller) -> Result<Caller, ServiceError> {
+        self.read_barrier(caller).await?;
+        Ok(Caller {
+            state_is_current: true,
+            ..caller.clone()
+        })
+    }
+
+    /// Waits like [`read_barrier`](Self::read_barrier) if a leader answers. Without one, the client
+    /// reads this server's own state, which may lack acknowledged changes.
+    pub async fn read_barrier_if_leader_answers(
+        &self,
+        caller: &Caller,
+    ) -> Result<(), ServiceError> {
+        // The barrier would wait for an election, for seconds in each request of a long outage.
+        if !self.node.knows_leader(caller.if_not_leader) {
+            return Ok(());
+        }
+        match self.read_barrier(caller).await {
+            Err(ServiceError::Unavailable(
+                ServerUnavailable::NoQuorum
+                | ServerUnavailable::NotLeader { .. }
+                | ServerUnavailable::OutcomeUnknown,
+            )) => Ok(()),
+            passed => passed,
+        }
+    }
+}

@@ -1,0 +1,256 @@
+//! The write path: builds a command, proposes it to the Raft cluster, and writes it to the audit log.
+
+use quorid_directory::{
+    ClientAddress, Command, CommandReply, DirectoryObject, Effect, HashChange, Operation,
+    Principal, Rejection, RequestEpoch, RequestId, Retention, Revision,
+};
+use quorid_node::{Freshness, IfNotLeader};
+use quorid_runtime::{
+    admission::{Class, Overloaded, Permit},
+    source::SourceAddress,
+};
+use quorid_storage::Fault;
+use tokio::time::sleep;
+
+use crate::{
+    AtRevision, Caller, DirectoryService, Interface, ServiceError, VisibleObject,
+    authentication::bare_password, engine::audit, permissions::visibility::Visibility,
+};
+
+impl DirectoryService {
+    /// Proposes a command that changes an object, after [`check_before_proposal`](Self::check_before_proposal).
+    /// Returns the changed object, with the attributes that the client may see.
+    pub(crate) async fn propose(
+        &self,
+        caller: &Caller,
+        principal: Principal,
+        request: Option<RequestId>,
+        operation: Operation,
+    ) -> Result<AtRevision<VisibleObject>, ServiceError> {
+        let executed = self.execute(caller, principal.clone(), request, operation);
+        let accepted = executed.await?;
+        let object = match (accepted.effect, accepted.object) {
+            (_, Some(object)) => object,
+            // For a retried request, the server reconstructs the changed object as it was after the
+            // request's first execution.
+            (Effect::Object(change), None) => self.node.read()?.first_answer(&change)?,
+            (Effect::Directory, None) => {
+                let why = "the outcome names no object";
+                return Err(Fault::new("changing an object", why).into());
+            }
+        };
+        Ok(AtRevision {
+            value: self.show_changed(caller, &principal, object)?,
+            revision: accepted.revision,
+        })
+    }
+
+    /// Reduces a changed object to the attributes that the client may see.
+    pub(crate) fn show_changed(
+        &self,
+        caller: &Caller,
+        principal: &Principal,
+        object: DirectoryObject,
+    ) -> Result<VisibleObject, ServiceError> {
+        let visibility = if self.sees_all(principal) {
+            Visibility::without_roles(&self.schema(), matches!(principal, Principal::Operator(_)))
+        } else {
+            self.visibility(caller, &self.node.read()?, principal)?
+        };
+        self.with_references(visibility.show(object))
+    }
+
+    /// Adds the login names of accounts that an object refers to, such as a manager. Most objects
+    /// refer to no account.
+    pub(crate) fn with_references(
+        &self,
+        shown: VisibleObject,
+    ) -> Result<VisibleObject, ServiceError> {
+        if !shown.has_references() {
+            return Ok(shown);
+        }
+        Ok(shown.with_references(&self.node.read()?)?)
+    }
+
+    /// Proposes a command with any operation to the Raft cluster. Returns its effect, and the object
+    /// that it changed, as [`execute`](Self::execute) does.
+    pub(crate) async fn propose_any(
+        &self,
+        caller: &Caller,
+        principal: Principal,
+        request: Option<RequestId>,
+        operation: Operation,
+    ) -> Result<AcceptedCommand, ServiceError> {
+        self.check_before_proposal(caller, request).await?;
+        self.execute(caller, principal, request, operation).await
+    }
+
+    /// Executes a command in the Raft cluster, and writes it to the audit log. In a dry run,
+    /// returns the result that the command would have now.
+    pub(crate) async fn execute(
+        &self,
+        caller: &Caller,
+        principal: Principal,
+        request: Option<RequestId>,
+        operation: Operation,
+    ) -> Result<AcceptedCommand, ServiceError> {
+        let _permit = self.admit(caller, &operation).await?;
+        if caller.certificate.is_some() && self.node.check_leader().is_err() {
+            // The state machine checks the rights of accounts again when it applies a command, but
+            // it cannot check operators' certificates. So a follower must know all certificate
+            // revocations before it forwards an operator's command.
+            self.barrier(caller, caller.if_not_leader, Freshness::Leased)
+                .await?;
+        }
+        let command = self.command(&caller.address, principal, request, operation);
+        let allowed = bare_password::check_command(caller, &self.node, &command);
+        if caller.dry_run {
+            allowed?;
+            self.read_barrier(caller).await?;
+            let view = self.node.read()?;
+            return AcceptedCommand::of(view.dry_run(&command)?.reply(), view.revision()?);
+        }
+        let line = self.command_line(&command);
+        // The future that proposes the command is boxed, because the state of `execute_audited`
+        // would contain it twice.
+        let propose = Box::pin(async {
+            allowed?;
+            self.propose_command(caller.if_not_leader, command).await
+        });
+        self.execute_audited(line, propose, audit::tell_proposed)
+            .await
+    }
+
+    /// Waits for the turn of a change that programs send in bulk. Logins and people in a browser do not wait.
+    async fn admit(
+        &self,
+        caller: &Caller,
+        operation: &Operation,
+    ) -> Result<Option<Permit>, Overloaded> {
+        let is_of_object = matches!(
+            operation,
+            Operation::Create { .. } | Operation::Change { .. } | Operation::Delete { .. }
+        );
+        let is_of_login = matches!(
+            operation,
+            Operation::Change {
+                verifier: HashChange::Rehash(_),
+                ..
+            }
+        );
+        if !is_of_object || is_of_login || caller.interface == Interface::Web {
+            return Ok(None);
+        }
+        // The delay comes before the permit, so that revocations do not queue behind it.
+        let delay = self.node.write_delay();
+        if !delay.is_zero() && operation.is_deferrable() {
+            sleep(delay).await;
+        }
+        let class = match caller.operator {
+            Some(_) => Class::Operator,
+            None => Class::Other,
+        };
+        let from = SourceAddress::parse(caller.address.as_str());
+        self.admission.change(class, from).await.map(Some)
+    }
+
+    /// Proposes a command, at the Raft leader if `if_not_leader` allows that. A rejection is returned as an error.
+    pub(crate) async fn propose_command(
+        &self,
+        if_not_leader: IfNotLeader,
+        command: Command,
+    ) -> Result<AcceptedCommand, ServiceError> {
+        let reply = match if_not_leader {
+            IfNotLeader::Forward => self.node.propose_anywhere(command).await?,
+            IfNotLeader::Refuse => self.node.propose(command).await?,
+        };
+        let revision = reply.outcome.revision;
+        AcceptedCommand::of(reply, revision)
+    }
+
+    /// Proposes a command on behalf of this server, not of a client. Fails unless this server is
+    /// the Raft leader.
+    pub(crate) async fn propose_own(&self, operation: Operation) -> Result<(), ServiceError> {
+        self.node.propose(self.own_command(operation)).await?;
+        Ok(())
+    }
+
+    /// Creates a command on behalf of this server, not of a client.
+    pub(crate) fn own_command(&self, operation: Operation) -> Command {
+        let server = ClientAddress::server();
+        self.command(&server, Principal::Unauthenticated, None, operation)
+    }
+
+    /// Creates a command with this server's time. Without `request`, the command gets a new request id.
+    pub(crate) fn command(
+        &self,
+        client: &ClientAddress,
+        principal: Principal,
+        request: Option<RequestId>,
+        operation: Operation,
+    ) -> Command {
+        Command {
+            request: request.unwrap_or_else(|| self.new_request_id()),
+            time: self.clock.now(),
+            client: client.clone(),
+            principal,
+            operation,
+        }
+    }
+
+    /// Refuses a write before any expensive work if the Raft leader is unknown or the request id
+    /// has expired.
+    pub(crate) async fn check_before_proposal(
+        &self,
+        caller: &Caller,
+        request: Option<RequestId>,
+    ) -> Result<(), ServiceError> {
+        self.node.wait_for_leader(caller.if_not_leader).await?;
+        let applied = self.node.applied();
+        let judged = match request.map(|request| request.made_at()) {
+            Some(RequestEpoch::Revision(seen)) => Retention::STANDARD.check_revision(seen, applied),
+            // The expiry of a request id that contains a time cannot be checked without reading the
+            // state. The state machine checks it when it applies the command.
+            Some(RequestEpoch::Time(_)) | None => Ok(()),
+        };
+        match judged {
+            Err(rejection @ Rejection::RequestExpired { .. }) => {
+                Err(ServiceError::rejected(rejection, applied))
+            }
+            // Errors of a request id other than expiry depend on the command's position in the Raft
+            // log, so the state machine detects them when it applies the command.
+            Ok(()) | Err(_) => Ok(()),
+        }
+    }
+
+    pub(crate) fn new_request_id(&self) -> RequestId {
+        RequestId::new(self.node.applied(), u64::from_be_bytes(self.random_bytes()))
+    }
+}
+
+/// Result of a command that the rules accepted.
+pub(crate) struct AcceptedCommand {
+    pub(crate) effect: Effect,
+    /// The changed object. `None` if the request is a retry or the command changed no object.
+    pub(crate) object: Option<DirectoryObject>,
+    pub(crate) revision: Revision,
+}
+
+impl AcceptedCommand {
+    /// Converts the state machine's reply to a command into a result or an error for the client.
+    /// `revision` is the revision of the state that produced the reply.
+    pub(crate) fn of(reply: CommandReply, revision: Revision) -> Result<Self, ServiceError> {
+        let effect = reply.outcome.result;
+        Ok(Self {
+            effect: effect.map_err(|rejection| ServiceError::rejected(rejection, revision))?,
+            object: reply.object,
+            revision,
+        })
+    }
+
+    /// Pairs a value for the client with the revision of the command.
+    pub(crate) fn answer<T>(&self, value: T) -> AtRevision<T> {
+        let revision = self.revision;
+        AtRevision { value, revision }
+    }
+}

@@ -1,0 +1,353 @@
+//! Delegated groups: requests for membership, and what owners see of their groups.
+
+mod mails;
+
+use std::collections::BTreeMap;
+
+use quorid_directory::{
+    Action, AttributeValue, DESCRIPTION, DirectoryObject, GroupMembership, OPENS_APP, ObjectId,
+    ObjectKind, ObjectSelector, ObjectView as _, Operation, Principal, REAL_NAME, RequestId,
+    Revision, SearchKey, StateView as _, Time,
+    delegation::{self, Authority, Request, Review, Step},
+    is_privileged,
+};
+use quorid_runtime::turns::{SEARCHES, turn};
+use quorid_state::ReadView;
+use quorid_storage::Fault;
+
+pub use self::mails::{GroupMail, Recipient, Topic};
+use crate::{
+    AtRevision, Caller, DirectoryService, ReadConsistency, ServiceError,
+    model::objects::find_existing,
+};
+
+/// Maximum number of members on a page, besides as many that are up for review.
+const MEMBERS_MAX: usize = 250;
+
+/// A request with the names of its person and its group.
+#[derive(Debug)]
+pub struct ShownRequest {
+    /// The stored request.
+    pub request: Request,
+    /// Name of the requested group.
+    pub group_name: String,
+    /// Login name of the person.
+    pub login_name: String,
+    /// Real name of the person.
+    pub real_name: String,
+    /// Whether the request is open and somebody else's, and the client may change the group's members.
+    pub may_answer: bool,
+}
+
+/// A group as people see it who own it or can ask for it.
+#[derive(Debug)]
+pub struct GroupSummary {
+    /// Id of the group.
+    pub id: ObjectId,
+    /// Name of the group.
+    pub name: String,
+    /// Its attribute `description`; may be empty.
+    pub description: String,
+}
+
+/// A page of a group's members, for somebody who may change them.
+#[derive(Debug)]
+pub struct Roster {
+    /// The group.
+    pub group: GroupSummary,
+    /// Version of the group.
+    pub version: Revision,
+    /// `None` if the group has no reviews.
+    pub review: Option<Review>,
+    /// Whether the client may change the members. The owners of a privileged group may not.
+    pub may_change: bool,
+    /// Members that are up for review, then the others, each by name.
+    pub members: Vec<RosterEntry>,
+    /// The member after which the next page begins.
+    pub next: Option<(ObjectKind, ObjectId)>,
+}
+
+/// A direct member of a group.
+#[derive(Debug)]
+pub struct RosterEntry {
+    /// Id of the member.
+    pub id: ObjectId,
+    /// Person, service or group.
+    pub kind: ObjectKind,
+    /// Login name, or name of a group.
+    pub name: String,
+    /// Real name of a person.
+    pub real_name: String,
+    /// `None` if the membership is permanent.
+    pub end: Option<Time>,
+    /// Whether the membership is up for review.
+    pub is_due: bool,
+}
+
+impl DirectoryService {
+    /// Asks to add the client to a group.
+    pub async fn request_membership(
+        &self,
+        caller: &Caller,
+        group: ObjectSelector,
+        reason: String,
+        request: Option<RequestId>,
+    ) -> Result<AtRevision<()>, ServiceError> {
+        self.propose_delegation(caller, Step::Ask { group, reason }, request)
+            .await
+    }
+
+    /// Takes back the client's open request for a group.
+    pub async fn withdraw_request(
+        &self,
+        caller: &Caller,
+        group: ObjectSelector,
+        request: Option<RequestId>,
+    ) -> Result<AtRevision<()>, ServiceError> {
+        self.propose_delegation(caller, Step::Withdraw(group), request)
+            .await
+    }
+
+    /// Approves or refuses a person's open request.
+    pub async fn answer_request(
+        &self,
+        caller: &Caller,
+        group: ObjectSelector,
+        account: ObjectSelector,
+        approves: bool,
+        request: Option<RequestId>,
+    ) -> Result<AtRevision<()>, ServiceError> {
+        self.propose_delegation(
+            caller,
+            Step::Answer {
+                group,
+                account,
+                approves,
+            },
+            request,
+        )
+        .await
+    }
+
+    async fn propose_delegation(
+        &self,
+        caller: &Caller,
+        step: Step,
+        request: Option<RequestId>,
+    ) -> Result<AtRevision<()>, ServiceError> {
+        self.update_rights(caller).await?;
+        let principal = self.operator_or_account(caller).await?;
+        let operation = Operation::Delegation(step);
+        self.check_growth(caller, request, &operation).await?;
+        Ok(self
+            .propose_any(caller, principal, request, operation)
+            .await?
+            .answer(()))
+    }
+
+    async fn operator_or_account(&self, caller: &Caller) -> Result<Principal, ServiceError> {
+        match &caller.operator {
+            Some(name) => Ok(Principal::Operator(name.clone())),
+            None => self.authenticate(caller).await,
+        }
+    }
+
+    /// The client's own requests, then the open ones for the groups that it owns, the oldest first. Whoever reads all
+    /// changes gets all open ones.
+    pub async fn membership_requests(
+        &self,
+        caller: &Caller,
+        consistency: ReadConsistency,
+    ) -> Result<AtRevision<Vec<ShownRequest>>, ServiceError> {
+        self.wait_until_fresh(caller, consistency).await?;
+        let principal = self.operator_or_account(caller).await?;
+        turn(&SEARCHES, caller.source()).await;
+        let view = self.node.read()?;
+        let now = self.clock.now();
+        let own = principal.account();
+        let mut shown = Vec::new();
+        let mut groups = Vec::new();
+        if let Some(own) = &own {
+            for request in view.membership_requests(own)? {
+                shown.extend(show(&view, request, false)?);
+            }
+            groups.extend(delegation::owned_groups(&view, own)?);
+        }
+        if self
+            .check_right(caller, &view, &principal, Action::ReadHistory(None))
+            .is_ok()
+        {
+            groups = delegation::requestable_groups(&view)?;
+        }
+        for id in groups {
+            let mut requests = view.membership_requests(&id)?;
+            requests.retain(|request| Some(request.key.account) != own);
+            if !requests.is_empty()
+                && let Some(group) = view.object(&id)?
+            {
+                let may_answer = delegation::authority(&view, now, &principal, &group)?.is_ok();
+                for request in requests {
+                    shown.extend(show(&view, request, may_answer)?);
+                }
+            }
+        }
+        shown.retain(|shown| now < shown.request.expires());
+        shown.sort_by_key(|shown| (Some(shown.request.key.account) != own, shown.request.time));
+        AtRevision::read_from(&view, shown)
+    }
+
+    /// Whether any group takes requests, or this account owns one.
+    pub fn has_delegated_groups(&self, account: &ObjectId) -> Result<bool, ServiceError> {
+        let view = self.node.read()?;
+        Ok(!delegation::requestable_groups(&view)?.is_empty()
+            || !delegation::owned_groups(&view, account)?.is_empty())
+    }
+
+    /// The groups that an account owns, by name.
+    pub fn owned_groups(&self, account: &ObjectId) -> Result<Vec<GroupSummary>, ServiceError> {
+        let view = self.node.read()?;
+        Ok(summaries(&view, delegation::owned_groups(&view, account)?)?)
+    }
+
+    /// The groups that a person can ask for, by name. With `app`, only those that name it in `opens_app`.
+    pub fn requestable_groups(
+        &self,
+        person: &DirectoryObject,
+        app: Option<&ObjectId>,
+    ) -> Result<Vec<GroupSummary>, ServiceError> {
+        let view = self.node.read()?;
+        let now = self.clock.now();
+        if !delegation::may_ask(&view, now, person)? {
+            return Ok(Vec::new());
+        }
+        let own = view.groups_of(&person.id)?;
+        let mut ids = delegation::requestable_groups(&view)?;
+        ids.retain(|id| own.binary_search(id).is_err());
+        if let Some(app) = app {
+            let opening = view.indexed(&SearchKey::of(
+                OPENS_APP,
+                &AttributeValue::Text(app.to_string()),
+            ))?;
+            ids.retain(|id| opening.binary_search(id).is_ok());
+        }
+        Ok(summaries(&view, ids)?)
+    }
+
+    /// A page of a group's members in this server's state. The first page also has those that end next.
+    pub async fn roster(
+        &self,
+        caller: &Caller,
+        group: ObjectId,
+        after: Option<(ObjectKind, ObjectId)>,
+    ) -> Result<Roster, ServiceError> {
+        let principal = self.authenticate(caller).await?;
+        turn(&SEARCHES, caller.source()).await;
+        let view = self.node.read()?;
+        let now = self.clock.now();
+        let revision = view.revision()?;
+        let visibility = self.visibility(caller, &view, &principal)?;
+        let group = find_existing(&view, &visibility, &ObjectSelector::GroupId(group))?;
+        let authority = delegation::authority(&view, now, &principal, &group)?
+            .map_err(|rejection| ServiceError::rejected(rejection, revision))?;
+        let review = Review::of(&group);
+        let after = after.map(|(kind, member)| GroupMembership {
+            group: group.id,
+            kind,
+            member,
+        });
+        let step = view.members_step(&group.id, after.as_ref(), MEMBERS_MAX)?;
+        let mut ends = BTreeMap::new();
+        for membership in step.members {
+            ends.insert(
+                membership.member,
+                view.membership_end(&group.id, &membership.member)?,
+            );
+        }
+        if after.is_none() {
+            let due = due_members(&view, now, &group)?
+                .into_iter()
+                .take(MEMBERS_MAX);
+            ends.extend(due.map(|(end, member)| (member, Some(end))));
+        }
+        let mut members = Vec::new();
+        for (id, end) in ends {
+            members.extend(view.object(&id)?.map(|member| {
+                RosterEntry {
+                    id,
+                    kind: member.kind,
+                    name: member.name().to_owned(),
+                    real_name: member.text(REAL_NAME).to_owned(),
+                    end,
+                    is_due: review
+                        .zip(end)
+                        .is_some_and(|(review, end)| review.is_due(end, now)),
+                }
+            }));
+        }
+        members.sort_by_cached_key(|member| (!member.is_due, member.name.to_lowercase()));
+        Ok(Roster {
+            group: summary(&group),
+            version: group.version,
+            review,
+            may_change: authority == Authority::Role || !is_privileged(&view, &group.id)?,
+            members,
+            next: step.next.map(|last| (last.kind, last.member)),
+        })
+    }
+}
+
+/// The members that are up for review, with their ends, the earliest first.
+fn due_members(
+    view: &ReadView,
+    now: Time,
+    group: &DirectoryObject,
+) -> Result<Vec<(Time, ObjectId)>, Fault> {
+    let Some(review) = Review::of(group) else {
+        return Ok(Vec::new());
+    };
+    let mut due = Vec::new();
+    for (end, member) in view.membership_ends(&group.id)? {
+        if now < end && review.is_due(end, now) && view.groups_of(&member)?.contains(&group.id) {
+            due.push((end, member));
+        }
+    }
+    due.sort_unstable();
+    Ok(due)
+}
+
+/// `None` if the group is deleted.
+fn show(
+    view: &ReadView,
+    request: Request,
+    may_answer: bool,
+) -> Result<Option<ShownRequest>, Fault> {
+    let group = view.object(&request.key.group)?;
+    let person = view.object(&request.key.account)?;
+    Ok(group.zip(person).map(|(group, person)| ShownRequest {
+        request,
+        group_name: group.group_name().to_owned(),
+        login_name: person.login_name().to_owned(),
+        real_name: person.text(REAL_NAME).to_owned(),
+        may_answer,
+    }))
+}
+
+fn summaries(
+    view: &ReadView,
+    ids: impl IntoIterator<Item = ObjectId>,
+) -> Result<Vec<GroupSummary>, Fault> {
+    let mut groups = Vec::new();
+    for id in ids {
+        groups.extend(view.object(&id)?.as_ref().map(summary));
+    }
+    groups.sort_by_cached_key(|group| group.name.to_lowercase());
+    Ok(groups)
+}
+
+fn summary(group: &DirectoryObject) -> GroupSummary {
+    GroupSummary {
+        id: group.id,
+        name: group.group_name().to_owned(),
+        description: group.text(DESCRIPTION).to_owned(),
+    }
+}

@@ -1,0 +1,269 @@
+//! Changes of more members than one command should write. They are staged by several commands, and committed at once.
+//!
+//! A few bytes of SCIM or LDAP can replace all members of a group. As one command, that would hold up all others, and would
+//! crash a server with little memory at every start.
+
+use quorid_directory::{
+    DirectoryLimit, FeatureLevel, GroupMemberEdits, ObjectSelector, ObjectView as _, Operation,
+    Principal, Rejection, RequestId, StagedChange, StagedChangeCommit, StagedChangeId,
+    StagedChangePhase, StagedChangeStep, StateView as _,
+};
+use quorid_node::IfNotLeader;
+use quorid_runtime::turns::{SEARCHES, turn};
+use tracing::{debug, info};
+
+use crate::{AtRevision, Caller, DirectoryService, ServiceError, VisibleObject};
+
+/// Maximum number of members that are added and removed without staging. Groups are never staged, so this is their
+/// limit too.
+const UNSTAGED_MEMBERS_MAX: usize = DirectoryLimit::SubgroupsChangedAtOnce.max();
+/// Maximum number of members that one command stages.
+const STEP_MEMBERS: usize = 1_000;
+/// Number of present memberships of its new members above which a change is staged.
+const UNSTAGED_WORK_MAX: usize = DirectoryLimit::MembershipsLookedAt.max();
+/// Number of such memberships that one command should check when it stages members.
+const STEP_WORK: usize = UNSTAGED_WORK_MAX / 4;
+/// Number of new members from which that work is estimated.
+const SAMPLE: usize = 16;
+/// Time without a step after which the leader treats an open change as interrupted, in ms.
+const OPEN_IDLE_MAX_MS: u64 = 60_000;
+
+impl DirectoryService {
+    /// Whether the members of an operation are staged. Those of a request with an id never are, because the id
+    /// identifies one command. Only gRPC has request ids, and its messages are limited to 64 KiB.
+    pub(crate) fn needs_staging(
+        &self,
+        request: Option<RequestId>,
+        operation: &Operation,
+    ) -> Result<bool, ServiceError> {
+        let [added, removed] = members_of(operation);
+        let is_long = added.len() + removed.len() > UNSTAGED_MEMBERS_MAX;
+        Ok(request.is_none()
+            && (is_long || added.len() * self.groups_per_member(added)? > UNSTAGED_WORK_MAX)
+            && self.node.read()?.level()? >= FeatureLevel::STAGED_CHANGES)
+    }
+
+    /// Estimates in how many groups each of these new members is already. Returns 0 for so few that it cannot matter.
+    fn groups_per_member(&self, added: &[ObjectSelector]) -> Result<usize, ServiceError> {
+        if added.len() * DirectoryLimit::GroupsOfOne.max() <= UNSTAGED_WORK_MAX {
+            return Ok(0);
+        }
+        let view = self.node.read()?;
+        let mut groups = 0;
+        for named in added.iter().step_by(added.len() / SAMPLE).take(SAMPLE) {
+            // Only accounts are staged.
+            if named.kind().is_account()
+                && let Ok(member) = view.find(named)?
+            {
+                groups += view.all_groups_of(&member.id)?.len();
+            }
+        }
+        Ok(groups / SAMPLE)
+    }
+
+    /// Stages `members`, commits them with the creation or change of their group, and settles them.
+    pub(crate) async fn propose_staged(
+        &self,
+        caller: &Caller,
+        principal: Principal,
+        without_members: Operation,
+        members: GroupMemberEdits,
+    ) -> Result<AtRevision<VisibleObject>, ServiceError> {
+        let (accounts, subgroups) = split_by_kind(members);
+        if subgroups.add.len() + subgroups.remove.len() > UNSTAGED_MEMBERS_MAX {
+            let limit = DirectoryLimit::SubgroupsChangedAtOnce;
+            return Err(ServiceError::rejected(
+                Rejection::LimitExceeded { limit },
+                self.node.applied(),
+            ));
+        }
+        // A dry run finds the group, and refuses most invalid requests before anything is staged.
+        let dry_run = Caller {
+            dry_run: true,
+            ..caller.clone()
+        };
+        let checked = self.propose(&dry_run, principal.clone(), None, without_members.clone());
+        let step = StagedChangeStep {
+            change: StagedChangeId(u64::from_be_bytes(self.random_bytes())),
+            group: checked.await?.value.object.id,
+            earlier_steps: 0,
+        };
+        let step_members = STEP_WORK / self.groups_per_member(&accounts.add)?.max(1);
+        let steps = steps_of(accounts, step_members.clamp(1, STEP_MEMBERS));
+        let commit = commit_of(step, without_members, subgroups);
+        let committed = self
+            .stage_and_commit(caller, &principal, steps, commit)
+            .await;
+        if caller.dry_run || matches!(committed, Err(ServiceError::Unavailable(_))) {
+            return committed;
+        }
+        if let Err(error) = self.finish_staged(caller.if_not_leader, step.change).await {
+            debug!("the leader finishes a staged change later: {error}");
+        }
+        // Settling has given the group a later version, which the client needs for its next change.
+        let (committed, view) = (committed?, self.node.read()?);
+        match view.object(&step.group)? {
+            Some(group) => {
+                AtRevision::read_from(&view, self.show_changed(caller, &principal, group)?)
+            }
+            None => Ok(committed),
+        }
+    }
+
+    async fn stage_and_commit(
+        &self,
+        caller: &Caller,
+        principal: &Principal,
+        steps: Vec<GroupMemberEdits>,
+        mut commit: StagedChangeCommit,
+    ) -> Result<AtRevision<VisibleObject>, ServiceError> {
+        for members in steps {
+            turn(&SEARCHES, caller.source()).await;
+            let step = commit.step;
+            let stage = Operation::StageMembers { step, members };
+            self.execute(caller, principal.clone(), None, stage).await?;
+            // A dry run stores nothing, so each of its steps is the first.
+            commit.step.earlier_steps += u32::from(!caller.dry_run);
+        }
+        let operation = if caller.dry_run {
+            commit.operation()
+        } else {
+            Operation::CommitStaged(commit)
+        };
+        self.propose_when_settled(caller, principal.clone(), None, operation)
+            .await
+    }
+
+    /// Proposes an operation that is refused while its group has members to settle. Settles them first if there are any.
+    pub(crate) async fn propose_when_settled(
+        &self,
+        caller: &Caller,
+        principal: Principal,
+        request: Option<RequestId>,
+        operation: Operation,
+    ) -> Result<AtRevision<VisibleObject>, ServiceError> {
+        loop {
+            match self
+                .propose(caller, principal.clone(), request, operation.clone())
+                .await
+            {
+                Err(ServiceError::Rejected {
+                    rejection: Rejection::MembersNotSettled { change, .. },
+                    ..
+                }) if !caller.dry_run => self.finish_staged(caller.if_not_leader, change).await?,
+                result => return result,
+            }
+        }
+    }
+
+    /// Settles all members of a committed change, or discards those of an open one.
+    async fn finish_staged(
+        &self,
+        if_not_leader: IfNotLeader,
+        change: StagedChangeId,
+    ) -> Result<(), ServiceError> {
+        while self
+            .node
+            .read()?
+            .staged_changes()?
+            .iter()
+            .any(|it| it.id == change)
+        {
+            let command = self.own_command(Operation::FinishStaged { change });
+            self.propose_command(if_not_leader, command).await?;
+        }
+        Ok(())
+    }
+
+    /// Finishes the staged changes that a lost connection or a lost server may have left. Fails unless this server is
+    /// the Raft leader.
+    pub(crate) async fn finish_interrupted_changes(&self) -> Result<(), ServiceError> {
+        let changes = self.node.read()?.staged_changes()?;
+        for StagedChange {
+            id,
+            group,
+            stamp,
+            phase,
+        } in changes
+        {
+            if matches!(phase, StagedChangePhase::Open { .. }) {
+                if self.clock.now().0.abs_diff(stamp.time.0) <= OPEN_IDLE_MAX_MS {
+                    continue;
+                }
+                info!(event = "staged_change_abandoned", %group, "discarding an interrupted change of the members of group {group}");
+            }
+            self.finish_staged(IfNotLeader::Refuse, id).await?;
+        }
+        Ok(())
+    }
+}
+
+/// The members that an operation adds, and those that it removes.
+fn members_of(operation: &Operation) -> [&[ObjectSelector]; 2] {
+    if let Operation::Create { members, .. } = operation {
+        return [members, &[]];
+    }
+    if let Operation::Change {
+        members: Some(members),
+        ..
+    } = operation
+    {
+        return [&members.add, &members.remove];
+    }
+    [&[], &[]]
+}
+
+/// Divides members into accounts and groups.
+fn split_by_kind(members: GroupMemberEdits) -> (GroupMemberEdits, GroupMemberEdits) {
+    let [(add, add_groups), (remove, remove_groups)] = [members.add, members.remove].map(|all| {
+        all.into_iter()
+            .partition(|it: &ObjectSelector| it.kind().is_account())
+    });
+    let groups = GroupMemberEdits {
+        add: add_groups,
+        remove: remove_groups,
+    };
+    (GroupMemberEdits { add, remove }, groups)
+}
+
+/// Divides accounts into one list for each command. Removals are last, so that they override additions.
+fn steps_of(accounts: GroupMemberEdits, additions_max: usize) -> Vec<GroupMemberEdits> {
+    let step = |add, remove| GroupMemberEdits { add, remove };
+    let additions = accounts
+        .add
+        .chunks(additions_max)
+        .map(|it| step(it.to_vec(), Vec::new()));
+    let removals = accounts
+        .remove
+        .chunks(STEP_MEMBERS)
+        .map(|it| step(Vec::new(), it.to_vec()));
+    additions.chain(removals).collect()
+}
+
+/// The commit that creates or changes a group as `operation` does.
+fn commit_of(
+    step: StagedChangeStep,
+    operation: Operation,
+    subgroups: GroupMemberEdits,
+) -> StagedChangeCommit {
+    #[allow(
+        clippy::wildcard_enum_match_arm,
+        reason = "only creations and changes have members"
+    )]
+    let (creates_group, expected_version, edits) = match operation {
+        Operation::Create { edits, .. } => (true, None, edits),
+        Operation::Change {
+            expected_version,
+            edits,
+            ..
+        } => (false, expected_version, edits),
+        other => unreachable!("{other:?} has no members"),
+    };
+    StagedChangeCommit {
+        step,
+        creates_group,
+        expected_version,
+        edits,
+        subgroups,
+    }
+}

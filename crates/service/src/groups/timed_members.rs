@@ -1,0 +1,99 @@
+//! Memberships that end: those that managers give, and those that people take for a while.
+
+use std::collections::BTreeSet;
+
+use quorid_directory::{
+    AttributeValue, Joining, MAY_JOIN, ObjectId, ObjectView as _, Operation, RequestId, SearchKey,
+    StateView as _, Time, TimedMembers, has_confirmed_factor, has_fresh_factor, latest_end,
+};
+
+use crate::{AtRevision, Caller, DirectoryService, ServiceError, SessionUser, VisibleObject};
+
+/// A group that a person may join.
+#[derive(Debug)]
+pub struct JoinableGroup {
+    /// Id of the group.
+    pub id: ObjectId,
+    /// Name of the group.
+    pub name: String,
+    /// Longest membership that the person can get now, in ms.
+    pub longest_ms: u64,
+    /// End of the person's present membership, if they have one.
+    pub end: Option<Time>,
+}
+
+/// Reason why a session may not join a group.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum JoinObstacle {
+    /// The person has no second factor that a thief of the password cannot have added.
+    NoConfirmedFactor,
+    /// The login is too old, or used no second factor.
+    StaleLogin,
+}
+
+impl DirectoryService {
+    /// Adds members to a group until a time, or makes their memberships permanent.
+    pub async fn add_timed_members(
+        &self,
+        caller: &Caller,
+        timed: TimedMembers,
+        request: Option<RequestId>,
+    ) -> Result<AtRevision<VisibleObject>, ServiceError> {
+        self.check_before_proposal(caller, request).await?;
+        let (group, operation) = (timed.group.clone(), Operation::AddTimedMembers(timed));
+        let principal = self
+            .authorize_group_change(caller, &group, &operation)
+            .await?;
+        self.check_growth(caller, request, &operation).await?;
+        self.propose(caller, principal, request, operation).await
+    }
+
+    /// Adds the person of a session to a group for a while, or ends that early.
+    pub async fn join(&self, caller: &Caller, joining: Joining) -> Result<(), ServiceError> {
+        let principal = self.authenticate(caller).await?;
+        self.propose_any(caller, principal, None, Operation::Join(joining))
+            .await
+            .map(drop)
+    }
+
+    /// The groups that a person may join and is no permanent member of, in the order of their names.
+    pub fn joinable_groups(&self, user: &SessionUser) -> Result<Vec<JoinableGroup>, ServiceError> {
+        let (view, now, person) = (self.node.read()?, self.clock.now(), &user.account.id);
+        let (mut ids, mut found) = (BTreeSet::new(), Vec::new());
+        for group in view.all_groups_of(person)? {
+            ids.extend(view.indexed(&SearchKey::of(
+                MAY_JOIN,
+                &AttributeValue::Text(group.to_string()),
+            ))?);
+        }
+        let own = view.groups_of(person)?;
+        for id in ids {
+            let end = view.membership_end(&id, person)?;
+            if let Some(group) = view
+                .object(&id)?
+                .filter(|_| end.is_some() || !own.contains(&id))
+                && let Some(latest) = latest_end(&view, &group, person, now)?
+            {
+                let (name, longest_ms) = (group.group_name().to_owned(), latest.0 - now.0);
+                found.push(JoinableGroup {
+                    id,
+                    name,
+                    longest_ms,
+                    end,
+                });
+            }
+        }
+        found.sort_by_cached_key(|it| it.name.to_lowercase());
+        Ok(found)
+    }
+
+    /// The reason why a session cannot join groups now, if there is one.
+    pub fn join_obstacle(&self, user: &SessionUser) -> Result<Option<JoinObstacle>, ServiceError> {
+        let view = self.node.read()?;
+        if !has_confirmed_factor(&view.tokens_at(&user.account.id, None)?) {
+            return Ok(Some(JoinObstacle::NoConfirmedFactor));
+        }
+        let is_fresh = has_fresh_factor(&view, (user.logged_in, user.login), self.clock.now())?;
+        Ok((!is_fresh).then_some(JoinObstacle::StaleLogin))
+    }
+}

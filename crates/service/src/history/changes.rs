@@ -1,0 +1,625 @@
+//! Reading of the directory's change history, as far as the history is kept. Every server can
+//! answer.
+//!
+//! Operators and user managers can read all changes, accounts can read changes of themselves, and
+//! other clients can read none, even if unauthenticated clients may read the directory. The rule is
+//! stricter than for reading objects, because a change also contains old values.
+
+mod search;
+
+use std::{
+    collections::BTreeSet,
+    sync::{
+        Arc,
+        atomic::{AtomicUsize, Ordering},
+    },
+};
+
+use quorid_directory::{
+    Action, ChangeAuthor, ChangeRecord, DirectoryHistoryReader as _, HistoryRecord, LOGIN_NAME,
+    ObjectId, ObjectSelector, ObjectView as _, Operation, PlantedBug, Principal, Rejection,
+    RequestId, Revision, Role, Schema, is_planted, last_record_of_deleted,
+};
+use quorid_runtime::{
+    access::AccessDenied,
+    source::SourceAddress,
+    turns::{SEARCHES, turn},
+};
+use quorid_state::ReadView;
+use quorid_storage::Fault;
+
+pub(crate) use self::search::last_before;
+pub use self::search::{ChangeSearch, FoundChanges};
+use crate::{
+    AtRevision, Caller, DirectoryService, ReadConsistency, ServiceError,
+    authentication::{bare_password::usable_roles, by_token},
+};
+/// Position at which the next page of an object's change history starts.
+pub use quorid_state::ObjectHistoryCursor;
+
+/// Maximum size of the changes in one page or message, in bytes as stored. A larger single change
+/// is still returned. The response is larger than this limit, because it also has names.
+const PAGE_BYTES_MAX: u64 = 512 * 1024;
+
+/// Number of changed members above which a change counts as long work, so that other requests run before it is read.
+const MEMBERS_AT_ONCE_MAX: usize = 64;
+
+/// Number of changed members, in all changes of a list together, up to which their reversal is tried.
+const TRIED_MEMBERS_MAX: usize = 500;
+
+/// Maximum number of clients that subscribe to changes of the directory at one server. Each of
+/// these clients reads every change.
+const WATCHERS_MAX: usize = 256;
+
+const WHAT: &str = "reading changes";
+
+/// Change of the directory, reduced to the parts that the client may see.
+#[derive(Debug)]
+pub struct VisibleChange {
+    /// Revision at which the change was made.
+    pub revision: Revision,
+    /// Content of the change, without the parts that the client may not see.
+    pub record: HistoryRecord,
+    /// Whether the change was made from a network address, and the client may see it.
+    pub address: bool,
+    /// Login names or group names for the ids in `record.members`, in the same order. The name of a
+    /// deleted object is empty. [`ChangePageLimits::member_names`] may shorten the list.
+    pub members: Vec<String>,
+    /// Names for the ids in `record.ends`, likewise.
+    pub ends: Vec<String>,
+    /// Login name of the account that made the change. Empty if the change was not made by an
+    /// account.
+    pub actor: String,
+    /// Attribute definitions, to convert attribute numbers to names.
+    pub schema: Schema,
+}
+
+impl VisibleChange {
+    /// A change with all its parts, for somebody who can read the server's disk.
+    pub fn unrestricted(
+        view: &ReadView,
+        revision: Revision,
+        record: HistoryRecord,
+    ) -> Result<Self, Fault> {
+        let visibility = ChangeHistoryVisibility {
+            addresses: true,
+            secret_paths: true,
+            own: None,
+            member_names: usize::MAX,
+        };
+        client_view(view, visibility, revision, record)
+    }
+}
+
+/// Size of a page of changes that a client asks for.
+#[derive(Debug, Clone, Copy)]
+pub struct ChangePageLimits {
+    /// Maximum number of changes.
+    pub changes: usize,
+    /// Maximum number of members whose names are read for each change.
+    pub member_names: usize,
+}
+
+/// Page of the changes of the whole directory.
+#[derive(Debug)]
+pub struct DirectoryChangesPage {
+    /// Changes on this page of results, sorted by revision.
+    pub changes: Vec<VisibleChange>,
+    /// Revision up to which this page of results and the earlier pages contain every change.
+    pub revision: Revision,
+    /// Whether more changes follow after this page of results.
+    pub more: bool,
+}
+
+/// Page of the changes of one object.
+#[derive(Debug)]
+pub struct ObjectChangesPage {
+    /// Changes on this page of results, the newest first.
+    pub changes: Vec<VisibleChange>,
+    /// Position in the object's history at which the next page starts. None on the last page.
+    pub next: Option<ObjectHistoryCursor>,
+    /// Whether the object had older changes that were deleted from the history.
+    pub older_are_gone: bool,
+}
+
+/// Starting point of a subscription to changes of the directory.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ChangeSubscriptionStart {
+    /// The subscription has only changes after this revision.
+    Revision(Revision),
+    /// The subscription starts with the oldest change that the history still has.
+    Oldest,
+    /// The subscription has only changes that are made from now on.
+    Now,
+}
+
+/// Parts of the change history that a client may see.
+#[derive(Debug, Clone, Copy)]
+struct ChangeHistoryVisibility {
+    /// Whether the client may see the network addresses from which changes were made.
+    addresses: bool,
+    /// Whether the client may see path and query of the addresses of webhooks.
+    secret_paths: bool,
+    /// The client's own account, if the client may read only the history of this account. Details
+    /// of other objects are hidden then. `None` if the client may read all changes.
+    own: Option<ObjectId>,
+    /// Maximum number of members whose names are read for each change.
+    member_names: usize,
+}
+
+/// State of a client's subscription to changes of the directory.
+pub struct ChangeSubscription {
+    principal: Principal,
+    /// The subscriber, without its credentials.
+    caller: Caller,
+    last: Revision,
+    /// Whether the client has not received a message of the subscription yet. The first message is
+    /// sent immediately and contains the starting revision.
+    is_new: bool,
+    _counted: SubscriptionCountGuard,
+}
+
+/// Counts a subscription to changes of the directory until this value is dropped.
+struct SubscriptionCountGuard(Arc<AtomicUsize>);
+
+impl Drop for SubscriptionCountGuard {
+    fn drop(&mut self) {
+        self.0.fetch_sub(1, Ordering::Relaxed);
+    }
+}
+
+impl DirectoryService {
+    /// Returns up to `limit` changes of the directory after a revision, sorted by revision.
+    pub async fn changes(
+        &self,
+        caller: &Caller,
+        since: Revision,
+        limit: usize,
+        consistency: ReadConsistency,
+    ) -> Result<AtRevision<DirectoryChangesPage>, ServiceError> {
+        self.wait_until_fresh(caller, consistency).await?;
+        self.node.wait_applied(since).await?;
+        let action = Action::ReadHistory(None);
+        let principal = self.authorize(caller, action, WHAT).await?;
+        let view = self.node.read()?;
+        let since = match since {
+            Revision(0) => view.changes_floor()?,
+            since => since,
+        };
+        let page = self.page(&view, &principal, caller, since, limit);
+        AtRevision::read_from(&view, page.await?)
+    }
+
+    /// Returns the change that was made at this revision.
+    pub async fn change(
+        &self,
+        caller: &Caller,
+        revision: Revision,
+        consistency: ReadConsistency,
+    ) -> Result<AtRevision<VisibleChange>, ServiceError> {
+        self.wait_until_fresh(caller, consistency).await?;
+        let (record, principal) = self.readable(caller, revision).await?;
+        let view = self.node.read()?;
+        let visibility = self.change_visibility(caller, &view, &principal)?;
+        let floor = view.changes_floor()?;
+        let record = match record {
+            Some(record) => record,
+            None if revision <= floor => {
+                let since = Revision(revision.0.saturating_sub(1));
+                return Err(ServiceError::ChangesGone { since, floor });
+            }
+            None => return Err(ServiceError::NoChange { revision }),
+        };
+        AtRevision::read_from(&view, client_view(&view, visibility, revision, record)?)
+    }
+
+    /// Returns the change that was made at this revision, if there is one, after checking that the
+    /// client may read the change.
+    async fn readable(
+        &self,
+        caller: &Caller,
+        revision: Revision,
+    ) -> Result<(Option<HistoryRecord>, Principal), ServiceError> {
+        let view = self.node.read()?;
+        let record = view.recorded(revision)?;
+        // A client that may read only its own history must not learn from the error which object
+        // was changed.
+        let own = match &caller.login {
+            Some(login) if caller.operator.is_none() => by_token::claimed_account(&view, login)?
+                .filter(|id| {
+                    let of_object = record.as_ref().and_then(HistoryRecord::object);
+                    of_object.is_some_and(|it| concerns(it, id))
+                }),
+            Some(_) | None => None,
+        };
+        drop(view);
+        let action = Action::ReadHistory(own);
+        let principal = self.authorize(caller, action, WHAT).await?;
+        Ok((record, principal))
+    }
+
+    /// Undoes a change of the directory by making the opposite change. The client needs the rights
+    /// to read the old change and to make the new one. Returns the new change.
+    pub async fn revert(
+        &self,
+        caller: &Caller,
+        revision: Revision,
+        request: Option<RequestId>,
+    ) -> Result<AtRevision<VisibleChange>, ServiceError> {
+        self.update_rights(caller).await?;
+        let (record, principal) = self.readable(caller, revision).await?;
+        if let Some(record) = record.as_ref().and_then(HistoryRecord::object)
+            && self.is_forbidden_renaming(&self.node.read()?, &principal, record)?
+        {
+            let what = "changing one's own login name";
+            return Err(AccessDenied::OperatorNeeded { what }.into());
+        }
+        let operation = Operation::Revert { revision };
+        let proposed = self
+            .propose_any(caller, principal.clone(), request, operation)
+            .await?;
+        let view = self.node.read()?;
+        let made = proposed.revision;
+        let Some(record) = view.recorded(made)? else {
+            let floor = view.changes_floor()?;
+            return Err(ServiceError::ChangesGone { since: made, floor });
+        };
+        let visibility = self.change_visibility(caller, &view, &principal)?;
+        Ok(proposed.answer(client_view(&view, visibility, made, record)?))
+    }
+
+    /// Returns the revisions of those changes that the client could undo now. Of many large changes of members, only the
+    /// first ones are tried, because each try costs as much as the change.
+    pub async fn revertible(
+        &self,
+        caller: &Caller,
+        changes: &[VisibleChange],
+    ) -> Result<BTreeSet<Revision>, ServiceError> {
+        let principal = self.authenticate(caller).await?;
+        let (view, mut revertible) = (self.node.read()?, BTreeSet::new());
+        let mut members_left = TRIED_MEMBERS_MAX;
+        for VisibleChange {
+            revision, record, ..
+        } in changes
+        {
+            let Some(record) = record.object().filter(|it| it.may_be_reverted()) else {
+                continue;
+            };
+            let Some(left) = members_left.checked_sub(record.members.len()) else {
+                continue;
+            };
+            members_left = left;
+            turn(&SEARCHES, caller.source()).await;
+            let operation = Operation::Revert {
+                revision: *revision,
+            };
+            // A new request id may have a later revision than the view, which would refuse it.
+            let request = RequestId::new(view.revision()?, u64::from_be_bytes(self.random_bytes()));
+            let command =
+                self.command(&caller.address, principal.clone(), Some(request), operation);
+            if !self.is_forbidden_renaming(&view, &principal, record)?
+                && view.dry_run(&command)?.outcome.result.is_ok()
+            {
+                revertible.insert(*revision);
+            }
+        }
+        Ok(revertible)
+    }
+
+    /// Whether undoing a change would give the client's own account another login name, which it may not choose.
+    fn is_forbidden_renaming(
+        &self,
+        view: &ReadView,
+        principal: &Principal,
+        record: &ChangeRecord,
+    ) -> Result<bool, ServiceError> {
+        let is_itself = principal.actor() == ChangeAuthor::Account(record.id);
+        Ok(is_itself
+            && record.attributes.contains_key(&LOGIN_NAME)
+            && !self.renames_itself(view, &record.id)?)
+    }
+
+    /// Returns changes of an account or group, the newest first, and no more than fit into one message. `from` is the
+    /// end of the previous page.
+    pub async fn history(
+        &self,
+        caller: &Caller,
+        named: &ObjectSelector,
+        from: Option<ObjectHistoryCursor>,
+        limits: ChangePageLimits,
+        consistency: ReadConsistency,
+    ) -> Result<AtRevision<ObjectChangesPage>, ServiceError> {
+        self.wait_until_fresh(caller, consistency).await?;
+        let id = self.resolve_id(named)?;
+        let action = Action::ReadHistory(id.as_ref().ok().copied());
+        let principal = self.authorize(caller, action, WHAT).await?;
+        let view = self.node.read()?;
+        let revision = view.revision()?;
+        let id = id.map_err(|missing| ServiceError::rejected(missing, revision))?;
+        let stretch = view.history(&id, from, limits.changes, PAGE_BYTES_MAX)?;
+        let visibility = ChangeHistoryVisibility {
+            member_names: limits.member_names,
+            ..self.change_visibility(caller, &view, &principal)?
+        };
+        let mut changes = Vec::new();
+        for (revision, record) in stretch.changes {
+            let record = HistoryRecord::Object(record);
+            yield_if_large(&record, caller.source()).await;
+            changes.push(client_view(&view, visibility, revision, record)?);
+        }
+        Ok(AtRevision {
+            value: ObjectChangesPage {
+                changes,
+                next: stretch.next,
+                older_are_gone: stretch.is_truncated,
+            },
+            revision,
+        })
+    }
+
+    /// Starts a subscription to changes of the directory for a client.
+    pub async fn watch_changes(
+        &self,
+        caller: &Caller,
+        since: ChangeSubscriptionStart,
+    ) -> Result<ChangeSubscription, ServiceError> {
+        if let ChangeSubscriptionStart::Revision(since) = since {
+            self.node.wait_applied(since).await?;
+        }
+        let action = Action::ReadHistory(None);
+        let principal = self.authorize(caller, action, WHAT).await?;
+        // A subscription is counted after the client was authorized, so that refused clients use up
+        // no slots.
+        let counted = self.count_watcher()?;
+        let view = self.node.read()?;
+        let floor = view.changes_floor()?;
+        let last = match since {
+            ChangeSubscriptionStart::Revision(since) if is_planted(PlantedBug::ChangeTwice) => {
+                Revision(since.0.saturating_sub(1))
+            }
+            ChangeSubscriptionStart::Revision(since) => since,
+            ChangeSubscriptionStart::Oldest => floor,
+            ChangeSubscriptionStart::Now => view.revision()?,
+        };
+        check_since(&view, last, floor)?;
+        Ok(ChangeSubscription {
+            principal,
+            caller: Caller {
+                login: None,
+                ..caller.clone()
+            },
+            last,
+            is_new: true,
+            _counted: counted,
+        })
+    }
+
+    /// Waits for the next changes of a subscription and returns them. The first call returns
+    /// immediately. Changes are read only when the client is ready for them, so a slow client needs
+    /// no queue.
+    pub async fn next_changes(
+        &self,
+        watch: &mut ChangeSubscription,
+    ) -> Result<DirectoryChangesPage, ServiceError> {
+        if !watch.is_new {
+            self.node.wait_beyond(watch.last).await?;
+        }
+        let view = self.node.read()?;
+        if !watch.is_new && view.revision()? <= watch.last {
+            // The server reported newer changes as applied, but they are missing in the state that
+            // was read. Another wait would return immediately, so the subscription would loop
+            // forever.
+            let why = "the state does not show what was applied";
+            return Err(Fault::new("reading the changes", why).into());
+        }
+        // The client's right is checked for each message, so that the subscription ends when the
+        // client loses the right.
+        self.check_right(
+            &watch.caller,
+            &view,
+            &watch.principal,
+            Action::ReadHistory(None),
+        )?;
+        let page = self
+            .page(
+                &view,
+                &watch.principal,
+                &watch.caller,
+                watch.last,
+                usize::MAX,
+            )
+            .await?;
+        watch.is_new = false;
+        watch.last = page.revision;
+        Ok(page)
+    }
+
+    /// Number of clients that subscribe to changes of the directory at this server.
+    #[must_use]
+    pub fn watchers(&self) -> usize {
+        self.watchers.load(Ordering::Relaxed)
+    }
+
+    fn count_watcher(&self) -> Result<SubscriptionCountGuard, ServiceError> {
+        let before = self.watchers.fetch_add(1, Ordering::Relaxed);
+        let counted = SubscriptionCountGuard(Arc::clone(&self.watchers));
+        if before < WATCHERS_MAX {
+            Ok(counted)
+        } else {
+            Err(ServiceError::TooManyWatchers { most: WATCHERS_MAX })
+        }
+    }
+
+    /// Returns changes after a revision: at most `limit` changes, and no more than fit into one
+    /// message.
+    async fn page(
+        &self,
+        view: &ReadView,
+        principal: &Principal,
+        caller: &Caller,
+        since: Revision,
+        limit: usize,
+    ) -> Result<DirectoryChangesPage, ServiceError> {
+        let floor = view.changes_floor()?;
+        check_since(view, since, floor)?;
+        let visibility = self.change_visibility(caller, view, principal)?;
+        let (mut records, mut bytes, mut more) = (Vec::new(), 0, false);
+        view.changes(since, |revision, record| {
+            if is_planted(PlantedBug::ChangeMissing) && revision.0.is_multiple_of(16) {
+                return Ok(true);
+            }
+            more = records.len() >= limit || bytes > PAGE_BYTES_MAX;
+            if !more {
+                bytes += record.bytes();
+                records.push((revision, record));
+            }
+            Ok(!more)
+        })?;
+        let revision = match records.last() {
+            Some((last, _)) if more => *last,
+            Some(_) | None => view.revision()?.max(since),
+        };
+        let mut changes = Vec::new();
+        for (revision, record) in records {
+            yield_if_large(&record, caller.source()).await;
+            changes.push(client_view(view, visibility, revision, record)?);
+        }
+        Ok(DirectoryChangesPage {
+            changes,
+            revision,
+            more,
+        })
+    }
+
+    /// Finds the id of an object by its name or id. Also finds deleted objects whose history is
+    /// kept.
+    fn resolve_id(
+        &self,
+        named: &ObjectSelector,
+    ) -> Result<Result<ObjectId, Rejection>, ServiceError> {
+        let view = self.node.read()?;
+        let missing = match view.find(named)? {
+            Ok(object) => return Ok(Ok(object.id)),
+            Err(missing) => missing,
+        };
+        if let Ok(tombstone) = view.find_deleted(named)? {
+            return Ok(Ok(tombstone.object.id));
+        }
+        let (ObjectSelector::AccountId(id) | ObjectSelector::GroupId(id)) = named else {
+            return Ok(Err(missing));
+        };
+        let last = last_record_of_deleted(&view, id)?;
+        let was_there = last.is_some_and(|(_, record)| record.kind == named.kind());
+        Ok(was_there.then_some(*id).ok_or(missing))
+    }
+
+    fn change_visibility(
+        &self,
+        caller: &Caller,
+        view: &ReadView,
+        principal: &Principal,
+    ) -> Result<ChangeHistoryVisibility, ServiceError> {
+        if matches!(principal, Principal::Operator(_)) {
+            return Ok(ChangeHistoryVisibility {
+                addresses: true,
+                secret_paths: true,
+                own: None,
+                member_names: usize::MAX,
+            });
+        }
+        let roles = usable_roles(caller, view, principal)?;
+        let reads_all = roles.iter().any(|role| role.includes(Role::Auditor));
+        let own = principal.account().filter(|_| !reads_all);
+        Ok(ChangeHistoryVisibility {
+            addresses: roles.contains(&Role::Operator) || own.is_some(),
+            secret_paths: roles.contains(&Role::Operator),
+            own,
+            member_names: usize::MAX,
+        })
+    }
+}
+
+/// Returns an error if changes after the revision `since` are missing. This happens if they were
+/// deleted from the history, or if `since` is a revision of another directory, from whose backup
+/// this directory was restored.
+pub(crate) fn check_since(
+    view: &ReadView,
+    since: Revision,
+    floor: Revision,
+) -> Result<(), ServiceError> {
+    let gone = match view.first_after_skipped(since)? {
+        Some(before) => Some(before),
+        None => (since < floor).then_some(floor),
+    };
+    match gone {
+        Some(floor) => Err(ServiceError::ChangesGone { since, floor }),
+        None => Ok(()),
+    }
+}
+
+/// Whether the change belongs to the history of the object with this id.
+fn concerns(record: &ChangeRecord, id: &ObjectId) -> bool {
+    record.changed(id) || record.mentions().any(|it| it == *id)
+}
+
+/// Lets other requests run if a change has many members, because reading their names takes milliseconds.
+async fn yield_if_large(record: &HistoryRecord, from: Option<SourceAddress>) {
+    if record
+        .object()
+        .is_some_and(|it| it.members.len() > MEMBERS_AT_ONCE_MAX)
+    {
+        turn(&SEARCHES, from).await;
+    }
+}
+
+fn client_view(
+    view: &ReadView,
+    visibility: ChangeHistoryVisibility,
+    revision: Revision,
+    mut record: HistoryRecord,
+) -> Result<VisibleChange, Fault> {
+    if let (Some(own), HistoryRecord::Object(record)) = (visibility.own, &mut record) {
+        // A change of a group is also in the history of each account that the change added or
+        // removed. That account may see nothing else of the change.
+        record.members.retain(|change| change.member == own);
+        record.ends.retain(|change| change.member == own);
+        if record.id != own {
+            record.attributes.clear();
+        }
+    }
+    if !visibility.secret_paths {
+        record.hide_secret_path();
+    }
+    let name = |id: &ObjectId| -> Result<String, Fault> {
+        let object = view.object(id)?;
+        Ok(object.map_or_else(String::new, |object| object.name().to_owned()))
+    };
+    let of_object = record.object();
+    let members = of_object.iter().flat_map(|record| &record.members);
+    let members = members
+        .take(visibility.member_names)
+        .map(|change| name(&change.member));
+    let members = members.collect::<Result<_, _>>()?;
+    let ends = of_object.iter().flat_map(|record| &record.ends);
+    let ends = ends
+        .take(visibility.member_names)
+        .map(|change| name(&change.member));
+    let ends = ends.collect::<Result<_, _>>()?;
+    let actor = match &record.stamp().actor {
+        ChangeAuthor::Account(id) => name(id)?,
+        ChangeAuthor::Unauthenticated | ChangeAuthor::Operator(_) => String::new(),
+    };
+    let of = of_object.map(|record| record.id);
+    let address = visibility.addresses
+        && !record.stamp().is_by_server()
+        && visibility.own.is_none_or(|own| Some(own) == of);
+    Ok(VisibleChange {
+        revision,
+        record,
+        address,
+        members,
+        ends,
+        actor,
+        schema: view.schema().clone(),
+    })
+}

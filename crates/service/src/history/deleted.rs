@@ -1,0 +1,172 @@
+//! Deleted objects and reserved login names: listing them, restoring objects, and removing both
+//! permanently.
+
+use quorid_directory::{
+    Action, ChangeMetadata, Effect, LoginName, LoginNameReservation, ObjectId, ObjectKind,
+    ObjectSelector, ObjectView as _, Operation, Principal, RequestId, Revision, Time,
+};
+use tracing::info;
+
+use crate::{
+    AtRevision, Caller, DirectoryService, ListPage, PAGE_BYTES_MAX, ReadConsistency, ServiceError,
+    VisibleObject,
+};
+
+const READING: &str = "reading what was deleted";
+
+/// Deleted account or group, reduced to the parts that the client may see.
+#[derive(Debug)]
+pub struct VisibleTombstone {
+    /// Last version of the deleted object.
+    pub shown: VisibleObject,
+    /// Time and author of the object's deletion.
+    pub deleted: ChangeMetadata,
+    /// Login name of the account that deleted the object, if it exists.
+    pub actor: Option<String>,
+    /// Revision at which the object was deleted.
+    pub revision: Revision,
+    /// Time until which the deleted object can be restored.
+    pub until: Time,
+}
+
+/// Login name that is reserved for its last owner.
+#[derive(Debug)]
+pub struct ReservedLoginName {
+    /// Reserved login name, and the id of its last owner.
+    pub reserved: LoginNameReservation,
+    /// Current login name of the reserved name's last owner. Empty if that account no longer
+    /// exists.
+    pub owner: String,
+    /// Time at which the reservation of the login name ends.
+    pub until: Time,
+}
+
+impl DirectoryService {
+    /// Returns up to `limit` deleted objects whose id is greater than `after`.
+    pub async fn deleted(
+        &self,
+        caller: &Caller,
+        after: Option<ObjectId>,
+        limit: usize,
+        consistency: ReadConsistency,
+    ) -> Result<AtRevision<ListPage<VisibleTombstone, ObjectId>>, ServiceError> {
+        let principal = self.who_reads_deleted(caller, consistency).await?;
+        let view = self.node.read()?;
+        let visibility = self.visibility(caller, &view, &principal)?;
+        let (tombstones, more) = view.deleted(after.as_ref(), limit, PAGE_BYTES_MAX)?;
+        let mut objects = Vec::with_capacity(tombstones.len());
+        for tombstone in tombstones {
+            let shown = visibility.show(tombstone.object);
+            objects.push(VisibleTombstone {
+                actor: shown.actor_name(&view, &tombstone.deleted)?,
+                shown,
+                deleted: tombstone.deleted,
+                revision: tombstone.revision,
+                until: tombstone.until,
+            });
+        }
+        let page = ListPage::new(objects, more, |last| last.shown.object.id);
+        AtRevision::read_from(&view, page)
+    }
+
+    /// Restores a deleted account or group and returns it.
+    pub async fn restore(
+        &self,
+        caller: &Caller,
+        target: ObjectSelector,
+        request: Option<RequestId>,
+    ) -> Result<AtRevision<VisibleObject>, ServiceError> {
+        self.check_before_proposal(caller, request).await?;
+        self.update_rights(caller).await?;
+        let found = self.node.read()?.find_deleted(&target)?;
+        let action = match &found {
+            Ok(tombstone) => Action::Restore(&tombstone.object),
+            // The error that a deleted object does not exist is shown only to clients that would
+            // have the right to restore it.
+            Err(_) => Action::ReadHistory(None),
+        };
+        let is_open = self.access.anonymous_can_write();
+        let what = "restoring what was deleted";
+        let authorized = self.authorize_or_anonymous(caller, action, what, is_open);
+        let principal = authorized.await?;
+        let by = principal.actor();
+        let operation = Operation::Restore { target };
+        let restored = self.propose(caller, principal, request, operation).await?;
+        let id = restored.value.object.id;
+        info!(event = "restored", %id, %by, revision = restored.revision.0, "{by} restored the deleted object {id}");
+        Ok(restored)
+    }
+
+    /// Removes a deleted account or group permanently. Returns the kind of the object.
+    pub async fn purge(
+        &self,
+        caller: &Caller,
+        target: ObjectSelector,
+        request: Option<RequestId>,
+    ) -> Result<AtRevision<Option<ObjectKind>>, ServiceError> {
+        let what = "erasing what was deleted";
+        let principal = self.operator(caller, what).await?;
+        let by = principal.actor();
+        let operation = Operation::Purge { target };
+        let proposed = self.propose_any(caller, principal, request, operation);
+        let purged = proposed.await?;
+        let Effect::Object(change) = purged.effect else {
+            return Ok(purged.answer(None));
+        };
+        let (id, revision) = (change.id, purged.revision.0);
+        info!(event = "purged", %id, %by, revision, "{by} permanently deleted the object {id}");
+        Ok(purged.answer(Some(change.kind)))
+    }
+
+    /// Returns up to `limit` reserved login names that follow the reservation `after`, sorted by the ids of their last
+    /// owners.
+    pub async fn reserved_names(
+        &self,
+        caller: &Caller,
+        after: Option<LoginNameReservation>,
+        limit: usize,
+        consistency: ReadConsistency,
+    ) -> Result<AtRevision<ListPage<ReservedLoginName, LoginNameReservation>>, ServiceError> {
+        self.who_reads_deleted(caller, consistency).await?;
+        let view = self.node.read()?;
+        let (reserved, more) = view.reserved(after.as_ref(), limit)?;
+        let mut names = Vec::with_capacity(reserved.len());
+        for (reserved, until) in reserved {
+            let owner = view.object(&reserved.owner)?;
+            names.push(ReservedLoginName {
+                owner: owner.map_or_else(String::new, |it| it.login_name().to_owned()),
+                reserved,
+                until,
+            });
+        }
+        let page = ListPage::new(names, more, |last| last.reserved.clone());
+        AtRevision::read_from(&view, page)
+    }
+
+    /// Ends the reservation of a login name before its time.
+    pub async fn free_name(
+        &self,
+        caller: &Caller,
+        name: LoginName,
+        request: Option<RequestId>,
+    ) -> Result<AtRevision<()>, ServiceError> {
+        let principal = self.operator(caller, "freeing a reserved name").await?;
+        let by = principal.actor();
+        let operation = Operation::FreeName { name: name.clone() };
+        let proposed = self.propose_any(caller, principal, request, operation);
+        let freed = proposed.await?;
+        let revision = freed.revision;
+        info!(event = "name_freed", login_name = %name, %by, revision = revision.0, "{by} freed the reserved login name {name}");
+        Ok(freed.answer(()))
+    }
+
+    async fn who_reads_deleted(
+        &self,
+        caller: &Caller,
+        consistency: ReadConsistency,
+    ) -> Result<Principal, ServiceError> {
+        self.wait_until_fresh(caller, consistency).await?;
+        let action = Action::ReadHistory(None);
+        self.authorize(caller, action, READING).await
+    }
+}

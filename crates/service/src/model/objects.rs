@@ -1,0 +1,229 @@
+//! Creates, changes, deletes and reads one account or group.
+
+use quorid_directory::{
+    Action, DirectoryObject, HashChange, LOGIN_NAME, ObjectId, ObjectKind, ObjectSelector,
+    Operation,
+};
+use quorid_runtime::{access::AccessDenied, seams::BoxFuture};
+use quorid_state::ReadView;
+
+use crate::{
+    AtRevision, Caller, ChangeRequest, CreateRequest, DeleteRequest, DirectoryService,
+    ObjectWithParentGroups, PasswordChange, ReadConsistency, ServiceError, VisibleObject,
+    permissions::{account_authorization::AccountChangeToAuthorize, visibility::Visibility},
+};
+
+// Changes return boxed futures. As `async fn`, each interface would compile the write path again.
+impl DirectoryService {
+    /// Creates an account, or a group with its members.
+    pub fn create<'a>(
+        &'a self,
+        caller: &'a Caller,
+        new: CreateRequest,
+    ) -> BoxFuture<'a, Result<AtRevision<VisibleObject>, ServiceError>> {
+        Box::pin(async move {
+            let action = Action::Create(new.kind, &new.edits);
+            let is_group = new.kind == ObjectKind::Group;
+            let what = if is_group {
+                "creating a group"
+            } else {
+                "creating an account"
+            };
+            let is_open = self.access.anonymous_can_write() && !is_group;
+            self.update_rights(caller).await?;
+            let authorized = self.authorize_or_anonymous(caller, action, what, is_open);
+            let principal = authorized.await?;
+            if new.verifier.is_some() {
+                self.may_give_hashes(caller, &principal)?;
+            }
+            let mut operation = Operation::Create {
+                id: self.new_object_id(),
+                kind: new.kind,
+                edits: new.edits,
+                verifier: new.verifier,
+                members: new.members,
+            };
+            // Hashing is expensive, so a request that cannot succeed is refused before it.
+            self.check_before_proposal(caller, new.request).await?;
+            self.check_growth(caller, new.request, &operation).await?;
+            let mut weakness = None;
+            if let (
+                Some(password),
+                Operation::Create {
+                    verifier, edits, ..
+                },
+            ) = (new.password, &mut operation)
+            {
+                let (hash, weak) = self.hash_new(caller, password, None, edits).await?;
+                (*verifier, weakness) = (Some(hash), weak);
+            }
+            let created = if is_group {
+                self.propose_with_members(caller, principal, new.request, operation)
+                    .await?
+            } else {
+                self.propose(caller, principal, new.request, operation)
+                    .await?
+            };
+            Ok(created.map(|shown| VisibleObject { weakness, ..shown }))
+        })
+    }
+
+    /// Changes the attributes, the password or the members of an object.
+    pub fn modify<'a>(
+        &'a self,
+        caller: &'a Caller,
+        change: ChangeRequest,
+    ) -> BoxFuture<'a, Result<AtRevision<VisibleObject>, ServiceError>> {
+        Box::pin(async move {
+            self.check_before_proposal(caller, change.request).await?;
+            if change.target.kind() == ObjectKind::Group {
+                return self.modify_group(caller, change).await;
+            }
+            let claim = AccountChangeToAuthorize {
+                account: &change.target,
+                current_password: change.current_password.as_ref(),
+                edits: Some(&change.edits),
+                change: &change.password,
+                request: change.request,
+            };
+            let proven = self.authorize_account_change(caller, &claim).await?;
+            let renames = change.edits.iter().any(|it| it.attribute == LOGIN_NAME);
+            let itself = proven.principal.account().filter(|_| proven.is_itself);
+            if let Some(id) = itself.filter(|_| renames)
+                && !self.renames_itself(&self.node.read()?, &id)?
+            {
+                let what = "changing one's own login name";
+                let refused = Err(AccessDenied::OperatorNeeded { what }.into());
+                let line = || self.account_line(&proven.principal, &claim);
+                return self.audit_refusal(caller, line, refused);
+            }
+            if matches!(change.password, PasswordChange::SetVerifier(_)) {
+                self.may_give_hashes(caller, &proven.principal)?;
+            }
+            let mut weakness = None;
+            // The password is hashed only after the client's right to change the account was checked,
+            // because hashing is expensive.
+            let verifier = match &change.password {
+                PasswordChange::Keep => HashChange::Keep,
+                PasswordChange::Remove => HashChange::Remove,
+                PasswordChange::SetVerifier(verifier) => HashChange::Set(verifier.clone()),
+                PasswordChange::Set(password) => {
+                    let present = self.present_account(caller, &change.target).await?;
+                    let hash =
+                        self.hash_new(caller, password.clone(), present.as_ref(), &change.edits);
+                    let (hash, weak) = hash.await?;
+                    weakness = weak;
+                    HashChange::Set(hash)
+                }
+            };
+            self.propose_account_change(caller, &claim, proven.principal, || Operation::Change {
+                target: change.target.clone(),
+                expected_version: change.expected_version,
+                edits: change.edits.clone(),
+                verifier: verifier.clone(),
+                members: None,
+            })
+            .await
+            .map(|changed| changed.map(|shown| VisibleObject { weakness, ..shown }))
+        })
+    }
+
+    /// Deletes an account or a group. Returns its last version.
+    pub fn delete<'a>(
+        &'a self,
+        caller: &'a Caller,
+        removal: DeleteRequest,
+    ) -> BoxFuture<'a, Result<AtRevision<VisibleObject>, ServiceError>> {
+        Box::pin(async move {
+            self.check_before_proposal(caller, removal.request).await?;
+            if removal.target.kind() == ObjectKind::Group {
+                return self.delete_group(caller, removal).await;
+            }
+            let claim = AccountChangeToAuthorize {
+                account: &removal.target,
+                current_password: removal.current_password.as_ref(),
+                edits: None,
+                change: &PasswordChange::Keep,
+                request: removal.request,
+            };
+            let proven = self.authorize_account_change(caller, &claim).await?;
+            self.propose_account_change(caller, &claim, proven.principal, || Operation::Delete {
+                target: removal.target.clone(),
+                expected_version: removal.expected_version,
+            })
+            .await
+        })
+    }
+
+    /// Returns an account or group. With `with_groups`, also returns its last login, and the names of all groups
+    /// that contain it, directly or through other groups, the nearest group first.
+    pub async fn get(
+        &self,
+        caller: &Caller,
+        named: &ObjectSelector,
+        with_groups: bool,
+        consistency: ReadConsistency,
+    ) -> Result<AtRevision<ObjectWithParentGroups>, ServiceError> {
+        let (view, visibility) = self.authorize_reader(caller, consistency).await?;
+        let object = find_existing(&view, &visibility, named)?;
+        let groups = if with_groups {
+            visibility.groups_of(&view, &object.id)?
+        } else {
+            Vec::new()
+        };
+        let groups = groups.into_iter().map(|(_, name)| name).collect();
+        let last_login = if with_groups {
+            visibility.last_login(&view, &object.id)?
+        } else {
+            None
+        };
+        let shown = visibility.show(object).with_references(&view)?;
+        AtRevision::read_from(
+            &view,
+            ObjectWithParentGroups {
+                shown,
+                groups,
+                last_login,
+            },
+        )
+    }
+
+    /// Returns the account whose password is changed; `None` if there is no such account.
+    async fn present_account(
+        &self,
+        caller: &Caller,
+        account: &ObjectSelector,
+    ) -> Result<Option<DirectoryObject>, ServiceError> {
+        // A follower may not have applied the creation or the renaming of the account yet.
+        self.read_barrier(caller).await?;
+        Ok(self.node.read()?.find(account)?.ok())
+    }
+
+    /// Returns a UUID of version 7. Those of one millisecond ascend too (RFC 9562, section 6.2, method 1), because only
+    /// a row that follows all others leaves a full page behind.
+    pub(crate) fn new_object_id(&self) -> ObjectId {
+        let mut random = self.random_bytes();
+        let now = self.clock.now().0;
+        let mut last = self.last_object_id.lock();
+        let counter = if last.0 == now {
+            last.1.wrapping_add(1)
+        } else {
+            0
+        };
+        *last = (now, counter);
+        random[..2].copy_from_slice(&counter.to_be_bytes());
+        ObjectId::new(uuid::Builder::from_unix_timestamp_millis(now, &random).into_uuid())
+    }
+}
+
+/// Finds the account or group that a request names, or returns the error for the client.
+pub(crate) fn find_existing(
+    view: &ReadView,
+    visibility: &Visibility,
+    named: &ObjectSelector,
+) -> Result<DirectoryObject, ServiceError> {
+    match visibility.find(view, named)? {
+        Ok(object) => Ok(object),
+        Err(rejection) => Err(ServiceError::rejected(rejection, view.revision()?)),
+    }
+}

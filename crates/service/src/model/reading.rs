@@ -1,0 +1,548 @@
+//! Read access to the directory for interfaces with their own search languages, such as LDAP and
+//! SCIM.
+
+mod list_positions;
+mod members;
+
+use std::{borrow::Cow, sync::Arc, time::Duration};
+
+use quorid_directory::{
+    AttributeNumber, AttributeValue, ChangeAuthor, DirectoryObject, FeatureLevel, GROUP_NAME,
+    LOGIN_NAME, ObjectId, ObjectKind, ObjectSelector, ObjectView as _, Revision, Schema,
+    SearchFilter, Time, referenced_account,
+};
+use quorid_runtime::{
+    source,
+    turns::{PAGES, SEARCHES, turn},
+};
+use quorid_state::{ReadView, SearchCandidateSource, SearchPageLimits};
+use quorid_storage::Fault;
+use tokio::time::Instant;
+
+pub(crate) use self::list_positions::RecentListPositions;
+pub use self::members::GroupMemberCursor;
+use crate::{
+    AtRevision, Caller, DirectoryService, LOOKED_AT_MAX, ListPage, ReadConsistency, ServiceError,
+    VisibleObject, permissions::visibility::Visibility,
+};
+
+/// Maximum size of the objects that one step of a search returns, in bytes as stored. These objects
+/// are kept in memory until the client has read them.
+const FOUND_BYTES_MAX: usize = 32 * 1024;
+/// Maximum number of objects that one step of a search returns. After the step, each object is
+/// converted for the client.
+const FOUND_MAX: usize = 32;
+/// Number of objects that a search reads in its first step. If the search can use an index, this
+/// step does not wait for other searches.
+const FEW: usize = 16;
+/// Number of accounts that a search in the order of login names reads in one step.
+const NAMES_AT_ONCE: usize = 64;
+/// Target duration of one step of a search. A concurrent look-up of a single object may be delayed
+/// by two such steps: one when its request arrives, and one after its read barrier.
+const STEP: Duration = Duration::from_micros(250);
+/// Maximum duration of processing search results before the thread is yielded to other tasks.
+const REST_AFTER: Duration = Duration::from_micros(100);
+
+/// Maximum size of the objects that a search reads in one step, in bytes as stored.
+const LOOKED_AT_BYTES_MAX: usize = 512 * 1024;
+/// Maximum number of search steps for one page of accounts. Together they return at most 1 MiB as
+/// stored, which fits into one message.
+const PAGE_STEPS_MAX: usize = 32;
+
+/// Maximum number of objects that a search by a prefix compares with its filter.
+const PREFIX_CANDIDATES_MAX: usize = 512;
+
+/// Number of object ids above which a search counts as long, because it needs much memory.
+const IDS_MAX: usize = 1_000;
+
+/// Read transaction at one revision of the directory, reduced to the data that the client may see.
+#[derive(Clone)]
+pub struct Reader {
+    pub(crate) view: ReadView,
+    pub(crate) visibility: Visibility,
+    revision: Revision,
+    now: Time,
+    from: Option<source::SourceAddress>,
+    positions: Arc<RecentListPositions>,
+}
+
+/// Group that contains a given account or group.
+#[derive(Debug)]
+pub struct ParentGroup {
+    /// Object id of the group that contains the member.
+    pub id: ObjectId,
+    /// Name of the group that contains the member.
+    pub name: String,
+    /// Whether the group contains the member directly, not only through another group.
+    pub is_direct: bool,
+}
+
+/// Position in a list of accounts.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct AccountCursor {
+    /// Id after which the next page starts.
+    pub after: ObjectId,
+    /// Whether the search needs a hidden attribute and has found nothing so far.
+    pub is_blind: bool,
+}
+
+/// Running search of the directory. It returns objects sorted by id.
+#[derive(Debug)]
+pub struct RunningDirectorySearch {
+    filter: SearchFilter,
+    source: SearchCandidateSource,
+    after: Option<ObjectId>,
+    /// Number of objects that the search reads in the next step. The number is adjusted so that a
+    /// step takes about [`STEP`], however expensive the filter is.
+    pace: usize,
+    examined: usize,
+    has_begun: bool,
+    has_ended: bool,
+}
+
+impl DirectoryService {
+    /// Returns read access to the directory for a client, after authorizing the client.
+    pub async fn reading(
+        &self,
+        caller: &Caller,
+        consistency: ReadConsistency,
+    ) -> Result<Reader, ServiceError> {
+        let (view, visibility) = self.authorize_reader(caller, consistency).await?;
+        let revision = view.revision()?;
+        Ok(Reader {
+            view,
+            visibility,
+            revision,
+            now: self.clock.now(),
+            from: caller.source(),
+            positions: Arc::clone(&self.list_positions),
+        })
+    }
+}
+
+impl DirectoryService {
+    /// Returns a page of accounts that follow `cursor`, with at most `limit` accounts.
+    ///
+    /// The page has only accounts of the given kinds that match the filter. It may have fewer
+    /// accounts than `limit` although more follow. `write` converts each account for the client,
+    /// while other searches wait.
+    ///
+    /// A search that needs a hidden attribute fails on its last page if no page had an account.
+    pub async fn list<A>(
+        &self,
+        caller: &Caller,
+        (cursor, limit): (Option<AccountCursor>, usize),
+        kinds: &'static [ObjectKind],
+        filter: Option<SearchFilter>,
+        consistency: ReadConsistency,
+        write: impl Fn(&VisibleObject) -> A,
+    ) -> Result<AtRevision<ListPage<A, AccountCursor>>, ServiceError> {
+        let reading = self.reading(caller, consistency).await?;
+        let filter = SearchFilter::And(
+            [SearchFilter::Kinds(kinds)]
+                .into_iter()
+                .chain(filter)
+                .collect(),
+        );
+        let denial = reading.visibility.denial(&reading.view, &filter)?;
+        let after = cursor.map(|it| it.after);
+        let mut search = reading.search(filter, after).await?;
+        let pages = PAGES.with(Arc::clone);
+        let mut turn = None;
+        if search.is_long() && caller.operator.is_none() {
+            // While this request waits for the searches of other clients, it does not hold the
+            // object ids of its own search, to save memory.
+            let filter = search.into_filter();
+            turn = Some(pages.turn(reading.from).await);
+            search = reading.search(filter, after).await?;
+        }
+        let mut accounts = Vec::new();
+        for step in 0..PAGE_STEPS_MAX {
+            if search.has_ended() || accounts.len() == limit {
+                break;
+            }
+            // Requests for long pages of accounts are queued. Operators, and clients that want only
+            // a few accounts, skip this queue.
+            if step == 1 && limit > FEW && turn.is_none() && caller.operator.is_none() {
+                turn = Some(pages.turn(reading.from).await);
+            }
+            let found = reading.next(&mut search, limit - accounts.len()).await?;
+            let mut since = Instant::now();
+            for account in found {
+                accounts.push(write(
+                    &reading
+                        .visibility
+                        .show(account)
+                        .with_references(&reading.view)?,
+                ));
+                reading.yield_after_long_work(&mut since).await;
+            }
+        }
+        if accounts.len() > FEW {
+            // Encoding a page of accounts takes about as long as a search step, so the request
+            // waits in the queue of searches again.
+            reading.wait_for_turn().await;
+        }
+        let denial = denial.filter(|_| accounts.is_empty() && cursor.is_none_or(|it| it.is_blind));
+        let is_blind = denial.is_some();
+        if let Some(denial) = denial
+            && search.has_ended()
+        {
+            return Err(denial.into());
+        }
+        let next = search.after().filter(|_| !search.has_ended());
+        let next = next.map(|after| AccountCursor { after, is_blind });
+        Ok(AtRevision {
+            value: ListPage {
+                items: accounts,
+                next,
+            },
+            revision: reading.revision,
+        })
+    }
+}
+
+impl Reader {
+    /// Returns the revision of the directory that this transaction reads.
+    #[must_use]
+    pub fn revision(&self) -> Revision {
+        self.revision
+    }
+
+    /// Returns the time by which the transaction decides whether an account may log in.
+    #[must_use]
+    pub fn now(&self) -> Time {
+        self.now
+    }
+
+    /// Returns the attribute definitions of the directory.
+    #[must_use]
+    pub fn schema(&self) -> &Schema {
+        self.view.schema()
+    }
+
+    /// Returns the feature level of the directory.
+    pub fn level(&self) -> Result<FeatureLevel, ServiceError> {
+        Ok(self.view.level()?)
+    }
+
+    /// Whether the account may log in now: it is not disabled, and the current time is within its
+    /// period of validity.
+    #[must_use]
+    pub fn lets_in(&self, account: &DirectoryObject) -> bool {
+        account.may_log_in(self.now)
+    }
+
+    /// Whether the client may see this attribute of an object. If not, a missing value means nothing.
+    #[must_use]
+    pub fn shows(&self, object: &DirectoryObject, attribute: AttributeNumber) -> bool {
+        self.visibility.shows_attribute(object, attribute)
+    }
+
+    /// Whether the client may see this attribute of all persons.
+    #[must_use]
+    pub fn shows_of_persons(&self, attribute: AttributeNumber) -> bool {
+        self.visibility.shows_of_kind(ObjectKind::Person, attribute)
+    }
+
+    /// Returns the day of an account's last login, if one is recorded and the client may see it.
+    pub fn last_login(&self, account: &ObjectId) -> Result<Option<Time>, ServiceError> {
+        Ok(self.visibility.last_login(&self.view, account)?)
+    }
+
+    /// Whether the client may see groups that it is not in.
+    #[must_use]
+    pub fn shows_all_groups(&self) -> bool {
+        self.visibility.groups().is_none()
+    }
+
+    /// Returns an account or group by its id or name, if it exists.
+    pub fn find(&self, named: &ObjectSelector) -> Result<Option<DirectoryObject>, ServiceError> {
+        let found = self.visibility.find(&self.view, named)?.ok();
+        Ok(found.map(|object| self.visibility.of(&object).into_owned()))
+    }
+
+    /// Returns a reference as it is stored: the id of the account that it names by login name or id. `None` if there is
+    /// no such account.
+    pub fn resolve_reference(
+        &self,
+        value: &AttributeValue,
+    ) -> Result<Option<AttributeValue>, ServiceError> {
+        Ok(referenced_account(&self.view, value)?)
+    }
+
+    /// Returns the account or group with this id, if it exists.
+    pub fn object(&self, id: &ObjectId) -> Result<Option<DirectoryObject>, ServiceError> {
+        let found = self
+            .view
+            .object(id)?
+            .filter(|it| self.visibility.shows_object(it.kind, id));
+        Ok(found.map(|object| self.visibility.of(&object).into_owned()))
+    }
+
+    /// Starts a search that returns the objects after the id `after`. If the filter has a condition
+    /// on group membership, the search first waits for its turn, because the group may have many
+    /// members.
+    pub async fn search(
+        &self,
+        filter: SearchFilter,
+        after: Option<ObjectId>,
+    ) -> Result<RunningDirectorySearch, ServiceError> {
+        if asks_for_members(&filter) {
+            self.wait_for_turn().await;
+        }
+        let filter = self
+            .visibility
+            .restrict(&self.view, filter)?
+            .resolved(&self.view)?;
+        Ok(RunningDirectorySearch {
+            source: self
+                .view
+                .search_source(&filter, &|it| self.visibility.shows_of_all(it))?,
+            filter,
+            after,
+            pace: FEW,
+            examined: 0,
+            has_begun: false,
+            has_ended: false,
+        })
+    }
+
+    /// Returns the next results of a search, at most `limit`.
+    ///
+    /// The returned list may be empty although more results follow, until the search [has
+    /// ended](RunningDirectorySearch::has_ended). Searches that read many objects take turns with each other.
+    pub async fn next(
+        &self,
+        search: &mut RunningDirectorySearch,
+        limit: usize,
+    ) -> Result<Vec<DirectoryObject>, ServiceError> {
+        if search.has_begun || search.source == SearchCandidateSource::All {
+            self.wait_for_turn().await;
+        }
+        search.has_begun = true;
+        let began = Instant::now();
+        let stretch = SearchPageLimits {
+            objects: limit.min(FOUND_MAX),
+            bytes: FOUND_BYTES_MAX,
+            objects_read: search.pace,
+            bytes_read: LOOKED_AT_BYTES_MAX,
+        };
+        let fits = |object: &DirectoryObject| {
+            search.examined += 1;
+            self.matches(&search.filter, object)
+        };
+        let found = self
+            .view
+            .objects(&search.source, search.after, stretch, fits);
+        let (mut found, next) = found?;
+        (search.has_ended, search.after) = (next.is_none(), next);
+        search.pace = match began.elapsed() {
+            elapsed if elapsed > STEP => (search.pace / 2).max(1),
+            elapsed if elapsed < STEP / 2 => (search.pace * 2).min(LOOKED_AT_MAX),
+            _ => search.pace,
+        };
+        for object in &mut found {
+            if let Cow::Owned(seen) = self.visibility.of(object) {
+                *object = seen;
+            }
+        }
+        Ok(found)
+    }
+
+    /// Like [`next`](Self::next) for accounts in the order of their login names. `after` is the last name that was
+    /// examined, and is updated.
+    pub async fn next_by_login_name(
+        &self,
+        search: &mut RunningDirectorySearch,
+        after: &mut String,
+    ) -> Result<Vec<DirectoryObject>, ServiceError> {
+        self.wait_for_turn().await;
+        let names = self.view.login_names(after, NAMES_AT_ONCE)?;
+        search.has_ended = names.len() < NAMES_AT_ONCE;
+        search.examined += names.len();
+        let mut found = Vec::new();
+        for (name, id) in names {
+            if let Some(account) = self.object(&id)?
+                && account.login_name() == name
+                && search.filter.matches(&self.view, &account)?
+            {
+                found.push(account);
+            }
+            *after = name;
+        }
+        Ok(found)
+    }
+
+    /// Whether an object is visible, and its visible attributes match a resolved filter.
+    fn matches(&self, filter: &SearchFilter, object: &DirectoryObject) -> Result<bool, Fault> {
+        Ok(self.visibility.shows_object(object.kind, &object.id)
+            && filter.matches(&self.view, &self.visibility.of(object))?)
+    }
+
+    /// Lets other tasks run if processing search results has taken long. `since` is the time at
+    /// which the processing started or was last resumed, and is updated. Returns true if other
+    /// tasks could run.
+    pub async fn yield_after_long_work(&self, since: &mut Instant) -> bool {
+        let is_long = since.elapsed() > REST_AFTER;
+        if is_long {
+            self.wait_for_turn().await;
+            *since = Instant::now();
+        }
+        is_long
+    }
+
+    /// Waits until it is this client's turn to search the directory. After that, the caller should
+    /// read for a millisecond at most before it waits again.
+    pub async fn wait_for_turn(&self) {
+        turn(&SEARCHES, self.from).await;
+    }
+
+    /// Returns up to `limit` search results whose value of a unique or indexed attribute starts with a prefix. Uses the
+    /// index, so the duration does not depend on the size of the directory. Finds nothing by an attribute that has hidden
+    /// values.
+    pub fn find_by_prefix(
+        &self,
+        search: &RunningDirectorySearch,
+        attribute: AttributeNumber,
+        begins: &str,
+        limit: usize,
+    ) -> Result<Vec<DirectoryObject>, ServiceError> {
+        let mut found = Vec::new();
+        if !self.visibility.shows_of_all(attribute) {
+            return Ok(found);
+        }
+        for id in self
+            .view
+            .holders_with_prefix(attribute, begins, PREFIX_CANDIDATES_MAX)?
+        {
+            if found.len() == limit {
+                break;
+            }
+            // The index of unique values may lead to an object that was deleted or has another
+            // value now.
+            let object = self.object(&id)?;
+            let object = object.filter(|it| {
+                found
+                    .iter()
+                    .all(|known: &DirectoryObject| known.id != it.id)
+            });
+            if let Some(object) = object
+                && search.filter.matches(&self.view, &object)?
+            {
+                found.push(object);
+            }
+        }
+        Ok(found)
+    }
+
+    /// Returns the end of a direct membership that the client has read; `None` if it is permanent.
+    pub fn membership_end(
+        &self,
+        group: &ObjectId,
+        member: &ObjectId,
+    ) -> Result<Option<Time>, ServiceError> {
+        Ok(quorid_directory::StateView::membership_end(
+            &self.view, group, member,
+        )?)
+    }
+
+    /// Returns the login name of an account, or the group name of a group.
+    pub fn name_of(&self, kind: ObjectKind, id: &ObjectId) -> Result<Option<String>, ServiceError> {
+        let by = match kind {
+            ObjectKind::Person | ObjectKind::Service => LOGIN_NAME,
+            ObjectKind::Group => GROUP_NAME,
+        };
+        Ok(self.view.text_of(id, by)?)
+    }
+
+    /// Returns the kind and login name of the account that made a change, if the account still
+    /// exists.
+    pub fn actor(
+        &self,
+        actor: &ChangeAuthor,
+    ) -> Result<Option<(ObjectKind, String)>, ServiceError> {
+        let ChangeAuthor::Account(id) = actor else {
+            return Ok(None);
+        };
+        let account = self.view.object(id)?;
+        Ok(account.map(|account| (account.kind, account.login_name().to_owned())))
+    }
+
+    /// Returns the names of all groups that contain an account or group, directly or through other
+    /// groups.
+    pub fn groups_of(&self, member: &ObjectId) -> Result<Vec<String>, ServiceError> {
+        let groups = self.visibility.groups_of(&self.view, member)?;
+        Ok(groups.into_iter().map(|(_, name)| name).collect())
+    }
+
+    /// Returns all groups that contain an account or group, directly or through other groups.
+    pub fn memberships(&self, member: &ObjectId) -> Result<Vec<ParentGroup>, ServiceError> {
+        let direct = self.view.groups_of(member)?;
+        let groups = self.visibility.groups_of(&self.view, member)?.into_iter();
+        let groups = groups.map(|(id, name)| ParentGroup {
+            id,
+            name,
+            is_direct: direct.contains(&id),
+        });
+        Ok(groups.collect())
+    }
+
+    /// Returns the login name of the account with which the client reads the directory. Returns
+    /// none if the client has no account, or if no login was checked because unauthenticated
+    /// clients may read the directory.
+    pub fn reader(&self) -> Result<Option<String>, ServiceError> {
+        match self.visibility.own_id() {
+            Some(id) => self.name_of(ObjectKind::Person, &id),
+            None => Ok(None),
+        }
+    }
+}
+
+fn asks_for_members(filter: &SearchFilter) -> bool {
+    if let SearchFilter::And(all) | SearchFilter::Or(all) = filter {
+        return all.iter().any(asks_for_members);
+    }
+    if let SearchFilter::Not(but) = filter {
+        return asks_for_members(but);
+    }
+    matches!(filter, SearchFilter::MemberOf { .. })
+}
+
+impl RunningDirectorySearch {
+    /// Whether the search holds so many object ids that it needs much memory.
+    #[must_use]
+    pub fn is_long(&self) -> bool {
+        matches!(&self.source, SearchCandidateSource::Ids(ids) if ids.len() > IDS_MAX)
+    }
+
+    /// Returns the filter of the search, with which the search can be started again later.
+    #[must_use]
+    pub fn into_filter(self) -> SearchFilter {
+        self.filter
+    }
+
+    /// Whether the search has to read the whole directory, because no index fits its filter.
+    #[must_use]
+    pub fn reads_all(&self) -> bool {
+        self.source == SearchCandidateSource::All
+    }
+
+    /// Number of objects that the search has compared with its filter.
+    #[must_use]
+    pub fn examined(&self) -> usize {
+        self.examined
+    }
+
+    /// Whether all results of the search were returned.
+    #[must_use]
+    pub fn has_ended(&self) -> bool {
+        self.has_ended
+    }
+
+    /// Returns the id of the last object that the search has read.
+    #[must_use]
+    pub fn after(&self) -> Option<ObjectId> {
+        self.after
+    }
+}

@@ -1,0 +1,63 @@
+//! Attribute definitions: every client with read access to the directory can read them; operators
+//! can add new ones.
+
+use quorid_directory::{
+    Definition, Effect, ObjectView as _, Operation, RequestId, Schema, SchemaAttribute,
+};
+use quorid_storage::Fault;
+use tracing::info;
+
+use crate::{AtRevision, Caller, DirectoryService, ReadConsistency, ServiceError};
+
+impl DirectoryService {
+    /// Returns the attribute definitions that this server has applied so far.
+    #[must_use]
+    pub fn schema(&self) -> Schema {
+        self.node.schema()
+    }
+
+    /// Returns the attribute definitions of the directory, with the requested consistency.
+    pub async fn fresh_schema(
+        &self,
+        caller: &Caller,
+        consistency: ReadConsistency,
+    ) -> Result<Schema, ServiceError> {
+        self.wait_until_fresh(caller, consistency).await?;
+        Ok(self.schema())
+    }
+
+    /// Returns the attribute definitions to a client that may read the directory.
+    pub async fn attributes(
+        &self,
+        caller: &Caller,
+        consistency: ReadConsistency,
+    ) -> Result<AtRevision<Schema>, ServiceError> {
+        let (view, _) = self.authorize_reader(caller, consistency).await?;
+        AtRevision::read_from(&view, view.schema().clone())
+    }
+
+    /// Adds a new attribute that an operator defines. Returns the attribute with its new number.
+    pub async fn add_attribute(
+        &self,
+        caller: &Caller,
+        definition: Definition,
+        request: Option<RequestId>,
+    ) -> Result<AtRevision<SchemaAttribute>, ServiceError> {
+        let what = "adding an attribute";
+        let principal = self.operator(caller, what).await?;
+        let name = definition.name().to_owned();
+        let actor = principal.actor();
+        let operation = Operation::DefineAttribute { definition };
+        let proposed = self.propose_any(caller, principal, request, operation);
+        let added = proposed.await?;
+        let unknown = || Fault::new(what, "the schema does not have it afterwards");
+        match added.effect {
+            Effect::Directory => {}
+            Effect::Object(_) => return Err(unknown().into()),
+        }
+        let schema = self.schema();
+        let row = schema.by_name(&name).map_err(|_| unknown())?;
+        info!(event = "attribute_added", attribute = %name, number = row.number.0, by = %actor, "{actor} added the attribute {name}");
+        Ok(added.answer(row.clone()))
+    }
+}

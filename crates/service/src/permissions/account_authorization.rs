@@ -1,0 +1,370 @@
+//! Authorization for changing or deleting an account, including repeated requests.
+//!
+//! The server checks the password before it proposes the command. The principal in the command
+//! names the version of the password, and the replicated rules refuse the command if the account
+//! has another password by then.
+//!
+//! # Retries
+//!
+//! A client that repeats a request with the same request id must get the first outcome. But the
+//! first attempt may have deleted the account or replaced its password, so the password in the
+//! repeated request may be wrong now. Stored outcomes contain no password hashes. So if the request
+//! id is known to have succeeded:
+//!
+//! - If the request deleted the account or its password, or if the account or its password no
+//!   longer exists, nothing is checked. The request id has 74 random bits that only the client
+//!   knows, and a retry executes nothing: it only returns the first answer again.
+//! - Otherwise the current password of the account must match `current_password` or the *new*
+//!   password in the request. A client that knows the current password may see the account. If the
+//!   password was changed again since, the retry is refused.
+//!
+//! The replicated rules compare a fingerprint of the request, so a retry with other content is
+//! refused. A rejected request has changed nothing, so its retry is checked like a new request.
+//!
+//! # Missing accounts
+//!
+//! If the account does not exist, a request with an id is still proposed, so that the error comes
+//! from the Raft log. An earlier attempt of the same request may still be on its way to the log,
+//! after a command that creates the account. It would then be executed although the client was told
+//! that it was not. An outcome in the log is valid for all attempts. A request without an id has no
+//! other attempts.
+
+use quorid_directory::{
+    Action, AttributeEdit, ClearTextPassword, DirectoryObject, Effect, ObjectChangeKind,
+    ObjectSelector, Operation, Principal, Rejection, RequestId, Revision, StateView as _,
+    StoredHash, is_privileged,
+};
+use quorid_passwords::PasswordHashPriority;
+use quorid_runtime::access::AccessDenied;
+
+use crate::{
+    AtRevision, Caller, DirectoryService, LoginCredentials, PasswordChange, ServiceError,
+    VisibleObject,
+    authentication::{guard::LoginAttempt, login_names::is_name_of},
+    engine::audit::claim_line,
+};
+
+/// Request to change or delete an account, reduced to the parts that the authorization needs.
+pub(crate) struct AccountChangeToAuthorize<'a> {
+    pub(crate) account: &'a ObjectSelector,
+    pub(crate) current_password: Option<&'a ClearTextPassword>,
+    /// Requested changes of the account's attributes. None if the request deletes the account.
+    pub(crate) edits: Option<&'a [AttributeEdit]>,
+    pub(crate) change: &'a PasswordChange,
+    pub(crate) request: Option<RequestId>,
+}
+
+/// Client that may change an account, with the principal for the replicated command.
+pub(crate) struct Authorization {
+    pub(crate) principal: Principal,
+    /// Whether the client is logged in as the account that it wants to change.
+    pub(crate) is_itself: bool,
+}
+
+impl Authorization {
+    fn other(principal: Principal) -> Self {
+        Self {
+            principal,
+            is_itself: false,
+        }
+    }
+}
+
+/// State of the account that a request wants to change or delete.
+enum Target {
+    /// The account exists. The fields are the account and its current password hash, if it has one.
+    Exists(DirectoryObject, Option<StoredHash>),
+    /// The request to change the account was already executed. The fields are the account as in the
+    /// first answer, and the password hash to check, if a check is needed.
+    AlreadyExecuted(DirectoryObject, Option<StoredHash>),
+    /// The account did not exist at this revision, or the object is not an account.
+    Missing(Rejection, Revision),
+}
+
+impl DirectoryService {
+    /// Proposes a change of an account for an authorized client. If the account's password changed
+    /// since the authorization, the client is authorized again and the change is proposed once
+    /// more, because the request may contain the new password.
+    pub(crate) async fn propose_account_change(
+        &self,
+        caller: &Caller,
+        claim: &AccountChangeToAuthorize<'_>,
+        principal: Principal,
+        operation: impl Fn() -> Operation + Send,
+    ) -> Result<AtRevision<VisibleObject>, ServiceError> {
+        let change = operation();
+        self.check_growth(caller, claim.request, &change).await?;
+        let first = self.propose(caller, principal, claim.request, change).await;
+        let Err(ServiceError::Denied(AccessDenied::PasswordChanged | AccessDenied::PasswordNeeded)) =
+            first
+        else {
+            return first;
+        };
+        let proven = self.authorize_account_change(caller, claim).await?;
+        self.propose(caller, proven.principal, claim.request, operation())
+            .await
+    }
+
+    /// Authorizes a client to change or delete an account.
+    pub(crate) async fn authorize_account_change(
+        &self,
+        caller: &Caller,
+        claim: &AccountChangeToAuthorize<'_>,
+    ) -> Result<Authorization, ServiceError> {
+        let proven = self.find_change_principal(caller, claim).await;
+        self.audit_refusal(caller, || claim_line(claim), proven)
+    }
+
+    async fn find_change_principal(
+        &self,
+        caller: &Caller,
+        claim: &AccountChangeToAuthorize<'_>,
+    ) -> Result<Authorization, ServiceError> {
+        if let Some(name) = &caller.operator {
+            return Ok(Authorization::other(Principal::Operator(name.clone())));
+        }
+        let strangers_write = self.access.anonymous_can_write();
+        if !strangers_write && claim.current_password.is_none() && caller.login.is_none() {
+            return Err(AccessDenied::PasswordNeeded.into());
+        }
+        self.read_barrier(caller).await?;
+        let (account, verifier, known) = match self.load_change_target(claim)? {
+            Target::Exists(account, verifier) => (account, verifier, false),
+            Target::AlreadyExecuted(account, verifier) => (account, verifier, true),
+            Target::Missing(why, revision) => {
+                let missing = self.missing(caller, claim, why, revision).await;
+                return missing.map(Authorization::other);
+            }
+        };
+        if let Some(principal) = self
+            .authorize_by_role(caller, claim, &account, known)
+            .await?
+        {
+            return Ok(Authorization {
+                is_itself: principal.account() == Some(account.id),
+                principal,
+            });
+        }
+        let guarded = verifier.is_some();
+        if let Some(verifier) = verifier {
+            // If the account is disabled, expired or not valid yet, the response and its duration
+            // are the same as for a wrong password.
+            let usable = known || account.may_log_in(self.clock.now());
+            let verifier = usable.then_some(verifier);
+            self.check(caller, claim, &account, verifier, known).await?;
+        }
+        if guarded || known {
+            // The command of a retried request must only return the stored outcome. No password has
+            // version 0, so with this version the state machine would refuse to execute the command
+            // again.
+            let version = account.password_version.filter(|_| !known);
+            let (id, password) = (account.id, version.unwrap_or(Revision(0)));
+            let principal = Principal::Account { id, password };
+            if !known {
+                self.factors()
+                    .check_password_is_enough(caller, &principal)?;
+            }
+            return Ok(Authorization {
+                principal,
+                is_itself: true,
+            });
+        }
+        if strangers_write {
+            return Ok(Authorization::other(Principal::Unauthenticated));
+        }
+        self.authenticate_reader(caller, claim, Some(&account))
+            .await?;
+        Err(AccessDenied::OperatorNeeded {
+            what: "changing or removing an account without a password",
+        }
+        .into())
+    }
+
+    /// Authorizes a client that logs in as another account with a role, or with a token. Returns
+    /// none if the client must give the password of the account instead. A client that has a role
+    /// but lacks the needed right gets an error that names the right.
+    async fn authorize_by_role(
+        &self,
+        caller: &Caller,
+        claim: &AccountChangeToAuthorize<'_>,
+        account: &DirectoryObject,
+        known: bool,
+    ) -> Result<Option<Principal>, ServiceError> {
+        let password = claim
+            .current_password
+            .or(self.own_password(caller, account)?);
+        let login = caller.login.as_ref().filter(|_| password.is_none());
+        let Some(login) = login else {
+            return Ok(None);
+        };
+        let principal = self.authenticate(caller).await?;
+        let Some(id) = principal.account() else {
+            return Ok(None); // Cannot happen: every login belongs to an account.
+        };
+        // A client that has logged in to the account that it wants to change needs no further
+        // checks here. The state machine decides which attributes it may change.
+        if id == account.id && matches!(login, LoginCredentials::Verified { .. }) {
+            return Ok(Some(principal));
+        }
+        let view = self.node.read()?;
+        let action = match claim.edits {
+            Some(edits) => Action::Change(account, edits, claim.change.into()),
+            None => Action::Delete(account),
+        };
+        match self.check_right(caller, &view, &principal, action) {
+            Ok(()) => Ok(Some(principal)),
+            Err(refused) if refused.is_out_of_scope() && !known => Err(refused),
+            Err(ServiceError::Rejected { .. }) if !is_privileged(&view, &id)? => Ok(None),
+            // The command of a repeated request is not executed again. It only returns the first
+            // answer.
+            Err(ServiceError::Rejected { .. }) if known => Ok(Some(principal)),
+            Err(refused) => Err(refused),
+        }
+    }
+
+    /// Returns the password of a client's login. None if the login is for another account or uses a token.
+    fn own_password<'c>(
+        &self,
+        caller: &'c Caller,
+        account: &DirectoryObject,
+    ) -> Result<Option<&'c ClearTextPassword>, ServiceError> {
+        let Some(LoginCredentials::Password {
+            login_name,
+            password,
+        }) = &caller.login
+        else {
+            return Ok(None);
+        };
+        Ok(is_name_of(&self.node.read()?, login_name, account)?.then_some(password))
+    }
+
+    fn load_change_target(
+        &self,
+        claim: &AccountChangeToAuthorize<'_>,
+    ) -> Result<Target, ServiceError> {
+        let view = self.node.read()?;
+        if let Some(request) = &claim.request
+            && let Some(outcome) = view.outcome(request)?
+            && let Ok(Effect::Object(change)) = outcome.result
+            && change.change_kind != ObjectChangeKind::Created
+        {
+            let account = view.first_answer(&change)?;
+            let removed = change.change_kind == ObjectChangeKind::Deleted
+                || matches!(claim.change, PasswordChange::Remove);
+            let verifier = if removed {
+                None
+            } else {
+                view.verifier(&account.id)?
+            };
+            return Ok(Target::AlreadyExecuted(account, verifier));
+        }
+        Ok(match view.find(claim.account)? {
+            Ok(account) => {
+                let verifier = view.verifier(&account.id)?;
+                Target::Exists(account, verifier)
+            }
+            Err(why) => Target::Missing(why, view.revision()?),
+        })
+    }
+
+    /// Checks that the client knows the password of the account that it wants to change.
+    async fn check(
+        &self,
+        caller: &Caller,
+        claim: &AccountChangeToAuthorize<'_>,
+        account: &DirectoryObject,
+        verifier: Option<StoredHash>,
+        known: bool,
+    ) -> Result<(), ServiceError> {
+        let own = self.own_password(caller, account)?;
+        let current = claim.current_password.or(own);
+        let new = match claim.change {
+            PasswordChange::Set(password) if known => Some(password),
+            PasswordChange::Set(_)
+            | PasswordChange::SetVerifier(_)
+            | PasswordChange::Keep
+            | PasswordChange::Remove => None,
+        };
+        if current.is_none() {
+            // An error that asks for the password would reveal that the account exists.
+            if !self.access.anonymous_can_read() {
+                self.authenticate_reader(caller, claim, Some(account))
+                    .await?;
+            }
+            return Err(AccessDenied::PasswordNeeded.into());
+        }
+        let passwords: Vec<_> = [current, new].into_iter().flatten().collect();
+        let fits = self.verify_password(LoginAttempt {
+            caller,
+            named: claim.account,
+            account: Some(account),
+            passwords: &passwords,
+            verifier,
+            proven: false,
+        });
+        if fits.await? {
+            Ok(())
+        } else {
+            Err(AccessDenied::WrongPassword.into())
+        }
+    }
+
+    /// Handles a request to change an account that does not exist. Clients that may read the
+    /// directory get an error that says so. Other clients get the same error as for a wrong
+    /// password, after the same time. Returns a principal for the case that the account is created
+    /// before the command is applied.
+    async fn missing(
+        &self,
+        caller: &Caller,
+        claim: &AccountChangeToAuthorize<'_>,
+        why: Rejection,
+        revision: Revision,
+    ) -> Result<Principal, ServiceError> {
+        let reader = if self.access.anonymous_can_read() {
+            Principal::Unauthenticated
+        } else {
+            self.authenticate_reader(caller, claim, None).await?
+        };
+        if claim.request.is_none() {
+            return Err(ServiceError::rejected(why, revision));
+        }
+        if self.access.anonymous_can_write() {
+            return Ok(Principal::Unauthenticated);
+        }
+        // If the account existed, the server would check this password now. A check without a stored
+        // hash makes both cases equally slow, even if the login of the client is cached.
+        if let Some(LoginCredentials::Password { password, .. }) = &caller.login {
+            let asker = PasswordHashPriority::at(&caller.address);
+            let account = claim.account.to_string();
+            let scope = caller.scope(account.as_bytes());
+            let verified = self.passwords.verify(password.clone(), None, asker, scope);
+            verified.await?;
+        }
+        Ok(reader)
+    }
+
+    /// Authenticates a client that must be allowed to read the directory, because the response will
+    /// reveal whether an account exists.
+    async fn authenticate_reader(
+        &self,
+        caller: &Caller,
+        claim: &AccountChangeToAuthorize<'_>,
+        account: Option<&DirectoryObject>,
+    ) -> Result<Principal, ServiceError> {
+        if caller.login.is_some() {
+            return self.authenticate(caller).await;
+        }
+        if let Some(password) = claim.current_password {
+            self.verify_password(LoginAttempt {
+                caller,
+                named: claim.account,
+                account,
+                passwords: &[password],
+                verifier: None,
+                proven: false,
+            })
+            .await?;
+        }
+        Err(AccessDenied::WrongPassword.into())
+    }
+}

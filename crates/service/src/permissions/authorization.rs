@@ -1,0 +1,136 @@
+//! Determines the principal of a requesting client, and checks its rights. No other module does this.
+
+use quorid_directory::{Action, ObjectId, ObjectView as _, Principal, Role, authorize, roles_of};
+use quorid_runtime::access::AccessDenied;
+use quorid_state::ReadView;
+
+use super::visibility::Visibility;
+use crate::{
+    Caller, DirectoryService, ServiceError,
+    authentication::bare_password::{self, usable_roles},
+    engine::audit::refused,
+};
+
+impl DirectoryService {
+    /// Makes sure that this server knows the current rights of the client's account, if the client
+    /// has one.
+    pub(crate) async fn update_rights(&self, caller: &Caller) -> Result<(), ServiceError> {
+        if caller.has_login() {
+            self.read_barrier(caller).await
+        } else {
+            Ok(())
+        }
+    }
+
+    /// Checks that the client is an operator, using the newest state of the directory.
+    pub(crate) async fn operator(
+        &self,
+        caller: &Caller,
+        what: &'static str,
+    ) -> Result<Principal, ServiceError> {
+        self.update_rights(caller).await?;
+        self.authorize(caller, Action::Operate, what).await
+    }
+
+    /// Checks that the client is an operator, and that this server is the leader.
+    pub(crate) async fn authorize_cluster_change(
+        &self,
+        caller: &Caller,
+    ) -> Result<Principal, ServiceError> {
+        let principal = self.operator(caller, "changing the cluster").await?;
+        self.node.check_leader()?;
+        Ok(principal)
+    }
+
+    /// Authorizes an action that unauthenticated clients may not execute, using this server's own state, which may be
+    /// stale. `what` describes the action in errors, as in `creating an account`.
+    pub(crate) async fn authorize(
+        &self,
+        caller: &Caller,
+        action: Action<'_>,
+        what: &'static str,
+    ) -> Result<Principal, ServiceError> {
+        self.authorize_or_anonymous(caller, action, what, false)
+            .await
+    }
+
+    /// Like [`authorize`](Self::authorize). If `is_open`, unauthenticated clients may execute the action too, and an
+    /// account without the right is treated like one of them.
+    pub(crate) async fn authorize_or_anonymous(
+        &self,
+        caller: &Caller,
+        action: Action<'_>,
+        what: &'static str,
+        is_open: bool,
+    ) -> Result<Principal, ServiceError> {
+        let principal = match (&caller.operator, &caller.login) {
+            (Some(name), _) => Ok(Principal::Operator(name.clone())),
+            (None, None) if is_open => Ok(Principal::Unauthenticated),
+            (None, None) => Err(AccessDenied::OperatorNeeded { what }.into()),
+            (None, Some(_)) => self.authenticate(caller).await.and_then(|principal| {
+                match self.check_right(caller, &self.node.read()?, &principal, action) {
+                    Ok(()) => Ok(principal),
+                    Err(refused) if refused.is_out_of_scope() => Err(refused),
+                    Err(ServiceError::Rejected { .. }) if is_open => Ok(Principal::Unauthenticated),
+                    Err(refused) => Err(refused),
+                }
+            }),
+        };
+        self.audit_refusal(caller, || refused(action, what), principal)
+    }
+
+    /// Returns an error if the principal may not execute the action in this state of the directory.
+    /// The state machine checks the right again when it applies the command, and only that check is
+    /// decisive.
+    pub(crate) fn check_right(
+        &self,
+        caller: &Caller,
+        view: &ReadView,
+        principal: &Principal,
+        action: Action<'_>,
+    ) -> Result<(), ServiceError> {
+        let revision = view.revision()?;
+        authorize(view, self.clock.now(), principal, action)?
+            .map_err(|rejection| ServiceError::rejected(rejection, revision))?;
+        bare_password::check_action(caller, view, principal, action)
+    }
+
+    /// Whether an account may change its own login name. Accounts with the operator role always
+    /// may. For accounts without a role, the configuration decides. Accounts with only other roles
+    /// never may.
+    pub(crate) fn renames_itself(
+        &self,
+        view: &ReadView,
+        id: &ObjectId,
+    ) -> Result<bool, ServiceError> {
+        let roles = roles_of(view, id)?;
+        Ok(if roles.is_empty() {
+            self.self_rename || self.access.owners_rename()
+        } else {
+            roles.contains(&Role::Operator)
+        })
+    }
+
+    /// Whether the principal may see every attribute, whatever roles it has.
+    pub(crate) fn sees_all(&self, principal: &Principal) -> bool {
+        self.access.anonymous_can_read() || matches!(principal, Principal::Operator(_))
+    }
+
+    /// Returns the attributes and groups that the principal may see.
+    pub(crate) fn visibility(
+        &self,
+        caller: &Caller,
+        view: &ReadView,
+        principal: &Principal,
+    ) -> Result<Visibility, ServiceError> {
+        Ok(if self.sees_all(principal) {
+            Visibility::without_roles(view.schema(), matches!(principal, Principal::Operator(_)))
+        } else {
+            Visibility::of_account(
+                view,
+                principal.account(),
+                &usable_roles(caller, view, principal)?,
+            )?
+        })
+    }
+}

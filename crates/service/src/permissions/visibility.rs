@@ -1,0 +1,290 @@
+//! The attributes and groups that a client may see. Every interface reads through these rules.
+
+mod reach;
+
+use std::{borrow::Cow, collections::BTreeSet, sync::Arc};
+
+use quorid_directory::{
+    AttributeNumber, DirectoryObject, DirectorySetting, GROUP_NAME, ObjectId, ObjectKind,
+    ObjectSelector, ObjectView as _, ReadAccess, Rejection, Role, Schema, SearchFilter, Time,
+    VisibleAttributes, delegation::owned_groups,
+};
+use quorid_state::ReadView;
+use quorid_storage::Fault;
+
+use crate::VisibleObject;
+
+/// The part of the directory that a client may see. A client sees every attribute of its own account.
+#[derive(Debug, Clone)]
+pub(crate) struct Visibility {
+    schema: Schema,
+    /// Whether the client may see the attributes that are visible only to accounts with a role.
+    is_staff: bool,
+    /// Whether the client may see the network addresses from which objects were changed.
+    addresses: bool,
+    /// Whether the client may see path and query of the addresses of webhooks.
+    secret_paths: bool,
+    /// Attributes of other persons that the client may see.
+    of_persons: VisibleAttributes,
+    /// The only groups that the client may see; `None` if it sees all.
+    groups: Option<Arc<BTreeSet<ObjectId>>>,
+    own: Option<ObjectId>,
+}
+
+impl Visibility {
+    /// All objects and attributes, as anybody sees them in an open directory.
+    pub(crate) fn all(schema: &Schema) -> Self {
+        Self {
+            schema: schema.clone(),
+            is_staff: true,
+            addresses: true,
+            secret_paths: false,
+            of_persons: VisibleAttributes::ALL,
+            groups: None,
+            own: None,
+        }
+    }
+
+    /// The visibility of a client whose roles need no look: it has an operator's certificate, or the directory is open.
+    pub(crate) fn without_roles(schema: &Schema, has_certificate: bool) -> Self {
+        Self {
+            secret_paths: has_certificate,
+            ..Self::all(schema)
+        }
+    }
+
+    /// The visibility of an account in a closed directory. The setting `visible_attributes` restricts only persons
+    /// without a role: a service reads the directory in order to log others in.
+    pub(crate) fn of_account(
+        view: &ReadView,
+        own: Option<ObjectId>,
+        roles: &BTreeSet<Role>,
+    ) -> Result<Self, Fault> {
+        let mut visibility = Self {
+            is_staff: !roles.is_empty(),
+            addresses: roles.contains(&Role::Operator),
+            secret_paths: roles.contains(&Role::Operator),
+            own,
+            ..Self::all(view.schema())
+        };
+        if visibility.is_staff {
+            return Ok(visibility);
+        }
+        let account = own.map(|id| view.object(&id)).transpose()?.flatten();
+        if account.is_some_and(|it| it.kind == ObjectKind::Service) {
+            return Ok(visibility);
+        }
+        visibility.of_persons =
+            VisibleAttributes(view.setting_in_effect(DirectorySetting::VisibleAttributes)?);
+        if !visibility.of_persons.includes_all_groups() {
+            let groups = own.map(|id| known_groups(view, &id)).transpose()?;
+            visibility.groups = Some(Arc::new(groups.into_iter().flatten().collect()));
+        }
+        Ok(visibility)
+    }
+
+    /// Returns the id of the client's account, if the client has one.
+    pub(crate) fn own_id(&self) -> Option<ObjectId> {
+        self.own
+    }
+
+    /// The only groups that the client may see; `None` if it sees all.
+    pub(crate) fn groups(&self) -> Option<&BTreeSet<ObjectId>> {
+        self.groups.as_deref()
+    }
+
+    /// Whether the client may know that this object exists.
+    pub(crate) fn shows_object(&self, kind: ObjectKind, id: &ObjectId) -> bool {
+        kind.is_account() || self.groups().is_none_or(|groups| groups.contains(id))
+    }
+
+    /// Whether the client may see this attribute of a visible object.
+    pub(crate) fn shows_attribute(
+        &self,
+        object: &DirectoryObject,
+        attribute: AttributeNumber,
+    ) -> bool {
+        self.own == Some(object.id) || self.shows_of_kind(object.kind, attribute)
+    }
+
+    pub(crate) fn shows_of_kind(&self, kind: ObjectKind, attribute: AttributeNumber) -> bool {
+        self.is_staff
+            || self.schema.by_number(attribute).is_some_and(|row| {
+                row.read_by == ReadAccess::Everyone
+                    && (kind != ObjectKind::Person || self.of_persons.includes(row))
+            })
+    }
+
+    /// Whether the client may see every value of this attribute in the directory, so that a search may use its index.
+    pub(crate) fn shows_of_all(&self, attribute: AttributeNumber) -> bool {
+        let kinds = self
+            .schema
+            .by_number(attribute)
+            .map_or(ObjectKind::ALL, |row| row.kinds);
+        kinds.iter().all(|kind| {
+            self.shows_of_kind(*kind, attribute) && (kind.is_account() || self.groups.is_none())
+        })
+    }
+
+    /// Returns the object without the attributes that the client may not see. Searches also compare
+    /// only this reduced object, so that a filter cannot reveal hidden values.
+    pub(crate) fn of<'a>(&self, object: &'a DirectoryObject) -> Cow<'a, DirectoryObject> {
+        let is_shown = |number: &AttributeNumber| self.shows_attribute(object, *number);
+        let hides_path = !self.secret_paths && object.has_secret_path();
+        if !hides_path && object.attributes.keys().all(is_shown) {
+            return Cow::Borrowed(object);
+        }
+        let mut seen = object.clone();
+        seen.attributes.retain(|number, _| is_shown(number));
+        if hides_path {
+            seen.hide_secret_path();
+        }
+        Cow::Owned(seen)
+    }
+
+    pub(crate) fn show(&self, object: DirectoryObject) -> VisibleObject {
+        let addresses = self.addresses || self.own == Some(object.id);
+        let object = match self.of(&object) {
+            Cow::Borrowed(_) => object,
+            Cow::Owned(seen) => seen,
+        };
+        VisibleObject {
+            object,
+            addresses,
+            schema: self.schema.clone(),
+            referenced: Vec::new(),
+            actors: [None, None],
+            weakness: None,
+        }
+    }
+
+    /// Finds an object with all its attributes. A hidden group is not found, like one that does not exist.
+    pub(crate) fn find(
+        &self,
+        view: &ReadView,
+        named: &ObjectSelector,
+    ) -> Result<Result<DirectoryObject, Rejection>, Fault> {
+        let visible =
+            |id: &ObjectId| Ok(view.object(id)?.filter(|it| self.shows_object(it.kind, id)));
+        named.find_in(view, visible)
+    }
+
+    /// The visible groups that contain an object, directly or through other groups, with their names. The nearest
+    /// groups are first.
+    pub(crate) fn groups_of(
+        &self,
+        view: &ReadView,
+        member: &ObjectId,
+    ) -> Result<Vec<(ObjectId, String)>, Fault> {
+        let mut groups = Vec::new();
+        for id in view.all_groups_of(member)? {
+            if self.shows_object(ObjectKind::Group, &id) {
+                groups.extend(view.text_of(&id, GROUP_NAME)?.map(|name| (id, name)));
+            }
+        }
+        Ok(groups)
+    }
+
+    /// The day of an account's last login. In a closed directory, only staff and the account itself see it.
+    pub(crate) fn last_login(
+        &self,
+        view: &ReadView,
+        account: &ObjectId,
+    ) -> Result<Option<Time>, Fault> {
+        if self.is_staff || self.own == Some(*account) {
+            view.last_login(account)
+        } else {
+            Ok(None)
+        }
+    }
+
+    /// Rewrites a search filter so that it decides as if hidden groups did not exist, and decides nothing about hidden data.
+    pub(crate) fn restrict(
+        &self,
+        view: &ReadView,
+        filter: SearchFilter,
+    ) -> Result<SearchFilter, Fault> {
+        let all = |filters: Vec<SearchFilter>| -> Result<Vec<_>, Fault> {
+            filters
+                .into_iter()
+                .map(|it| self.restrict(view, it))
+                .collect()
+        };
+        let nothing = SearchFilter::Or(Vec::new());
+        Ok(match (filter, self.groups()) {
+            (SearchFilter::And(filters), _) => SearchFilter::And(all(filters)?),
+            (SearchFilter::Or(filters), _) => SearchFilter::Or(all(filters)?),
+            (SearchFilter::Not(filter), _) => {
+                SearchFilter::Not(Box::new(self.restrict(view, *filter)?))
+            }
+            (SearchFilter::LoggedInSince(_), _) if !self.is_staff => SearchFilter::Undefined,
+            (SearchFilter::Kinds(kinds), Some(groups)) if kinds == ObjectKind::GROUPS => {
+                SearchFilter::Ids(groups.clone())
+            }
+            (SearchFilter::MemberOf { group, .. }, Some(groups)) if !groups.contains(&group) => {
+                nothing
+            }
+            (SearchFilter::InAnyGroup, Some(groups)) => SearchFilter::InAnyOf(groups.clone()),
+            (
+                SearchFilter::HasMember {
+                    member,
+                    at_any_depth,
+                },
+                Some(visible),
+            ) => {
+                let member = view
+                    .object(&member)?
+                    .filter(|it| self.shows_object(it.kind, &it.id));
+                let groups = match (member, at_any_depth) {
+                    (None, _) => Vec::new(),
+                    (Some(member), true) => view.all_groups_of(&member.id)?,
+                    (Some(member), false) => view.groups_of(&member.id)?,
+                };
+                SearchFilter::Ids(
+                    groups
+                        .into_iter()
+                        .filter(|it| visible.contains(it))
+                        .collect(),
+                )
+            }
+            (
+                filter @ (SearchFilter::Equal { attribute, .. }
+                | SearchFilter::Like { attribute, .. }
+                | SearchFilter::Between { attribute, .. }
+                | SearchFilter::Present { attribute }),
+                _,
+            ) if self.hides_by_setting(attribute) => self.undefined_for_other_persons(filter),
+            (filter, _) => filter,
+        })
+    }
+
+    fn hides_by_setting(&self, attribute: AttributeNumber) -> bool {
+        self.schema.by_number(attribute).is_some_and(|row| {
+            row.kinds.contains(&ObjectKind::Person) && !self.of_persons.includes(row)
+        })
+    }
+
+    /// Makes a condition undefined for other persons. If a hidden attribute counted as absent, a search for persons who are
+    /// not disabled would find the disabled ones too.
+    fn undefined_for_other_persons(&self, condition: SearchFilter) -> SearchFilter {
+        let not = |filter| SearchFilter::Not(Box::new(filter));
+        let other_persons = SearchFilter::And(vec![
+            SearchFilter::Kinds(ObjectKind::PERSONS),
+            not(SearchFilter::Ids(self.own.into_iter().collect())),
+        ]);
+        SearchFilter::Or(vec![
+            condition,
+            SearchFilter::And(vec![other_persons, SearchFilter::Undefined]),
+        ])
+    }
+}
+
+/// The groups that a person is in or owns, and the groups that are direct members of the owned ones.
+fn known_groups(view: &ReadView, person: &ObjectId) -> Result<Vec<ObjectId>, Fault> {
+    let mut groups = view.all_groups_of(person)?;
+    for owned in owned_groups(view, person)? {
+        groups.push(owned);
+        groups.extend(view.nested_groups(&owned)?);
+    }
+    Ok(groups)
+}
