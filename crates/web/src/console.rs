@@ -3,53 +3,23 @@
 //! A session of the web console is a token in a cookie, and the service checks it like any other token. The pages
 //! themselves decide no rights. All of them work without scripts; `script.js` only adds convenience.
 
-mod account;
-mod appearance;
+mod accounts;
 mod apps;
-mod backups;
-mod changes;
+mod authentication;
 mod cluster;
-mod confirmation;
-mod deleted;
-mod deliveries;
-mod dormant;
-mod factor_reset;
-mod factors;
-mod fields;
 mod file_forms;
-mod importing;
-mod invitations;
-mod joining;
-mod labels;
-mod links;
-mod lists;
+mod groups;
+mod history;
 mod live;
-mod logins;
-mod mail;
-mod members;
-mod memberships;
+mod model;
 mod navigation;
-mod new_password;
-mod objects;
 mod overview;
-mod own;
-mod own_apps;
-mod own_links;
-mod password_reset;
-mod profile;
+mod permissions;
 mod providers;
-mod public_name;
-mod reports;
-mod requests;
-mod requirements;
-mod review;
-mod roles;
+mod provisioning;
 mod routes;
-mod rule;
+mod self_service;
 mod site;
-mod subject;
-mod suggestions;
-mod tokens;
 mod upload;
 mod visit;
 
@@ -75,8 +45,13 @@ use tonic::Code;
 
 #[cfg(any(test, feature = "fuzzing"))]
 pub use self::upload::fuzzing;
-use self::visit::Visit;
-pub(crate) use self::{importing::Imports, live::LivePages};
+use self::{
+    accounts::importing,
+    authentication::{links, password_reset},
+    site::appearance,
+    visit::Visit,
+};
+pub(crate) use self::{accounts::importing::Imports, live::LivePages};
 use crate::{
     Web,
     html::{

@@ -12,6 +12,7 @@ pub(super) mod new;
 pub(super) mod plan;
 mod presets;
 pub(super) mod preview;
+pub(crate) mod reports;
 mod saml;
 pub(super) mod tried;
 
@@ -32,7 +33,10 @@ use quorid_service::{ChangeRequest, Reader, ServiceError, SsoAppListItem, SsoAva
 
 use self::group_picker::GroupPicker;
 use super::{
-    Reply, confirmation, fields::WebFormWithErrors, own_apps::APPS_MAX, reports, subject, tokens,
+    Reply,
+    authentication::{confirmation, tokens},
+    model::{fields::WebFormWithErrors, subject},
+    self_service::own_apps::APPS_MAX,
     visit::Visit,
 };
 use crate::{

@@ -1,6 +1,8 @@
 //! Web console pages about the Raft cluster: status of all servers, backups, charts and elections. Only operators see
 //! backup folders and backup errors. All visitors see the rest.
 
+pub(crate) mod members;
+
 use std::collections::BTreeSet;
 
 use quorid_api::proto::{ServerRole, ServerStatus};
@@ -11,7 +13,7 @@ use quorid_frontend::{
 };
 use quorid_service::ServiceError;
 
-use super::{Reply, backups, not_found_page, visit::Visit};
+use super::{Reply, not_found_page, site::backups, visit::Visit};
 use crate::{
     html::{
         chart,

@@ -7,10 +7,16 @@ use quorid_frontend::servers::ClusterStatusReport;
 use quorid_languages::Language;
 use quorid_service::ServiceError;
 
-use super::{cluster, own_apps::APPS_MAX, profile, visit::Visit};
+use super::{
+    cluster,
+    self_service::{own_apps::APPS_MAX, profile},
+    visit::Visit,
+};
 use crate::{
-    html::chart,
-    html::page::{Badge, Figure, HtmlFormField, Page, PageForm, PageSection, SuggestionKind, Tone},
+    html::{
+        chart,
+        page::{Badge, Figure, HtmlFormField, Page, PageForm, PageSection, SuggestionKind, Tone},
+    },
     url::Url,
 };
 

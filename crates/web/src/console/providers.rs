@@ -12,8 +12,10 @@ use strum::{Display, EnumString};
 
 use self::form::Draft;
 use super::{
-    Reply, confirmation, not_found_page,
-    subject::{self, Subject},
+    Reply,
+    authentication::confirmation,
+    model::subject::{self, Subject},
+    not_found_page,
     visit::Visit,
 };
 use crate::{

@@ -7,16 +7,26 @@ use quorid_runtime::seams::BoxFuture;
 use quorid_service::ServiceError;
 
 use super::{
-    Reply, account, appearance,
-    apps::{self, Kind},
-    backups, changes, cluster, confirmation, deleted, deliveries, dormant, factor_reset,
-    factors::{self, FactorPage},
-    for_operators_only, importing, invitations, joining, links, lists, logins, mail,
-    members::{self, WebConsoleClusterAction},
-    memberships,
+    Reply,
+    accounts::{account, dormant, importing, invitations},
+    apps::{self, Kind, reports},
+    authentication::{
+        confirmation, factor_reset,
+        factors::{self, FactorPage},
+        links, logins, requirements, tokens,
+    },
+    cluster::{
+        self,
+        members::{self, WebConsoleClusterAction},
+    },
+    for_operators_only,
+    groups::{joining, memberships, requests, review, rule},
+    history::{changes, deleted},
+    model::{lists, objects, suggestions},
     navigation::{self, Home},
-    not_found_page, objects, overview, own, own_apps, own_links, profile, providers, public_name,
-    reports, requests, requirements, review, roles, rule, suggestions, tokens,
+    not_found_page, overview, permissions, providers, provisioning,
+    self_service::{own, own_apps, own_links, profile},
+    site::{appearance, backups, mail, public_name},
     visit::Visit,
 };
 use crate::{
@@ -128,7 +138,7 @@ routes! {
         GET: account::reset_page(visit, named).await?,
         POST: factor_reset::reset(visit, named).await?,
     }
-    Receipt for Admitted { GET | POST: deliveries::receipt::page(visit, id).await? }
+    Receipt for Admitted { GET | POST: provisioning::receipt::page(visit, id).await? }
     SessionsOf for Admitted { POST: account::end_sessions(visit, named).await? }
     Invitation for Admitted { POST: objects::after_form(visit, named, invitations::change(visit, named).await?).await? }
     LinksOf for Admitted { POST: providers::unlink(visit, named).await? }
@@ -175,21 +185,21 @@ routes! {
         POST: objects::delete(visit, named).await?,
     }
 
-    Deliveries for Operators { GET: deliveries::list(visit).await? }
-    NewReceiver for Operators { GET | POST: deliveries::actions::add(visit).await? }
+    Deliveries for Operators { GET: provisioning::list(visit).await? }
+    NewReceiver for Operators { GET | POST: provisioning::actions::add(visit).await? }
     Receivers for Operators {
-        GET: deliveries::app_page(visit, id).await?,
-        POST: deliveries::actions::control(visit, id).await?,
+        GET: provisioning::app_page(visit, id).await?,
+        POST: provisioning::actions::control(visit, id).await?,
     }
-    ReceiverSecret for Operators { GET | POST: deliveries::actions::replace_secret(visit, id).await? }
-    ReceiverHeader for Operators { GET | POST: deliveries::actions::replace_header(visit, id).await? }
-    ReceiverPlan for Operators { GET: deliveries::actions::plan(visit, id).await? }
+    ReceiverSecret for Operators { GET | POST: provisioning::actions::replace_secret(visit, id).await? }
+    ReceiverHeader for Operators { GET | POST: provisioning::actions::replace_header(visit, id).await? }
+    ReceiverPlan for Operators { GET: provisioning::actions::plan(visit, id).await? }
 
     Providers for Operators { GET: providers::or_refusal(providers::list(visit).await)? }
     NewProvider for Operators { GET | POST: providers::or_refusal(providers::new(visit).await)? }
     Provider for Operators { GET | POST: providers::or_refusal(providers::one(visit, name).await)? }
 
-    Roles for Operators { GET: roles::page(visit).await?, POST: roles::change(visit).await? }
+    Roles for Operators { GET: permissions::page(visit).await?, POST: permissions::change(visit).await? }
     Requirements for Operators { GET: requirements::page(visit).await?, POST: requirements::change(visit).await? }
     Appearance for Operators { GET | POST: appearance::show(visit)? }
     Mail for Operators { GET | POST: mail::answer(visit).await? }

@@ -1,10 +1,15 @@
 //! The common parts of the forms for mail and backups.
 
+pub(crate) mod appearance;
+pub(crate) mod backups;
+pub(crate) mod mail;
+pub(crate) mod public_name;
+
 use http::StatusCode;
 use quorid_api::proto::ChangeSiteRequest;
 use quorid_service::{ServiceError, SsoUpdateError};
 
-use super::{confirmation, visit::Visit};
+use super::{authentication::confirmation, visit::Visit};
 use crate::{
     html::{
         page::{BoundFields, FormInputType, HtmlFormField, Page},

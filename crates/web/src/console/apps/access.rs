@@ -14,7 +14,7 @@ use super::{GroupPicker, Kind, change_group, page, path, reference};
 use crate::{
     console::{
         Reply,
-        subject::{self, find_group},
+        model::subject::{self, find_group},
         visit::Visit,
     },
     html::page::{ButtonForm, HtmlTable, HtmlTableCell, PageForm, PageSection},
@@ -112,10 +112,7 @@ pub(super) async fn groups(
 }
 
 /// Adds a group whose members may open the app, removes one, or opens the app to everybody.
-pub(in crate::console) async fn change(
-    visit: &Visit,
-    named: &ObjectSelector,
-) -> Result<Reply, ServiceError> {
+pub(crate) async fn change(visit: &Visit, named: &ObjectSelector) -> Result<Reply, ServiceError> {
     let reading = visit.reading().await?;
     let app = reading
         .find(named)?

@@ -8,7 +8,7 @@ use quorid_service::{Reader, ServiceError};
 use super::{Kind, path, saml};
 use crate::{
     console::{
-        fields::{self, WebFormWithErrors},
+        model::fields::{self, WebFormWithErrors},
         visit::Visit,
     },
     html::page::{FormInputType, HtmlFormField, PageForm, PageSection},

@@ -8,7 +8,11 @@ use quorid_service::{Reader, ServiceError};
 
 use super::{GRANTED, GroupPicker, Kind, change_group, find, page, path};
 use crate::{
-    console::{Reply, fields, subject, visit::Visit},
+    console::{
+        Reply,
+        model::{fields, subject},
+        visit::Visit,
+    },
     html::page::{
         ButtonForm, FormInputType, HtmlFormField, HtmlTable, HtmlTableCell, PageForm, PageSection,
     },
@@ -141,10 +145,7 @@ fn form(
 }
 
 /// Lets a group grant a scope or a role, or removes such a grant.
-pub(in crate::console) async fn change(
-    visit: &Visit,
-    named: &ObjectSelector,
-) -> Result<Reply, ServiceError> {
+pub(crate) async fn change(visit: &Visit, named: &ObjectSelector) -> Result<Reply, ServiceError> {
     let reading = visit.reading().await?;
     let app = find(&reading, named)?;
     let requested = requested(visit, &reading, &app)?;

@@ -10,7 +10,9 @@ use quorid_service::{AppIconChange, ServiceError, SsoAvailability, SsoUpdate};
 use super::path;
 use crate::{
     Web,
-    console::{appearance, file_forms::FileForm, for_operators_only, not_found_page, visit::Visit},
+    console::{
+        file_forms::FileForm, for_operators_only, not_found_page, site::appearance, visit::Visit,
+    },
     html::page::{AppLinkTile, FormInputType, HtmlFormField, Page, PageForm, PageSection},
     url::Url,
 };
@@ -23,7 +25,7 @@ const FORM: FileForm = FileForm {
 };
 
 /// URL of an app's icon, if it has one. It changes with the image, so that browsers keep no old one.
-pub(in crate::console) fn url(visit: &Visit, app: &ObjectId) -> Option<String> {
+pub(crate) fn url(visit: &Visit, app: &ObjectId) -> Option<String> {
     let Ok(SsoAvailability::Ready(sso)) = visit.service().sso().availability() else {
         return None;
     };
@@ -35,7 +37,7 @@ fn app_id(visit: &Visit) -> Option<ObjectId> {
     visit.route.as_ref()?.1.parse().ok()
 }
 
-pub(in crate::console) fn show(visit: &Visit) -> Result<Page, ServiceError> {
+pub(crate) fn show(visit: &Visit) -> Result<Page, ServiceError> {
     if !visit.has(Role::Operator) {
         return Ok(for_operators_only(Page::new("Icon")));
     }
@@ -79,7 +81,7 @@ pub(in crate::console) fn show(visit: &Visit) -> Result<Page, ServiceError> {
         .section(PageSection::default().form(form)))
 }
 
-pub(in crate::console) async fn change(web: &Arc<Web>, head: &Parts, body: Body) -> Response {
+pub(crate) async fn change(web: &Arc<Web>, head: &Parts, body: Body) -> Response {
     let (visit, file) = match FORM.read(web, head, body).await {
         Ok(read) => read,
         Err(refusal) => return refusal,

@@ -21,9 +21,12 @@ use super::{
 };
 use crate::{
     console::{
-        Reply, confirmation,
-        fields::{self, FormFieldErrors},
-        subject,
+        Reply,
+        authentication::confirmation,
+        model::{
+            fields::{self, FormFieldErrors},
+            subject,
+        },
         visit::Visit,
     },
     html::{
@@ -159,7 +162,7 @@ impl From<quorid_plans::Error> for Refusal {
 }
 
 /// Shows the empty form.
-pub(in crate::console) async fn show(visit: &Visit, kind: Kind) -> Result<Reply, ServiceError> {
+pub(crate) async fn show(visit: &Visit, kind: Kind) -> Result<Reply, ServiceError> {
     let page = match visit.service().sso().availability()? {
         SsoAvailability::Off => Page::new(Form::of(visit, kind).title).section(how_to_set_up()),
         SsoAvailability::Ready(_) | SsoAvailability::SecretMissing => {
@@ -267,7 +270,7 @@ fn preset_for(visit: &Visit, kind: Kind) -> Option<&'static SsoAppPreset> {
 }
 
 /// Creates an app, an API or a machine, and shows its settings and, only this once, its client secret.
-pub(in crate::console) async fn create(visit: &Visit, kind: Kind) -> Result<Reply, ServiceError> {
+pub(crate) async fn create(visit: &Visit, kind: Kind) -> Result<Reply, ServiceError> {
     let (wrong, status, text) = match write(visit, kind).await {
         Ok(reply) => return Ok(reply),
         Err(Refusal::Fields(wrong)) => {

@@ -19,7 +19,7 @@ use quorid_plans::{
 };
 
 use crate::{
-    console::{reports, visit::Visit},
+    console::{apps::reports, visit::Visit},
     html::{
         page::{HtmlTable, HtmlTableCell, Page, PageForm, PageSection},
         problem,
@@ -51,7 +51,7 @@ impl Files for Pasted {
 }
 
 /// Whether the visitor has asked for the plan of a form only.
-pub(in crate::console) fn is_dry_run(visit: &Visit) -> bool {
+pub(crate) fn is_dry_run(visit: &Visit) -> bool {
     visit.form.find(PageForm::DRY_RUN).is_some()
 }
 
@@ -68,7 +68,7 @@ pub(super) fn texts(edit: &AttributeEdit) -> Vec<String> {
 ///
 /// There is no plan if a spec has no key for any of them. So an app that breaks a newer rule can still be disabled.
 /// Nor is there one for an app that stays unfinished.
-pub(in crate::console) async fn of_edits(
+pub(crate) async fn of_edits(
     visit: &Visit,
     app: &DirectoryObject,
     edits: &[AttributeEdit],
@@ -106,7 +106,7 @@ pub(in crate::console) async fn of_edits(
 }
 
 /// Puts the changes that a form would make, and their effects, at the top of its page.
-pub(in crate::console) async fn show(visit: &Visit, plan: &Plan, page: &mut Page) {
+pub(crate) async fn show(visit: &Visit, plan: &Plan, page: &mut Page) {
     let client = visit.client(visit.caller.clone());
     let draft = Draft::default();
     let mut drafted = Plan::draft(&[plan], &client, &draft).await;

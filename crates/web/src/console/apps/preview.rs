@@ -87,10 +87,7 @@ async fn callers(reading: &Reader, api: &ObjectId) -> Result<Vec<(String, String
 }
 
 /// Answers the form with the preview, and the form again.
-pub(in crate::console) async fn show(
-    visit: &Visit,
-    named: &ObjectSelector,
-) -> Result<Reply, ServiceError> {
+pub(crate) async fn show(visit: &Visit, named: &ObjectSelector) -> Result<Reply, ServiceError> {
     let reading = visit.reading().await?;
     let app = find(&reading, named)?;
     let form = section(visit, &reading, &app).await?;

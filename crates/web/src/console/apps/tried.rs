@@ -9,7 +9,11 @@ use quorid_service::{ChangeRequest, ServiceError};
 
 use super::page;
 use crate::{
-    console::{Reply, fields, subject, visit::Visit},
+    console::{
+        Reply,
+        model::{fields, subject},
+        visit::Visit,
+    },
     html::page::{ButtonForm, HtmlTable, HtmlTableCell, PageSection},
     url::Url,
 };
@@ -65,10 +69,7 @@ pub(super) fn section(app: &DirectoryObject) -> Option<PageSection> {
 }
 
 /// Accepts or dismisses an address. The page that refuses an unregistered redirect URI has such a button too.
-pub(in crate::console) async fn change(
-    visit: &Visit,
-    named: &ObjectSelector,
-) -> Result<Reply, ServiceError> {
+pub(crate) async fn change(visit: &Visit, named: &ObjectSelector) -> Result<Reply, ServiceError> {
     let kind = if visit.form.get("kind") == LOGOUT {
         AddressKind::Logout
     } else {

@@ -5,7 +5,9 @@ use quorid_frontend::{backups, servers::ClusterStatusReport};
 use quorid_service::{Reader, ServiceError, SsoAvailability};
 
 use crate::{
-    console::{lists::scan, requirements::members_of, roles, visit::Visit},
+    console::{
+        authentication::requirements::members_of, model::lists::scan, permissions, visit::Visit,
+    },
     html::{
         page::{PageLink, PageSection, Step},
         problem,
@@ -95,7 +97,7 @@ pub(super) async fn section(
 }
 
 async fn factors_of_operators(visit: &Visit, reading: &Reader) -> Result<Step, ServiceError> {
-    let filter = members_of(&roles::groups(reading, &[Role::Operator]).await?);
+    let filter = members_of(&permissions::groups(reading, &[Role::Operator]).await?);
     let operators = scan::by_filter(reading, filter, OPERATORS_MAX)
         .await?
         .objects;

@@ -5,7 +5,7 @@ use quorid_service::providers::{Preset, Quirk, Settings, Status};
 
 use super::Action;
 use crate::{
-    console::{confirmation, visit::Visit},
+    console::{authentication::confirmation, visit::Visit},
     html::{
         forms::ACTION,
         page::{BoundFields, FormInputType, HtmlFormField, PageForm},

@@ -1,0 +1,201 @@
+//! The page of an account, which answers the help desk's questions and has the actions at the top, and its page for a new
+//! password.
+
+mod activity;
+mod logins;
+
+use quorid_directory::{
+    DEPARTMENT, DISABLED, DirectoryObject, MAIL, ObjectKind, ObjectSelector, REAL_NAME, Role,
+    has_second_factor, is_oauth_client, providers::is_provider,
+};
+use quorid_languages::Language;
+use quorid_service::{AllowedObjectActions, Reader, ServiceError};
+
+pub(crate) use self::activity::end_sessions;
+pub(crate) use self::logins::login_row;
+use super::invitations;
+use crate::{
+    console::{
+        apps::{self, reports},
+        authentication::{factor_reset, links, new_password},
+        groups::memberships,
+        model::{
+            lists::columns::AccountState,
+            subject::{self, Subject},
+        },
+        provisioning,
+        visit::Visit,
+    },
+    html::page::{ButtonForm, Page, PageForm, PageSection},
+    url::Url,
+};
+
+pub(crate) async fn page(visit: &Visit, subject: &Subject) -> Result<Page, ServiceError> {
+    let Subject {
+        reading,
+        object: account,
+        allowed,
+    } = subject;
+    let about = [REAL_NAME, DEPARTMENT, MAIL].map(|it| account.text(it));
+    let about: Vec<_> = about.into_iter().filter(|it| !it.is_empty()).collect();
+    let mut page = Page::new(account.name())
+        .language(visit.language)
+        .lead(about.join(" \u{b7} "));
+    let state = AccountState::of(reading, account);
+    page.badges
+        .extend(state.map(|it| it.badge(visit.language, account)));
+    page = with_links(page, visit, account, allowed);
+    if invitations::may_invite(visit, account).await? {
+        page.buttons.push(ButtonForm {
+            name: visit.language.text("desk-send-invitation"),
+            about: String::new(),
+            to: Url::Invitation(account.id).into(),
+            hidden: Vec::new(),
+        });
+    }
+    if account.id != visit.visitor.account.id {
+        page.buttons
+            .extend(switches(visit.language, reading, account, allowed));
+    }
+    page = page.section(subject::facts(visit, reading, account)?);
+    activity::add(&mut page, visit, subject).await?;
+    provisioning::receipt::add(&mut page, visit, account).await?;
+    Ok(page.section(memberships::groups(visit, reading, account)?))
+}
+
+fn with_links(
+    mut page: Page,
+    visit: &Visit,
+    account: &DirectoryObject,
+    allowed: &AllowedObjectActions,
+) -> Page {
+    if !allowed.attributes.is_empty() {
+        page = page.button(
+            visit.language.text("profile-edit"),
+            Url::EditAccount(account.id),
+        );
+    }
+    if allowed.password {
+        page = page.link(
+            visit.language.text("desk-new-password"),
+            Url::SetPassword(account.id),
+        );
+    }
+    if allowed.factors && has_second_factor(account) {
+        page = page.link(
+            visit.language.text("desk-reset-factors"),
+            Url::ResetFactors(account.id),
+        );
+    }
+    if allowed.history {
+        page = page
+            .link(
+                visit.language.text("profile-history"),
+                Url::AccountHistory(account.id),
+            )
+            .link(
+                visit.language.text("profile-tokens"),
+                Url::Tokens(account.id),
+            );
+    }
+    page.links.extend(reports::link(visit, &page, account));
+    if is_provider(account) && visit.has(Role::Operator) {
+        page = page.link(
+            visit.language.text("desk-provider"),
+            Url::Provider(account.login_name()),
+        );
+    }
+    if is_oauth_client(account) && visit.has(Role::Operator) {
+        let kind = apps::Kind::all_of(account)[0];
+        page = page.link(kind.title(), apps::path(&account.id));
+    }
+    page
+}
+
+/// Creates the buttons that unlock, disable or enable an account. Each sends one field of the form behind *Edit*.
+fn switches(
+    language: Language,
+    reading: &Reader,
+    account: &DirectoryObject,
+    allowed: &AllowedObjectActions,
+) -> Vec<ButtonForm> {
+    let may_change = |name| {
+        let row = reading.schema().by_usual_name(name);
+        row.is_some_and(|row| allowed.attributes.contains(&row.number))
+    };
+    let button = |name, field, value: &str| ButtonForm {
+        name,
+        about: String::new(),
+        to: Url::Account(account.id).into(),
+        hidden: vec![
+            ("version", account.version.etag()),
+            (field, value.to_owned()),
+        ],
+    };
+    let mut buttons = Vec::new();
+    if may_change("locked_until") && account.is_locked(reading.now()) {
+        buttons.push(button(language.text("desk-unlock"), "a-locked_until", ""));
+    }
+    if may_change("disabled") {
+        buttons.push(if account.text(DISABLED) == "true" {
+            button(language.text("desk-enable"), "a-disabled", "")
+        } else {
+            button(language.text("desk-disable"), "a-disabled", "true")
+        });
+    }
+    buttons
+}
+
+/// Creates the page on which the help desk gives an account a link for a new password, or a password.
+pub(crate) async fn password_page(
+    visit: &Visit,
+    named: &ObjectSelector,
+) -> Result<Page, ServiceError> {
+    let Subject {
+        object, allowed, ..
+    } = Subject::read(visit, named).await?;
+    let page = action_page(visit.language, "desk-new-password", &object);
+    if !allowed.password {
+        return Ok(page.lead(visit.language.text("desk-no-password-right")));
+    }
+    let form = PageForm {
+        to: Url::SetPassword(object.id).into(),
+        username: Some(object.login_name().to_owned()),
+        fields: vec![new_password::field(
+            visit.service(),
+            visit.language,
+            Some(&object.id),
+        )?],
+        submit: visit.language.text("desk-set-password"),
+        ..PageForm::default()
+    };
+    let lead = visit.language.text("desk-set-yourself-lead");
+    Ok(page.section(links::section(visit, &object)).section(
+        PageSection::new(visit.language.text("desk-set-yourself"))
+            .lead(lead)
+            .form(form),
+    ))
+}
+
+/// Creates the page that asks before the second factors of an account are reset.
+pub(crate) async fn reset_page(
+    visit: &Visit,
+    named: &ObjectSelector,
+) -> Result<Page, ServiceError> {
+    let Subject {
+        object, allowed, ..
+    } = Subject::read(visit, named).await?;
+    let page = action_page(visit.language, "desk-reset-factors", &object);
+    Ok(if allowed.factors && has_second_factor(&object) {
+        page.section(factor_reset::section(visit.language, &object))
+    } else {
+        page.lead(visit.language.text("desk-no-reset-right"))
+    })
+}
+
+fn action_page(language: Language, action: &'static str, account: &DirectoryObject) -> Page {
+    let back = subject::path(ObjectKind::Person, account.id);
+    Page::new(format!("{}: {}", language.text(action), account.name()))
+        .language(language)
+        .link(language.text("desk-back"), back)
+}

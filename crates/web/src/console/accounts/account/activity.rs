@@ -1,0 +1,278 @@
+//! The sections of an account's page about its logins: the ways to log in, sessions and connected apps.
+
+use quorid_api::AccountName;
+use quorid_directory::{
+    AccountToken, DirectoryObject, ObjectKind, ObjectSelector, SecondFactorKind,
+};
+use quorid_languages::Language;
+use quorid_plans::logout;
+use quorid_service::{ReadConsistency, ServiceError};
+
+use crate::{
+    console::{
+        Reply,
+        accounts::invitations,
+        model::subject::{Subject, path_of},
+        providers,
+        visit::Visit,
+    },
+    html::{
+        page::{ButtonForm, HtmlTable, HtmlTableCell, Page, PageSection, Tone},
+        problem,
+    },
+    login::browsers,
+    url::Url,
+};
+
+/// Maximum number of rows in each table.
+pub(super) const ROWS_MAX: usize = 20;
+
+/// Adds the sections that the visitor may see, and the button that ends all sessions.
+pub(super) async fn add(
+    page: &mut Page,
+    visit: &Visit,
+    subject: &Subject,
+) -> Result<(), ServiceError> {
+    let (account, allowed) = (&subject.object, &subject.allowed);
+    let is_person = account.kind == ObjectKind::Person;
+    if is_person && (allowed.logins || !visit.visitor.roles.is_empty()) {
+        let details = page.sections.pop();
+        page.sections.extend(details.map(PageSection::half));
+        page.sections
+            .push(credentials(visit, account).await?.half());
+        page.sections
+            .extend(providers::links_section(visit, subject).await?);
+    }
+    if !allowed.logins {
+        return Ok(());
+    }
+    page.sections
+        .push(super::logins::section(visit, account).await?);
+    if !is_person {
+        return Ok(());
+    }
+    let (service, caller) = (visit.service(), &visit.caller);
+    let sessions = service.sessions_of(caller, &account.id).await?;
+    let apps = service.sso().connected_apps_of(caller, &account.id).await?;
+    if allowed.sessions && !(sessions.is_empty() && apps.is_empty()) {
+        page.buttons.push(ButtonForm {
+            name: visit.language.text("sessions-end-all"),
+            about: String::new(),
+            to: Url::SessionsOf(account.id).into(),
+            hidden: Vec::new(),
+        });
+    }
+    let rows = sessions.iter().map(|it| session_row(visit, it));
+    let head = &[
+        visit.language.text("sessions-browser"),
+        visit.language.text("sessions-since"),
+        visit.language.text("sessions-last-use"),
+    ];
+    page.sections.push(
+        first_rows(
+            visit.language,
+            visit.language.text("sessions-title"),
+            head,
+            visit.language.text("desk-no-sessions"),
+            rows,
+        )
+        .half(),
+    );
+    if apps.is_empty() {
+        page.sections
+            .push(former_apps(visit, account).await?.half());
+        return Ok(());
+    }
+    let rows = apps.iter().map(|(app, grants)| {
+        let latest = grants.iter().map(|it| it.token.created.time).max();
+        vec![
+            HtmlTableCell::text(&app.registration.name),
+            HtmlTableCell::text(latest.map_or_else(String::new, |it| visit.translated_time(it))),
+        ]
+    });
+    let head = &[
+        visit.language.text("desk-app"),
+        visit.language.text("desk-last-login"),
+    ];
+    page.sections.push(
+        first_rows(
+            visit.language,
+            visit.language.text("desk-apps"),
+            head,
+            "",
+            rows,
+        )
+        .half(),
+    );
+    Ok(())
+}
+
+/// Lists the apps whose access has ended, but that may still treat the account as logged in, as `quorid disable` does.
+async fn former_apps(
+    visit: &Visit,
+    account: &DirectoryObject,
+) -> Result<PageSection, ServiceError> {
+    let name = AccountName::meant_by(&account.id.to_string());
+    let client = visit.client(visit.caller.clone());
+    let apps = match logout::connected_apps(&name, &client).await {
+        Ok(apps) => apps,
+        // The help desk may not read the history.
+        Err(error) if error.is_denied() => {
+            let lead = visit.language.text("desk-no-apps-known");
+            return Ok(PageSection::new(visit.language.text("desk-apps")).lead(lead));
+        }
+        Err(error) => {
+            return Ok(PageSection::new(visit.language.text("desk-apps"))
+                .lead(problem::of_plan(&error)?.1));
+        }
+    };
+    let rows = apps.iter().map(|app| {
+        vec![
+            HtmlTableCell::text(&app.client_id),
+            HtmlTableCell::text(visit.language.text(if app.told {
+                "desk-app-told"
+            } else {
+                "desk-app-not-told"
+            })),
+        ]
+    });
+    let head = &[
+        visit.language.text("desk-app"),
+        visit.language.text("desk-access-ended"),
+    ];
+    Ok(first_rows(
+        visit.language,
+        visit.language.text("desk-apps"),
+        head,
+        visit.language.text("desk-no-apps"),
+        rows,
+    ))
+}
+
+fn first_rows(
+    language: Language,
+    title: &str,
+    head: &[&'static str],
+    empty: &'static str,
+    rows: impl ExactSizeIterator<Item = Vec<HtmlTableCell>>,
+) -> PageSection {
+    let count = rows.len();
+    let section = PageSection::new(title).table(HtmlTable::new(head, empty, rows.take(ROWS_MAX)));
+    if count > ROWS_MAX {
+        return section.lead(language.plural(
+            "desk-first-rows",
+            count as u64,
+            &[("shown", &ROWS_MAX.to_string())],
+        ));
+    }
+    section
+}
+
+fn session_row(visit: &Visit, session: &AccountToken) -> Vec<HtmlTableCell> {
+    let began = session.created.time;
+    let mut browser = vec![
+        browsers::translate(visit.language, session.label.as_str()),
+        session.created.client.without_port(),
+    ];
+    browser.retain(|it| !["", "-"].contains(&it.as_str()));
+    vec![
+        HtmlTableCell::lines(browser),
+        HtmlTableCell::text(visit.translated_time(began)),
+        HtmlTableCell::text(visit.translated_time(session.used.unwrap_or(began).max(began))),
+    ]
+}
+
+async fn credentials(
+    visit: &Visit,
+    account: &DirectoryObject,
+) -> Result<PageSection, ServiceError> {
+    let named = ObjectSelector::AccountId(account.id);
+    let factors = visit.service().factors();
+    let listed = factors
+        .list(&visit.caller, &named, ReadConsistency::Stale)
+        .await?
+        .value;
+    let of_kind = |kind| {
+        listed
+            .factors
+            .iter()
+            .filter(move |it| it.second_factor() == Some(kind))
+    };
+    let describe = |kind| {
+        let lines = of_kind(kind).map(|factor| {
+            let used = factor
+                .used
+                .map_or(visit.language.text("desk-not-used").to_owned(), |it| {
+                    visit
+                        .language
+                        .format("desk-last-used", &[("time", &visit.translated_time(it))])
+                });
+            match factor.label.as_str() {
+                "" => used,
+                label => format!("{label}, {used}"),
+            }
+        });
+        let lines: Vec<_> = lines.collect();
+        if lines.is_empty() {
+            visit.language.text("desk-none").to_owned()
+        } else {
+            lines.join("\n")
+        }
+    };
+    let password = match account.password_version {
+        Some(_) => Tone::Good.badge(visit.language.text("desk-set")),
+        None => Tone::Plain.badge(visit.language.text("desk-none")),
+    };
+    let mut section = PageSection::new(visit.language.text("desk-ways"))
+        .state(visit.language.text("desk-password"), password)
+        .fact(
+            visit.language.text("factors-passkeys"),
+            describe(SecondFactorKind::Passkey),
+        )
+        .fact(
+            visit.language.text("factors-app"),
+            describe(SecondFactorKind::Totp),
+        );
+    if !listed.factors.is_empty() {
+        section = section.fact(
+            visit.language.text("factors-codes"),
+            visit.language.plural(
+                "desk-codes-left",
+                of_kind(SecondFactorKind::RecoveryCode).count() as u64,
+                &[],
+            ),
+        );
+    }
+    if let Some(until) = listed.codes_locked_until {
+        section = section.state(
+            visit.language.text("desk-codes"),
+            Tone::Bad.badge(visit.language.format(
+                "desk-codes-locked",
+                &[("time", &visit.translated_time(until))],
+            )),
+        );
+    }
+    let requirement = match (listed.is_required, listed.factors.is_empty()) {
+        (true, true) => Tone::Warning.badge(visit.language.text("desk-required-missing")),
+        (true, false) => Tone::Good.badge(visit.language.text("desk-required")),
+        (false, _) => Tone::Plain.badge(visit.language.text("desk-optional")),
+    };
+    section = section.state(visit.language.text("desk-second-factor"), requirement);
+    Ok(match invitations::status(visit, account).await? {
+        Some(status) => section.fact(visit.language.text("desk-invitation"), status),
+        None => section,
+    })
+}
+
+/// Ends all sessions of an account, and the access of all apps to it.
+pub(crate) async fn end_sessions(
+    visit: &Visit,
+    named: &ObjectSelector,
+) -> Result<Reply, ServiceError> {
+    let account = Subject::read(visit, named).await?.object;
+    visit
+        .service()
+        .end_sessions_of(&visit.caller, &account.id)
+        .await?;
+    Ok(Reply::To(path_of(named).done("sessions")))
+}

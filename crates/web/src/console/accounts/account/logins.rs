@@ -1,0 +1,137 @@
+//! The section of an account's page with its recent logins.
+
+use quorid_directory::{DirectoryObject, ObjectSelector};
+use quorid_languages::Language;
+use quorid_service::{
+    Interface, LoginEntry, LoginFailure, LoginWay, ReadConsistency, RecentLogins, ServiceError,
+};
+
+use super::activity::ROWS_MAX;
+use crate::{
+    console::visit::Visit,
+    html::page::{HtmlTable, HtmlTableCell, PageSection, Tone},
+};
+
+pub(super) async fn section(
+    visit: &Visit,
+    account: &DirectoryObject,
+) -> Result<PageSection, ServiceError> {
+    let named = ObjectSelector::AccountId(account.id);
+    let logins = visit.service().logins();
+    let recent = logins
+        .recent(&visit.caller, &named, ReadConsistency::Stale)
+        .await?
+        .value;
+    let language = visit.language;
+    let kept = language.duration(RecentLogins::KEPT_MS);
+    let mut lead = language.plural(
+        "desk-logins-lead",
+        RecentLogins::OF_ACCOUNT_MAX as u64,
+        &[("duration", &kept)],
+    );
+    if !recent.missing_servers.is_empty() {
+        lead.push(' ');
+        lead += &language.format(
+            "desk-logins-missing",
+            &[("servers", &recent.missing_servers.join(", "))],
+        );
+    }
+    let has_addresses = recent.entries.iter().any(|it| it.address.is_some());
+    let head = &[
+        language.text("desk-time"),
+        language.text("desk-result"),
+        language.text("desk-way"),
+        language.text("desk-to"),
+        language.text("sessions-address"),
+    ][..4 + usize::from(has_addresses)];
+    // Both kinds get their rows, so that a guesser cannot hide the logins that succeeded.
+    let (mut succeeded, mut failed) = (0..ROWS_MAX, 0..ROWS_MAX);
+    let shown = recent.entries.iter().filter(|it| match it.failure {
+        None => succeeded.next().is_some(),
+        Some(_) => failed.next().is_some(),
+    });
+    let table = HtmlTable::new(
+        head,
+        language.text("desk-there-are-none"),
+        shown.map(|entry| login_row(visit, language, entry)),
+    );
+    Ok(PageSection::new(language.text("desk-logins"))
+        .lead(lead)
+        .table(table))
+}
+
+pub(crate) fn login_row(
+    visit: &Visit,
+    language: Language,
+    entry: &LoginEntry,
+) -> Vec<HtmlTableCell> {
+    let badge = match entry.failure {
+        Some(failure) => Tone::Bad.badge(language.text(failure_message(failure))),
+        None => Tone::Good.badge(language.text("desk-logged-in")),
+    };
+    let repeats = (entry.count > 1).then(|| {
+        language.plural(
+            "desk-repeats",
+            entry.count,
+            &[("time", &visit.zone.format_in(language, entry.first_time))],
+        )
+    });
+    let interface = if entry.interface == Interface::Web {
+        language.text("desk-by-web")
+    } else {
+        entry.interface.label()
+    };
+    vec![
+        HtmlTableCell::text(visit.zone.format_in(language, entry.time)),
+        HtmlTableCell {
+            badge: Some(badge),
+            ..HtmlTableCell::lines(Vec::from_iter(repeats))
+        },
+        HtmlTableCell::text(language.text(way_message(entry.way))),
+        HtmlTableCell::text(entry.app.as_deref().unwrap_or(interface)),
+        HtmlTableCell::text(entry.address.map_or_else(String::new, |it| it.to_string())),
+    ]
+}
+
+fn way_message(way: LoginWay) -> &'static str {
+    match way {
+        LoginWay::Password => "desk-by-password",
+        LoginWay::Passkey => "desk-by-passkey",
+        LoginWay::PasswordAndPasskey => "desk-by-password-and-passkey",
+        LoginWay::PasswordAndCode => "desk-by-password-and-code",
+        LoginWay::PasswordAndRecoveryCode => "desk-by-password-and-recovery-code",
+        LoginWay::RememberedDevice => "desk-by-remembered-device",
+        LoginWay::Provider => "desk-by-provider",
+        LoginWay::ProviderAndFactor => "desk-by-provider-and-factor",
+        LoginWay::Token => "desk-by-token",
+        LoginWay::ClientSecret => "desk-by-client-secret",
+        LoginWay::Session => "desk-by-session",
+    }
+}
+
+fn failure_message(failure: LoginFailure) -> &'static str {
+    match failure {
+        LoginFailure::WrongPassword => "desk-failed-wrong-password",
+        LoginFailure::NoPassword => "desk-failed-no-password",
+        LoginFailure::Disabled => "desk-failed-disabled",
+        LoginFailure::Expired => "desk-failed-expired",
+        LoginFailure::NotYetValid => "desk-failed-not-yet-valid",
+        LoginFailure::Locked => "desk-failed-locked",
+        LoginFailure::Throttled => "desk-failed-throttled",
+        LoginFailure::SecondFactorNeeded => "desk-failed-second-factor-needed",
+        LoginFailure::WrongCode => "desk-failed-wrong-code",
+        LoginFailure::CodesLocked => "desk-failed-codes-locked",
+        LoginFailure::FactorReused => "desk-failed-factor-reused",
+        LoginFailure::UnknownPasskey => "desk-failed-unknown-passkey",
+        LoginFailure::PasskeyRefused => "desk-failed-passkey-refused",
+        LoginFailure::WrongToken => "desk-failed-wrong-token",
+        LoginFailure::TokenExpired => "desk-failed-token-expired",
+        LoginFailure::NotAdmitted => "desk-failed-not-admitted",
+        LoginFailure::NotInGroup => "desk-failed-not-in-group",
+        LoginFailure::NoMailAddress => "desk-failed-no-mail-address",
+        LoginFailure::NotVouched => "desk-failed-not-vouched",
+        LoginFailure::NoApiAccess => "desk-failed-no-api-access",
+        LoginFailure::NameUnconfirmed => "desk-failed-name-unconfirmed",
+        LoginFailure::AppClosed => "desk-failed-app-closed",
+    }
+}

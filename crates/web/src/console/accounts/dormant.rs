@@ -1,0 +1,154 @@
+//! Web console page that lists dormant accounts, and on which operators have them disabled.
+
+use http::StatusCode;
+use quorid_api::SettingChange;
+use quorid_directory::{DirectorySetting, Role};
+use quorid_plans::settings::span;
+use quorid_service::{DormancyReport, ServiceError};
+
+use crate::{
+    console::{Reply, visit::Visit},
+    html::{
+        page::{HtmlFormField, HtmlTable, HtmlTableCell, Page, PageForm, PageSection, day},
+        problem,
+    },
+    url::Url,
+};
+
+const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
+const ROWS_MAX: usize = 500;
+
+pub(crate) async fn answer(visit: &Visit) -> Result<Reply, ServiceError> {
+    let mut page = Page::new("Dormant accounts").link("All accounts", Url::Accounts);
+    if visit.is_form() {
+        let Err(error) = save(visit).await else {
+            return Ok(Reply::To(Url::Dormant.into()));
+        };
+        let (status, text) = problem::of_plan(&error)?;
+        page = page.error(status, text);
+    }
+    let days = visit.query.get("days").trim();
+    let tried_ms = days
+        .parse::<u16>()
+        .ok()
+        .map(|days| u64::from(days) * DAY_MS);
+    if tried_ms.is_none() && !days.is_empty() {
+        page = page.error(
+            StatusCode::UNPROCESSABLE_ENTITY,
+            "Enter a number of days, such as 90.",
+        );
+    }
+    let report = visit
+        .service()
+        .dormant_accounts(&visit.caller, tried_ms)
+        .await?
+        .value;
+    let rule = match report.after_ms {
+        0 => "nobody is disabled for not logging in".to_owned(),
+        ms => format!(
+            "a person without a login for {} is warned by mail, and disabled 14 days later",
+            span(ms)
+        ),
+    };
+    let lead = if tried_ms.is_some() {
+        format!("Nothing was changed yet. With this setting, {rule}.")
+    } else {
+        format!("At present, {rule}.")
+    };
+    let trial = PageForm {
+        to: Url::Dormant.into(),
+        is_query: true,
+        fields: vec![HtmlFormField {
+            help: Some("0 turns it off.".to_owned()),
+            is_required: true,
+            ..HtmlFormField::new("days", "Days without a login", days)
+        }],
+        submit: "Show the consequences",
+        is_quiet: true,
+        ..PageForm::default()
+    };
+    let mut list = list(visit, &report);
+    if visit.has(Role::Operator) && (tried_ms.is_some() || report.is_held()) {
+        list = list.form(approval(&report));
+    }
+    Ok(page
+        .lead(lead)
+        .section(PageSection::default().form(trial))
+        .section(list)
+        .into())
+}
+
+fn list(visit: &Visit, report: &DormancyReport) -> PageSection {
+    let rows = report.accounts.iter().take(ROWS_MAX).map(|account| {
+        vec![
+            HtmlTableCell::link(account.login_name.clone(), Url::Account(account.id).into()),
+            HtmlTableCell::text(account.last_login.map_or("none".to_owned(), day)),
+            HtmlTableCell::text(
+                account
+                    .deadline
+                    .map_or("not warned".to_owned(), |time| visit.time(time)),
+            ),
+            HtmlTableCell::text(if account.has_mail {
+                "yes"
+            } else {
+                "no address"
+            }),
+        ]
+    });
+    let head = ["Login name", "Last login", "Disabled at", "Mail"];
+    let mut section = PageSection::new(&format!("Accounts: {}", report.total))
+        .table(HtmlTable::new(&head, "No account is dormant.", rows));
+    if report.is_held() {
+        section = section.item(format!("These are more than {}, so nobody is warned or disabled until an operator raises that limit.", report.limit));
+    }
+    if report.accounts.len() > ROWS_MAX {
+        section = section.item(format!(
+            "The table has {ROWS_MAX} of them. The command quorid account dormant lists more."
+        ));
+    }
+    section
+}
+
+fn approval(report: &DormancyReport) -> PageForm {
+    let limit = report.limit.max(report.total).to_string();
+    PageForm {
+        to: Url::Dormant.into(),
+        hidden: vec![(
+            DirectorySetting::DormantAfter.as_str(),
+            report.after_ms.to_string(),
+        )],
+        fields: vec![HtmlFormField {
+            help: Some(
+                "With more dormant accounts than this, none is warned or disabled.".to_owned(),
+            ),
+            is_required: true,
+            ..HtmlFormField::new(DirectorySetting::DormantLimit.as_str(), "Limit", &limit)
+        }],
+        submit: "Save",
+        is_danger: report.is_held(),
+        ..PageForm::default()
+    }
+}
+
+async fn save(visit: &Visit) -> quorid_plans::Result {
+    let mut changes = Vec::new();
+    for setting in [
+        DirectorySetting::DormantAfter,
+        DirectorySetting::DormantLimit,
+    ] {
+        let Ok(value) = visit.form.get(setting.as_str()).trim().parse() else {
+            return Err(quorid_plans::Error::invalid(format!(
+                "{setting} must be a whole number"
+            )));
+        };
+        changes.push(SettingChange {
+            name: setting.to_string(),
+            value: Some(value),
+        });
+    }
+    visit
+        .client(visit.caller.clone())
+        .change_settings(changes, None)
+        .await?;
+    Ok(())
+}

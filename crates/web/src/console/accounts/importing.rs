@@ -1,0 +1,343 @@
+//! Import of accounts from a file that was uploaded to the web console. The server keeps the file, shows a dry run as a
+//! preview, and creates the accounts after a confirmation. Repeating an import, at any server, creates no duplicates.
+
+mod file;
+mod mapping;
+mod page;
+mod rejections;
+mod run;
+
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
+
+use axum::{body::Body, response::Response};
+use http::{StatusCode, request::Parts};
+use parking_lot::{Mutex, MutexGuard};
+use quorid_directory::{ObjectId, ObjectSelector, Role};
+use quorid_service::ServiceError;
+use strum::{Display, EnumString};
+use tokio::time::Instant;
+
+use self::{
+    file::UploadedImportFile,
+    mapping::ImportColumn,
+    page::page,
+    rejections::{RejectedImportLine, RejectedImportLines},
+};
+use super::invitations;
+use crate::{
+    Web,
+    console::{
+        Reply,
+        file_forms::{FileForm, UploadedFile},
+        respond_to,
+        visit::Visit,
+    },
+    html::{
+        forms::{ACTION, FormValues},
+        page::Page,
+        problem,
+    },
+    url::Url,
+};
+
+/// Maximum size in bytes of an import file that is uploaded to the web console. The command line imports larger files.
+const FILE_BYTES_MAX: usize = 1024 * 1024;
+const FORM: FileForm = FileForm {
+    role: Role::UserManager,
+    bytes_max: FILE_BYTES_MAX,
+    too_large: "Nothing was changed: the upload is incomplete or larger than 1 MiB. The command quorid import accepts any size.",
+    page: |visit| Ok(page(visit)),
+};
+/// Field of the confirmation by which the visitor has the new groups created.
+const CREATE_GROUPS: &str = "create-groups";
+/// Field by which the visitor chooses the encoding of a CSV file.
+const ENCODING: &str = "encoding";
+/// Maximum number of uploaded imports that a server keeps. Each account has one at most.
+const KEPT_MAX: usize = 4;
+/// Maximum number of lines in the form fields for the column options of an import. Each line is compared with each
+/// column of the file.
+const OPTIONS_MAX: usize = 100;
+/// Time after which an uploaded import is deleted if it is not running.
+const KEPT_FOR: Duration = Duration::from_secs(30 * 60);
+
+/// The buttons of the page.
+#[derive(Clone, Copy, PartialEq, Eq, Display, EnumString)]
+#[strum(serialize_all = "lowercase")]
+enum Action {
+    Bring,
+    Map,
+    Encoding,
+    Invite,
+    Columns,
+    Forget,
+}
+
+/// Imports that were uploaded to this server's web console, by the account that uploaded the file.
+#[derive(Default)]
+pub(crate) struct Imports(Mutex<BTreeMap<ObjectId, Arc<WebConsoleImportJob>>>);
+
+/// Import of one file that was uploaded to the web console.
+struct WebConsoleImportJob {
+    file: String,
+    state: Mutex<WebConsoleImportProgress>,
+}
+
+struct WebConsoleImportProgress {
+    phase: WebConsoleImportPhase,
+    /// Time at which the current phase of the import began.
+    since: Instant,
+    created: usize,
+    /// Created accounts, which the visitor can invite.
+    to_invite: Vec<ObjectSelector>,
+    unchanged: usize,
+    rejected: RejectedImportLines,
+    /// Values that accounts are imported without, and other remarks on lines that are not rejected.
+    remarks: RejectedImportLines,
+    /// Line, login name and real name of the first accounts that are created.
+    first_created: Vec<[String; 3]>,
+    /// The groups that are created, each with its number of members.
+    new_groups: Vec<(String, usize)>,
+    /// Whether the import creates or changes anything.
+    has_changes: bool,
+    /// Unknown columns that were ignored.
+    ignored: Vec<String>,
+    has_guessed_encoding: bool,
+    /// The file, until the import begins.
+    upload: Option<UploadedImportFile>,
+    /// The columns of a CSV file, whose meanings the visitor may choose.
+    columns: Vec<ImportColumn>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+enum WebConsoleImportPhase {
+    /// The visitor chooses the meanings of the columns. The field says why the last ones did not fit, if so.
+    Mapping(String),
+    /// The import only shows a preview, and nothing was changed yet.
+    Planned,
+    Running,
+    Done,
+    /// The import ended before all accounts were processed. The field has the reason.
+    Stopped(String),
+}
+
+impl Imports {
+    fn lock(&self) -> MutexGuard<'_, BTreeMap<ObjectId, Arc<WebConsoleImportJob>>> {
+        let mut all = self.0.lock();
+        all.retain(|_, it| it.state.lock().is_kept());
+        all
+    }
+
+    fn of(&self, visitor: &ObjectId) -> Option<Arc<WebConsoleImportJob>> {
+        self.lock().get(visitor).cloned()
+    }
+
+    /// Stores an import and replaces the previous import of the same account. Returns false if the previous import is
+    /// running, or if too many accounts have an import.
+    fn keep(&self, visitor: ObjectId, import: WebConsoleImportJob) -> bool {
+        let mut all = self.lock();
+        let before = all.get(&visitor);
+        let is_free = match before {
+            Some(before) => before.state.lock().phase != WebConsoleImportPhase::Running,
+            None => all.len() < KEPT_MAX,
+        };
+        if is_free {
+            all.insert(visitor, Arc::new(import));
+        }
+        is_free
+    }
+}
+
+impl WebConsoleImportProgress {
+    fn new() -> Self {
+        Self {
+            phase: WebConsoleImportPhase::Planned,
+            since: Instant::now(),
+            created: 0,
+            to_invite: Vec::new(),
+            unchanged: 0,
+            rejected: RejectedImportLines::default(),
+            remarks: RejectedImportLines::default(),
+            first_created: Vec::new(),
+            new_groups: Vec::new(),
+            has_changes: false,
+            ignored: Vec::new(),
+            has_guessed_encoding: false,
+            upload: None,
+            columns: Vec::new(),
+        }
+    }
+
+    fn enter(&mut self, phase: WebConsoleImportPhase) {
+        (self.phase, self.since) = (phase, Instant::now());
+    }
+
+    fn remark(&mut self, line: u64, name: &str, text: &str) {
+        self.remarks.push(RejectedImportLine::new(line, name, text));
+    }
+
+    /// The file, as long as the visitor may choose the meanings of its columns and its encoding.
+    fn csv(&self) -> Option<&UploadedImportFile> {
+        self.upload.as_ref().filter(|_| !self.columns.is_empty())
+    }
+
+    /// The CSV file with the columns or the encoding that a form chooses.
+    fn with_choices(&self, action: Action, form: &FormValues) -> Option<UploadedImportFile> {
+        let mut upload = self.csv()?.clone();
+        if action == Action::Map {
+            (upload.maps, upload.ignored) = mapping::options(&self.columns, form);
+            upload.ignores_others = false;
+        } else {
+            upload.encoding = form.get(ENCODING).parse().ok();
+        }
+        Some(upload)
+    }
+
+    fn is_kept(&self) -> bool {
+        self.phase == WebConsoleImportPhase::Running || self.since.elapsed() < KEPT_FOR
+    }
+}
+
+/// Reads an import file that a visitor uploads to the web console, and shows a preview.
+pub(crate) async fn upload(web: &Arc<Web>, head: &Parts, body: Body) -> Response {
+    let (visit, file) = match FORM.read(web, head, body).await {
+        Ok(read) => read,
+        Err(refusal) => return refusal,
+    };
+    let Some(UploadedFile { name, content }) = file else {
+        return FORM.refuse(&visit, StatusCode::UNPROCESSABLE_ENTITY, "Choose a file.");
+    };
+    let [Some(maps), Some(ignored)] = ["map", "ignore"].map(|name| options(visit.form.get(name)))
+    else {
+        let why = format!(
+            "Name {OPTIONS_MAX} columns at most. The command quorid import accepts any number."
+        );
+        return FORM.refuse(&visit, StatusCode::UNPROCESSABLE_ENTITY, &why);
+    };
+    let upload = UploadedImportFile {
+        takes_seeds: visit.has(Role::Operator),
+        name,
+        content,
+        maps,
+        ignored,
+        ignores_others: visit.form.find("ignore-others").is_some(),
+        encoding: None,
+    };
+    respond_to(&visit, preview(&visit, upload).await)
+}
+
+/// Reads a file and keeps its import. If the columns of a CSV file do not fit, the visitor is asked for their meanings.
+async fn preview(visit: &Visit, upload: UploadedImportFile) -> Result<Reply, ServiceError> {
+    let refuse = |status, why: &str| Ok(Reply::Page(page(visit).error(status, why)));
+    let name = upload.name.clone();
+    let (read, columns) = upload.read_in_pool(&visit.web).await?;
+    let mut state = match read.map_err(|why| format!("The file cannot be read: {why}.")) {
+        Ok((state, lines)) => {
+            let client = visit.client(visit.caller.clone()).dry_run();
+            let state = Mutex::new(state);
+            if let Err(error) = run::import(lines, client, true, &state).await {
+                let (status, why) = problem::of_plan(&error)?;
+                return refuse(status, &format!("Nothing was changed. {why}"));
+            }
+            state.into_inner()
+        }
+        Err(why) if columns.is_empty() => return refuse(StatusCode::UNPROCESSABLE_ENTITY, &why),
+        Err(why) => WebConsoleImportProgress {
+            phase: WebConsoleImportPhase::Mapping(mapping::missing_choice(&columns).unwrap_or(why)),
+            ..WebConsoleImportProgress::new()
+        },
+    };
+    let is_planned = state.phase == WebConsoleImportPhase::Planned;
+    state.upload = Some(upload);
+    state.columns = columns;
+    let import = WebConsoleImportJob {
+        file: name,
+        state: Mutex::new(state),
+    };
+    if !visit.web.imports.keep(visit.visitor.account.id, import) {
+        let why = "Nothing was changed: your last import is still running, or this server has too many imports of \
+                   others. Try again later.";
+        return refuse(StatusCode::SERVICE_UNAVAILABLE, why);
+    }
+    Ok(if is_planned {
+        Reply::To(Url::Import.into())
+    } else {
+        Reply::Page(Page {
+            status: StatusCode::UNPROCESSABLE_ENTITY,
+            ..page(visit)
+        })
+    })
+}
+
+/// Returns the lines of a form field, without empty lines. `None` if there are too many lines.
+fn options(text: &str) -> Option<Vec<String>> {
+    let lines = text.lines().map(str::trim).filter(|it| !it.is_empty());
+    let lines: Vec<_> = lines.take(OPTIONS_MAX + 1).map(str::to_owned).collect();
+    (lines.len() <= OPTIONS_MAX).then_some(lines)
+}
+
+pub(crate) async fn route(visit: &Visit) -> Result<Reply, ServiceError> {
+    let imports = &visit.web.imports;
+    let visitor = &visit.visitor.account.id;
+    if !visit.is_form() || !visit.has(Role::UserManager) {
+        return Ok(Reply::Page(page(visit)));
+    }
+    let (Ok(action), Some(import)) = (visit.form.get(ACTION).parse(), imports.of(visitor)) else {
+        return Ok(Reply::To(Url::Import.into()));
+    };
+    match action {
+        Action::Bring => import.begin(visit),
+        Action::Map | Action::Encoding => {
+            let upload = import.state.lock().with_choices(action, &visit.form);
+            if let Some(upload) = upload {
+                return preview(visit, upload).await;
+            }
+        }
+        Action::Invite => {
+            let accounts = import.state.lock().to_invite.clone();
+            return invitations::execute(visit, invitations::Action::Invite, &accounts).await;
+        }
+        Action::Columns => {
+            let mut state = import.state.lock();
+            if state.csv().is_some() {
+                state.enter(WebConsoleImportPhase::Mapping(String::new()));
+            }
+        }
+        Action::Forget => {
+            if import.state.lock().phase != WebConsoleImportPhase::Running {
+                imports.lock().remove(visitor);
+            }
+        }
+    }
+    Ok(Reply::To(Url::Import.into()))
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::time::advance;
+
+    use super::*;
+
+    #[test]
+    fn column_options_are_limited_to_a_hundred_lines() {
+        assert_eq!(options(" a \r\n\n b"), Some(vec!["a".into(), "b".into()]));
+        assert_eq!(options(&"a\n".repeat(100)).map(|it| it.len()), Some(100));
+        assert_eq!(options(&"a\n".repeat(101)), None);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn finished_import_is_kept_for_half_an_hour() {
+        let (imports, visitor) = (Imports::default(), ObjectId::from_bytes([1; 16]));
+        let import = WebConsoleImportJob {
+            file: String::new(),
+            state: Mutex::new(WebConsoleImportProgress::new()),
+        };
+        assert!(imports.keep(visitor, import));
+        let import = imports.of(&visitor).expect("kept");
+        import.state.lock().enter(WebConsoleImportPhase::Running);
+        advance(KEPT_FOR * 2).await;
+        import.state.lock().enter(WebConsoleImportPhase::Done);
+        assert!(imports.of(&visitor).is_some());
+        advance(KEPT_FOR).await;
+        assert!(imports.of(&visitor).is_none());
+    }
+}

@@ -1,0 +1,253 @@
+//! Web console page of an import.
+
+use http::StatusCode;
+use quorid_directory::Role;
+use quorid_formats::encoding::Encoding;
+
+use super::{
+    Action, CREATE_GROUPS, ENCODING, WebConsoleImportJob, WebConsoleImportPhase,
+    file::UploadedImportFile, mapping, rejections::RejectedImportLines,
+};
+use crate::{
+    console::{accounts::invitations, visit::Visit},
+    html::{
+        forms::ACTION,
+        page::{
+            FormInputType, HtmlFormField, HtmlTable, HtmlTableCell, Page, PageForm, PageSection,
+            non_empty,
+        },
+    },
+    url::Url,
+};
+
+/// Maximum number of lines in a table of the import page.
+pub(super) const SHOWN_MAX: usize = 100;
+
+/// Creates the web console page with the visitor's import, or with the form to upload a file.
+pub(super) fn page(visit: &Visit) -> Page {
+    let page = Page::new("Import accounts").link("All accounts", Url::Accounts);
+    if !visit.has(Role::UserManager) {
+        let text = "Only user managers can do this. If you need this role, ask an operator.";
+        return page.error(StatusCode::FORBIDDEN, text);
+    }
+    match visit.web.imports.of(&visit.visitor.account.id) {
+        Some(import) => of_import(page, visit, &import),
+        None => page.section(form()),
+    }
+}
+
+fn form() -> PageSection {
+    let lead = "CSV with column names in the first line, JSON, or LDIF, up to 1 MiB. You see a preview before anything \
+                is changed. Existing accounts stay as they are. A column called groups may name groups, also new \
+                ones. The command quorid import takes larger files, and can change existing accounts.";
+    let lines = |name, label, help: &str| HtmlFormField {
+        input: FormInputType::Lines,
+        help: non_empty(help),
+        ..HtmlFormField::new(name, label, "")
+    };
+    PageSection::default().lead(lead).form(PageForm {
+        to: Url::Import.into(),
+        fields: vec![
+            HtmlFormField {
+                input: FormInputType::File,
+                is_required: true,
+                ..HtmlFormField::new("file", "File", "")
+            },
+            HtmlFormField {
+                legend: Some(
+                    "Optional: for CSV, the next page asks if it does not recognise a column",
+                ),
+                ..lines(
+                    "map",
+                    "Columns with other names",
+                    "One on each line, for example Konto=login_name.",
+                )
+            },
+            lines("ignore", "Columns to ignore", "One on each line."),
+            HtmlFormField {
+                input: FormInputType::Checkbox { is_checked: false },
+                ..HtmlFormField::new("ignore-others", "Ignore all unknown columns", "yes")
+            },
+        ],
+        submit: "Show preview",
+        ..PageForm::default()
+    })
+}
+
+fn of_import(mut page: Page, visit: &Visit, import: &WebConsoleImportJob) -> Page {
+    let state = import.state.lock();
+    let done = state.created + state.unchanged + state.rejected.count();
+    let ask = |action: Action, submit| PageForm {
+        to: Url::Import.into(),
+        hidden: vec![(ACTION, action.to_string())],
+        submit,
+        ..PageForm::default()
+    };
+    let mut section = PageSection::new(&import.file);
+    if !state.ignored.is_empty() {
+        section = section.fact("Ignored columns", state.ignored.join(", "));
+    }
+    let rejected = format!("{} lines", state.rejected.count());
+    let section = match &state.phase {
+        WebConsoleImportPhase::Mapping(why) => {
+            if !why.is_empty() {
+                page = page.error(StatusCode::OK, why);
+            }
+            section
+                .lead("Choose the field that each column fills. Nothing was changed yet.")
+                .form(mapping::form(&visit.service().schema(), &state.columns))
+        }
+        WebConsoleImportPhase::Planned => section
+            .lead("Nothing was changed yet.")
+            .fact("Would be created", state.created)
+            .fact("Are there already", state.unchanged)
+            .fact("Would be rejected", rejected),
+        WebConsoleImportPhase::Running => section
+            .lead("The accounts are being created. You can leave this page, but the import stops when you log out.")
+            .fact("Done so far", done),
+        WebConsoleImportPhase::Done => section
+            .lead("Done.")
+            .fact("Created", state.created)
+            .fact("New groups", state.new_groups.len())
+            .fact("Were there already", state.unchanged)
+            .fact("Rejected", rejected),
+        WebConsoleImportPhase::Stopped(why) => section
+            .lead(format!(
+                "The import stopped. {why} Choose the same file again to continue: no account is created twice."
+            ))
+            .fact("Created", state.created),
+    };
+    let mut page = match &state.phase {
+        WebConsoleImportPhase::Planned if state.has_changes => {
+            let mut form = ask(Action::Bring, "Create them");
+            form.fields.extend(groups_field(&state.new_groups));
+            page.section(section.form(form))
+        }
+        WebConsoleImportPhase::Mapping(_)
+        | WebConsoleImportPhase::Planned
+        | WebConsoleImportPhase::Running
+        | WebConsoleImportPhase::Done
+        | WebConsoleImportPhase::Stopped(_) => page.section(section),
+    };
+    if let Some(upload) = state.csv().filter(|upload| upload.has_older_encoding()) {
+        let form = PageForm {
+            is_quiet: true,
+            ..ask(Action::Encoding, "Read again")
+        };
+        page = page.section(encoding_section(upload, state.has_guessed_encoding, form));
+    }
+    if state.phase == WebConsoleImportPhase::Done && state.created > 0 {
+        page = page.section(invitations::after_import(
+            visit,
+            ask(Action::Invite, "Send invitations"),
+        ));
+    }
+    for (title, lines) in [
+        ("Rejected lines", &state.rejected),
+        ("Remarks", &state.remarks),
+    ] {
+        if lines.count() > 0 {
+            page = page.section(list(title, lines));
+        }
+    }
+    if state.phase == WebConsoleImportPhase::Planned && state.created > 0 {
+        let rows = state.first_created.iter();
+        let rows = rows.map(|cells| cells.iter().map(HtmlTableCell::text).collect());
+        let mut section = PageSection::new("Accounts that would be created").table(HtmlTable::new(
+            &["Line", "Login name", "Name"],
+            "",
+            rows,
+        ));
+        if state.created > SHOWN_MAX {
+            section = section.lead(format!("The first {SHOWN_MAX}."));
+        }
+        page = page.section(section);
+    }
+    if state.phase == WebConsoleImportPhase::Planned && state.csv().is_some() {
+        let form = PageForm {
+            is_quiet: true,
+            ..ask(Action::Columns, "Change the columns")
+        };
+        page = page.section(PageSection::new("Columns").form(form));
+    }
+    if state.phase != WebConsoleImportPhase::Running {
+        let form = PageForm {
+            is_quiet: true,
+            ..ask(Action::Forget, "Choose another file")
+        };
+        page = page.section(PageSection::new("Another file").form(form));
+    }
+    Page {
+        // The web console page of an import is also updated after the import has ended, so that a
+        // waiting browser shows the result.
+        is_live: !matches!(
+            state.phase,
+            WebConsoleImportPhase::Mapping(_) | WebConsoleImportPhase::Planned
+        ),
+        ..page
+    }
+}
+
+/// Creates the section that says how a file in an older encoding was read, and offers other encodings.
+fn encoding_section(
+    upload: &UploadedImportFile,
+    has_guessed: bool,
+    mut form: PageForm,
+) -> PageSection {
+    let guess = has_guessed.then(|| "windows-1252".to_owned());
+    let current = upload
+        .encoding
+        .map(|encoding| encoding.to_string())
+        .or(guess);
+    let lead = match &current {
+        Some(name) => format!(
+            "The file is not UTF-8, and was read as {name}. If names look wrong, choose another encoding."
+        ),
+        None => {
+            "The file is not UTF-8. Choose the encoding of the computer that saved it.".to_owned()
+        }
+    };
+    let choices =
+        Encoding::USUAL.map(|(name, languages)| (name.to_owned(), format!("{name}: {languages}")));
+    form.fields.push(HtmlFormField {
+        input: FormInputType::Choice(choices.into()),
+        ..HtmlFormField::new(ENCODING, "Encoding", current.unwrap_or_default())
+    });
+    PageSection::new("Encoding").lead(lead).form(form)
+}
+
+/// Creates the box by which the visitor has the new groups created. `None` if there are none.
+fn groups_field(groups: &[(String, usize)]) -> Option<HtmlFormField> {
+    let count = groups.len();
+    let named = groups.iter().take(SHOWN_MAX);
+    let mut names: Vec<_> = named
+        .map(|(name, members)| format!("{name} ({members})"))
+        .collect();
+    names.extend((count > SHOWN_MAX).then(|| format!("and {} more", count - SHOWN_MAX)));
+    (count > 0).then(|| HtmlFormField {
+        input: FormInputType::Checkbox { is_checked: true },
+        help: Some(format!(
+            "With their numbers of members: {}",
+            names.join(", ")
+        )),
+        ..HtmlFormField::new(
+            CREATE_GROUPS,
+            "Also create the groups that do not exist yet",
+            "yes",
+        )
+    })
+}
+
+fn list(title: &str, lines: &RejectedImportLines) -> PageSection {
+    let rows = lines.first().iter().map(|it| {
+        let cells = [it.line.to_string(), it.name.clone(), it.why.clone()];
+        cells.into_iter().map(HtmlTableCell::text).collect()
+    });
+    let section =
+        PageSection::new(title).table(HtmlTable::new(&["Line", "Login name", "Reason"], "", rows));
+    if lines.count() > SHOWN_MAX {
+        section.lead(format!("The first {SHOWN_MAX}."))
+    } else {
+        section
+    }
+}

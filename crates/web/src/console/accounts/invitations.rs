@@ -1,0 +1,343 @@
+//! Invitations of accounts by mail: the actions of the page *Invitations*, and the parts that other pages have for them.
+
+mod page;
+
+use std::collections::BTreeMap;
+
+use http::StatusCode;
+use quorid_directory::{
+    AccountInvitation, DirectoryObject, InvitationObstacle, InvitationStage, InvitationState,
+    ObjectId, ObjectKind, ObjectSelector, Role, SearchFilter,
+};
+use quorid_frontend::links::NO_MAIL_SERVER;
+use quorid_languages::Language;
+use quorid_service::{Caller, InvitationQuery, ReadConsistency, Reader, ServiceError};
+use strum::{Display, EnumString};
+
+use crate::{
+    console::{
+        Reply,
+        model::subject::{self, FormOutcome},
+        visit::Visit,
+    },
+    html::{
+        forms::ACTION,
+        page::{FormInputType, HtmlFormField, Page, PageForm, PageSection},
+        problem,
+    },
+    url::Url,
+};
+
+/// Name of the box on the page *New account*.
+const FIELD: &str = "invite";
+
+/// A change of the invitations of some accounts.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Display, EnumString)]
+#[strum(serialize_all = "lowercase")]
+pub(crate) enum Action {
+    /// Invites those who were not sent a mail yet.
+    #[strum(serialize = "everybody")]
+    Invite,
+    /// Also invites those who were.
+    #[strum(serialize = "again")]
+    InviteAgain,
+    Cancel,
+}
+
+impl Action {
+    /// The word for the result, which is also the parameter of the page that reports it.
+    fn done(self) -> &'static str {
+        match self {
+            Self::Invite | Self::InviteAgain => "invited",
+            Self::Cancel => "cancelled",
+        }
+    }
+}
+
+/// Numbers of the accounts to which an action has applied, and of the others.
+#[derive(Default)]
+struct Tally {
+    done: usize,
+    skipped: BTreeMap<InvitationObstacle, usize>,
+}
+
+/// Describes the open invitation of an account, for visitors who may read it.
+pub(crate) async fn status(
+    visit: &Visit,
+    account: &DirectoryObject,
+) -> Result<Option<String>, ServiceError> {
+    if !visit.has(Role::HelpDesk) {
+        return Ok(None);
+    }
+    let named = [ObjectSelector::AccountId(account.id)];
+    let (invitations, query) = (
+        visit.service().account_invitations(),
+        InvitationQuery::Accounts(&named),
+    );
+    let listed = invitations.list(&visit.caller, query, ReadConsistency::Stale);
+    let Some(shown) = listed.await?.value.page.items.pop() else {
+        return Ok(None);
+    };
+    let message = match shown.invitation.state {
+        InvitationState::Answered { .. } => return Ok(None),
+        InvitationState::Waiting => "desk-status-waiting",
+        InvitationState::Deferred { .. } => "desk-status-deferred",
+        InvitationState::Failed { .. } => "desk-status-failed",
+        InvitationState::Sent { .. } if shown.is_expired => "desk-status-expired",
+        InvitationState::Sent { .. } => "desk-status-sent",
+    };
+    let expires = shown
+        .expires()
+        .map(|it| visit.translated_time(it))
+        .unwrap_or_default();
+    let values = [
+        ("address", shown.invitation.address.as_str()),
+        ("time", &visit.translated_time(shown.time())),
+        ("why", &shown.reason()),
+        ("expires", &expires),
+    ];
+    Ok(Some(visit.language.format(message, &values)))
+}
+
+/// Whether a form to [`Url::Invitation`] would invite the account, for the first time or again.
+pub(crate) async fn may_invite(
+    visit: &Visit,
+    account: &DirectoryObject,
+) -> Result<bool, ServiceError> {
+    let invitations = visit.service().account_invitations();
+    Ok(visit.web.mail().is_some() && invitations.may_invite(&visit.caller, account).await?)
+}
+
+/// Creates the box for the page *New account*, if the server can send mail.
+pub(crate) fn field(visit: &Visit) -> Option<HtmlFormField> {
+    let is_checked = !visit.is_form() || visit.form.find(FIELD).is_some();
+    let help = "A person with a mail address and without a password gets a link to choose a passkey or a password.";
+    visit.web.mail().map(|_| HtmlFormField {
+        help: Some(help.to_owned()),
+        input: FormInputType::Checkbox { is_checked },
+        ..HtmlFormField::new(FIELD, "Send an invitation", "yes")
+    })
+}
+
+/// Invites a new account if its [`field`] is ticked. The error is for the account's page.
+pub(crate) async fn after_creation(
+    visit: &Visit,
+    id: ObjectId,
+) -> Result<(), (StatusCode, String)> {
+    if visit.form.find(FIELD).is_none() || visit.web.mail().is_none() {
+        return Ok(());
+    }
+    let (status, why) = match apply(visit, &visit.caller, Action::Invite, &by_id([id])).await {
+        Err(error) => (problem::status(&error), problem::text(&error)),
+        Ok(tally) if tally.skipped.contains_key(&InvitationObstacle::NoAddress) => {
+            (StatusCode::OK, "It has no mail address.".to_owned())
+        }
+        Ok(_) => return Ok(()),
+    };
+    Err((
+        status,
+        format!("The account was created, but not invited. {why}"),
+    ))
+}
+
+/// Creates the section for the result of an import. `form` invites the new accounts.
+pub(crate) fn after_import(visit: &Visit, form: PageForm) -> PageSection {
+    let section = PageSection::new("Invitations");
+    if visit.web.mail().is_none() {
+        return section.lead(no_mail_text(Language::ENGLISH));
+    }
+    let lead = "Each new person with a mail address and without a password gets a link that is valid for a week.";
+    section.lead(lead).form(form)
+}
+
+/// Invites one account, or cancels its invitation. The browser returns to the page of the form.
+pub(crate) async fn change(
+    visit: &Visit,
+    named: &ObjectSelector,
+) -> Result<FormOutcome, ServiceError> {
+    let action = visit
+        .form
+        .get(ACTION)
+        .parse()
+        .unwrap_or(Action::InviteAgain);
+    if let Some(refusal) = refusal(visit, action) {
+        return Ok(Ok(refusal));
+    }
+    let tally = apply(visit, &visit.caller, action, std::slice::from_ref(named)).await?;
+    if let Some(state) = visit.form.find("state") {
+        return Ok(Ok(page::result(action, &tally, state)));
+    }
+    let Some(obstacle) = tally.skipped.keys().next() else {
+        return Ok(Ok(Reply::To(subject::path_of(named).into())));
+    };
+    let status = match obstacle {
+        InvitationObstacle::NotPermitted => StatusCode::FORBIDDEN,
+        InvitationObstacle::NotFound
+        | InvitationObstacle::NotPerson
+        | InvitationObstacle::CanLogIn
+        | InvitationObstacle::Inactive
+        | InvitationObstacle::NoAddress
+        | InvitationObstacle::AlreadyInvited
+        | InvitationObstacle::NotInvited => StatusCode::UNPROCESSABLE_ENTITY,
+    };
+    let why = obstacle_text(visit.language, *obstacle);
+    Ok(Err((
+        status,
+        visit.language.format("desk-unchanged", &[("why", why)]),
+    )))
+}
+
+/// Shows the page *Invitations*. The parameter `do` asks about an action on all of them, and the form executes it.
+pub(crate) async fn route(visit: &Visit) -> Result<Reply, ServiceError> {
+    let Some(choice) = visit.form.find(ACTION).or(visit.query.find(ACTION)) else {
+        return page::show(visit).await;
+    };
+    let invitations = visit.service().account_invitations();
+    invitations.inviter(&visit.caller).await?;
+    let Ok(action) = choice.parse() else {
+        return Ok(Reply::To(Url::Invitations.into()));
+    };
+    let accounts = match action {
+        Action::Invite => without_login(visit).await?,
+        Action::InviteAgain | Action::Cancel => unanswered(visit).await?,
+    };
+    let form = PageForm {
+        to: Url::Invitations.into(),
+        hidden: vec![(ACTION, action.to_string())],
+        ..PageForm::default()
+    };
+    confirm(visit, action, &accounts, form).await
+}
+
+/// Shows what an action would do, with `form` to repeat the request. Executes the action once it is confirmed.
+pub(crate) async fn confirm(
+    visit: &Visit,
+    action: Action,
+    accounts: &[ObjectSelector],
+    mut form: PageForm,
+) -> Result<Reply, ServiceError> {
+    if visit.form.find("confirmed").is_some() || refusal(visit, action).is_some() {
+        return execute(visit, action, accounts).await;
+    }
+    let mut caller = visit.caller.clone();
+    caller.dry_run = true;
+    let tally = apply(visit, &caller, action, accounts).await?;
+    form.hidden.push(("confirmed", "yes".to_owned()));
+    Ok(Reply::Page(page::confirmation(
+        visit.language,
+        action,
+        &tally,
+        form,
+    )))
+}
+
+/// Executes an action, and leads to the page *Invitations*, which has the result and the progress.
+pub(crate) async fn execute(
+    visit: &Visit,
+    action: Action,
+    accounts: &[ObjectSelector],
+) -> Result<Reply, ServiceError> {
+    if let Some(refusal) = refusal(visit, action) {
+        return Ok(refusal);
+    }
+    let tally = apply(visit, &visit.caller, action, accounts).await?;
+    Ok(page::result(action, &tally, ""))
+}
+
+fn refusal(visit: &Visit, action: Action) -> Option<Reply> {
+    (action != Action::Cancel && visit.web.mail().is_none() && visit.has(Role::HelpDesk)).then(
+        || {
+            let text = no_mail_text(visit.language);
+            let page = Page::translated(visit.language, "desk-invitations")
+                .error(StatusCode::UNPROCESSABLE_ENTITY, text);
+            Reply::Page(page)
+        },
+    )
+}
+
+fn obstacle_text(language: Language, obstacle: InvitationObstacle) -> &'static str {
+    language.text(match obstacle {
+        InvitationObstacle::NotFound => "desk-skip-not-found",
+        InvitationObstacle::NotPerson => "desk-skip-not-person",
+        InvitationObstacle::CanLogIn => "desk-skip-can-log-in",
+        InvitationObstacle::Inactive => "desk-skip-inactive",
+        InvitationObstacle::NoAddress => "desk-skip-no-address",
+        InvitationObstacle::NotPermitted => "desk-skip-not-permitted",
+        InvitationObstacle::AlreadyInvited => "desk-skip-already-invited",
+        InvitationObstacle::NotInvited => "desk-skip-not-invited",
+    })
+}
+
+fn no_mail_text(language: Language) -> String {
+    if language != Language::ENGLISH {
+        return language.text("desk-no-mail-server").to_owned();
+    }
+    problem::sentence(&NO_MAIL_SERVER.replace('`', ""))
+}
+
+async fn apply(
+    visit: &Visit,
+    caller: &Caller,
+    action: Action,
+    accounts: &[ObjectSelector],
+) -> Result<Tally, ServiceError> {
+    let (invitations, mut tally) = (visit.service().account_invitations(), Tally::default());
+    for chunk in accounts.chunks(AccountInvitation::BATCH_MAX) {
+        let outcomes = if action == Action::Cancel {
+            invitations.cancel(caller, chunk, None).await?
+        } else {
+            let again = action == Action::InviteAgain;
+            invitations.request(caller, chunk, again, None).await?
+        };
+        for outcome in outcomes.value {
+            match outcome.obstacle {
+                None => tally.done += 1,
+                Some(obstacle) => *tally.skipped.entry(obstacle).or_default() += 1,
+            }
+        }
+        tokio::task::yield_now().await;
+    }
+    Ok(tally)
+}
+
+pub(crate) fn by_id(ids: impl IntoIterator<Item = ObjectId>) -> Vec<ObjectSelector> {
+    ids.into_iter().map(ObjectSelector::AccountId).collect()
+}
+
+/// Finds all accounts that match a filter and are wanted. Only their ids are kept, so there may be any number.
+pub(crate) async fn matching(
+    reading: &Reader,
+    filter: SearchFilter,
+    is_wanted: impl Fn(&DirectoryObject) -> bool,
+) -> Result<Vec<ObjectSelector>, ServiceError> {
+    let (mut search, mut ids) = (reading.search(filter, None).await?, Vec::new());
+    while !search.has_ended() {
+        let found = reading.next(&mut search, usize::MAX).await?;
+        ids.extend(found.iter().filter(|it| is_wanted(it)).map(|it| it.id));
+    }
+    Ok(by_id(ids))
+}
+
+async fn without_login(visit: &Visit) -> Result<Vec<ObjectSelector>, ServiceError> {
+    let (reading, persons) = (visit.reading().await?, &[ObjectKind::Person]);
+    let has_no_password = |it: &DirectoryObject| it.password_version.is_none();
+    matching(&reading, SearchFilter::Kinds(persons), has_no_password).await
+}
+
+async fn unanswered(visit: &Visit) -> Result<Vec<ObjectSelector>, ServiceError> {
+    let (invitations, mut ids) = (visit.service().account_invitations(), Vec::new());
+    loop {
+        let query = InvitationQuery::Page {
+            stages: &InvitationStage::UNANSWERED,
+            after: ids.last().copied(),
+            limit: AccountInvitation::BATCH_MAX,
+        };
+        let listed = invitations.list(&visit.caller, query, ReadConsistency::Stale);
+        let page = listed.await?.value.page;
+        ids.extend(page.items.iter().map(|it| it.invitation.account));
+        if page.next.is_none() {
+            return Ok(by_id(ids));
+        }
+        tokio::task::yield_now().await;
+    }
+}

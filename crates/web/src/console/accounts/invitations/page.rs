@@ -1,0 +1,270 @@
+//! The page *Invitations*: progress, and who has not answered.
+
+use http::StatusCode;
+use quorid_directory::{InvitationObstacle, InvitationStage, ObjectId, ObjectKind};
+use quorid_languages::Language;
+use quorid_service::{
+    InvitationCounts, InvitationList, InvitationQuery, ReadConsistency, ServiceError,
+    ShownInvitation,
+};
+
+use super::{Action, Tally, no_mail_text, obstacle_text};
+use crate::{
+    console::{Reply, model::subject::path, visit::Visit},
+    html::{
+        forms::ACTION,
+        page::{ButtonForm, HtmlTable, HtmlTableCell, Page, PageForm, PageLink, PageSection, Tone},
+    },
+    url::Url,
+};
+
+/// Number of invitations on a page. Each has two forms, and perhaps an error of the mail server.
+const ROWS: usize = 25;
+
+pub(super) async fn show(visit: &Visit) -> Result<Reply, ServiceError> {
+    let stage = InvitationStage::parse_unanswered(visit.query.get("state"));
+    let stages = stage.map_or(InvitationStage::UNANSWERED.to_vec(), |it| vec![it]);
+    let after = visit.query.get("after").parse().ok();
+    let list = list(visit, &stages, after, ROWS).await?;
+    let counts = list.counts;
+    let mut page = Page::translated(visit.language, "desk-invitations")
+        .lead(visit.language.text("desk-invitations-lead"))
+        .with_success(&result_text(visit));
+    page = with_actions(page, visit, counts);
+    if visit.web.mail().is_none() {
+        page = page.error(StatusCode::OK, no_mail_text(visit.language));
+    } else if let Some(why) = deferral(visit).await? {
+        let text = visit
+            .language
+            .format("desk-some-deferred", &[("why", &why)]);
+        page = page.error(StatusCode::OK, text);
+    }
+    let progress = PageSection::new(visit.language.text("desk-progress"))
+        .table(progress(visit.language, counts));
+    Ok(Reply::Page(Page {
+        is_live: true,
+        ..page.section(progress).section(table(visit, stage, &list))
+    }))
+}
+
+async fn list(
+    visit: &Visit,
+    stages: &[InvitationStage],
+    after: Option<ObjectId>,
+    limit: usize,
+) -> Result<InvitationList, ServiceError> {
+    let query = InvitationQuery::Page {
+        stages,
+        after,
+        limit,
+    };
+    let invitations = visit.service().account_invitations();
+    let listed = invitations.list(&visit.caller, query, ReadConsistency::Stale);
+    Ok(listed.await?.value)
+}
+
+/// The error of a deferred mail.
+async fn deferral(visit: &Visit) -> Result<Option<String>, ServiceError> {
+    let deferred = list(visit, &[InvitationStage::Deferred], None, 1).await?;
+    Ok(deferred.page.items.first().map(ShownInvitation::reason))
+}
+
+/// Adds the links to the pages that confirm an action on all invitations.
+fn with_actions(mut page: Page, visit: &Visit, counts: InvitationCounts) -> Page {
+    let (mails, ended) = (visit.web.mail().is_some(), counts.sent + counts.failed);
+    let to = |action: Action| url(None, &[format!("{ACTION}={action}")]);
+    if mails {
+        page = page.button(visit.language.text("desk-invite-all"), to(Action::Invite));
+    }
+    if mails && ended > 0 {
+        page = page.link(
+            visit.language.text("desk-send-all-again"),
+            to(Action::InviteAgain),
+        );
+    }
+    if ended + counts.waiting + counts.deferred > 0 {
+        page = page.link(visit.language.text("desk-cancel-all"), to(Action::Cancel));
+    }
+    page
+}
+
+/// Creates the row of counts, which link to their lists.
+fn progress(language: Language, counts: InvitationCounts) -> HtmlTable {
+    let open = [counts.waiting, counts.deferred, counts.sent, counts.failed];
+    let open = open.into_iter().zip(InvitationStage::UNANSWERED);
+    let mut cells: Vec<_> = open
+        .map(|(count, stage)| HtmlTableCell::link(count.to_string(), url(Some(stage), &[])))
+        .collect();
+    cells.push(HtmlTableCell::text(counts.answered.to_string()));
+    let head = [
+        language.text("desk-count-waiting"),
+        language.text("desk-count-deferred"),
+        language.text("desk-count-sent"),
+        language.text("desk-count-failed"),
+        language.text("desk-count-answered"),
+    ];
+    HtmlTable::new(&head, "", [cells].into_iter())
+}
+
+fn table(visit: &Visit, stage: Option<InvitationStage>, list: &InvitationList) -> PageSection {
+    let rows = list.page.items.iter().map(|it| row(visit, stage, it));
+    let head = [
+        visit.language.text("profile-login-name"),
+        visit.language.text("desk-mail"),
+        visit.language.text("desk-state"),
+        visit.language.text("profile-details"),
+        visit.language.text("desk-again"),
+        visit.language.text("desk-withdraw"),
+    ];
+    let empty = match stage {
+        Some(_) => visit.language.text("desk-none-in-stage"),
+        None => visit.language.text("desk-none-open"),
+    };
+    let more = |id: ObjectId| {
+        PageLink::new(
+            visit.language.text("desk-next-page"),
+            url(stage, &[format!("after={id}")]),
+        )
+    };
+    let title = stage.map_or(visit.language.text("desk-not-answered").to_owned(), |it| {
+        format!(
+            "{}: {}",
+            visit.language.text("desk-not-answered"),
+            stage_text(visit.language, it)
+        )
+    });
+    PageSection::new(&title).table(HtmlTable {
+        more: list.page.next.map(more),
+        ..HtmlTable::new(&head, empty, rows)
+    })
+}
+
+fn row(
+    visit: &Visit,
+    listed: Option<InvitationStage>,
+    shown: &ShownInvitation,
+) -> Vec<HtmlTableCell> {
+    let (id, stage) = (shown.invitation.account, shown.invitation.state.stage());
+    let tone = match stage {
+        InvitationStage::Failed => Tone::Bad,
+        InvitationStage::Deferred => Tone::Warning,
+        InvitationStage::Sent if shown.is_expired => Tone::Warning,
+        InvitationStage::Sent | InvitationStage::Answered => Tone::Good,
+        InvitationStage::Waiting => Tone::Plain,
+    };
+    let mut details = vec![visit.translated_time(shown.time())];
+    let expires = shown.expires().filter(|_| !shown.is_expired);
+    details.extend(expires.map(|it| {
+        visit
+            .language
+            .format("desk-valid-until", &[("time", &visit.translated_time(it))])
+    }));
+    details.extend(Some(shown.reason()).filter(|it| !it.is_empty()));
+    let button = |name, action: Action| ButtonForm {
+        name,
+        about: shown.login_name.clone(),
+        to: Url::Invitation(id).into(),
+        hidden: vec![
+            (ACTION, action.to_string()),
+            ("state", listed.map_or("", |it| it.as_str()).to_owned()),
+        ],
+    };
+    let state = if shown.is_expired {
+        visit.language.text("desk-stage-expired")
+    } else {
+        stage_text(visit.language, stage)
+    };
+    let may_repeat = visit.web.mail().is_some() && !InvitationStage::QUEUED.contains(&stage);
+    vec![
+        HtmlTableCell::link(&shown.login_name, path(ObjectKind::Person, id).into()),
+        HtmlTableCell::text(&shown.invitation.address),
+        HtmlTableCell::badge(tone.badge(state)),
+        HtmlTableCell::lines(details),
+        HtmlTableCell::button(
+            may_repeat.then(|| button(visit.language.text("desk-send-again"), Action::InviteAgain)),
+        ),
+        HtmlTableCell::button(Some(button(
+            visit.language.text("desk-withdraw"),
+            Action::Cancel,
+        ))),
+    ]
+}
+
+fn stage_text(language: Language, stage: InvitationStage) -> &'static str {
+    language.text(match stage {
+        InvitationStage::Waiting => "desk-stage-waiting",
+        InvitationStage::Deferred => "desk-stage-deferred",
+        InvitationStage::Sent => "desk-stage-sent",
+        InvitationStage::Failed => "desk-stage-failed",
+        InvitationStage::Answered => "desk-stage-answered",
+    })
+}
+
+fn url(stage: Option<InvitationStage>, parameters: &[String]) -> String {
+    let state = stage.map(|it| format!("state={}", it.as_str()));
+    let all: Vec<_> = state.into_iter().chain(parameters.to_vec()).collect();
+    let separator = if all.is_empty() { "" } else { "?" };
+    format!("{}{separator}{}", Url::Invitations, all.join("&"))
+}
+
+/// Redirects to the list of a `state`, with the result of an action. The URL has only numbers, so that a link cannot make
+/// the page show other text.
+pub(super) fn result(action: Action, tally: &Tally, state: &str) -> Reply {
+    let skipped = tally.skipped.iter().map(|(it, n)| (it.as_str(), *n));
+    let numbers = [(action.done(), tally.done)].into_iter().chain(skipped);
+    let numbers: Vec<_> = numbers.map(|(name, n)| format!("{name}={n}")).collect();
+    Reply::To(url(InvitationStage::parse_unanswered(state), &numbers))
+}
+
+/// Describes the [`result`] in the page's URL; empty if it has none.
+fn result_text(visit: &Visit) -> String {
+    let (number, language) = (|name| visit.query.get(name).parse().ok(), visit.language);
+    let done = [
+        (Action::Invite, "desk-invited"),
+        (Action::Cancel, "desk-cancelled"),
+    ];
+    let done = done
+        .map(|(action, message)| number(action.done()).map(|n| language.plural(message, n, &[])));
+    let skipped = InvitationObstacle::ALL.map(|it| {
+        let why = obstacle_text(language, it);
+        number(it.as_str()).map(|n| language.plural("desk-skipped", n, &[("why", why)]))
+    });
+    let sentences: Vec<_> = done.into_iter().chain(skipped).flatten().collect();
+    sentences.join(" ")
+}
+
+/// Creates the page that asks before an action on many accounts.
+pub(super) fn confirmation(
+    language: Language,
+    action: Action,
+    tally: &Tally,
+    form: PageForm,
+) -> Page {
+    let (title, lead, done) = match action {
+        Action::Invite | Action::InviteAgain => (
+            "desk-send-invitations",
+            "desk-send-lead",
+            "desk-will-invite",
+        ),
+        Action::Cancel => (
+            "desk-cancel-invitations",
+            "desk-cancel-lead",
+            "desk-will-cancel",
+        ),
+    };
+    let mut section = PageSection::default()
+        .lead(language.text(lead))
+        .fact(language.text(done), tally.done);
+    for (obstacle, count) in &tally.skipped {
+        let why = obstacle_text(language, *obstacle);
+        section = section.fact(&language.format("desk-will-skip", &[("why", why)]), count);
+    }
+    section.form = (tally.done > 0).then_some(PageForm {
+        submit: language.text(title),
+        is_danger: action == Action::Cancel,
+        ..form
+    });
+    Page::translated(language, title)
+        .link(language.text("desk-all-invitations"), Url::Invitations)
+        .section(section)
+}

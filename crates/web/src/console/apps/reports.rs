@@ -1,0 +1,240 @@
+//! The page *Access report*, and the effects of a change on access.
+
+use std::time::{Duration, UNIX_EPOCH};
+
+use http::StatusCode;
+use quorid_api::{
+    AccountName, Client, DeleteAccount, DeleteGroup, Draft, GroupName,
+    proto::{AccessQuery, ListAccessChangesRequest, ListAccessRequest},
+};
+use quorid_directory::{DirectoryObject, ObjectKind, Role, Time, is_api, is_app};
+use quorid_plans::access::{self, Question, Table};
+use quorid_service::ServiceError;
+
+use crate::{
+    console::{Reply, visit::Visit},
+    html::{
+        page::{
+            FormInputType, HtmlFormField, HtmlTable, HtmlTableCell, Page, PageForm, PageLink,
+            PageSection, SuggestionKind,
+        },
+        problem,
+    },
+    url::Url,
+};
+
+/// Number of rows from which the page refers to the file.
+const SHOWN_MAX: u32 = 500;
+/// Number of rows from which a file is left to the command line. The server has all of them in memory.
+const DOWNLOADED_MAX: usize = 50_000;
+const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
+const FIELDS: [&str; 6] = ["account", "app", "group", "show", "since", "at"];
+const FILTERS: [(&str, &str); 6] = [
+    ("", "all access"),
+    ("refused", "refusals too"),
+    ("privileged", "privileged accounts"),
+    ("30", "unused for 30 days"),
+    ("90", "unused for 90 days"),
+    ("365", "unused for a year"),
+];
+
+pub(crate) async fn page(visit: &Visit) -> Result<Reply, ServiceError> {
+    let page = Page::new("Access report")
+        .lead("Who can open what, and why. With a period: who gained and lost access.")
+        .section(form(visit));
+    let is_download = visit.query.find("csv").is_some();
+    let question = match question(visit, if is_download { 0 } else { SHOWN_MAX }) {
+        Ok(question) => question,
+        Err(why) => return Ok(page.error(StatusCode::UNPROCESSABLE_ENTITY, why).into()),
+    };
+    let rows_max = if is_download {
+        DOWNLOADED_MAX
+    } else {
+        SHOWN_MAX as usize
+    };
+    Ok(
+        match Table::read(&visit.client(visit.caller.clone()), question, rows_max).await {
+            Ok(table) if !is_download => page
+                .button("Download CSV", download_url(visit))
+                .section(section(&table))
+                .into(),
+            Ok(table) if table.is_complete => Reply::csv("access.csv", table.records()),
+            Ok(_) => {
+                let why = "The report is too long for a download. Choose an app, or use the command quorid access.";
+                page.error(StatusCode::UNPROCESSABLE_ENTITY, why).into()
+            }
+            Err(error) => {
+                let (status, text) = problem::of_plan(&error)?;
+                page.error(status, text).into()
+            }
+        },
+    )
+}
+
+fn question(visit: &Visit, page_size: u32) -> Result<Question, &'static str> {
+    let field = |name| Some(visit.query.get(name).trim()).filter(|text| !text.is_empty());
+    let timestamp = |time: Time| (UNIX_EPOCH + Duration::from_millis(time.0)).into();
+    let time = |name| {
+        let parsed = field(name).map(|text| visit.zone.time_of_picker(text).map(timestamp));
+        parsed
+            .map(|time| time.ok_or("Enter a time such as 2026-03-31T23:59."))
+            .transpose()
+    };
+    let resource = match (field("app"), field("group")) {
+        (Some(_), Some(_)) => return Err("Enter an app or a group, not both."),
+        (Some(app), None) => AccountName::meant_by(app).to_string(),
+        (None, Some(group)) => GroupName::meant_by(group).to_string(),
+        (None, None) => String::new(),
+    };
+    let query = Some(AccessQuery {
+        account: field("account")
+            .map(|name| AccountName::meant_by(name).to_string())
+            .unwrap_or_default(),
+        resource,
+        time: time("at")?,
+        page_size,
+        ..AccessQuery::default()
+    });
+    match (time("since")?, field("show")) {
+        (Some(_), Some(_)) => Err("A period has no filter: choose all access."),
+        (since @ Some(_), None) => Ok(Question::Changes(ListAccessChangesRequest { query, since })),
+        (None, filter) => {
+            let days = filter.and_then(|days| days.parse::<u16>().ok());
+            let ago = |days| {
+                Time(
+                    visit
+                        .service()
+                        .time()
+                        .0
+                        .saturating_sub(u64::from(days) * DAY_MS),
+                )
+            };
+            Ok(Question::Entries(ListAccessRequest {
+                query,
+                with_refused: filter == Some("refused"),
+                only_privileged: filter == Some("privileged"),
+                unused_since: days.map(ago).map(timestamp),
+            }))
+        }
+    }
+}
+
+fn form(visit: &Visit) -> PageSection {
+    let field = |name, label| HtmlFormField::new(name, label, visit.query.get(name));
+    let name = |name, label, kind| HtmlFormField {
+        suggestions: Some(kind),
+        ..field(name, label)
+    };
+    let time = |name, label| HtmlFormField {
+        input: FormInputType::DateTime,
+        ..field(name, label)
+    };
+    PageSection::default().form(PageForm {
+        to: Url::Report.into(),
+        is_search: true,
+        fields: vec![
+            name("account", "Account", SuggestionKind::Accounts),
+            name("app", "App or API", SuggestionKind::Accounts),
+            name("group", "Group", SuggestionKind::Groups),
+            HtmlFormField {
+                input: FormInputType::choice(FILTERS),
+                ..field("show", "Lines")
+            },
+            time("since", "Changes since"),
+            time("at", "As of"),
+        ],
+        submit: "Show",
+        ..PageForm::default()
+    })
+}
+
+fn download_url(visit: &Visit) -> String {
+    url(FIELDS
+        .into_iter()
+        .map(|name| (name, visit.query.get(name)))
+        .chain([("csv", "yes")]))
+}
+
+fn url<'a>(fields: impl IntoIterator<Item = (&'a str, &'a str)>) -> String {
+    let given = fields.into_iter().filter(|(_, value)| !value.is_empty());
+    Url::Report.with_query(
+        form_urlencoded::Serializer::new(String::new())
+            .extend_pairs(given)
+            .finish(),
+    )
+}
+
+fn section(table: &Table) -> PageSection {
+    let (head, rows) = table.shown();
+    let lead = if table.is_complete {
+        format!("Lines: {}. Times are in UTC.", rows.len())
+    } else {
+        "These are the lines of some accounts. The CSV file has all. Times are in UTC.".to_owned()
+    };
+    let rows = rows
+        .into_iter()
+        .map(|row| row.into_iter().map(HtmlTableCell::text).collect());
+    PageSection {
+        items: problem::sentences(access::gaps(&table.state).as_slice()),
+        ..PageSection::default()
+            .lead(lead)
+            .table(HtmlTable::new(&head, "Nothing matches.", rows))
+    }
+}
+
+/// The link to the report about an account, an app or a group, for a visitor who may read it.
+pub(crate) fn link(visit: &Visit, page: &Page, object: &DirectoryObject) -> Option<PageLink> {
+    let field = match object.kind {
+        ObjectKind::Group => "group",
+        ObjectKind::Service if is_app(object) || is_api(object) => "app",
+        ObjectKind::Service | ObjectKind::Person => "account",
+    };
+    visit.has(Role::Auditor).then(|| {
+        PageLink::new(
+            page.language.text("desk-access-report"),
+            url([(field, object.name())]),
+        )
+    })
+}
+
+/// Creates the section that says who would gain and lose access by a draft.
+pub(crate) async fn effects(
+    client: &Client,
+    draft: &Draft,
+    drafted: quorid_plans::Result,
+) -> PageSection {
+    let sentences = match drafted {
+        Ok(()) => access::effects(client, draft).await,
+        Err(error) => Err(error),
+    };
+    let section = PageSection::new("Effects on access");
+    match sentences {
+        Ok(items) if items.is_empty() => {
+            section.lead("Nobody would gain or lose an app, an API or a role.")
+        }
+        Ok(items) => PageSection { items, ..section },
+        Err(error) => section.lead(format!("They are not known: {}.", error.message)),
+    }
+}
+
+/// Adds the deletion of an object to the draft of a client.
+pub(crate) async fn draft_deletion(
+    drafting: &Client,
+    object: &DirectoryObject,
+) -> quorid_plans::Result {
+    let id = object.id.uuid();
+    if object.kind.is_account() {
+        drafting
+            .delete_account(DeleteAccount::of(AccountName::Id(id)))
+            .await?;
+    } else {
+        drafting
+            .delete_group(DeleteGroup {
+                group: GroupName::Id(id),
+                etag: None,
+                request_id: None,
+            })
+            .await?;
+    }
+    Ok(())
+}

@@ -1,0 +1,77 @@
+//! Confirmation of changes that outlive a session, so that nobody else can make them at an unattended browser. A visitor
+//! enters their password again. One who has no password logs in again.
+
+use quorid_directory::{ClearTextPassword, LoginName, check_factor_change};
+use quorid_runtime::access::AccessDenied;
+use quorid_service::{Caller, LoginCredentials, ServiceError};
+
+use crate::{
+    console::visit::Visit,
+    html::page::{FormInputType, HtmlFormField},
+    login,
+    url::{CONSOLE, Path},
+};
+
+/// Creates the form field for the visitor's own password, if they have one.
+pub(crate) fn field(visit: &Visit) -> Option<HtmlFormField> {
+    visit.has_password().then(|| HtmlFormField {
+        help: Some("Protects your account if somebody else uses your browser.".to_owned()),
+        input: FormInputType::Password,
+        autocomplete: Some("current-password"),
+        is_required: true,
+        ..HtmlFormField::new("password", "Your own password", "")
+    })
+}
+
+/// Returns the client of a confirmed form: authenticated by the password in it, or by a recent login without one.
+pub(crate) fn caller(visit: &Visit) -> Result<Caller, ServiceError> {
+    let (service, user) = (visit.service(), &visit.visitor);
+    if !visit.has_password() {
+        check_factor_change(&user.account, (user.logged_in, user.login), service.time())
+            .map_err(|why| ServiceError::rejected(why, service.revision()))?;
+        return Ok(visit.caller.clone());
+    }
+    let login_name = LoginName::parse(user.account.login_name()).ok();
+    let password = ClearTextPassword::presented(visit.form.get("password")).ok();
+    let (login_name, password) = login_name
+        .zip(password)
+        .ok_or(AccessDenied::WrongPassword)?;
+    Ok(visit.with(Some(LoginCredentials::new(login_name, password))))
+}
+
+/// Returns the URL path of the login that a visitor without a password must pass first, if the route needs a
+/// confirmation. A form is opened only while there is still time to fill it in.
+#[allow(
+    clippy::wildcard_enum_match_arm,
+    reason = "few routes need a confirmation"
+)]
+pub(crate) fn login_first(visit: &Visit, route: Path) -> Option<String> {
+    let (path, revokes) = (visit.path.as_str(), visit.form.find("revoke").is_some());
+    let back = match route {
+        _ if visit.has_password() || revokes => return None,
+        Path::OwnPassword
+        | Path::NewApp
+        | Path::NewApi
+        | Path::NewMachine
+        | Path::Provider
+        | Path::MailServer
+        | Path::BackupSettings
+        | Path::PublicName
+        | Path::LeadServer
+        | Path::RemoveServer => path,
+        Path::Tokens if visit.is_form() => path,
+        Path::NewProvider => Path::Providers.pattern(),
+        Path::NewReceiver => Path::Deliveries.pattern(),
+        Path::Secrets | Path::ReceiverSecret => path.rsplit_once('/')?.0,
+        _ => return None,
+    };
+    let is_recent = if visit.is_form() {
+        caller(visit).is_ok()
+    } else {
+        visit
+            .service()
+            .factors()
+            .may_begin_factor_change(&visit.visitor)
+    };
+    (!is_recent).then(|| login::path(&format!("{CONSOLE}/{back}"), true))
+}

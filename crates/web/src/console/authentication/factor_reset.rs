@@ -1,0 +1,56 @@
+//! Web console form with which the help desk resets the second factors of an account.
+
+use quorid_directory::{DirectoryObject, ObjectKind, ObjectSelector};
+use quorid_frontend::factor_reset::FactorResetMailOutcome;
+use quorid_languages::Language;
+use quorid_service::ServiceError;
+
+use super::links;
+use crate::{
+    console::{Reply, model::subject::path, visit::Visit},
+    html::page::{Page, PageForm, PageSection},
+    url::Url,
+};
+
+/// Creates the section with the reset button, for the page of an account that has a second factor.
+pub(crate) fn section(language: Language, account: &DirectoryObject) -> PageSection {
+    let effect = if account.password_version.is_some() {
+        language.text("desk-reset-with-password")
+    } else {
+        language.text("desk-reset-without-password")
+    };
+    let lead = format!("{effect} {}", language.text("desk-reset-warning"));
+    PageSection::new(language.text("desk-factors"))
+        .lead(lead)
+        .form(PageForm {
+            to: Url::ResetFactors(account.id).into(),
+            submit: language.text("desk-reset-factors"),
+            is_danger: true,
+            ..PageForm::default()
+        })
+}
+
+pub(crate) async fn reset(visit: &Visit, named: &ObjectSelector) -> Result<Reply, ServiceError> {
+    let reset = visit.web.reset_factors(&visit.caller, named.clone(), None);
+    let (reset, mail) = reset.await?;
+    let (reset, language) = (reset.value, visit.language);
+    let text = match mail {
+        FactorResetMailOutcome::NotNeeded => language.text("desk-reset-not-needed").to_owned(),
+        FactorResetMailOutcome::Sent => {
+            language.format("desk-reset-sent", &[("address", &reset.mail_address)])
+        }
+        FactorResetMailOutcome::NotSent(why) => {
+            language.format("desk-reset-not-sent", &[("why", &why.to_string())])
+        }
+    };
+    let mut page = Page::new(reset.login_name)
+        .language(language)
+        .with_success(&text);
+    let account = visit.reading().await?.find(named)?;
+    if let Some(account) = account.filter(|it| it.password_version.is_none()) {
+        let lead = language.text("desk-reset-needs-link");
+        page = page.lead(lead).section(links::section(visit, &account));
+    }
+    let back = path(ObjectKind::Person, reset.account);
+    Ok(Reply::Page(page.link(language.text("desk-back"), back)))
+}

@@ -1,0 +1,415 @@
+//! Web console pages on which people add and remove their own second factors and remembered devices.
+
+use http::StatusCode;
+use quorid_directory::{
+    AccountToken, ObjectSelector, SecondFactorKind, TokenId, TokenLabel, has_confirmed_factor,
+    has_second_factor,
+};
+use quorid_factors::QrCodeImage;
+use quorid_languages::Language;
+use quorid_runtime::access::AccessDenied;
+use quorid_service::{
+    AccountSecondFactors, ReadConsistency, RecoveryCodeTexts, SecondFactorError, ServiceError,
+};
+
+use crate::{
+    console::{Reply, visit::Visit},
+    html::{
+        page::{
+            ButtonForm, HtmlFormField, HtmlTable, HtmlTableCell, Page, PageAction, PageForm,
+            PageSection, PasskeyFormAction,
+        },
+        problem,
+    },
+    login::{
+        self, browsers,
+        enrolment::{how_to_confirm, path, with_next},
+    },
+    url::Url,
+};
+
+/// Page or form of the web console for the visitor's own second factors.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum FactorPage {
+    Overview,
+    AddTotp,
+    AddPasskey,
+    Remove,
+    RenewRecoveryCodes,
+    ForgetDevice,
+}
+
+/// Returns the URL path at which the visitor continues after adding a required second factor. Empty if there is none.
+fn next(visit: &Visit) -> &str {
+    let next = visit.form.find("next").or(visit.query.find("next"));
+    next.filter(|it| !it.is_empty()).map_or("", login::within)
+}
+
+pub(crate) async fn answer(visit: &Visit, route: FactorPage) -> Result<Reply, ServiceError> {
+    let (service, caller) = (visit.service(), &visit.caller);
+    let changes_factors = !matches!(route, FactorPage::Overview | FactorPage::ForgetDevice);
+    // The form of an enrolment was made while the login was recent enough, and the rules allow time to fill it in.
+    let is_enrolment = matches!(route, FactorPage::AddTotp | FactorPage::AddPasskey);
+    if changes_factors
+        && !(is_enrolment && visit.is_form())
+        && !service.factors().may_begin_factor_change(&visit.visitor)
+    {
+        let back = if route == FactorPage::AddTotp {
+            with_next(Url::AddTotp, next(visit))
+        } else if route == FactorPage::AddPasskey {
+            with_next(Url::AddPasskey, next(visit))
+        } else {
+            Url::Factors.done("confirmed")
+        };
+        return Ok(Reply::To(login::path(&back, true)));
+    }
+    let token = visit.form.get("id").parse::<TokenId>();
+    let answered = match (route, token) {
+        (FactorPage::AddTotp, _) => add_totp(visit).await,
+        (FactorPage::AddPasskey, _) => add_passkey(visit).await,
+        (FactorPage::RenewRecoveryCodes, _) => {
+            let codes = service
+                .factors()
+                .renew_recovery_codes(caller, &visit.visitor)
+                .await;
+            codes.map(|codes| {
+                added_response(visit, &codes, visit.language.text("factors-codes-renewed"))
+            })
+        }
+        (FactorPage::Remove, Ok(factor)) => {
+            match service.factors().remove_own(caller, factor).await {
+                Ok(()) => Ok(Reply::To(Url::Factors.done("removed"))),
+                Err(ServiceError::Denied(AccessDenied::PasswordNeeded)) => {
+                    let text = visit.language.text("factors-last-passkey");
+                    let page = overview(visit).await?.error(StatusCode::CONFLICT, text);
+                    Ok(Reply::Page(page.link(
+                        visit.language.text("password-first"),
+                        Url::OwnPassword,
+                    )))
+                }
+                Err(error) => return Err(error),
+            }
+        }
+        (FactorPage::ForgetDevice, Ok(device)) => {
+            service.end_session(caller, device).await?;
+            Ok(Reply::To(Url::Factors.done("forgotten")))
+        }
+        (FactorPage::Overview, _) | (_, Err(_)) => Ok(Reply::Page(overview(visit).await?)),
+    };
+    match answered {
+        Ok(response) => Ok(response),
+        Err(SecondFactorError::Failed(error)) if problem::is_session_ended(&error) => Err(error),
+        Err(error) => {
+            let page = overview(visit).await?;
+            Ok(Reply::Page(login::with_error(page, &error)))
+        }
+    }
+}
+
+/// Warns a person whose only factor is one passkey.
+pub(crate) fn second_way(factors: &[AccountToken], language: Language) -> Option<PageSection> {
+    let is_alone =
+        matches!(factors, [only] if only.second_factor() == Some(SecondFactorKind::Passkey));
+    is_alone.then(|| {
+        PageSection::new(language.text("factors-second-way"))
+            .lead(language.text("factors-second-way-lead"))
+    })
+}
+
+async fn overview(visit: &Visit) -> Result<Page, ServiceError> {
+    let language = visit.language;
+    let own = ObjectSelector::AccountId(visit.visitor.account.id);
+    let listed = visit
+        .service()
+        .factors()
+        .list(&visit.caller, &own, ReadConsistency::Stale);
+    let listed = listed.await?.value;
+    let next = next(visit);
+    let has_factor = has_second_factor(&visit.visitor.account);
+    let lead = match (has_factor, listed.is_required) {
+        (false, true) => language.text("factors-lead-required"),
+        (false, false) if !next.is_empty() => language.text("factors-lead-for-app"),
+        (false, false) => language.text("factors-lead-none"),
+        (true, true) => language.text("factors-lead-tokens"),
+        (true, false) => language.text("factors-lead-some"),
+    };
+    let mut page = Page::translated(language, "factors-title")
+        .lead(lead)
+        .with_success(match visit.query.get("done") {
+            "added" => language.text("factors-done-added"),
+            "removed" => language.text("factors-done-removed"),
+            "forgotten" => language.text("factors-done-forgotten"),
+            "confirmed" => language.text("factors-done-confirmed"),
+            _ => "",
+        });
+    if has_factor && !next.is_empty() {
+        let ready = PageSection::default().lead(language.text("factors-ready"));
+        page = page.section(ready.action(PageAction {
+            name: language.text("login-continue"),
+            to: next.to_owned(),
+            is_quiet: false,
+        }));
+    }
+    page.sections.extend(second_way(&listed.factors, language));
+    let table = |kind, empty| {
+        let rows = of_kind(&listed, kind).map(|factor| {
+            row(
+                visit,
+                factor,
+                language.text("factors-remove"),
+                Url::RemoveFactor,
+            )
+        });
+        let head = [
+            "factors-name",
+            "factors-added",
+            "sessions-last-use",
+            "sessions-action",
+        ];
+        HtmlTable::new(&head.map(|id| language.text(id)), empty, rows)
+    };
+    let passkeys = PageSection::new(language.text("factors-passkeys"))
+        .lead(language.text("factors-passkeys-lead"))
+        .table(table(
+            SecondFactorKind::Passkey,
+            language.text("factors-no-passkey"),
+        ))
+        .action(PageAction {
+            name: language.text("factors-add-passkey"),
+            to: with_next(Url::AddPasskey, next),
+            is_quiet: has_factor,
+        });
+    let totp = PageSection::new(language.text("factors-app"))
+        .lead(language.text("factors-app-lead"))
+        .table(table(
+            SecondFactorKind::Totp,
+            language.text("factors-no-app"),
+        ))
+        .action(PageAction {
+            name: match of_kind(&listed, SecondFactorKind::Totp).next() {
+                Some(_) => language.text("factors-replace-app"),
+                None => language.text("factors-add-app"),
+            },
+            to: with_next(Url::AddTotp, next),
+            is_quiet: true,
+        });
+    page = page.section(passkeys).section(totp);
+    if !has_factor {
+        return Ok(page);
+    }
+    if !has_confirmed_factor(&listed.factors) {
+        page = page.section(how_to_confirm(
+            &visit.web,
+            language,
+            &visit.visitor,
+            &Url::Factors.to_string(),
+        ));
+    }
+    let left = of_kind(&listed, SecondFactorKind::RecoveryCode).count();
+    let codes = PageSection::new(language.text("factors-codes"))
+        .lead(language.text("factors-codes-lead"))
+        .fact(language.text("factors-unused"), left)
+        .form(PageForm {
+            to: Url::RecoveryCodes.into(),
+            submit: language.text("factors-renew-codes"),
+            is_quiet: left > 0,
+            ..PageForm::default()
+        });
+    let head = [
+        "sessions-browser",
+        "sessions-since",
+        "sessions-last-use",
+        "sessions-action",
+    ];
+    let head = &head.map(|id| language.text(id));
+    let rows = listed.devices.iter();
+    let rows = rows.map(|device| {
+        row(
+            visit,
+            device,
+            language.text("factors-forget"),
+            Url::ForgetDevice,
+        )
+    });
+    let devices = PageSection::new(language.text("factors-devices"))
+        .lead(language.text("factors-devices-lead"))
+        .table(HtmlTable::new(
+            head,
+            language.text("factors-no-devices"),
+            rows,
+        ));
+    Ok(page.section(codes).section(devices))
+}
+
+fn of_kind(
+    listed: &AccountSecondFactors,
+    kind: SecondFactorKind,
+) -> impl Iterator<Item = &AccountToken> {
+    let factors = listed.factors.iter();
+    factors.filter(move |factor| factor.second_factor() == Some(kind))
+}
+
+/// Creates the table row of a second factor or a remembered device. Its button sends a form to `to`.
+fn row(
+    visit: &Visit,
+    token: &AccountToken,
+    button: &'static str,
+    to: Url<'_>,
+) -> Vec<HtmlTableCell> {
+    let language = visit.language;
+    let name = match (token.label.as_str(), token.second_factor()) {
+        (browser, None) => browsers::translate(language, browser),
+        ("", Some(SecondFactorKind::Totp)) => language.text("factors-app").to_owned(),
+        ("", Some(_)) => language.text("factors-passkey").to_owned(),
+        (label, Some(_)) => label.to_owned(),
+    };
+    let time = |time| visit.translated_time(time);
+    let created = token.created.time;
+    let used = token.used.map(|used| time(used.max(created)));
+    vec![
+        HtmlTableCell::text(&name),
+        HtmlTableCell::text(time(created)),
+        HtmlTableCell::text(used.unwrap_or_else(|| language.text("factors-never").to_owned())),
+        HtmlTableCell::button(Some(ButtonForm {
+            name: button,
+            about: language.format("sessions-row", &[("name", &name), ("time", &time(created))]),
+            to: to.into(),
+            hidden: vec![("id", token.id.to_string())],
+        })),
+    ]
+}
+
+/// Shows the QR code for an authenticator app, or adds the app once the visitor has entered one of its codes.
+async fn add_totp(visit: &Visit) -> Result<Reply, SecondFactorError> {
+    let language = visit.language;
+    let (service, user) = (visit.service(), &visit.visitor);
+    let (sealed, mut is_refused) = (visit.form.find("seed"), false);
+    if let Some(sealed) = sealed {
+        let code = visit.form.get("code");
+        match service
+            .factors()
+            .add_totp(&visit.caller, user, sealed, code, &visit.receipt)
+            .await
+        {
+            Ok(codes) => {
+                return Ok(added_response(
+                    visit,
+                    &codes,
+                    language.text("factors-app-added"),
+                ));
+            }
+            Err(SecondFactorError::WrongCode) => is_refused = true,
+            Err(error) => return Err(error),
+        }
+    }
+    let enrolment = service.factors().begin_totp_enrolment(user, sealed)?;
+    let mut scan = PageSection::new(language.text("factors-scan"))
+        .lead(
+            language.text("factors-scan-lead"),
+        )
+        .setting(language.text("factors-key"), enrolment.text.as_str())
+        // A phone cannot scan its own screen.
+        .action(PageAction {
+            name: language.text("factors-open-app"),
+            to: enrolment.uri.to_string(),
+            is_quiet: true,
+        });
+    scan.class = Some("app-key");
+    scan.qr_code = QrCodeImage::of(&enrolment.uri);
+    let confirm = PageSection::new(language.text("factors-enter-code")).form(PageForm {
+        to: Url::AddTotp.into(),
+        hidden: vec![("seed", enrolment.sealed), ("next", next(visit).to_owned())],
+        fields: vec![HtmlFormField {
+            help: Some(language.text("factors-six-digits").to_owned()),
+            autocomplete: Some("one-time-code"),
+            is_required: true,
+            has_focus: is_refused,
+            // A phone scrolls to the focused field, so an error at the top of the page would be out of sight.
+            error: is_refused.then(|| language.text("login-wrong-code").to_owned()),
+            ..HtmlFormField::new("code", language.text("login-code"), "")
+        }],
+        submit: language.text("factors-submit-app"),
+        ..PageForm::default()
+    });
+    let page = Page::translated(language, "factors-add-app");
+    let page = page.link(language.text("factors-back"), path(next(visit)));
+    let mut page = page.section(scan).section(confirm);
+    if is_refused {
+        page.status = StatusCode::FORBIDDEN;
+    }
+    Ok(Reply::Page(page))
+}
+
+/// Shows the form on which the browser makes a passkey, or adds that passkey.
+async fn add_passkey(visit: &Visit) -> Result<Reply, SecondFactorError> {
+    let language = visit.language;
+    let (service, user, form) = (visit.service(), &visit.visitor, &visit.form);
+    let response = (form.get("challenge"), form.get("passkey"));
+    if !response.1.is_empty() {
+        // The browser has made the passkey already, so a name that is too long must not lose it.
+        let name = form.get("label").trim();
+        let name = &name[..name.floor_char_boundary(TokenLabel::BYTES_MAX)];
+        let label = TokenLabel::parse(name.trim_end()).unwrap_or_default();
+        let codes =
+            service
+                .factors()
+                .add_passkey(&visit.caller, user, label, response, &visit.receipt);
+        return Ok(added_response(
+            visit,
+            &codes.await?,
+            language.text("factors-passkey-added"),
+        ));
+    }
+    let (prompt, issuer) = service.factors().begin_passkey_enrolment(user)?;
+    let section = PageSection::default().form(PageForm {
+        to: Url::AddPasskey.into(),
+        hidden: vec![("next", next(visit).to_owned())],
+        fields: vec![HtmlFormField {
+            help: Some(language.text("factors-name-help").to_owned()),
+            autocomplete: Some("off"),
+            has_focus: true,
+            ..HtmlFormField::new("label", language.text("factors-name"), form.get("label"))
+        }],
+        submit: language.text("factors-submit-passkey"),
+        passkey: Some((PasskeyFormAction::Register, prompt)),
+        ..PageForm::default()
+    });
+    let page = Page::translated(language, "factors-add-passkey")
+        .lead(language.text("factors-add-passkey-lead"))
+        .link(language.text("factors-back"), path(next(visit)))
+        .section(section);
+    Ok(Reply::Page(if visit.is_form() {
+        let text = language.format("factors-passkey-impossible", &[("address", &issuer)]);
+        let page = page.error(StatusCode::UNPROCESSABLE_ENTITY, text);
+        let totp = with_next(Url::AddTotp, next(visit));
+        page.link(language.text("factors-add-app"), totp)
+    } else {
+        page
+    }))
+}
+
+/// Responds to an added second factor. New recovery codes are shown this one time.
+fn added_response(visit: &Visit, codes: &RecoveryCodeTexts, done: &str) -> Reply {
+    if codes.is_empty() {
+        return Reply::To(match next(visit) {
+            "" => Url::Factors.done("added"),
+            next => path(next),
+        });
+    }
+    let language = visit.language;
+    let lines: Vec<_> = codes.iter().map(|code| code.as_str()).collect();
+    let mut section = PageSection::default()
+        .lead(language.text("factors-save-codes-lead"))
+        .setting(language.text("factors-codes"), lines.join("\n"));
+    section.class = Some("recovery-codes");
+    let next = match next(visit) {
+        "" => Url::Factors.into(),
+        next => next.to_owned(),
+    };
+    let page = Page::translated(language, "factors-save-codes").with_success(done);
+    Reply::Page(page.section(section.action(PageAction {
+        name: language.text("factors-codes-saved"),
+        to: next,
+        is_quiet: false,
+    })))
+}

@@ -1,0 +1,479 @@
+//! Password links: one-time links with which the owner of an account sets a new password without a login. A person
+//! who has no way to log in yet may choose a passkey or a provider instead.
+//!
+//! Opening a password link does not use it up, because mail scanners open links too. Only sending the form does. If the
+//! response is lost, the form can be sent again: the link is invalid then, but the password in the form is the current
+//! one.
+
+use std::{fmt::Display, sync::Arc};
+
+use http::{HeaderMap, StatusCode, request::Parts};
+use quorid_directory::{
+    AttributeEdit, DirectoryObject, LOCALE, LoginName, MAIL, ObjectSelector, PresentedToken,
+    REAL_NAME, RealName, TokenPurpose, has_credential,
+};
+use quorid_factors::PasskeyError;
+use quorid_frontend::links::WELCOME;
+use quorid_languages::Language;
+use quorid_outbound::mail::{MailClient, MailError};
+use quorid_service::{
+    Caller, ChangeRequest, LoginCredentials, NewTokenWithSecret, PasswordChange,
+    PasswordResetLinkAccount, PasswordResetLinkMail, SecondFactorError, ServiceError,
+    SsoAvailability, TokenCreationRequest, providers::Intent,
+};
+
+use super::{new_password, password_reset};
+use crate::{
+    Web,
+    console::{Reply, model::subject::path, self_service::own, visit::Visit},
+    html::{
+        forms::{FormValues, is_same_origin},
+        page::{FormInputType, HtmlFormField, Page, PageForm, PageSection, PasskeyFormAction},
+        problem,
+    },
+    login::{self, LoginFormOutcome, LoginForms, providers, session},
+    url::Url,
+};
+
+/// Value of the form field `way` that selects delivery of a password link by mail.
+const BY_MAIL: &str = "mail";
+/// Hidden field of the form for a first password. A form that is sent again comes without a valid link to tell that.
+const FIRST: &str = "first";
+/// Query parameter with the provider that a newcomer has chosen.
+const PROVIDER: &str = "provider";
+
+/// Creates the section on an account's page in which a visitor can create a password link.
+pub(crate) fn section(visit: &Visit, account: &DirectoryObject) -> PageSection {
+    let lead = visit.language.text(if has_credential(account) {
+        "desk-link-lead"
+    } else {
+        "desk-link-lead-first"
+    });
+    let address = account.text(MAIL);
+    let may_mail = visit.web.mail().is_some() && !address.is_empty();
+    let ways = may_mail.then(|| HtmlFormField {
+        help: Some(
+            visit
+                .language
+                .format("desk-link-address", &[("address", address)]),
+        ),
+        input: FormInputType::choice(vec![
+            ("page", visit.language.text("desk-link-here")),
+            (BY_MAIL, visit.language.text("desk-link-by-mail")),
+        ]),
+        ..HtmlFormField::new("way", visit.language.text("desk-link-delivery"), "")
+    });
+    PageSection::new(visit.language.text("desk-link-title"))
+        .lead(lead)
+        .form(PageForm {
+            to: Url::PasswordLink(account.id).into(),
+            fields: ways.into_iter().collect(),
+            submit: visit.language.text("desk-link-create"),
+            ..PageForm::default()
+        })
+}
+
+/// Creates a password link for an account, and shows the link once or sends it by mail.
+pub(crate) async fn create(visit: &Visit, named: &ObjectSelector) -> Result<Reply, ServiceError> {
+    let new = TokenCreationRequest::password_link(named.clone(), None, None, None);
+    let created = visit.service().create_token(&visit.caller, new).await?;
+    let shown = &created.value.shown;
+    let mut unsent = None;
+    if let Some(mail) = &visit.web.mail()
+        && visit.form.get("way") == BY_MAIL
+    {
+        match send(visit, mail, named, &created.value).await? {
+            Ok(page) => return Ok(Reply::Page(page)),
+            Err(why) => unsent = Some(why),
+        }
+    }
+    let link = visit.web.password_link(&created.value.text, false);
+    let mut section = PageSection::default().setting(visit.language.text("desk-link"), link);
+    if let Some(expires) = shown.token.expires {
+        section = section.fact(
+            visit.language.text("desk-link-valid"),
+            visit.translated_time(expires),
+        );
+    }
+    let lead = visit
+        .language
+        .format("desk-link-give", &[("name", &shown.login_name)]);
+    let page = Page::translated(visit.language, "desk-link-title").lead(lead);
+    let to = path(named.kind(), shown.token.account);
+    let page = page
+        .section(section)
+        .link(visit.language.text("desk-back"), to);
+    Ok(Reply::Page(match unsent {
+        None => page,
+        Some(why) => {
+            let text = visit
+                .language
+                .format("desk-link-not-sent", &[("why", &why.to_string())]);
+            page.error(StatusCode::SERVICE_UNAVAILABLE, text)
+        }
+    }))
+}
+
+/// Sends a password link to the mail address of the account. Returns the page that confirms the sending.
+async fn send(
+    visit: &Visit,
+    mail: &MailClient,
+    named: &ObjectSelector,
+    created: &NewTokenWithSecret,
+) -> Result<Result<Page, MailError>, ServiceError> {
+    let token = &created.shown.token;
+    let account = visit.reading().await?.find(named)?;
+    let text = |attribute| {
+        account
+            .as_ref()
+            .map_or("", |it| it.text(attribute))
+            .to_owned()
+    };
+    let link = PasswordResetLinkMail {
+        address: text(MAIL),
+        locale: text(LOCALE),
+        login_name: created.shown.login_name.clone(),
+        code: created.text.clone(),
+        expires: token.expires.unwrap_or(token.created.time),
+    };
+    let sent = password_reset::post(&visit.web, mail, &link).await;
+    Ok(sent.map(|()| {
+        let text = visit
+            .language
+            .format("desk-link-sent", &[("address", &link.address)]);
+        let to = path(named.kind(), token.account);
+        let page = Page::translated(visit.language, "desk-link-title").with_success(&text);
+        page.link(visit.language.text("desk-back"), to)
+    }))
+}
+
+/// Responds to a request with a password link. The response is the link's form, or the result of sending that form.
+pub(crate) async fn follow(
+    web: &Arc<Web>,
+    caller: Caller,
+    parts: &Parts,
+    (path, query): (&str, &FormValues),
+    form: Option<FormValues>,
+) -> Result<Reply, ServiceError> {
+    let headers = &parts.headers;
+    let (kind, in_path) = path.split_once('/').unwrap_or((path, ""));
+    let code = form.as_ref().map_or(in_path, |form| form.get("code"));
+    let holder = match PresentedToken::parse(code) {
+        Some(given) => {
+            let holder = web.service.link_holder(&caller, &given).await?;
+            holder.map(|holder| (given, holder))
+        }
+        None => None,
+    };
+    let Some((given, holder)) = holder else {
+        let language = web.language(headers);
+        return match form.as_ref().filter(|it| !has_passkey(it)) {
+            Some(form) => log_in_after_link(web, language, caller, headers, form, false).await,
+            None => Ok(Reply::Page(invalid_link_page(language))),
+        };
+    };
+    let link = OpenLink {
+        web,
+        language: web.language_of(&holder.account, headers),
+        holder,
+        code,
+        with_names: kind == WELCOME,
+    };
+    match &form {
+        // Another site could otherwise have a visitor's account at the provider linked to the holder of its link.
+        None if query.find(PROVIDER).is_some() && is_same_origin(headers, &parts.uri) => Ok(link
+            .go_to_provider(&caller, headers, query.get(PROVIDER))
+            .await),
+        // The button of the page at another host has led here.
+        None if query.find(PROVIDER).is_some() && !has_credential(&link.holder.account) => {
+            Ok(Reply::Page(link.with_providers(link.heading())))
+        }
+        None => link.page(&FormValues::default()).map(Reply::Page),
+        Some(form) if has_passkey(form) => link.add_passkey(&caller, headers, form).await,
+        Some(form) => link.set_password(caller, given, headers, form).await,
+    }
+}
+
+fn has_passkey(form: &FormValues) -> bool {
+    !form.get("passkey").is_empty()
+}
+
+/// A valid password link in a browser.
+struct OpenLink<'a> {
+    web: &'a Web,
+    language: Language,
+    holder: PasswordResetLinkAccount,
+    code: &'a str,
+    /// Whether the form also asks for the owner's names.
+    with_names: bool,
+}
+
+impl OpenLink<'_> {
+    async fn set_password(
+        &self,
+        caller: Caller,
+        given: PresentedToken,
+        headers: &HeaderMap,
+        form: &FormValues,
+    ) -> Result<Reply, ServiceError> {
+        let (web, language, account) = (self.web, self.language, &self.holder.account);
+        let password = if form.get("new-password") == form.get("again") {
+            new_password::parse(&web.service, language, Some(account), form)?
+        } else {
+            Err(language.text("link-passwords-differ").to_owned())
+        };
+        let (password, edits) = match password.and_then(|it| Ok((it, self.names(form)?))) {
+            Ok(filled_in) => filled_in,
+            Err(why) => return self.again(form, StatusCode::UNPROCESSABLE_ENTITY, why),
+        };
+        let change = ChangeRequest {
+            password: PasswordChange::Set(password),
+            ..ChangeRequest::new(ObjectSelector::AccountId(account.id), edits)
+        };
+        let by_link = caller.clone().with_login(Some(LoginCredentials::Token {
+            login_name: None,
+            token: given,
+            purpose: TokenPurpose::PasswordLink,
+        }));
+        match web.service.modify(&by_link, change).await {
+            Ok(changed) => {
+                let receipt = web
+                    .service
+                    .factors()
+                    .link_receipt(&self.holder, changed.revision);
+                let response =
+                    log_in_after_link(web, language, caller, headers, form, true).await?;
+                Ok(response.with_cookies(receipt.as_deref().map(session::receipt_cookie)))
+            }
+            // The password link is no longer valid, because an earlier form has already used it.
+            Err(error) if problem::is_session_ended(&error) => {
+                log_in_after_link(web, language, caller, headers, form, false).await
+            }
+            Err(ServiceError::Unavailable(_)) => {
+                let text = language.text("link-timed-out").to_owned();
+                self.again(form, StatusCode::SERVICE_UNAVAILABLE, text)
+            }
+            Err(error) => self.again(
+                form,
+                problem::status(&error),
+                problem::text_in(language, &error),
+            ),
+        }
+    }
+
+    async fn add_passkey(
+        &self,
+        caller: &Caller,
+        headers: &HeaderMap,
+        form: &FormValues,
+    ) -> Result<Reply, ServiceError> {
+        let edits = match self.names(form) {
+            Ok(edits) => edits,
+            Err(why) => return self.again(form, StatusCode::UNPROCESSABLE_ENTITY, why),
+        };
+        let forms = login_forms(self.web, self.language, headers, true);
+        let begun = forms.with_first_passkey(caller, headers, &self.holder, form, edits);
+        match begun.await {
+            Ok(outcome) => Ok(logged_in(outcome, &forms, headers)),
+            Err(SecondFactorError::Failed(error)) if problem::is_session_ended(&error) => {
+                Ok(Reply::Page(invalid_link_page(self.language)))
+            }
+            Err(SecondFactorError::Passkey(PasskeyError::UserNotVerified)) => {
+                let text = self.language.text("link-unverified-passkey").to_owned();
+                self.again(form, StatusCode::FORBIDDEN, text)
+            }
+            Err(error) => Ok(Reply::Page(login::with_error(self.page(form)?, &error))),
+        }
+    }
+
+    async fn go_to_provider(&self, caller: &Caller, headers: &HeaderMap, name: &str) -> Reply {
+        let next = login_forms(self.web, self.language, headers, true).next;
+        match providers::depart(
+            self.web,
+            (caller, headers),
+            name,
+            Intent::Accept(&self.holder),
+            &next,
+        )
+        .await
+        {
+            Ok((url, cookies)) => Reply::To(url).with_cookies(cookies),
+            Err(error) => Reply::Page(providers::failure(self.language, &error, &self.path())),
+        }
+    }
+
+    fn path(&self) -> String {
+        format!("{}/{}", Url::NewPassword, self.code)
+    }
+
+    /// Returns the edits for the names in the form, or an error message.
+    fn names(&self, form: &FormValues) -> Result<Vec<AttributeEdit>, String> {
+        let invalid =
+            |id, why: &dyn Display| self.language.format(id, &[("reason", &why.to_string())]);
+        let mut edits = Vec::new();
+        if self.with_names && self.holder.renames_itself {
+            let name = LoginName::parse(form.get("login_name"));
+            let name = name.map_err(|why| invalid("link-invalid-login-name", &why))?;
+            edits.push(AttributeEdit::login_name(&name));
+        }
+        if self.with_names {
+            let name = RealName::parse(form.get("real_name"));
+            let name = name.map_err(|why| invalid("link-invalid-real-name", &why))?;
+            edits.push(AttributeEdit::real_name(&name));
+        }
+        Ok(edits)
+    }
+
+    fn again(
+        &self,
+        form: &FormValues,
+        status: StatusCode,
+        text: String,
+    ) -> Result<Reply, ServiceError> {
+        Ok(Reply::Page(self.page(form)?.error(status, text)))
+    }
+
+    /// Creates the link's page. Its one form is that for a password; the script adds the button for a passkey.
+    fn page(&self, form: &FormValues) -> Result<Page, ServiceError> {
+        let (service, language, account) = (&self.web.service, self.language, &self.holder.account);
+        let (login_name, real_name) = (
+            language.text("link-login-name"),
+            language.text("link-real-name"),
+        );
+        let named = |name: &str, label: &str, autocomplete| HtmlFormField {
+            autocomplete: Some(autocomplete),
+            is_required: true,
+            ..HtmlFormField::new(name, label, form.get(name))
+        };
+        let (mut section, mut fields, mut username) = (PageSection::default(), Vec::new(), None);
+        if self.with_names && self.holder.renames_itself {
+            fields.push(HtmlFormField {
+                help: Some(language.text("link-login-name-help").to_owned()),
+                ..named("login_name", login_name, "username")
+            });
+        } else {
+            username = Some(account.login_name().to_owned());
+            section = section.fact(login_name, account.login_name());
+        }
+        if self.with_names {
+            fields.push(named("real_name", real_name, "name"));
+        } else {
+            section = section.fact(real_name, account.text(REAL_NAME));
+        }
+        fields.push(new_password::field(service, language, Some(&account.id))?);
+        fields.push(HtmlFormField {
+            input: FormInputType::Password,
+            autocomplete: Some("new-password"),
+            password_length_min: Some(new_password::length_min(service, Some(&account.id))?),
+            is_required: true,
+            ..HtmlFormField::new("again", language.text("link-password-again"), "")
+        });
+        let mut hidden = vec![
+            ("code", self.code.to_owned()),
+            ("name", account.login_name().to_owned()),
+        ];
+        if self.holder.is_newcomer || account.password_version.is_none() {
+            hidden.push((FIRST, "yes".to_owned()));
+        }
+        let passkey = service.factors().first_passkey_prompt(&self.holder);
+        let url = if self.with_names {
+            Url::Welcome
+        } else {
+            Url::NewPassword
+        };
+        let mut page = self.heading();
+        if !has_credential(account) && !self.with_names {
+            page = self.with_providers(page);
+        }
+        Ok(page.section(section.form(PageForm {
+            to: url.into(),
+            hidden,
+            username,
+            fields,
+            submit: language.text("link-set-password"),
+            passkey: passkey.map(|prompt| (PasskeyFormAction::Welcome, prompt)),
+            ..PageForm::default()
+        })))
+    }
+
+    /// Adds the buttons of providers. They lead to the issuer's host, because the provider's answer arrives there.
+    fn with_providers(&self, mut page: Page) -> Page {
+        if let Ok(SsoAvailability::Ready(sso)) = self.web.service.sso().availability() {
+            let url = |name: &str| format!("{}?{PROVIDER}={name}", sso.issuer.url(&self.path()));
+            page.sections
+                .extend(providers::buttons(self.web, self.language, url));
+        }
+        page
+    }
+
+    fn heading(&self) -> Page {
+        let language = self.language;
+        if !self.holder.is_newcomer && !self.with_names {
+            return Page::translated(language, "link-new-password");
+        }
+        let title = match self.web.service.sso().availability() {
+            Ok(SsoAvailability::Ready(sso)) => {
+                language.format("link-welcome-to", &[("site", sso.organisation())])
+            }
+            Ok(_) | Err(_) => language.text("link-welcome").to_owned(),
+        };
+        Page::new(title)
+            .language(language)
+            .lead(language.text("link-welcome-lead"))
+    }
+}
+
+/// Starts a web console session with the new password after a password link was used. `is_set` tells whether this
+/// request has set the password. If not, an earlier request may have set it, and a wrong password means that the link
+/// was already used or has expired.
+async fn log_in_after_link(
+    web: &Web,
+    language: Language,
+    caller: Caller,
+    headers: &HeaderMap,
+    form: &FormValues,
+    is_set: bool,
+) -> Result<Reply, ServiceError> {
+    let name = form.find("login_name").unwrap_or(form.get("name"));
+    let forms = login_forms(web, language, headers, form.find(FIRST).is_some());
+    let begun = forms.with_password(&caller, headers, name, form.get("new-password"));
+    Ok(match begun.await {
+        Ok(outcome) => logged_in(outcome, &forms, headers),
+        Err(_) if is_set => {
+            let page = forms.first_page(name);
+            Reply::Page(page.with_success(language.text("link-password-set")))
+        }
+        Err(SecondFactorError::Failed(error)) if !matches!(error, ServiceError::Denied(_)) => {
+            return Err(error);
+        }
+        Err(_) => Reply::Page(invalid_link_page(language)),
+    })
+}
+
+/// Creates the login after a link. It leads to the app from which the person came, or else to the console.
+fn login_forms<'a>(
+    web: &'a Web,
+    language: Language,
+    headers: &HeaderMap,
+    is_first: bool,
+) -> LoginForms<'a> {
+    let console = own::password_set(is_first);
+    LoginForms::of_console(
+        web,
+        language,
+        session::return_path(headers).unwrap_or(&console),
+    )
+}
+
+fn logged_in(outcome: LoginFormOutcome, forms: &LoginForms<'_>, headers: &HeaderMap) -> Reply {
+    let used = session::return_path(headers).map(|_| session::return_cookie(None));
+    outcome
+        .console_response(forms.language, &forms.next)
+        .with_cookies(used)
+}
+
+fn invalid_link_page(language: Language) -> Page {
+    Page::translated(language, "link-invalid")
+        .error(StatusCode::GONE, language.text("link-invalid-text"))
+        .link(language.text("link-log-in"), Url::ConsoleLogin)
+}

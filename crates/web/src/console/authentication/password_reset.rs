@@ -1,0 +1,122 @@
+//! Web console page for forgotten passwords, which sends a link by mail. The response is the same whether or not the
+//! account exists, and does not wait for the mail, so that it does not reveal which accounts exist.
+
+use std::sync::Arc;
+
+use quorid_languages::Language;
+use quorid_outbound::mail::{self, MailClient, MailError, PAUSES};
+use quorid_service::{Caller, PasswordResetLinkMail};
+use tokio::time::sleep;
+use tracing::{info, warn};
+
+use crate::{
+    Web,
+    console::Reply,
+    html::{
+        forms::FormValues,
+        page::{HtmlFormField, Page, PageForm, PageSection},
+    },
+    login::{self, LoginForms, session},
+    url::{CONSOLE, Url},
+};
+
+/// Creates the page for forgotten passwords with its form, or the response to the sent form.
+pub(crate) fn answer(
+    web: &Arc<Web>,
+    caller: Caller,
+    language: Language,
+    query: &FormValues,
+    form: Option<&FormValues>,
+) -> Reply {
+    let next = login::within(form.unwrap_or(query).get("next"));
+    let Some(form) = form else {
+        let lead = language.text("reset-lead");
+        let section = PageSection::default().lead(lead).form(PageForm {
+            to: Url::Forgotten.into(),
+            hidden: vec![("next", next.to_owned())],
+            fields: vec![HtmlFormField {
+                autocomplete: Some("username"),
+                is_required: true,
+                ..HtmlFormField::new("name", language.text("login-name"), "")
+            }],
+            submit: language.text("reset-submit"),
+            ..PageForm::default()
+        });
+        return Reply::Page(Page::translated(language, "reset-title").section(section));
+    };
+    let named = form.get("name").trim().to_owned();
+    let login = LoginForms::of_console(web, language, next).first_page("");
+    let web = Arc::clone(web);
+    tokio::spawn(async move { send(&web, &caller, language, &named).await });
+    let page = login.with_success(language.text("reset-sent"));
+    // The way back is not in the link: an app accepts a login only in the browser that began it.
+    Reply::Page(page).with_cookies([session::return_cookie(
+        Some(next).filter(|it| *it != CONSOLE),
+    )])
+}
+
+/// Mails a link in the language of the account, or else in that of the page.
+async fn send(web: &Web, caller: &Caller, language: Language, named: &str) {
+    let Some(mail) = &web.mail() else {
+        return;
+    };
+    // The server sends no further mail if too many already wait for the mail server.
+    let Some(_place) = mail.place() else {
+        warn!(
+            event = "mail_failed",
+            "no mail was sent: too many wait for the mail server"
+        );
+        return;
+    };
+    let mut link = match web.service.create_reset_mail(caller, named).await {
+        Ok(Some(link)) => link,
+        Ok(None) => return,
+        Err(why) => {
+            info!(event = "link_not_mailed", %why, "no password link sent: {why}");
+            return;
+        }
+    };
+    if Language::find(&link.locale).is_none() {
+        link.locale = language.tag().to_owned();
+    }
+    let mut pauses = PAUSES.into_iter();
+    while let Err(why) = post(web, mail, &link).await {
+        let Some(pause) = pauses.next().filter(|_| why.may_pass()) else {
+            return;
+        };
+        sleep(pause).await;
+    }
+}
+
+/// Sends a password link by mail and logs the result. There is no metric for such mails, because metrics are public and
+/// would reveal which accounts exist.
+pub(crate) async fn post(
+    web: &Web,
+    mail: &MailClient,
+    link: &PasswordResetLinkMail,
+) -> Result<(), MailError> {
+    let language = mail.language(&link.locale);
+    let values = [
+        ("name", link.login_name.as_str()),
+        ("site", &mail.site(&web.service)),
+        ("link", &web.mailed_link(&link.code)),
+        ("time", &mail::time(language, link.expires)),
+    ];
+    let subject = language.format("reset-subject", &values);
+    let text = language.format("reset-mail", &values) + "\n";
+    let sent = mail.send(&link.address, &subject, text).await;
+    match &sent {
+        Ok(()) => {
+            info!(
+                event = "link_mailed",
+                account = link.login_name,
+                "a link for a new password was mailed for {:?}",
+                link.login_name
+            );
+        }
+        Err(why) => {
+            warn!(event = "mail_failed", account = link.login_name, %why, "a link for a new password was not mailed for {:?}: {why}", link.login_name);
+        }
+    }
+    sent
+}

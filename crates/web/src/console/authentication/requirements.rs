@@ -1,0 +1,402 @@
+//! The page *Login rules*: the groups, apps and roles that require a second factor or a fresh login. Before a requirement
+//! is set, the page shows whom it affects.
+
+use http::StatusCode;
+use quorid_directory::{
+    AttributeEdit, AttributeValue, DirectoryObject, DirectorySetting, EditAction, LoginName,
+    LoginRequirement, ObjectKind, ObjectSelector, REAL_NAME, Role, SECOND_FACTORS, SearchFilter,
+    SettingChange, access::OpenTo, has_second_factor, is_app,
+};
+use quorid_plans::requirement::{AffectedPerson, Impact};
+use quorid_service::{ChangeRequest, Fault, Reader, ServiceError, SsoAvailability};
+
+use crate::{
+    console::{
+        Reply, apps,
+        model::{
+            fields::consequence,
+            lists::{PAGE, scan},
+            subject::{find_group, path},
+        },
+        permissions,
+        visit::Visit,
+    },
+    html::{
+        forms::FormValues,
+        page::{
+            ButtonForm, FormInputType, HtmlFormField, HtmlTable, HtmlTableCell, Page, PageAction,
+            PageForm, PageSection, SuggestionKind, Tone,
+        },
+        problem,
+    },
+    url::Url,
+};
+
+/// Maximum number of groups and apps that the page lists for a requirement.
+const HOLDERS_MAX: usize = 60;
+/// Number of affected persons from which the page says "at least".
+const COUNTED_MAX: usize = 1_000;
+
+/// The persons for whom a requirement holds.
+enum Scope {
+    Everybody,
+    Roles,
+    Group(DirectoryObject),
+    App(DirectoryObject),
+}
+
+impl Scope {
+    /// Reads the fields `scope` and `name`. The error is a sentence.
+    fn parse(reading: &Reader, values: &FormValues) -> Result<Result<Self, String>, ServiceError> {
+        let name = values.get("name").trim();
+        Ok(match values.get("scope") {
+            "everybody" if requirement(values).setting_for_everybody().is_none() => {
+                Err("A fresh login can be required only for roles, a group or an app.".to_owned())
+            }
+            "everybody" => Ok(Self::Everybody),
+            "roles" => Ok(Self::Roles),
+            "app" => {
+                let named = LoginName::parse(name).ok().map(ObjectSelector::LoginName);
+                let found = named.map(|it| reading.find(&it)).transpose()?.flatten();
+                let app = found.filter(is_app).map(Self::App);
+                app.ok_or_else(|| format!("No app has the client ID \"{name}\"."))
+            }
+            _ => {
+                let group = find_group(reading, name)?.map(Self::Group);
+                group.ok_or_else(|| format!("No group is called \"{name}\"."))
+            }
+        })
+    }
+
+    /// The fields from which [`parse`](Self::parse) and [`requirement`] read this scope and a requirement.
+    fn fields(&self, requirement: LoginRequirement) -> Vec<(&'static str, String)> {
+        let (scope, name) = match self {
+            Self::Everybody => ("everybody", ""),
+            Self::Roles => ("roles", ""),
+            Self::Group(group) => ("group", group.name()),
+            Self::App(app) => ("app", app.name()),
+        };
+        let fields = [
+            ("needs", names(requirement).0),
+            ("scope", scope),
+            ("name", name),
+        ];
+        fields.map(|(name, value)| (name, value.to_owned())).into()
+    }
+
+    fn description(&self) -> String {
+        match self {
+            Self::Everybody => "everybody".to_owned(),
+            Self::Roles => "everybody with a role".to_owned(),
+            Self::Group(group) => format!("the members of {}", group.name()),
+            Self::App(app) => format!("logins to {}", app.name()),
+        }
+    }
+
+    /// The setting that stores a requirement. `None` for groups and apps, which store it themselves.
+    fn setting(&self, requirement: LoginRequirement) -> Option<DirectorySetting> {
+        match self {
+            Self::Everybody => requirement.setting_for_everybody(),
+            Self::Roles => Some(requirement.setting_for_roles()),
+            Self::Group(_) | Self::App(_) => None,
+        }
+    }
+
+    async fn filter(&self, reading: &Reader) -> Result<SearchFilter, ServiceError> {
+        Ok(match self {
+            Self::Everybody => SearchFilter::Kinds(ObjectKind::PERSONS),
+            Self::Roles => members_of(&permissions::groups(reading, &Role::ALL).await?),
+            Self::Group(group) => members_of(std::slice::from_ref(group)),
+            Self::App(app) => match reading.open_to(app).await? {
+                OpenTo::Everybody => SearchFilter::Kinds(ObjectKind::PERSONS),
+                OpenTo::Groups(groups) => members_of(&groups),
+            },
+        })
+    }
+}
+
+/// Creates the filter for the persons in any of these groups.
+pub(crate) fn members_of(groups: &[DirectoryObject]) -> SearchFilter {
+    let each = groups.iter().map(|group| SearchFilter::MemberOf {
+        group: group.id,
+        at_any_depth: true,
+    });
+    SearchFilter::And(vec![
+        SearchFilter::Kinds(ObjectKind::PERSONS),
+        SearchFilter::Or(each.collect()),
+    ])
+}
+
+/// Value of the field `needs`, and the label.
+fn names(requirement: LoginRequirement) -> (&'static str, &'static str) {
+    match requirement {
+        LoginRequirement::SecondFactor => ("second-factor", "a second factor"),
+        LoginRequirement::FreshLogin => ("fresh-login", "a fresh login"),
+    }
+}
+
+fn requirement(values: &FormValues) -> LoginRequirement {
+    let mut all = LoginRequirement::ALL.into_iter();
+    let named = all.find(|it| names(*it).0 == values.get("needs"));
+    named.unwrap_or(LoginRequirement::SecondFactor)
+}
+
+/// Shows the requirements that are set. With a scope in the query, shows whom a new one would affect.
+pub(crate) async fn page(visit: &Visit) -> Result<Page, ServiceError> {
+    let reading = visit.reading().await?;
+    if visit.query.find("scope").is_none() {
+        return list(visit, &reading).await;
+    }
+    match Scope::parse(&reading, &visit.query)? {
+        Ok(scope) => preview(&reading, &scope, requirement(&visit.query)).await,
+        Err(why) => Ok(list(visit, &reading)
+            .await?
+            .error(StatusCode::NOT_FOUND, why)),
+    }
+}
+
+async fn list(visit: &Visit, reading: &Reader) -> Result<Page, ServiceError> {
+    let mut page = Page::new("Login rules").lead(
+        "A person who has a passkey or an authenticator app is always asked for it. These rules make people add one, or \
+         log in again before an app opens.",
+    );
+    if visit.query.get("done") == "saved" {
+        page = page.with_success("Saved.");
+    }
+    let settings = visit
+        .service()
+        .cluster()
+        .settings(&visit.caller)
+        .await?
+        .value;
+    let mut rows = Vec::new();
+    for requirement in LoginRequirement::ALL {
+        for scope in [Scope::Everybody, Scope::Roles] {
+            let setting = scope.setting(requirement);
+            if settings
+                .iter()
+                .any(|it| Some(it.setting) == setting && it.value != 0)
+            {
+                rows.push(row(&scope, requirement));
+            }
+        }
+        let is_set = SearchFilter::equal(requirement.attribute(), yes());
+        for holder in reading.all(is_set, HOLDERS_MAX).await? {
+            let is_group = holder.kind == ObjectKind::Group;
+            let scope = if is_group {
+                Scope::Group(holder)
+            } else {
+                Scope::App(holder)
+            };
+            rows.push(row(&scope, requirement));
+        }
+    }
+    let empty =
+        "There are no rules: a password alone is enough for everybody who has no second factor.";
+    let table = HtmlTable::new(&["For", "Required", "Action"], empty, rows.into_iter());
+    page = page.section(PageSection::default().table(table));
+    let new = PageSection::new("New rule");
+    Ok(page.section(if has_sso(visit)? {
+        new.form(form(&visit.query))
+    } else {
+        new.lead(WITHOUT_SSO).action(PageAction {
+            name: "Set up single sign-on",
+            to: Url::Appearance.into(),
+            is_quiet: false,
+        })
+    }))
+}
+
+const WITHOUT_SSO: &str = "Nobody can add a second factor until single sign-on is set up.";
+
+fn has_sso(visit: &Visit) -> Result<bool, ServiceError> {
+    Ok(!matches!(
+        visit.service().sso().availability()?,
+        SsoAvailability::Off
+    ))
+}
+
+fn yes() -> AttributeValue {
+    AttributeValue::Text("true".to_owned())
+}
+
+fn row(scope: &Scope, requirement: LoginRequirement) -> Vec<HtmlTableCell> {
+    let to = match scope {
+        Scope::Everybody => Url::Accounts,
+        Scope::Roles => Url::Roles,
+        Scope::Group(group) => path(group.kind, group.id),
+        Scope::App(app) => apps::path(&app.id),
+    };
+    let mut end = ButtonForm {
+        name: "Remove",
+        about: format!("the rule for {}", scope.description()),
+        to: Url::Requirements.into(),
+        hidden: scope.fields(requirement),
+    };
+    end.hidden.push(("waive", "yes".to_owned()));
+    vec![
+        HtmlTableCell::link(scope.description(), to.into()),
+        HtmlTableCell::text(names(requirement).1),
+        HtmlTableCell::button(Some(end)),
+    ]
+}
+
+fn form(values: &FormValues) -> PageForm {
+    let field = |name, label| HtmlFormField::new(name, label, values.get(name));
+    let scopes = [
+        ("roles", "everybody with a role"),
+        ("everybody", "everybody"),
+        ("group", "the members of a group"),
+        ("app", "logins to an app"),
+    ];
+    PageForm {
+        to: Url::Requirements.into(),
+        is_query: true,
+        fields: vec![
+            HtmlFormField {
+                input: FormInputType::choice(LoginRequirement::ALL.map(names)),
+                ..field("needs", "Require")
+            },
+            HtmlFormField {
+                input: FormInputType::choice(scopes),
+                ..field("scope", "For")
+            },
+            HtmlFormField {
+                help: Some("The name of the group, or the client ID of the app.".to_owned()),
+                suggestions: Some(SuggestionKind::Groups),
+                ..field("name", "Group or app")
+            },
+        ],
+        submit: "Show whom it affects",
+        ..PageForm::default()
+    }
+}
+
+async fn preview(
+    reading: &Reader,
+    scope: &Scope,
+    requirement: LoginRequirement,
+) -> Result<Page, ServiceError> {
+    let is_of_app = matches!(scope, Scope::App(_));
+    let mut filter = vec![scope.filter(reading).await?];
+    // Logins to an app already ask those who have a second factor for it.
+    if is_of_app && requirement == LoginRequirement::SecondFactor {
+        filter.push(SearchFilter::Not(Box::new(SearchFilter::Present {
+            attribute: SECOND_FACTORS,
+        })));
+    }
+    let found = scan::by_filter(reading, SearchFilter::And(filter), COUNTED_MAX).await?;
+    let is_partial = found.is_unfinished || found.objects.len() == COUNTED_MAX;
+    let count = |count: usize| {
+        if is_partial {
+            format!("at least {count}")
+        } else {
+            count.to_string()
+        }
+    };
+    let mut persons = found.objects;
+    persons.sort_by_key(has_second_factor);
+    let without = persons.iter().filter(|it| !has_second_factor(it)).count();
+    let affected = persons.iter().map(|person| AffectedPerson {
+        login_name: person.login_name().to_owned(),
+        has_second_factor: has_second_factor(person),
+    });
+    let mut summary = PageSection::default()
+        .lead(consequence(requirement, is_of_app))
+        .fact("Affected persons", count(persons.len()))
+        .fact("Without a second factor", count(without))
+        .form(PageForm {
+            to: Url::Requirements.into(),
+            hidden: scope.fields(requirement),
+            submit: "Require it",
+            ..PageForm::default()
+        });
+    if !is_partial {
+        let impact = Impact::among(affected.collect(), requirement, is_of_app);
+        summary.items = problem::sentences(&impact.warnings());
+    }
+    let rows = persons.iter().take(PAGE).map(|person| {
+        let has = has_second_factor(person);
+        let badge = if has {
+            Tone::Good.badge("yes")
+        } else {
+            Tone::Warning.badge("no")
+        };
+        vec![
+            HtmlTableCell::link(person.name(), path(person.kind, person.id).into()),
+            HtmlTableCell::text(person.text(REAL_NAME)),
+            HtmlTableCell::badge(badge),
+        ]
+    });
+    let empty = if is_partial {
+        "Nobody was found so far."
+    } else {
+        "Nobody is affected now."
+    };
+    let mut list = PageSection::new("Affected persons").table(HtmlTable::new(
+        &["Login name", "Name", "Second factor"],
+        empty,
+        rows,
+    ));
+    if persons.len() > PAGE {
+        list = list.lead(format!(
+            "The first {PAGE}, beginning with those who have no second factor."
+        ));
+    }
+    let title = format!(
+        "Require {} for {}?",
+        names(requirement).1,
+        scope.description()
+    );
+    Ok(Page::new(title)
+        .link("Cancel", Url::Requirements)
+        .section(summary)
+        .section(list))
+}
+
+/// Sets a requirement, or ends it.
+pub(crate) async fn change(visit: &Visit) -> Result<Reply, ServiceError> {
+    let (requirement, is_required) = (requirement(&visit.form), visit.form.find("waive").is_none());
+    let reading = visit.reading().await?;
+    let scope = match Scope::parse(&reading, &visit.form)? {
+        Ok(_) if is_required && !has_sso(visit)? => Err(WITHOUT_SSO.to_owned()),
+        parsed => parsed,
+    };
+    let (service, caller) = (visit.service(), &visit.caller);
+    let scope = match scope {
+        Ok(scope) => scope,
+        Err(why) => {
+            let page = list(visit, &reading).await?;
+            return Ok(Reply::Page(
+                page.error(StatusCode::UNPROCESSABLE_ENTITY, why),
+            ));
+        }
+    };
+    drop(reading);
+    if let Some(setting) = scope.setting(requirement) {
+        let change = SettingChange::new(setting, is_required.then_some(1));
+        let change = change.map_err(|why| Fault::new("setting a requirement", why))?;
+        service
+            .cluster()
+            .change_settings(caller, vec![change], None)
+            .await?;
+    } else if let Scope::Group(holder) | Scope::App(holder) = scope {
+        let named = if holder.kind.is_account() {
+            ObjectSelector::AccountId(holder.id)
+        } else {
+            ObjectSelector::GroupId(holder.id)
+        };
+        let edit = AttributeEdit {
+            attribute: requirement.attribute(),
+            action: if is_required {
+                EditAction::Replace(vec![yes()])
+            } else {
+                EditAction::Clear
+            },
+        };
+        service
+            .modify(caller, ChangeRequest::new(named, vec![edit]))
+            .await?;
+    }
+    Ok(Reply::To(Url::Requirements.done("saved")))
+}

@@ -1,0 +1,248 @@
+//! Web console page with the access tokens of an account, which programs use instead of a password.
+
+use http::StatusCode;
+use quorid_directory::{
+    ObjectSelector, TokenId, TokenLabel, TokenPurpose, TokenScope, TokenSelector,
+};
+use quorid_service::{NewTokenWithSecret, ReadConsistency, ServiceError, TokenCreationRequest};
+
+use super::confirmation;
+use crate::{
+    console::{Reply, visit::Visit},
+    html::{
+        page::{
+            ButtonForm, FormInputType, HtmlFormField, HtmlTable, HtmlTableCell, Page, PageForm,
+            PageSection, day, time,
+        },
+        problem,
+    },
+    url::Url,
+};
+
+const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
+/// Choices for the lifetime of a new access token: form value, label, and milliseconds.
+const LIFETIMES: [(&str, &str, Option<u64>); 4] = [
+    ("90", "90 days", Some(90 * DAY_MS)),
+    ("365", "a year", Some(365 * DAY_MS)),
+    ("7", "a week", Some(7 * DAY_MS)),
+    ("never", "until it is revoked", None),
+];
+
+pub(crate) async fn show(visit: &Visit, named: &ObjectSelector) -> Result<Reply, ServiceError> {
+    Ok(Reply::Page(page(visit, named).await?))
+}
+
+async fn page(visit: &Visit, named: &ObjectSelector) -> Result<Page, ServiceError> {
+    let to = to(named);
+    let table = table(visit, named, TokenPurpose::Program, &to).await?;
+    let service = visit.service();
+    let reading = visit.reading().await?;
+    let account = reading.find(named)?;
+    let may = match &account {
+        Some(account) => {
+            service
+                .allowed_actions(&visit.caller, account)
+                .await?
+                .tokens
+        }
+        None => false,
+    };
+    let lead = "Programs log in with a token instead of a password.";
+    let title = account.as_ref().map_or("", |account| account.login_name());
+    let mut page = Page::new(format!("Tokens of {title}"))
+        .link("The account", to.trim_end_matches("/tokens"))
+        .section(PageSection::default().lead(lead).table(table));
+    if may {
+        page = page.section(PageSection::new("New token").form(form(visit, &to)));
+    }
+    Ok(page)
+}
+
+/// Creates the table of an account's tokens with the given `purpose`. The buttons that revoke a
+/// token post to the URL path `to`.
+pub(crate) async fn table(
+    visit: &Visit,
+    named: &ObjectSelector,
+    purpose: TokenPurpose,
+    to: &str,
+) -> Result<HtmlTable, ServiceError> {
+    let (of, stale) = (Some(named), ReadConsistency::Stale);
+    let listed = visit
+        .service()
+        .tokens(&visit.caller, purpose, of, None, usize::MAX, stale);
+    let is_client_secret = purpose == TokenPurpose::ClientSecret;
+    let rows = listed.await?.value.items.into_iter().map(|shown| {
+        let token = shown.token;
+        let kind = if is_client_secret {
+            "client secret"
+        } else {
+            "token"
+        };
+        let revoke = ButtonForm {
+            name: "Revoke",
+            about: format!("{kind} {}", token.id),
+            to: to.to_owned(),
+            hidden: vec![("revoke", token.id.to_string())],
+        };
+        let mut name = vec![token.label.as_str().to_owned(), token.id.to_string()];
+        name.retain(|line| !line.is_empty());
+        // The server stores only the day of an access token's last use.
+        let mut row = vec![
+            HtmlTableCell::lines(name),
+            HtmlTableCell::text(time(token.created.time)),
+            HtmlTableCell::text(token.expires.map_or("never".to_owned(), time)),
+            HtmlTableCell::text(token.used.map_or("never".to_owned(), day)),
+            HtmlTableCell::button(Some(revoke)),
+        ];
+        if !is_client_secret {
+            row.insert(1, HtmlTableCell::text(token.scope.to_string()));
+        }
+        row
+    });
+    Ok(if is_client_secret {
+        let head = &["Client secret", "Created", "Expires", "Last use", "Action"];
+        HtmlTable::new(
+            head,
+            "There is none, so the app cannot log anybody in yet.",
+            rows,
+        )
+    } else {
+        let head = &[
+            "Token", "Access", "Created", "Expires", "Last use", "Action",
+        ];
+        HtmlTable::new(head, "This account has no tokens.", rows)
+    })
+}
+
+fn to(named: &ObjectSelector) -> String {
+    match named {
+        ObjectSelector::AccountId(id) | ObjectSelector::GroupId(id) => Url::Tokens(*id).into(),
+        ObjectSelector::LoginName(_) | ObjectSelector::GroupName(_) => Url::Console.into(),
+    }
+}
+
+fn form(visit: &Visit, to: &str) -> PageForm {
+    let scopes = vec![("read", "read"), ("write", "read and change")];
+    let lifetimes = LIFETIMES.iter().map(|(value, name, _)| (*value, *name));
+    let given = |name| visit.form.get(name).to_owned();
+    PageForm {
+        to: to.to_owned(),
+        fields: [
+            HtmlFormField {
+                help: Some("For example the machine that uses the token. Optional.".to_owned()),
+                ..HtmlFormField::new("label", "Purpose", given("label"))
+            },
+            HtmlFormField {
+                input: FormInputType::choice(scopes),
+                ..HtmlFormField::new("scope", "Access", given("scope"))
+            },
+            HtmlFormField {
+                input: FormInputType::choice(lifetimes),
+                ..HtmlFormField::new("lifetime", "Valid for", given("lifetime"))
+            },
+        ]
+        .into_iter()
+        .chain(confirmation::field(visit))
+        .collect(),
+        submit: "Create token",
+        ..PageForm::default()
+    }
+}
+
+/// Revokes the token whose id is in the form field `revoke`. Returns false if the field has no
+/// valid id.
+pub(crate) async fn revoke(visit: &Visit) -> Result<bool, ServiceError> {
+    let Ok(id) = visit.form.get("revoke").parse::<TokenId>() else {
+        return Ok(false);
+    };
+    let which = TokenSelector::Id(id);
+    visit
+        .service()
+        .revoke_tokens(&visit.caller, which, None)
+        .await?;
+    Ok(true)
+}
+
+/// Revokes an access token, or creates one and shows it once, for a web console form.
+pub(crate) async fn change(visit: &Visit, named: &ObjectSelector) -> Result<Reply, ServiceError> {
+    if revoke(visit).await? {
+        return Ok(Reply::To(to(named)));
+    }
+    match create(visit, named, TokenPurpose::Program).await {
+        Ok(created) => {
+            let token = &created.shown.token;
+            let section = PageSection::default()
+                .setting("Token", created.text.as_str())
+                .fact("Id", token.id)
+                .fact(
+                    "Expires",
+                    token.expires.map_or("when it is revoked".to_owned(), time),
+                );
+            let page = Page {
+                lead: Some(
+                    "Copy it now: it is shown only once, and no server stores it.".to_owned(),
+                ),
+                ..Page::new("New token")
+            };
+            let page = page.section(section).link("Back to the tokens", to(named));
+            Ok(Reply::Page(page))
+        }
+        Err(error) => {
+            let page = page(visit, named).await?;
+            let (status, text) = error.shown();
+            Ok(Reply::Page(page.error(status, text)))
+        }
+    }
+}
+
+/// Reason why an access token could not be created in the web console.
+pub(crate) enum CreateError {
+    Service(ServiceError),
+    Label(quorid_directory::ValueError),
+}
+
+impl CreateError {
+    /// HTTP status and message with which the web console shows this error.
+    pub(crate) fn shown(&self) -> (StatusCode, String) {
+        match self {
+            Self::Service(error) => (problem::status(error), problem::text(error)),
+            Self::Label(why) => (
+                StatusCode::UNPROCESSABLE_ENTITY,
+                format!("Nothing was created. Purpose: {why}."),
+            ),
+        }
+    }
+}
+
+impl<E: Into<ServiceError>> From<E> for CreateError {
+    fn from(error: E) -> Self {
+        Self::Service(error.into())
+    }
+}
+
+/// Creates an access token or a client secret. It outlives the session, so the form needs a [`confirmation`].
+///
+/// Client secrets do not expire, because an expired one would break all logins to the app.
+pub(crate) async fn create(
+    visit: &Visit,
+    named: &ObjectSelector,
+    purpose: TokenPurpose,
+) -> Result<NewTokenWithSecret, CreateError> {
+    let form = &visit.form;
+    let label = TokenLabel::parse(form.get("label").trim()).map_err(CreateError::Label)?;
+    let mut lifetimes = LIFETIMES.iter();
+    let lifetime = lifetimes.find(|(value, ..)| *value == form.get("lifetime"));
+    let (.., lifetime_ms) = lifetime.unwrap_or(&LIFETIMES[0]);
+    let caller = confirmation::caller(visit)?;
+    let new = TokenCreationRequest {
+        account: named.clone(),
+        purpose,
+        scope: TokenScope::parse(form.get("scope")).unwrap_or(TokenScope::Read),
+        label,
+        lifetime_ms: lifetime_ms.filter(|_| purpose == TokenPurpose::Program),
+        secret: None,
+        request: None,
+    };
+    let created = visit.service().create_token(&caller, new).await?;
+    Ok(created.value)
+}

@@ -1,0 +1,224 @@
+//! Web console pages with which operators change the members of the Raft cluster. Only the leader can make these
+//! changes. Each change needs the operator's password, so that nobody else can make it at an unattended browser.
+
+use std::sync::Arc;
+
+use http::StatusCode;
+use quorid_frontend::servers::view;
+use quorid_net::named_server::check_name;
+use quorid_runtime::seams::BoxFuture;
+use quorid_service::{Caller, ClusterMember, DirectoryService, ObservedCluster, ServiceError};
+
+use crate::{
+    console::{Reply, authentication::confirmation, not_found_page, visit::Visit},
+    html::{
+        page::{FormInputType, HtmlFormField, Page, PageForm, PageSection},
+        problem,
+    },
+    url::Url,
+};
+
+/// Change of a server in the Raft cluster that an operator can make in the web console.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum WebConsoleClusterAction {
+    /// Make the chosen server the leader of the Raft cluster.
+    Lead,
+    /// Remove the chosen server from the Raft cluster.
+    Remove,
+}
+
+impl WebConsoleClusterAction {
+    fn make<'a>(
+        self,
+        service: &'a DirectoryService,
+        caller: &'a Caller,
+        name: &'a str,
+    ) -> BoxFuture<'a, Result<Arc<ObservedCluster>, ServiceError>> {
+        match self {
+            Self::Lead => Box::pin(service.cluster().transfer_leadership(caller, Some(name))),
+            Self::Remove => Box::pin(service.cluster().remove_server(caller, name)),
+        }
+    }
+}
+
+/// Shows the form to confirm a change of a cluster member, or makes the change.
+pub(crate) async fn change(
+    visit: &Visit,
+    name: &str,
+    change: WebConsoleClusterAction,
+) -> Result<Reply, ServiceError> {
+    let cluster = visit.service().cluster().watch().borrow().clone();
+    let Some(member) = cluster.named(name) else {
+        return Ok(Reply::Page(not_found_page(visit)));
+    };
+    let page = question(visit, &cluster, member, change);
+    if !visit.is_form() {
+        return Ok(Reply::Page(page));
+    }
+    let done = match confirmation::caller(visit) {
+        Ok(caller) => change.make(visit.service(), &caller, name).await,
+        Err(error) => Err(error),
+    };
+    match done {
+        Ok(_) if change == WebConsoleClusterAction::Remove && member.id == cluster.this => {
+            let others = cluster.servers.iter().filter(|it| it.id != cluster.this);
+            let removed = Page::new("Removed")
+                .with_success("The server that shows this page was removed from the cluster, and stops. Continue at one of the \
+                       others.");
+            let removed = others.fold(removed, |page, other| {
+                let server = &other.server;
+                page.link(&server.name, Url::Console.at(&server.client_address))
+            });
+            Ok(Reply::Page(removed))
+        }
+        Ok(_) => {
+            let what = match change {
+                WebConsoleClusterAction::Lead => "leads",
+                WebConsoleClusterAction::Remove => "removed",
+            };
+            Ok(Reply::To(Url::Cluster.done(what)))
+        }
+        Err(error) => {
+            let (status, text) = (problem::status(&error), problem::text(&error));
+            Ok(Reply::Page(page.error(status, text)))
+        }
+    }
+}
+
+fn question(
+    visit: &Visit,
+    cluster: &ObservedCluster,
+    member: &ClusterMember,
+    change: WebConsoleClusterAction,
+) -> Page {
+    let name = &member.server.name;
+    let (title, url, submit, lead) = match change {
+        WebConsoleClusterAction::Lead => {
+            let lead = "The leader hands over at once. Changes wait for a few milliseconds, and none is lost.";
+            (
+                format!("Let {name} lead?"),
+                Url::LeadServer(name),
+                "Let it lead",
+                lead.to_owned(),
+            )
+        }
+        WebConsoleClusterAction::Remove => {
+            let cost = view(cluster).cost_of_removal(name);
+            let cost = cost.map_or_else(String::new, |cost| problem::sentence(&cost) + " ");
+            let lead = format!(
+                "{cost}A server that was removed stops. Its data directory cannot be used again."
+            );
+            (
+                format!("Remove {name}?"),
+                Url::RemoveServer(name),
+                "Remove it",
+                lead,
+            )
+        }
+    };
+    let page = Page::new(title).link("Cancel", Url::Server(name));
+    if !cluster.leads() {
+        let text = "Only the leader can change the members of the cluster.";
+        let section = PageSection::default().lead(format!("{lead} {text}"));
+        let page = page.section(section);
+        return match cluster.leader_member() {
+            Some(leader) => {
+                let to = url.at(&leader.server.client_address);
+                page.link(
+                    &format!("Continue at {}, the leader", leader.server.name),
+                    to,
+                )
+            }
+            None => page.error(
+                StatusCode::SERVICE_UNAVAILABLE,
+                "There is no leader now. Reload the page in a moment.",
+            ),
+        };
+    }
+    let form = PageForm {
+        to: url.into(),
+        fields: confirmation::field(visit).into_iter().collect(),
+        submit,
+        is_danger: change == WebConsoleClusterAction::Remove,
+        ..PageForm::default()
+    };
+    page.section(PageSection::default().lead(lead).form(form))
+}
+
+/// Creates the page that shows the command to invite a new server. The invitation needs the key of the certificate
+/// authority, which no server has, so the web console cannot invite servers itself.
+pub(crate) fn invite(visit: &Visit) -> Result<Reply, ServiceError> {
+    let is_form = visit.is_form();
+    let text = |name| {
+        if is_form {
+            visit.form.get(name).trim()
+        } else {
+            visit.query.get(name).trim()
+        }
+    };
+    let (name, lost, votes) = (text("name"), text("replace"), text("votes"));
+    let mut name_field = HtmlFormField {
+        help: Some("Lower-case letters, digits and hyphens, for example s4.".to_owned()),
+        is_required: true,
+        ..HtmlFormField::new("name", "Name of the new server", name)
+    };
+    let mut lost_field = HtmlFormField {
+        help:
+            Some("Name of a lost server, or of one that will be removed. Leave it empty to add a server."
+                .to_owned()),
+        ..HtmlFormField::new("replace", "Replaces the server", lost)
+    };
+    let page = Page::new("Invite a server").link("All servers", Url::Cluster);
+    if is_form {
+        let cluster = visit.service().cluster().watch().borrow().clone();
+        if let Err(bad) = check_name(name) {
+            name_field.error = Some(problem::sentence(&bad.to_string()));
+        } else if cluster.named(name).is_some() && name != lost {
+            name_field.error = Some(format!("The cluster has a server named {name} already."));
+        }
+        if !lost.is_empty() && cluster.named(lost).is_none() {
+            lost_field.error = Some("No server of the cluster has that name.".to_owned());
+        }
+        if name_field.error.is_none() && lost_field.error.is_none() {
+            let mut command = format!("quorid cluster invite {name}");
+            match (lost, votes) {
+                ("", "no") => command += " --learner",
+                ("", _) => {}
+                (lost, _) => command += &format!(" --replace {lost}"),
+            }
+            return Ok(Reply::Page(page.section(how_to_invite(name, command))));
+        }
+    }
+    let form = PageForm {
+        to: Url::Invite.into(),
+        fields: vec![
+            name_field,
+            lost_field,
+            HtmlFormField {
+                input: FormInputType::choice(vec![
+                    ("yes", "yes"),
+                    (
+                        "no",
+                        "no: it only answers reads, for example at a distant site",
+                    ),
+                ]),
+                ..HtmlFormField::new("votes", "Voter", votes)
+            },
+        ],
+        submit: "Show command",
+        ..PageForm::default()
+    };
+    let page = page.section(PageSection::default().form(form));
+    Ok(Reply::Page(page))
+}
+
+fn how_to_invite(name: &str, command: String) -> PageSection {
+    let lead = format!(
+        "Run this command on the machine that has the key of the cluster's certificate authority. No server has that \
+         key, so that nobody who takes over a server can add others. The command prints a line with a one-time token: \
+         run that line on the new machine. {name} becomes a member as soon as it has a copy of the directory."
+    );
+    PageSection::new(&format!("Invite {name}"))
+        .lead(lead)
+        .setting("Command", command)
+}

@@ -1,0 +1,140 @@
+//! The page *Temporary access*, on which people join groups for a while. It is translated.
+
+use http::StatusCode;
+use quorid_directory::{Joining, parse_reason};
+use quorid_service::{JoinObstacle, JoinableGroup, ServiceError};
+
+use crate::{
+    console::{Reply, visit::Visit},
+    html::page::{
+        ButtonForm, FormInputType, HtmlFormField, HtmlTable, HtmlTableCell, Page, PageAction,
+        PageForm, PageSection,
+    },
+    login,
+    url::Url,
+};
+
+const MINUTE_MS: u64 = 60 * 1_000;
+/// The lengths that the form offers, as far as a group allows them.
+const MINUTES: [u64; 6] = [15, 30, 60, 2 * 60, 4 * 60, 8 * 60];
+
+pub(crate) async fn route(visit: &Visit) -> Result<Reply, ServiceError> {
+    if !visit.is_form() {
+        return page(visit).map(Reply::Page);
+    }
+    let choice = visit.form.get("choice").split_once(' ');
+    let choice = choice
+        .and_then(|(group, minutes)| Some((group.parse().ok()?, minutes.parse::<u32>().ok()?)));
+    let reason = parse_reason(visit.form.get("reason")).ok();
+    let Some(((group, minutes), reason)) = choice
+        .zip(reason)
+        .filter(|((_, minutes), reason)| *minutes == 0 || !reason.is_empty())
+    else {
+        let why = visit.language.text("access-reason-needed");
+        return Ok(Reply::Page(
+            page(visit)?.error(StatusCode::UNPROCESSABLE_ENTITY, why),
+        ));
+    };
+    if minutes > 0 && visit.service().join_obstacle(&visit.visitor)?.is_some() {
+        return Ok(Reply::Page(Page {
+            status: StatusCode::FORBIDDEN,
+            ..page(visit)?
+        }));
+    }
+    let joining = Joining {
+        group,
+        duration_ms: u64::from(minutes) * MINUTE_MS,
+        reason,
+    };
+    visit.service().join(&visit.caller, joining).await?;
+    Ok(Reply::To(Url::Access.done("saved")))
+}
+
+fn page(visit: &Visit) -> Result<Page, ServiceError> {
+    let (language, service) = (visit.language, visit.service());
+    let groups = service.joinable_groups(&visit.visitor)?;
+    let page = Page::translated(language, "access-title")
+        .lead(language.text("access-lead"))
+        .with_success(crate::console::self_service::profile::success_message(
+            visit,
+        ));
+    let head = ["access-group", "access-until", "access-action"].map(|id| language.text(id));
+    let table = HtmlTable::new(
+        &head,
+        language.text("access-none"),
+        groups.iter().map(|it| row(visit, it)),
+    );
+    let page = page.section(PageSection::default().table(table));
+    if groups.is_empty() {
+        return Ok(page);
+    }
+    let section = PageSection::new(language.text("access-join"));
+    Ok(page.section(match service.join_obstacle(&visit.visitor)? {
+        None => section.form(form(visit, &groups)),
+        Some(JoinObstacle::NoConfirmedFactor) => section.lead(language.text("access-no-factor")),
+        Some(JoinObstacle::StaleLogin) => {
+            section
+                .lead(language.text("access-stale"))
+                .action(PageAction {
+                    name: language.text("access-log-in"),
+                    to: login::path(&Url::Access.to_string(), true),
+                    is_quiet: false,
+                })
+        }
+    }))
+}
+
+fn row(visit: &Visit, group: &JoinableGroup) -> Vec<HtmlTableCell> {
+    let leave = group.end.map(|_| ButtonForm {
+        name: visit.language.text("access-leave"),
+        about: group.name.clone(),
+        to: Url::Access.into(),
+        hidden: vec![("choice", format!("{} 0", group.id))],
+    });
+    let until = group
+        .end
+        .map_or(visit.language.text("access-no-member").to_owned(), |it| {
+            visit.translated_time(it)
+        });
+    vec![
+        HtmlTableCell::text(&group.name),
+        HtmlTableCell::text(until),
+        HtmlTableCell::button(leave),
+    ]
+}
+
+fn form(visit: &Visit, groups: &[JoinableGroup]) -> PageForm {
+    let (language, mut choices) = (visit.language, Vec::new());
+    for group in groups {
+        let longest = group.longest_ms.div_ceil(MINUTE_MS);
+        for minutes in MINUTES
+            .into_iter()
+            .filter(|it| *it < longest)
+            .chain([longest])
+        {
+            let label = format!(
+                "{} \u{b7} {}",
+                group.name,
+                language.duration(minutes * MINUTE_MS)
+            );
+            choices.push((format!("{} {minutes}", group.id), label));
+        }
+    }
+    let field = |name, label| HtmlFormField::new(name, language.text(label), visit.form.get(name));
+    PageForm {
+        to: Url::Access.into(),
+        fields: vec![
+            HtmlFormField {
+                input: FormInputType::Choice(choices),
+                ..field("choice", "access-choice")
+            },
+            HtmlFormField {
+                help: Some(language.text("access-reason-help").to_owned()),
+                is_required: true,
+                ..field("reason", "access-reason")
+            },
+        ],
+        submit: language.text("access-join"),
+        ..PageForm::default()
+    }
+}

@@ -1,0 +1,536 @@
+//! Memberships on the pages of the web console: the groups of an account, and the members of a group.
+
+use http::StatusCode;
+use quorid_directory::{
+    DirectoryObject, GroupMemberEdits, GroupMembership, GroupName, LoginName, ObjectId, ObjectKind,
+    ObjectSelector, REAL_NAME, ROLE, Role, TimedMembers, parse_reason,
+};
+use quorid_languages::Language;
+use quorid_service::{AllowedObjectActions, ChangeRequest, Reader, ServiceError};
+
+use crate::{
+    console::{
+        Reply,
+        model::{
+            lists::{PAGE, scan::by_text},
+            subject::{FormOutcome, find_group, path, path_of, selector},
+        },
+        visit::Visit,
+    },
+    html::page::{
+        ButtonForm, FormInputType, HtmlFormField, HtmlTable, HtmlTableCell, PageForm, PageLink,
+        PageSection, SuggestionKind, UnfinishedSearchNotice, non_empty,
+    },
+    url::{Url, below_console},
+};
+
+/// Maximum number of groups that the page of their member lists.
+const GROUPS_MAX: usize = 100;
+/// Choices for the length of a new membership, in hours.
+const TERMS: [u64; 5] = [1, 8, 24, 168, 720];
+
+/// Creates the page section with the groups of an account or group, and the roles that they grant.
+pub(crate) fn groups(
+    visit: &Visit,
+    reading: &Reader,
+    object: &DirectoryObject,
+) -> Result<PageSection, ServiceError> {
+    let to = Url::GroupsOf(object.id).to_string();
+    let manages = object.kind.is_account() && visit.has(Role::UserManager);
+    let mut roles: Vec<_> = object
+        .values(ROLE)
+        .iter()
+        .map(ToString::to_string)
+        .collect();
+    let (mut rows, mut groups) = (Vec::new(), reading.memberships(&object.id)?);
+    groups.sort_by_cached_key(|it| it.name.to_lowercase());
+    for group in groups {
+        let stored = reading.object(&group.id)?;
+        let granted: Vec<_> = stored
+            .iter()
+            .flat_map(|it| it.values(ROLE))
+            .map(ToString::to_string)
+            .collect();
+        roles.extend(granted.iter().map(|role| {
+            visit
+                .language
+                .format("desk-role-from", &[("role", role), ("group", &group.name)])
+        }));
+        let remove = (manages && group.is_direct).then(|| ButtonForm {
+            name: visit.language.text("desk-remove"),
+            about: visit
+                .language
+                .format("desk-remove-from", &[("group", &group.name)]),
+            to: to.clone(),
+            hidden: vec![("remove", path(ObjectKind::Group, group.id).into())],
+        });
+        let mut row = vec![
+            HtmlTableCell::link(group.name, path(ObjectKind::Group, group.id).into()),
+            HtmlTableCell::text(if group.is_direct {
+                with_end(
+                    visit,
+                    reading,
+                    (&group.id, &object.id),
+                    visit.language.text("desk-direct"),
+                )?
+            } else {
+                visit.language.text("desk-indirect").to_owned()
+            }),
+            HtmlTableCell::lines(granted),
+        ];
+        row.extend(manages.then(|| HtmlTableCell::button(remove)));
+        rows.push(row);
+    }
+    let sees_all = reading.shows_all_groups() || object.id == visit.visitor.account.id;
+    let mut lead = match roles.as_slice() {
+        _ if !sees_all => visit.language.text("desk-shared-groups").to_owned(),
+        [] => visit.language.text("desk-no-roles").to_owned(),
+        roles => visit
+            .language
+            .format("desk-its-roles", &[("roles", &roles.join(", "))]),
+    };
+    if rows.len() > GROUPS_MAX {
+        lead += ". ";
+        lead += &visit.language.plural(
+            "desk-first-groups",
+            rows.len() as u64,
+            &[("shown", &GROUPS_MAX.to_string())],
+        );
+    }
+    let head = &[
+        visit.language.text("desk-group"),
+        visit.language.text("desk-membership"),
+        visit.language.text("desk-roles"),
+        visit.language.text("sessions-action"),
+    ][..3 + usize::from(manages)];
+    let empty = if sees_all {
+        visit.language.text("desk-no-groups")
+    } else {
+        visit.language.text("desk-there-are-none")
+    };
+    let table = HtmlTable::new(head, empty, rows.into_iter().take(GROUPS_MAX));
+    let section = PageSection::new(visit.language.text("desk-groups-and-roles"))
+        .lead(lead)
+        .table(table);
+    Ok(if manages {
+        section.form(add_form(
+            visit.language,
+            to,
+            visit.language.text("desk-add-to-group"),
+            "",
+            SuggestionKind::Groups,
+        ))
+    } else {
+        section
+    })
+}
+
+/// Appends the end of a direct membership to a word, if it has one.
+fn with_end(
+    visit: &Visit,
+    reading: &Reader,
+    (group, member): (&ObjectId, &ObjectId),
+    word: &str,
+) -> Result<String, ServiceError> {
+    let end = reading.membership_end(group, member)?;
+    Ok(end.map_or(word.to_owned(), |end| {
+        visit.language.format(
+            "desk-until",
+            &[("what", word), ("time", &visit.translated_time(end))],
+        )
+    }))
+}
+
+fn add_form(
+    language: Language,
+    to: String,
+    label: &str,
+    help: &str,
+    kind: SuggestionKind,
+) -> PageForm {
+    let hours = TERMS.map(|hours| (hours.to_string(), language.duration(hours * 60 * 60_000)));
+    let mut terms = vec![("", language.text("desk-no-end"))];
+    terms.extend(
+        hours
+            .iter()
+            .map(|(value, label)| (value.as_str(), label.as_str())),
+    );
+    terms.push(("permanent", language.text("desk-permanent")));
+    PageForm {
+        to,
+        fields: vec![
+            HtmlFormField {
+                help: non_empty(help),
+                is_required: true,
+                suggestions: Some(kind),
+                ..HtmlFormField::new("add", label, "")
+            },
+            HtmlFormField {
+                input: FormInputType::choice(terms),
+                ..HtmlFormField::new("term", language.text("desk-term"), "")
+            },
+            HtmlFormField::new("reason", language.text("desk-reason"), ""),
+        ],
+        submit: language.text("desk-add"),
+        ..PageForm::default()
+    }
+}
+
+/// Creates the page sections with the members of a group. With a search text, they list the accounts and groups that
+/// match, whether they are members or not.
+pub(crate) async fn members(
+    visit: &Visit,
+    reading: &Reader,
+    group: &DirectoryObject,
+    allowed: &AllowedObjectActions,
+) -> Result<Vec<PageSection>, ServiceError> {
+    let (here, text) = (path(group.kind, group.id), visit.query.get("q").trim());
+    let table = match text {
+        "" => all_members(visit, reading, group, allowed).await?,
+        text => matches(visit, reading, group, allowed, text).await?,
+    };
+    let search = PageForm {
+        to: here.into(),
+        is_search: true,
+        fields: vec![HtmlFormField::new(
+            "q",
+            visit.language.text("desk-find-members"),
+            text,
+        )],
+        submit: visit.language.text("desk-search"),
+        is_quiet: true,
+        ..PageForm::default()
+    };
+    let mut sections = vec![
+        PageSection::new(visit.language.text("desk-members"))
+            .form(search)
+            .table(table),
+    ];
+    if allowed.members {
+        let help = visit.language.text("desk-add-member-help");
+        let form = add_form(
+            visit.language,
+            Url::Members(group.id).into(),
+            visit.language.text("desk-add-member"),
+            help,
+            SuggestionKind::Members,
+        );
+        sections.push(PageSection::default().form(form));
+    }
+    Ok(sections)
+}
+
+async fn all_members(
+    visit: &Visit,
+    reading: &Reader,
+    group: &DirectoryObject,
+    allowed: &AllowedObjectActions,
+) -> Result<HtmlTable, ServiceError> {
+    let kind = visit
+        .query
+        .get("kind")
+        .parse()
+        .ok()
+        .and_then(ObjectKind::of_byte);
+    let after = kind.zip(visit.query.get("after").parse().ok());
+    let after = after.map(|(kind, member)| GroupMembership {
+        group: group.id,
+        kind,
+        member,
+    });
+    let (memberships, has_more) = reading.members_page(&group.id, after, PAGE).await?;
+    let mut rows = Vec::new();
+    for membership in &memberships {
+        let direct = with_end(
+            visit,
+            reading,
+            (&group.id, &membership.member),
+            visit.language.text("desk-yes"),
+        )?;
+        rows.extend(
+            reading
+                .object(&membership.member)?
+                .map(|it| row(visit.language, group, allowed, &it, Some(&direct), "")),
+        );
+    }
+    let mut table = HtmlTable::new(
+        &head(visit.language, allowed),
+        visit.language.text("desk-no-members"),
+        rows.into_iter(),
+    );
+    table.more = memberships.last().filter(|_| has_more).map(|last| {
+        let to = format!(
+            "{}?kind={}&after={}",
+            path(group.kind, group.id),
+            last.kind.byte(),
+            last.member
+        );
+        PageLink::new(visit.language.text("desk-more-members"), to)
+    });
+    Ok(table)
+}
+
+async fn matches(
+    visit: &Visit,
+    reading: &Reader,
+    group: &DirectoryObject,
+    allowed: &AllowedObjectActions,
+    text: &str,
+) -> Result<HtmlTable, ServiceError> {
+    let (mut found, mut is_partial) = (Vec::new(), false);
+    for (kinds, limit) in [(ObjectKind::ACCOUNTS, PAGE), (ObjectKind::GROUPS, PAGE / 4)] {
+        let page = by_text(reading, kinds, text, limit).await?;
+        is_partial |= page.is_unfinished || page.objects.len() == limit;
+        for object in page.objects.into_iter().filter(|it| it.id != group.id) {
+            let memberships = reading.memberships(&object.id)?;
+            let is_member = memberships
+                .iter()
+                .any(|it| it.id == group.id && it.is_direct);
+            let direct = is_member.then(|| {
+                with_end(
+                    visit,
+                    reading,
+                    (&group.id, &object.id),
+                    visit.language.text("desk-yes"),
+                )
+            });
+            found.push((direct.transpose()?, object));
+        }
+    }
+    found.sort_by_key(|(direct, _)| direct.is_none());
+    let rows = found.iter().map(|(direct, object)| {
+        row(
+            visit.language,
+            group,
+            allowed,
+            object,
+            direct.as_deref(),
+            text,
+        )
+    });
+    let mut table = HtmlTable::new(
+        &head(visit.language, allowed),
+        visit.language.text("desk-nothing-found"),
+        rows,
+    );
+    if is_partial {
+        let query = form_urlencoded::Serializer::new(String::new())
+            .extend_pairs([("q", text), ("group", group.name()), ("complete", "yes")])
+            .finish();
+        table.unfinished = Some(UnfinishedSearchNotice {
+            text: visit.language.text("desk-members-unfinished"),
+            link: PageLink::new(
+                visit.language.text("desk-all-members"),
+                Url::Accounts.with_query(query),
+            ),
+        });
+    }
+    Ok(table)
+}
+
+fn head(language: Language, allowed: &AllowedObjectActions) -> Vec<&'static str> {
+    let all = [
+        "desk-name",
+        "desk-name-or-kind",
+        "desk-direct-member",
+        "sessions-action",
+    ];
+    all.map(|id| language.text(id))[..3 + usize::from(allowed.members)].to_vec()
+}
+
+/// Creates the row of an account or group, with the text for a direct member. Its button returns to the results of the search for `text`.
+fn row(
+    language: Language,
+    group: &DirectoryObject,
+    allowed: &AllowedObjectActions,
+    object: &DirectoryObject,
+    direct: Option<&str>,
+    text: &str,
+) -> Vec<HtmlTableCell> {
+    let (name, field) = if direct.is_some() {
+        (language.text("desk-remove"), "remove")
+    } else {
+        (language.text("desk-add"), "add-object")
+    };
+    let mut button = ButtonForm {
+        name,
+        about: object.name().to_owned(),
+        to: Url::Members(group.id).into(),
+        hidden: vec![(field, path(object.kind, object.id).into())],
+    };
+    if !text.is_empty() {
+        button.hidden.push(("q", text.to_owned()));
+    }
+    let about = match object.kind {
+        ObjectKind::Person => object.text(REAL_NAME),
+        ObjectKind::Group => language.text("desk-kind-group"),
+        ObjectKind::Service => language.text("desk-kind-service"),
+    };
+    let mut row = vec![
+        HtmlTableCell::link(object.name(), path(object.kind, object.id).into()),
+        HtmlTableCell::text(about),
+        HtmlTableCell::text(direct.unwrap_or(language.text("desk-no"))),
+    ];
+    row.extend(allowed.members.then(|| HtmlTableCell::button(Some(button))));
+    row
+}
+
+/// Adds a member to a group, or removes one, by a form on the group's page.
+pub(crate) async fn change_members(
+    visit: &Visit,
+    group: &ObjectSelector,
+) -> Result<FormOutcome, ServiceError> {
+    let mut members = GroupMemberEdits::default();
+    members.remove.extend(named_by(visit, "remove"));
+    members.add.extend(named_by(visit, "add-object"));
+    if let Some(typed) = visit.form.find("add") {
+        match find_member(&visit.reading().await?, typed)? {
+            Ok(member) => members.add.push(member),
+            Err(refusal) => return Ok(refuse(refusal)),
+        }
+    }
+    save(visit, group, group.clone(), members).await
+}
+
+/// Adds an account to a group, or removes it from one, by a form on the account's page.
+pub(crate) async fn change_groups(
+    visit: &Visit,
+    account: &ObjectSelector,
+) -> Result<FormOutcome, ServiceError> {
+    let mut members = GroupMemberEdits::default();
+    if let Some(group) = named_by(visit, "remove").filter(|it| it.kind() == ObjectKind::Group) {
+        members.remove.push(account.clone());
+        return save(visit, account, group, members).await;
+    }
+    members.add.push(account.clone());
+    let found =
+        find_changeable_group(visit, &visit.reading().await?, visit.form.get("add")).await?;
+    match found {
+        Ok(group) => save(visit, account, group, members).await,
+        Err(refusal) => Ok(refuse(refusal)),
+    }
+}
+
+/// The object whose page's path a field of the form has.
+fn named_by(visit: &Visit, field: &str) -> Option<ObjectSelector> {
+    selector(below_console(visit.form.find(field)?))
+}
+
+/// Changes the members of a group, and returns to the page of the object `shown`.
+async fn save(
+    visit: &Visit,
+    shown: &ObjectSelector,
+    group: ObjectSelector,
+    members: GroupMemberEdits,
+) -> Result<FormOutcome, ServiceError> {
+    let (service, term) = (visit.service(), visit.form.get("term"));
+    if term.is_empty() {
+        let change = ChangeRequest {
+            members: Some(members),
+            ..ChangeRequest::new(group, Vec::new())
+        };
+        service.modify(&visit.caller, change).await?;
+    } else {
+        let hours = term.parse::<u32>().ok().filter(|it| *it > 0);
+        let reason = match parse_reason(visit.form.get("reason")) {
+            Ok(reason) if hours.is_some() || term == "permanent" => reason,
+            parsed => {
+                let why = parsed.map_or_else(
+                    |why| format!("Reason: {why}."),
+                    |_| "Choose a time.".to_owned(),
+                );
+                return Ok(refuse((StatusCode::UNPROCESSABLE_ENTITY, why)));
+            }
+        };
+        let duration_ms = hours.map(|it| u64::from(it) * 60 * 60 * 1_000);
+        let timed = TimedMembers {
+            group,
+            expected_version: None,
+            members: members.add,
+            duration_ms,
+            reason,
+        };
+        service
+            .add_timed_members(&visit.caller, timed, None)
+            .await?;
+    }
+    let query = form_urlencoded::Serializer::new(String::new())
+        .append_pair("done", "saved")
+        .extend_pairs(visit.form.find("q").map(|text| ("q", text)))
+        .finish();
+    Ok(Ok(Reply::To(path_of(shown).with_query(query))))
+}
+
+fn refuse((status, why): (StatusCode, String)) -> FormOutcome {
+    Err((status, format!("{why} Nobody was added.")))
+}
+
+/// Finds a group whose members the visitor may change. Returns a message for the visitor if there is none.
+pub(crate) async fn find_changeable_group(
+    visit: &Visit,
+    reading: &Reader,
+    typed: &str,
+) -> Result<Result<ObjectSelector, (StatusCode, String)>, ServiceError> {
+    let typed = typed.trim();
+    let forbidden = (
+        StatusCode::FORBIDDEN,
+        format!("You may not change the members of \"{typed}\"."),
+    );
+    Ok(match find_group(reading, typed)? {
+        Some(group) => {
+            if visit
+                .service()
+                .allowed_actions(&visit.caller, &group)
+                .await?
+                .members
+            {
+                Ok(ObjectSelector::GroupId(group.id))
+            } else {
+                Err(forbidden)
+            }
+        }
+        None if visit.has(Role::UserManager) => Err((
+            StatusCode::NOT_FOUND,
+            format!("No group is called \"{typed}\"."),
+        )),
+        None => Err(forbidden),
+    })
+}
+
+/// Finds the account or group with a name that a visitor typed: `ana`, `account:ana` or `group:staff`. Returns a message
+/// for the visitor if there is none.
+///
+/// An account and a group can have the same name. Guessing could add the wrong one, so the visitor has to choose.
+pub(crate) fn find_member(
+    reading: &Reader,
+    typed: &str,
+) -> Result<Result<ObjectSelector, (StatusCode, String)>, ServiceError> {
+    let typed = typed.trim();
+    let (kind, name) = match typed.split_once(':') {
+        Some((kind @ ("account" | "group"), name)) => (kind, name),
+        Some(_) | None => ("", typed),
+    };
+    let account = LoginName::parse(name).ok().map(ObjectSelector::LoginName);
+    let group = GroupName::parse(name).ok().map(ObjectSelector::GroupName);
+    let account = account.filter(|_| kind != "group");
+    let group = group.filter(|_| kind != "account");
+    let mut found = Vec::new();
+    for named in [account, group].into_iter().flatten() {
+        if reading.find(&named)?.is_some() {
+            found.push(named);
+        }
+    }
+    Ok(match (found.pop(), found.is_empty()) {
+        (Some(member), true) => Ok(member),
+        (Some(_), false) => Err((
+            StatusCode::CONFLICT,
+            format!(
+                "There is an account and a group with this name: write account:{name} or group:{name}."
+            ),
+        )),
+        (None, _) => Err((
+            StatusCode::NOT_FOUND,
+            format!("No account and no group is called \"{typed}\"."),
+        )),
+    })
+}

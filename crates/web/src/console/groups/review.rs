@@ -1,0 +1,225 @@
+//! The page on which the owners of a group add, renew and remove its members. It is translated.
+
+use http::StatusCode;
+use quorid_directory::{
+    GroupMemberEdits, LoginName, ObjectId, ObjectKind, ObjectSelector, Revision, TimedMembers,
+};
+use quorid_service::{
+    ChangeRequest, ServiceError,
+    delegation::{Roster, RosterEntry},
+};
+
+use crate::{
+    console::{Reply, not_found_page, self_service::profile, visit::Visit},
+    html::{
+        forms::ACTION,
+        page::{
+            FormInputType, HtmlFormField, HtmlTable, HtmlTableCell, Page, PageForm, PageLink,
+            PageSection, SuggestionKind, Tone,
+        },
+        problem,
+    },
+    url::Url,
+};
+
+pub(crate) async fn route(visit: &Visit, id: ObjectId) -> Result<Reply, ServiceError> {
+    let service = visit.service();
+    let roster = service
+        .roster(&visit.caller, id, parse_member(visit.query.get("after")))
+        .await?;
+    let page = page(visit, &roster);
+    if !visit.is_form() {
+        return Ok(page.into());
+    }
+    let members = named_members(visit).await?;
+    let action = visit.form.get(ACTION);
+    if members.is_empty() {
+        let why = if action == "add" {
+            "owners-no-account"
+        } else {
+            "owners-select"
+        };
+        return Ok(page
+            .error(StatusCode::UNPROCESSABLE_ENTITY, visit.language.text(why))
+            .into());
+    }
+    let group = ObjectSelector::GroupId(id);
+    let change = |add, remove| {
+        let members = Some(GroupMemberEdits { add, remove });
+        service.modify(
+            &visit.caller,
+            ChangeRequest {
+                members,
+                ..ChangeRequest::new(group.clone(), Vec::new())
+            },
+        )
+    };
+    let result = match (action, roster.review) {
+        ("remove", _) => change(Vec::new(), members).await,
+        ("add", None) => change(members, Vec::new()).await,
+        ("add" | "renew", Some(review)) => {
+            let timed = TimedMembers {
+                group: group.clone(),
+                // A renewal from an old page must not bring back somebody who was removed since.
+                expected_version: visit.form.get("version").parse().ok().map(Revision),
+                members,
+                duration_ms: Some(review.period_ms),
+                reason: if action == "renew" {
+                    "renewed in a review".to_owned()
+                } else {
+                    String::new()
+                },
+            };
+            service.add_timed_members(&visit.caller, timed, None).await
+        }
+        _ => return Ok(not_found_page(visit).into()),
+    };
+    Ok(match result {
+        Ok(_) => Reply::To(Url::Review(id).done("saved")),
+        Err(error) => page
+            .error(
+                problem::status(&error),
+                problem::text_in(visit.language, &error),
+            )
+            .into(),
+    })
+}
+
+/// The account whose name was typed, or else the ticked members.
+async fn named_members(visit: &Visit) -> Result<Vec<ObjectSelector>, ServiceError> {
+    if let Ok(name) = LoginName::parse(visit.form.get("member").trim()) {
+        let account = visit
+            .reading()
+            .await?
+            .find(&ObjectSelector::LoginName(name))?;
+        return Ok(Vec::from_iter(
+            account.map(|account| ObjectSelector::AccountId(account.id)),
+        ));
+    }
+    let ticked = visit.form.all("id").filter_map(parse_member);
+    Ok(ticked
+        .map(|(kind, id)| ObjectSelector::of(kind, id))
+        .collect())
+}
+
+fn format_member(kind: ObjectKind, id: ObjectId) -> String {
+    format!("{}.{id}", kind.byte())
+}
+
+fn parse_member(text: &str) -> Option<(ObjectKind, ObjectId)> {
+    let (code, id) = text.split_once('.')?;
+    let kind = ObjectKind::ALL
+        .iter()
+        .find(|kind| code.parse() == Ok(kind.byte()))?;
+    Some((*kind, id.parse().ok()?))
+}
+
+fn page(visit: &Visit, roster: &Roster) -> Page {
+    let language = visit.language;
+    let url = Url::Review(roster.group.id);
+    let mut members = PageSection::new(language.text("owners-members"));
+    let mut actions = vec![(
+        "remove".to_owned(),
+        language.text("owners-remove").to_owned(),
+    )];
+    if !roster.may_change {
+        members = members.lead(language.text("owners-privileged"));
+    } else if let Some(review) = roster.review {
+        let duration = language.duration(review.period_ms);
+        members = members.lead(language.text("owners-review-lead"));
+        actions.insert(
+            0,
+            (
+                "renew".to_owned(),
+                language.format("owners-renew", &[("duration", &duration)]),
+            ),
+        );
+    }
+    let selection = PageForm {
+        id: Some("selection"),
+        to: url.into(),
+        hidden: vec![("version", roster.version.0.to_string())],
+        fields: vec![HtmlFormField {
+            input: FormInputType::Choice(actions),
+            ..HtmlFormField::new(ACTION, language.text("owners-selected"), "")
+        }],
+        submit: language.text("owners-apply"),
+        ..PageForm::default()
+    };
+    let head = ["owners-selection", "owners-member", "access-until"].map(|id| language.text(id));
+    let first_column = if roster.may_change { 0 } else { 1 };
+    let rows = roster
+        .members
+        .iter()
+        .map(|member| row(visit, member).split_off(first_column));
+    let table = HtmlTable {
+        selection: (roster.may_change && !roster.members.is_empty()).then_some(selection),
+        more: roster.next.map(|(kind, id)| {
+            PageLink::new(
+                language.text("owners-more"),
+                format!("{url}?after={}", format_member(kind, id)),
+            )
+        }),
+        ..HtmlTable::new(
+            &head[first_column..],
+            language.text("owners-no-members"),
+            rows,
+        )
+    };
+    let page = Page::new(&roster.group.name)
+        .language(language)
+        .lead(&roster.group.description)
+        .with_success(profile::success_message(visit))
+        .link(language.text("owners-title"), Url::Requests)
+        .section(members.table(table));
+    if !roster.may_change {
+        return page;
+    }
+    page.section(
+        PageSection::new(language.text("owners-add-title")).form(PageForm {
+            to: url.into(),
+            hidden: vec![(ACTION, "add".to_owned())],
+            fields: vec![HtmlFormField {
+                help: Some(language.text("owners-add-help").to_owned()),
+                suggestions: Some(SuggestionKind::Accounts),
+                is_required: true,
+                ..HtmlFormField::new(
+                    "member",
+                    language.text("owners-person"),
+                    visit.form.get("member"),
+                )
+            }],
+            submit: language.text("owners-add"),
+            ..PageForm::default()
+        }),
+    )
+}
+
+fn row(visit: &Visit, member: &RosterEntry) -> Vec<HtmlTableCell> {
+    let language = visit.language;
+    let detail = if member.kind == ObjectKind::Group {
+        language.text("access-group")
+    } else {
+        &member.real_name
+    };
+    let until = member.end.map_or_else(
+        || language.text("owners-permanent").to_owned(),
+        |end| visit.translated_time(end),
+    );
+    // The rules refuse an owner's own renewal, and with it the whole selection.
+    let is_other = member.id != visit.visitor.account.id;
+    vec![
+        HtmlTableCell {
+            checkbox: is_other
+                .then(|| (format_member(member.kind, member.id), member.name.clone())),
+            ..HtmlTableCell::default()
+        },
+        HtmlTableCell::lines(vec![member.name.clone(), detail.to_owned()]),
+        HtmlTableCell {
+            badge: member
+                .is_due
+                .then(|| Tone::Warning.badge(language.text("owners-due"))),
+            ..HtmlTableCell::text(until)
+        },
+    ]
+}

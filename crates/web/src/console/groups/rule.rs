@@ -1,0 +1,98 @@
+//! Web console page that gives a group a rule, after it has shown who joins and who leaves.
+
+use quorid_api::{Draft, GroupName};
+use quorid_directory::{MEMBER_RULE, ObjectId, ObjectSelector};
+use quorid_plans::rule::Plan;
+use quorid_service::ServiceError;
+
+use crate::{
+    console::{Reply, apps::reports, model::subject::Subject, visit::Visit},
+    html::{
+        page::{HtmlFormField, Page, PageForm, PageSection},
+        problem,
+    },
+    url::Url,
+};
+
+/// Maximum number of names in each list.
+const NAMES_MAX: usize = 500;
+const HELP: &str = "For example: department=Sales and not title=Intern*. Leave it empty to remove the rule and keep the members.";
+
+pub(crate) async fn answer(visit: &Visit, id: ObjectId) -> Result<Reply, ServiceError> {
+    let group = Subject::read(visit, &ObjectSelector::GroupId(id))
+        .await?
+        .object;
+    let entered = visit.form.find("rule").map(str::trim);
+    let form = PageForm {
+        to: Url::GroupRule(id).into(),
+        fields: vec![HtmlFormField {
+            help: Some(HELP.to_owned()),
+            ..HtmlFormField::new("rule", "Rule", entered.unwrap_or(group.text(MEMBER_RULE)))
+        }],
+        submit: "Show the consequences",
+        is_quiet: entered.is_some(),
+        ..PageForm::default()
+    };
+    let page = Page::new(format!("Rule of {}", group.name()))
+        .lead("A rule decides which persons are in the group. They join and leave when their accounts change.")
+        .link("Cancel", Url::Group(id))
+        .section(PageSection::default().form(form));
+    let Some(rule) = entered else {
+        return Ok(page.into());
+    };
+    Ok(match act(visit, id, rule).await {
+        Ok(Some(plan)) => {
+            let client = visit.client(visit.caller.clone());
+            let draft = Draft::default();
+            let effects =
+                reports::effects(&client, &draft, plan.draft(&client, &draft).await).await;
+            page.section(effects)
+                .section(preview(&plan, id, rule))
+                .into()
+        }
+        Ok(None) => Reply::To(Url::Group(id).done("saved")),
+        Err(error) => {
+            let (status, text) = problem::of_plan(&error)?;
+            page.error(status, text).into()
+        }
+    })
+}
+
+/// Stores a confirmed rule, or returns the plan to confirm.
+async fn act(visit: &Visit, id: ObjectId, rule: &str) -> quorid_plans::Result<Option<Plan>> {
+    let client = visit.client(visit.caller.clone());
+    let rule = Some(rule).filter(|rule| !rule.is_empty());
+    let plan = Plan::new(&client, GroupName::meant_by(&id.to_string()), rule).await?;
+    let Ok(approved) = visit.form.get("approve").parse() else {
+        return Ok(Some(plan));
+    };
+    plan.check_brake(approved)?;
+    plan.run(&client).await?;
+    Ok(None)
+}
+
+fn preview(plan: &Plan, id: ObjectId, rule: &str) -> PageSection {
+    PageSection::new("Consequences")
+        .lead("Nothing was changed yet.")
+        .fact("Join", listed(&plan.joining))
+        .fact("Leave", listed(&plan.leaving))
+        .fact("Stay", plan.staying)
+        .form(PageForm {
+            to: Url::GroupRule(id).into(),
+            hidden: vec![
+                ("rule", rule.to_owned()),
+                ("approve", plan.leaving.len().to_string()),
+            ],
+            submit: "Save",
+            is_danger: plan.check_brake(0).is_err(),
+            ..PageForm::default()
+        })
+}
+
+fn listed(names: &[String]) -> String {
+    match names.len() {
+        0 => "nobody".to_owned(),
+        count @ 1..=NAMES_MAX => format!("{count}: {}", names.join(", ")),
+        count => format!("{count}: {}, …", names[..NAMES_MAX].join(", ")),
+    }
+}

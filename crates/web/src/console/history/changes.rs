@@ -1,0 +1,372 @@
+//! Web console pages with recorded changes: the history of an object and the latest changes of the directory. Visitors
+//! can undo changes there.
+
+mod filter;
+
+use quorid_directory::{
+    AttributeSyntax, AttributeValue, ChangeAuthor, ChangeMetadata, ChangeRecord,
+    DirectoryWideChange, HistoryRecord, ObjectChangeKind, ObjectKind, ObjectSelector,
+    PasswordEffect, Revision, Schema, SchemaAttribute, SecondFactorKind, SettingValueUnit,
+    TokenPurpose, VisibleAttributes,
+};
+use quorid_service::{
+    ChangePageLimits, ChangeSearch, ObjectHistoryCursor, ReadConsistency, Reader, ServiceError,
+    VisibleChange,
+};
+
+use self::filter::Filter;
+use crate::{
+    console::{
+        Reply,
+        model::{fields, subject::path},
+        visit::Visit,
+    },
+    html::page::{
+        ButtonForm, HtmlTable, HtmlTableCell, Page, PageLink, PageSection, UnfinishedSearchNotice,
+        shortened,
+    },
+    url::Url,
+};
+
+/// Size of a page of changes in the web console. Further members of a change are only counted.
+const PAGE: ChangePageLimits = ChangePageLimits {
+    changes: 40,
+    member_names: 20,
+};
+
+/// Length after which a value, such as an SSH key, is cut off.
+const VALUE_CHARS_MAX: usize = 80;
+
+pub(crate) async fn history(visit: &Visit, named: &ObjectSelector) -> Result<Reply, ServiceError> {
+    let number = |name| visit.query.get(name).parse().ok().map(Revision);
+    let (own, mention) = (number("own"), number("mention"));
+    let from = (own.is_some() || mention.is_some()).then_some(ObjectHistoryCursor { own, mention });
+    let service = visit.service();
+    let history = service.history(&visit.caller, named, from, PAGE, ReadConsistency::Stale);
+    let history = history.await?.value;
+    let mut page = Page::new("History");
+    let (is_group, id) = match named {
+        ObjectSelector::AccountId(id) => (false, *id),
+        ObjectSelector::GroupId(id) => (true, *id),
+        ObjectSelector::LoginName(_) | ObjectSelector::GroupName(_) => {
+            return Ok(Reply::To(Url::Console.into()));
+        }
+    };
+    let to = path(named.kind(), id);
+    page = page.link(if is_group { "The group" } else { "The account" }, to);
+    if let Some(next) = history.next {
+        let text = |name, at: Option<Revision>| at.map(|at| format!("{name}={at}"));
+        let query: Vec<_> = [text("own", next.own), text("mention", next.mention)]
+            .into_iter()
+            .flatten()
+            .collect();
+        page = page.link(
+            "Older changes",
+            if named.kind() == ObjectKind::Group {
+                Url::GroupHistory(id)
+            } else {
+                Url::AccountHistory(id)
+            }
+            .with_query(query.join("&")),
+        );
+    }
+    let lead = if history.older_are_gone {
+        "Older changes are no longer kept."
+    } else {
+        ""
+    };
+    let section = PageSection::default()
+        .lead(lead)
+        .table(table(visit, history.changes).await?);
+    Ok(Reply::Page(page.section(section)))
+}
+
+/// Web console page with the latest changes of the whole directory that match the visitor's filters.
+pub(crate) async fn latest(visit: &Visit) -> Result<Reply, ServiceError> {
+    let filter = Filter::parse(visit, &visit.reading().await?)?;
+    let search = ChangeSearch {
+        until: visit.query.get("until").parse().ok().map(Revision),
+        before: filter.before,
+        matches: &|record| filter.matches(record),
+        is_complete: visit.query.get("complete") == "yes",
+    };
+    let latest = visit
+        .service()
+        .latest_changes(&visit.caller, PAGE, search)
+        .await?;
+    let found = latest.value;
+    let is_unfinished = found.next.is_some() && found.changes.len() < PAGE.changes;
+    let mut table = table(visit, found.changes).await?;
+    table.empty = "No change was found.";
+    let older = found.next.map(|next| filter::url(visit, Some(next), false));
+    table.more = older.map(|url| PageLink::new("Older changes", url));
+    table.unfinished = is_unfinished.then(|| UnfinishedSearchNotice {
+        text: "The search is not finished: only the newer changes were examined.",
+        link: PageLink::new("Search all changes", filter::url(visit, search.until, true)),
+    });
+    let section = PageSection::default()
+        .form(filter::form(visit))
+        .table(table);
+    Ok(Reply::Page(Page {
+        is_live: visit.query.is_empty(),
+        revision: Some(latest.revision),
+        ..Page::new("Changes").section(section)
+    }))
+}
+
+pub(crate) async fn revert(visit: &Visit) -> Result<Reply, ServiceError> {
+    let revision = visit.form.get("revision").parse().unwrap_or_default();
+    let undone = visit
+        .service()
+        .revert(&visit.caller, Revision(revision), None)
+        .await?;
+    Ok(Reply::To(match undone.value.record.object() {
+        Some(record) if record.done != ObjectChangeKind::Deleted => {
+            path(record.kind, record.id).done("reverted")
+        }
+        Some(_) | None => Url::Changes.into(),
+    }))
+}
+
+async fn table(visit: &Visit, changes: Vec<VisibleChange>) -> Result<HtmlTable, ServiceError> {
+    let revertible = visit.service().revertible(&visit.caller, &changes).await?;
+    let reading = visit.reading().await?;
+    let rows = changes.into_iter().map(|change| {
+        let stamp = change.record.stamp();
+        let who = match (&stamp.actor, change.actor.as_str()) {
+            _ if stamp.is_by_server() => ChangeMetadata::SERVER_LABEL.to_owned(),
+            (ChangeAuthor::Operator(name), _) => format!("operator certificate \"{name}\""),
+            (actor, "") => actor.to_string(),
+            (_, name) => name.to_owned(),
+        };
+        let mut when = vec![visit.time(stamp.time)];
+        if change.address {
+            when.push(stamp.client.without_port());
+        }
+        let (name, lines) = match &change.record {
+            HistoryRecord::Object(record) => {
+                let to = match record.done {
+                    ObjectChangeKind::Created
+                    | ObjectChangeKind::Changed
+                    | ObjectChangeKind::Restored => Some(path(record.kind, record.id)),
+                    ObjectChangeKind::Deleted | ObjectChangeKind::Purged => None,
+                };
+                let name = match record.name.as_str() {
+                    "" => record.id.to_string(),
+                    name => name.to_owned(),
+                };
+                (
+                    HtmlTableCell {
+                        to: to.map(String::from),
+                        ..HtmlTableCell::text(name)
+                    },
+                    of_object(visit, &reading, &change, record)?,
+                )
+            }
+            HistoryRecord::Directory(record) => (
+                HtmlTableCell::text("the directory"),
+                of_directory(&record.change),
+            ),
+        };
+        let undo = ButtonForm {
+            name: "Undo",
+            about: format!("the change of revision {}", change.revision),
+            to: Url::Revert.into(),
+            hidden: vec![("revision", change.revision.to_string())],
+        };
+        let undo = revertible.contains(&change.revision).then_some(undo);
+        let (when, who) = (HtmlTableCell::lines(when), HtmlTableCell::text(who));
+        Ok(vec![
+            when,
+            who,
+            name,
+            HtmlTableCell::lines(lines),
+            HtmlTableCell::button(undo),
+        ])
+    });
+    let rows = rows.collect::<Result<Vec<_>, ServiceError>>()?;
+    let head = &["Time", "Changed by", "Object", "Change", "Action"];
+    Ok(HtmlTable::new(
+        head,
+        "Nothing was changed.",
+        rows.into_iter(),
+    ))
+}
+
+fn of_object(
+    visit: &Visit,
+    reading: &Reader,
+    change: &VisibleChange,
+    record: &ChangeRecord,
+) -> Result<Vec<String>, ServiceError> {
+    let what = match record.done {
+        ObjectChangeKind::Created => "created",
+        ObjectChangeKind::Changed => "",
+        ObjectChangeKind::Deleted => "deleted",
+        ObjectChangeKind::Restored => "restored",
+        ObjectChangeKind::Purged => "erased",
+    };
+    let mut lines = Vec::new();
+    if !what.is_empty() {
+        lines.push(what.to_owned());
+    }
+    if let Some(reverts) = record.reverts {
+        lines.push(format!("undid the change of revision {reverts}"));
+    }
+    // The page does not show the attributes of a deleted object, which are only recorded for restoring it.
+    let shown = !matches!(record.done, ObjectChangeKind::Deleted);
+    for (number, values) in record.attributes.iter().filter(|_| shown) {
+        let row = change.schema.by_number(*number);
+        let text = |values| of_values(visit, reading, row, values);
+        let name = attribute_name(&change.schema, *number);
+        lines.push(if values.before.is_empty() {
+            format!("{name}: {}", text(&values.after)?)
+        } else {
+            format!(
+                "{name}: {}, before: {}",
+                text(&values.after)?,
+                text(&values.before)?
+            )
+        });
+    }
+    match record.password {
+        PasswordEffect::Kept => {}
+        PasswordEffect::Set { .. } => lines.push("Password: set".to_owned()),
+        PasswordEffect::Removed { .. } => lines.push("Password: removed".to_owned()),
+    }
+    for (member, name) in record.members.iter().zip(&change.members) {
+        let name = match name.as_str() {
+            "" => member.member.to_string(),
+            name => name.to_owned(),
+        };
+        lines.push(if member.added {
+            format!("New member: {name}")
+        } else {
+            format!("Removed member: {name}")
+        });
+    }
+    for (group, joined) in record.own_memberships().filter(|_| shown) {
+        let name = reading
+            .object(&group)?
+            .map_or_else(|| group.to_string(), |group| group.name().to_owned());
+        lines.push(if joined {
+            format!("Joined: {name}")
+        } else {
+            format!("Left: {name}")
+        });
+    }
+    for (end, name) in record.ends.iter().zip(&change.ends) {
+        if let Some(after) = end.after {
+            lines.push(format!("Member until {}: {name}", visit.time(after)));
+        } else if record.members.iter().all(|it| it.member != end.member) {
+            lines.push(format!("Permanent member: {name}"));
+        }
+    }
+    if !record.reason.is_empty() {
+        lines.push(format!("Reason: {}", record.reason));
+    }
+    let unnamed = record.members.len() - change.members.len();
+    if unnamed > 0 {
+        lines.push(format!("Further changes of members: {unnamed}"));
+    }
+    for token in &record.tokens {
+        let done = if token.created { "created" } else { "revoked" };
+        lines.push(match token.purpose {
+            TokenPurpose::PasswordLink => format!("Link for a new password {done}"),
+            TokenPurpose::ClientSecret => format!("Client secret {} {done}", token.id),
+            TokenPurpose::SecondFactor(SecondFactorKind::Passkey) => {
+                format!("Passkey {done}: {}", token.label.as_str())
+            }
+            TokenPurpose::SecondFactor(SecondFactorKind::Totp) => {
+                format!("Authenticator app {done}")
+            }
+            TokenPurpose::SecondFactor(SecondFactorKind::RecoveryCode) => {
+                format!("Recovery codes {done}")
+            }
+            TokenPurpose::ProviderSecret => format!("Secret at the provider {done}"),
+            TokenPurpose::Program
+            | TokenPurpose::RememberedDevice
+            | TokenPurpose::Session
+            | TokenPurpose::Grant
+            | TokenPurpose::DeviceLogin => {
+                format!("Token {} {done}: {}", token.id, token.label.as_str())
+            }
+        });
+    }
+    Ok(lines)
+}
+
+/// Formats the values of an attribute on one line, with times in the visitor's time zone.
+fn of_values(
+    visit: &Visit,
+    reading: &Reader,
+    row: Option<&SchemaAttribute>,
+    values: &[AttributeValue],
+) -> Result<String, ServiceError> {
+    let mut texts = Vec::new();
+    for value in values {
+        let text = match row {
+            Some(row) if row.syntax == AttributeSyntax::Time => {
+                visit.zone.format_value(&value.to_string())
+            }
+            Some(row) => fields::shown_value(reading, row, value)?,
+            None => value.to_string(),
+        };
+        texts.push(shortened(&text, VALUE_CHARS_MAX));
+    }
+    Ok(if texts.is_empty() {
+        "no value".to_owned()
+    } else {
+        texts.join(", ")
+    })
+}
+
+fn attribute_name(schema: &Schema, number: quorid_directory::AttributeNumber) -> String {
+    let row = schema.by_number(number);
+    row.map_or_else(|| schema.name(number).to_string(), fields::label)
+}
+
+fn of_directory(change: &DirectoryWideChange) -> Vec<String> {
+    match change {
+        DirectoryWideChange::Settings(records) => {
+            let line = |it: &quorid_directory::SettingDiff| {
+                let [after, before] = [it.after, it.before].map(|value| {
+                    if it.setting.unit() == SettingValueUnit::Categories {
+                        VisibleAttributes(value).to_string()
+                    } else {
+                        value.to_string()
+                    }
+                });
+                format!("Setting {}: {after}, before: {before}", it.setting)
+            };
+            records.iter().map(line).collect()
+        }
+        DirectoryWideChange::AttributeDefined(name) => vec![format!("New attribute: {name}")],
+        DirectoryWideChange::LevelRaised { before, after } => {
+            vec![format!("Feature level: {}, before: {}", after.0, before.0)]
+        }
+        DirectoryWideChange::NameFreed { owner } => {
+            vec![format!(
+                "The login name that was reserved for account {owner} can be used again"
+            )]
+        }
+        DirectoryWideChange::Revoked(revocation) => {
+            vec![format!("Certificates revoked: {}", revocation.holder)]
+        }
+        DirectoryWideChange::SsoConfigured {
+            issuer,
+            keys,
+            settings,
+        } => {
+            let mut lines = Vec::from_iter(
+                settings
+                    .iter()
+                    .map(|name| format!("The settings for {name} have changed")),
+            );
+            lines.push(format!(
+                "Single sign-on: {issuer}, with {keys} signing keys"
+            ));
+            lines
+        }
+    }
+}

@@ -1,0 +1,69 @@
+//! Web console list of the deleted accounts and groups that can be restored.
+
+use quorid_directory::{ObjectKind, Role};
+use quorid_service::{ReadConsistency, ServiceError};
+
+use crate::{
+    console::{
+        Reply,
+        model::{
+            lists::PAGE,
+            subject::{path, selector},
+        },
+        visit::Visit,
+    },
+    html::page::{ButtonForm, HtmlTable, HtmlTableCell, Page, PageSection},
+    url::{Url, below_console},
+};
+
+pub(crate) async fn list(visit: &Visit) -> Result<Reply, ServiceError> {
+    let after = visit.query.get("after").parse().ok();
+    let listed = visit
+        .service()
+        .deleted(&visit.caller, after, PAGE, ReadConsistency::Stale);
+    let listed = listed.await?.value;
+    let rows = listed.items.into_iter().map(|gone| {
+        let object = gone.shown.object;
+        let restore = ButtonForm {
+            name: "Restore",
+            about: object.name().to_owned(),
+            to: Url::Restore.into(),
+            hidden: vec![("object", path(object.kind, object.id).into())],
+        };
+        vec![
+            if object.kind == ObjectKind::Person {
+                HtmlTableCell::link(object.name(), Url::Receipt(object.id).into())
+            } else {
+                HtmlTableCell::text(object.name())
+            },
+            HtmlTableCell::text(object.kind.to_string()),
+            HtmlTableCell::text(visit.time(gone.deleted.time)),
+            HtmlTableCell::text(visit.time(gone.until)),
+            HtmlTableCell::button(visit.has(Role::UserManager).then_some(restore)),
+        ]
+    });
+    let head = &["Name", "Kind", "Deleted", "Restorable until", "Action"];
+    let table = HtmlTable::new(
+        head,
+        "There are no deleted accounts or groups that can be restored.",
+        rows,
+    );
+    let mut page = Page::new("Deleted").section(PageSection::default().table(table));
+    if let Some(last) = listed.next {
+        page = page.link(
+            "Next page",
+            Url::Deleted.with_query(format!("after={last}")),
+        );
+    }
+    Ok(Reply::Page(page))
+}
+
+pub(crate) async fn restore(visit: &Visit) -> Result<Reply, ServiceError> {
+    let object = visit.form.get("object");
+    let Some(target) = selector(below_console(object)) else {
+        return Ok(Reply::To(Url::Deleted.into()));
+    };
+    let restored = visit.service().restore(&visit.caller, target, None).await?;
+    let object = restored.value.object;
+    Ok(Reply::To(path(object.kind, object.id).done("restored")))
+}

@@ -1,0 +1,254 @@
+//! Web console lists of accounts and groups, with a search, filters and an order.
+
+pub(crate) mod columns;
+mod query;
+pub(crate) mod scan;
+pub(crate) mod selection;
+
+use quorid_directory::{DirectoryObject, Role};
+use quorid_languages::Language;
+use quorid_service::{Reader, ServiceError};
+
+use self::{
+    columns::{AccountState, ListColumn},
+    query::{LAST_LOGINS, ListQuery},
+    scan::{FoundPage, ListPosition},
+};
+use super::subject::path;
+use crate::{
+    console::{Reply, visit::Visit},
+    html::page::{
+        FormInputType, HtmlFormField, HtmlTable, HtmlTableCell, Page, PageForm, PageLink,
+        PageSection, SuggestionKind, Tone, UnfinishedSearchNotice,
+    },
+    url::Url,
+};
+
+/// Maximum number of accounts, groups or deleted objects on a page of the web console.
+pub(crate) const PAGE: usize = 40;
+
+pub(crate) async fn search(visit: &Visit, is_group: bool) -> Result<Reply, ServiceError> {
+    let (query, language) = (ListQuery::parse(&visit.query, is_group), visit.language);
+    let reading = visit.reading().await?;
+    let columns = ListColumn::visible(visit, &reading, is_group)?;
+    let table = match query.filter(&reading)? {
+        Some(filter) => {
+            let key = visit.query.get("from").to_owned();
+            let after = visit
+                .query
+                .get("after")
+                .parse()
+                .ok()
+                .map(|id| ListPosition { key, id });
+            let found = scan::find(&reading, &query, filter, after.clone(), PAGE).await?;
+            let mut table = table(visit, &reading, &query, &columns, &found.objects)?;
+            add_continuation(language, &mut table, &query, after.as_ref(), &found);
+            table
+        }
+        None => HtmlTable::new(&[], language.text("desk-no-such-group"), [].into_iter()),
+    };
+    let mut page = Page::translated(
+        language,
+        if is_group {
+            "frame-groups"
+        } else {
+            "frame-accounts"
+        },
+    );
+    if reading.shows_all_groups() {
+        let status = visit.service().cluster().status()?;
+        let total = if is_group {
+            status.groups
+        } else {
+            status.accounts
+        };
+        page.badges
+            .push(Tone::Plain.badge(language.plural("desk-total", total, &[])));
+    }
+    if visit.query.get("done") == "deleted" {
+        page = page.with_success(language.text("desk-deleted"));
+    }
+    if visit.has(Role::UserManager) {
+        let new = if is_group {
+            language.text("desk-new-group")
+        } else {
+            language.text("desk-new-account")
+        };
+        page = page.button(
+            new,
+            if query.is_group {
+                Url::NewGroup
+            } else {
+                Url::NewAccount
+            },
+        );
+        if !is_group {
+            page = page.link(language.text("desk-import"), Url::Import);
+            page = page.link(language.text("desk-dormant"), Url::Dormant);
+        }
+    }
+    if is_group && !reading.shows_all_groups() {
+        page = page.lead(language.text("desk-own-groups"));
+    }
+    let section = PageSection::default()
+        .form(form(language, &query, &columns))
+        .table(table);
+    Ok(Reply::Page(page.section(section)))
+}
+
+/// Creates the search form, with a filter for each column that the visitor sees.
+fn form(language: Language, query: &ListQuery, columns: &[ListColumn]) -> PageForm {
+    let label = if columns.contains(&ListColumn::Mail) {
+        language.text("desk-name-and-mail")
+    } else {
+        language.text("desk-name")
+    };
+    let mut fields = vec![HtmlFormField::new("q", label, &query.text)];
+    let suggested = |name, label, value: &str, kind| HtmlFormField {
+        suggestions: Some(kind),
+        ..HtmlFormField::new(name, label, value)
+    };
+    let choice = |name, label, value: &str, choices: &[(&str, &str)]| HtmlFormField {
+        input: FormInputType::choice(
+            [("", language.text("desk-any"))]
+                .iter()
+                .chain(choices)
+                .copied(),
+        ),
+        ..HtmlFormField::new(name, label, value)
+    };
+    if !query.is_group {
+        fields.push(suggested(
+            "group",
+            language.text("desk-in-group"),
+            &query.group,
+            SuggestionKind::Groups,
+        ));
+    }
+    if columns.contains(&ListColumn::Department) {
+        fields.push(suggested(
+            "department",
+            language.text("profile-department"),
+            &query.department,
+            SuggestionKind::Departments,
+        ));
+    }
+    if columns.contains(&ListColumn::State) {
+        let states = AccountState::ALL.map(|it| (it.as_str(), it.label(language)));
+        fields.push(choice(
+            "state",
+            language.text("desk-state"),
+            query.state.map_or("", AccountState::as_str),
+            &states,
+        ));
+    }
+    if columns.contains(&ListColumn::LastLogin) {
+        let logins = LAST_LOGINS.map(|(value, label, _)| (value, language.text(label)));
+        fields.push(choice(
+            "login",
+            language.text("desk-last-login"),
+            &query.last_login,
+            &logins,
+        ));
+    }
+    PageForm {
+        to: query.path().into(),
+        is_search: true,
+        hidden: query.order_parameters(),
+        fields,
+        submit: language.text("desk-search"),
+        ..PageForm::default()
+    }
+}
+
+fn table(
+    visit: &Visit,
+    reading: &Reader,
+    query: &ListQuery,
+    columns: &[ListColumn],
+    objects: &[DirectoryObject],
+) -> Result<HtmlTable, ServiceError> {
+    let language = visit.language;
+    let selects = !query.is_group && visit.has(Role::UserManager) && !objects.is_empty();
+    let mut rows = Vec::new();
+    for object in objects {
+        let mut row = Vec::from_iter(selects.then(|| HtmlTableCell {
+            checkbox: Some((object.id.to_string(), object.name().to_owned())),
+            ..HtmlTableCell::default()
+        }));
+        row.push(HtmlTableCell::link(
+            object.name(),
+            path(object.kind, object.id).into(),
+        ));
+        for column in &columns[1..] {
+            row.push(
+                match AccountState::of(reading, object).filter(|_| *column == ListColumn::State) {
+                    Some(state) => HtmlTableCell::badge(state.badge(language, object)),
+                    None => HtmlTableCell::lines(column.lines(reading, object)?),
+                },
+            );
+        }
+        rows.push(row);
+    }
+    let head: Vec<_> = selects
+        .then_some(language.text("desk-select"))
+        .into_iter()
+        .chain(columns.iter().map(|it| it.heading(language)))
+        .collect();
+    let empty = if query.is_group {
+        language.text("desk-no-group-found")
+    } else {
+        language.text("desk-no-account-found")
+    };
+    let mut table = HtmlTable::new(&head, empty, rows.into_iter());
+    for (heading, column) in table.head.iter_mut().skip(selects.into()).zip(columns) {
+        let is_sorted = query.sorted_by() == Some(*column);
+        heading.order = match (is_sorted, query.is_descending) {
+            (false, _) => None,
+            (true, false) => Some("ascending"),
+            (true, true) => Some("descending"),
+        };
+        let sorted = ListQuery {
+            sort: Some(*column),
+            is_descending: is_sorted && !query.is_descending,
+            ..query.clone()
+        };
+        heading.sort_to = Some(sorted.url(&[]));
+    }
+    table.selection = selects.then(|| selection::form(visit, query));
+    Ok(table)
+}
+
+/// Adds the link to the next page, and the notice of an unfinished search.
+fn add_continuation(
+    language: Language,
+    table: &mut HtmlTable,
+    query: &ListQuery,
+    after: Option<&ListPosition>,
+    found: &FoundPage,
+) {
+    let url = |query: &ListQuery, after: Option<&ListPosition>| match after {
+        Some(ListPosition { key, id }) => query.url(&[("from", key), ("after", &id.to_string())]),
+        None => query.url(&[]),
+    };
+    let name = if found.is_unfinished {
+        language.text("desk-continue-search")
+    } else {
+        language.text("desk-next-page")
+    };
+    table.more = found
+        .next
+        .as_ref()
+        .map(|next| PageLink::new(name, url(query, Some(next))));
+    if found.is_unfinished {
+        let complete = ListQuery {
+            is_complete: true,
+            ..query.clone()
+        };
+        table.empty = language.text("desk-nothing-so-far");
+        table.unfinished = Some(UnfinishedSearchNotice {
+            text: language.text("desk-unfinished"),
+            link: PageLink::new(language.text("desk-search-all"), url(&complete, after)),
+        });
+    }
+}

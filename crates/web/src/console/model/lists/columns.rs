@@ -1,0 +1,225 @@
+//! The columns of the lists of accounts and groups: their texts, and the keys by which they sort.
+
+use quorid_directory::{
+    AttributeNumber, DEPARTMENT, DESCRIPTION, DISABLED, DirectoryObject, FeatureLevel, MAIL,
+    ObjectKind, REAL_NAME, ROLE, Role, has_credential,
+};
+use quorid_languages::Language;
+use quorid_service::{Reader, ServiceError};
+use strum::IntoStaticStr;
+use unicode_normalization::{UnicodeNormalization as _, char::is_combining_mark};
+
+use crate::{
+    console::visit::Visit,
+    html::page::{Badge, Tone, day, shortened},
+};
+
+/// Maximum length of a text in a list, and of a sort key, in characters.
+const CHARS_MAX: usize = 100;
+/// Maximum number of values in a cell of a list.
+const VALUES_MAX: usize = 4;
+
+/// Column of a list of accounts or groups.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum ListColumn {
+    LoginName,
+    RealName,
+    Mail,
+    Department,
+    State,
+    LastLogin,
+    GroupName,
+    Description,
+    Roles,
+}
+
+impl ListColumn {
+    const OF_ACCOUNTS: [Self; 6] = [
+        Self::LoginName,
+        Self::RealName,
+        Self::Mail,
+        Self::Department,
+        Self::State,
+        Self::LastLogin,
+    ];
+    const OF_GROUPS: [Self; 3] = [Self::GroupName, Self::Description, Self::Roles];
+
+    /// The columns of a list whose values the visitor may see.
+    pub(super) fn visible(
+        visit: &Visit,
+        reading: &Reader,
+        is_group: bool,
+    ) -> Result<Vec<Self>, ServiceError> {
+        if is_group {
+            return Ok(Self::OF_GROUPS.into());
+        }
+        let shows_logins = Role::ALL.into_iter().any(|role| visit.has(role))
+            && visit.service().cluster().status()?.level >= FeatureLevel::LAST_LOGINS;
+        let is_visible = |column: &Self| match (column, column.attribute()) {
+            (_, Some(attribute)) => reading.shows_of_persons(attribute),
+            (Self::LastLogin, _) => shows_logins,
+            (Self::State, _) => reading.shows_of_persons(DISABLED),
+            _ => true,
+        };
+        Ok(Self::OF_ACCOUNTS.into_iter().filter(is_visible).collect())
+    }
+
+    pub(super) fn parse(text: &str) -> Option<Self> {
+        Self::OF_ACCOUNTS
+            .into_iter()
+            .chain(Self::OF_GROUPS)
+            .find(|it| it.as_str() == text)
+    }
+
+    /// Value of the parameter `sort`.
+    pub(super) fn as_str(self) -> &'static str {
+        self.names().0
+    }
+
+    pub(super) fn heading(self, language: Language) -> &'static str {
+        language.text(self.names().1)
+    }
+
+    fn names(self) -> (&'static str, &'static str) {
+        match self {
+            Self::LoginName => ("login_name", "profile-login-name"),
+            Self::RealName => ("real_name", "desk-name"),
+            Self::Mail => ("mail", "desk-mail"),
+            Self::Department => ("department", "profile-department"),
+            Self::State => ("state", "desk-state"),
+            Self::LastLogin => ("last_login", "desk-last-login"),
+            Self::GroupName => ("group_name", "desk-name"),
+            Self::Description => ("description", "profile-description"),
+            Self::Roles => ("role", "desk-roles"),
+        }
+    }
+
+    fn attribute(self) -> Option<AttributeNumber> {
+        match self {
+            Self::RealName => Some(REAL_NAME),
+            Self::Mail => Some(MAIL),
+            Self::Department => Some(DEPARTMENT),
+            Self::Description => Some(DESCRIPTION),
+            Self::Roles => Some(ROLE),
+            Self::LoginName | Self::GroupName | Self::State | Self::LastLogin => None,
+        }
+    }
+
+    /// The lines of an object's cell in this column.
+    pub(super) fn lines(
+        self,
+        reading: &Reader,
+        object: &DirectoryObject,
+    ) -> Result<Vec<String>, ServiceError> {
+        Ok(match (self, self.attribute()) {
+            (_, Some(attribute)) => {
+                let values = object.values(attribute).iter().take(VALUES_MAX);
+                values
+                    .map(|it| shortened(&it.to_string(), CHARS_MAX))
+                    .collect()
+            }
+            (Self::State, _) => Vec::from_iter(
+                AccountState::of(reading, object).map(|it| it.label(Language::ENGLISH).to_owned()),
+            ),
+            (Self::LastLogin, _) => Vec::from_iter(reading.last_login(&object.id)?.map(day)),
+            _ => vec![object.name().to_owned()],
+        })
+    }
+
+    /// The text by which an object is sorted. Objects with the same value are in the order of their names. Case and
+    /// accents make no difference, except in login names, which are in the order of their index.
+    pub(super) fn key(
+        self,
+        reading: &Reader,
+        object: &DirectoryObject,
+    ) -> Result<String, ServiceError> {
+        if self == Self::LoginName {
+            return Ok(object.name().to_ascii_lowercase());
+        }
+        let mut key = match self.lines(reading, object)?.into_iter().next() {
+            Some(first) => first,
+            // No login is older than any login. Other empty cells follow all values.
+            None if self == Self::LastLogin => String::new(),
+            None => char::MAX.to_string(),
+        };
+        // Two spaces precede any continuation of a value.
+        key.extend(["  ", object.name()]);
+        if key.is_ascii() {
+            key.make_ascii_lowercase();
+            return Ok(key);
+        }
+        let letters = key.nfkd().filter(|it| !is_combining_mark(*it));
+        Ok(letters.flat_map(char::to_lowercase).collect())
+    }
+}
+
+/// Whether an account can log in, and if not, why.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, IntoStaticStr)]
+#[strum(serialize_all = "snake_case")]
+pub(crate) enum AccountState {
+    Active,
+    Disabled,
+    #[strum(serialize = "expired")]
+    OutsideValidity,
+    Locked,
+    #[strum(serialize = "no-password")]
+    WithoutPassword,
+}
+
+impl AccountState {
+    pub(super) const ALL: [Self; 5] = [
+        Self::Active,
+        Self::Disabled,
+        Self::OutsideValidity,
+        Self::Locked,
+        Self::WithoutPassword,
+    ];
+
+    /// The state of an account. `None` for a group, and if the visitor may not see it.
+    pub(crate) fn of(reading: &Reader, object: &DirectoryObject) -> Option<Self> {
+        let is_visible = object.kind.is_account() && reading.shows(object, DISABLED);
+        is_visible.then(|| {
+            if object.text(DISABLED) == "true" {
+                Self::Disabled
+            } else if !reading.lets_in(object) {
+                Self::OutsideValidity
+            } else if object.is_locked(reading.now()) {
+                Self::Locked
+            } else if has_credential(object) {
+                Self::Active
+            } else {
+                Self::WithoutPassword
+            }
+        })
+    }
+
+    pub(crate) fn badge(self, language: Language, account: &DirectoryObject) -> Badge {
+        let tone = match self {
+            Self::Active => Tone::Good,
+            // Services log in by tokens.
+            Self::WithoutPassword if account.kind == ObjectKind::Service => Tone::Plain,
+            Self::WithoutPassword | Self::Locked => Tone::Warning,
+            Self::Disabled | Self::OutsideValidity => Tone::Bad,
+        };
+        tone.badge(self.label(language))
+    }
+
+    pub(super) fn parse(text: &str) -> Option<Self> {
+        Self::ALL.into_iter().find(|it| it.as_str() == text)
+    }
+
+    /// Value of the parameter `state`.
+    pub(super) fn as_str(self) -> &'static str {
+        self.into()
+    }
+
+    pub(crate) fn label(self, language: Language) -> &'static str {
+        language.text(match self {
+            Self::Active => "desk-active",
+            Self::Disabled => "desk-disabled",
+            Self::OutsideValidity => "desk-outside-validity",
+            Self::Locked => "desk-locked",
+            Self::WithoutPassword => "desk-without-password",
+        })
+    }
+}

@@ -1,0 +1,215 @@
+//! The filters and the order of a list of accounts or groups, as the parameters of its URL give them.
+
+use quorid_directory::{
+    AttributeValue, DEPARTMENT, DirectoryObject, ObjectKind, SearchFilter, Time,
+    WildcardTextPattern,
+};
+use quorid_service::{Reader, ServiceError};
+
+use super::columns::{AccountState, ListColumn};
+use crate::{console::model::subject::find_group, html::forms::FormValues, url::Url};
+
+const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
+
+/// Number of words of a search that are compared one by one. The last one has the rest of the text.
+const WORDS_MAX: usize = 4;
+
+/// Attributes that a search compares with its text.
+const SEARCHED: [&str; 6] = [
+    "login_name",
+    "real_name",
+    "family_name",
+    "mail",
+    "group_name",
+    "description",
+];
+
+/// Choices of the filter by last login: the parameter's value, its label, and its condition.
+pub(super) const LAST_LOGINS: [(&str, &str, LastLoginCondition); 6] = [
+    ("7", "desk-within-7-days", LastLoginCondition::WithinDays(7)),
+    (
+        "30",
+        "desk-within-30-days",
+        LastLoginCondition::WithinDays(30),
+    ),
+    (
+        "not-30",
+        "desk-over-30-days",
+        LastLoginCondition::OverDaysAgo(30),
+    ),
+    (
+        "not-90",
+        "desk-over-90-days",
+        LastLoginCondition::OverDaysAgo(90),
+    ),
+    (
+        "not-365",
+        "desk-over-a-year",
+        LastLoginCondition::OverDaysAgo(365),
+    ),
+    (
+        "none",
+        "desk-none-recorded",
+        LastLoginCondition::NoneRecorded,
+    ),
+];
+
+/// Condition on the day of an account's last login.
+#[derive(Debug, Clone, Copy)]
+pub(super) enum LastLoginCondition {
+    WithinDays(u64),
+    /// Needs a recorded login. An account without one may be new, or may have logged in before logins were recorded.
+    OverDaysAgo(u64),
+    NoneRecorded,
+}
+
+impl LastLoginCondition {
+    fn filter(self, now: Time) -> SearchFilter {
+        let within = |days: u64| {
+            SearchFilter::LoggedInSince(Time(now.0.saturating_sub(days * DAY_MS)).day())
+        };
+        let recorded = SearchFilter::LoggedInSince(Time(0));
+        match self {
+            Self::WithinDays(days) => within(days),
+            Self::OverDaysAgo(days) => {
+                SearchFilter::And(vec![recorded, SearchFilter::Not(Box::new(within(days)))])
+            }
+            Self::NoneRecorded => SearchFilter::Not(Box::new(recorded)),
+        }
+    }
+}
+
+/// The objects that a list shows, and their order. Empty texts are no conditions.
+#[derive(Debug, Clone, Default)]
+pub(super) struct ListQuery {
+    pub(super) is_group: bool,
+    /// Parts of names or mail addresses, in any order.
+    pub(super) text: String,
+    pub(super) group: String,
+    pub(super) department: String,
+    pub(super) state: Option<AccountState>,
+    /// A value of [`LAST_LOGINS`].
+    pub(super) last_login: String,
+    pub(super) sort: Option<ListColumn>,
+    pub(super) is_descending: bool,
+    /// Whether the search examines the whole directory, however long that takes.
+    pub(super) is_complete: bool,
+}
+
+impl ListQuery {
+    pub(super) fn parse(parameters: &FormValues, is_group: bool) -> Self {
+        let text = |name| parameters.get(name).trim().to_owned();
+        Self {
+            is_group,
+            text: text("q"),
+            group: text("group"),
+            department: text("department"),
+            state: AccountState::parse(parameters.get("state")),
+            last_login: text("login"),
+            sort: ListColumn::parse(parameters.get("sort")),
+            is_descending: parameters.get("order") == "descending",
+            is_complete: parameters.get("complete") == "yes",
+        }
+    }
+
+    pub(super) fn kinds(&self) -> &'static [ObjectKind] {
+        if self.is_group {
+            ObjectKind::GROUPS
+        } else {
+            ObjectKind::ACCOUNTS
+        }
+    }
+
+    /// The column by which the list is sorted. `None` for the results of a text, whose best matches are first.
+    pub(super) fn sorted_by(&self) -> Option<ListColumn> {
+        let name = if self.is_group {
+            ListColumn::GroupName
+        } else {
+            ListColumn::LoginName
+        };
+        self.sort.or(self.text.is_empty().then_some(name))
+    }
+
+    pub(super) fn path(&self) -> Url<'static> {
+        if self.is_group {
+            Url::Groups
+        } else {
+            Url::Accounts
+        }
+    }
+
+    /// The parameters that choose the order of the list.
+    pub(super) fn order_parameters(&self) -> Vec<(&'static str, String)> {
+        let sort = self.sort.map(|it| ("sort", it.as_str().to_owned()));
+        let order = self
+            .is_descending
+            .then(|| ("order", "descending".to_owned()));
+        sort.into_iter().chain(order).collect()
+    }
+
+    /// The parameters of the list in the form of a URL, followed by `more`.
+    pub(super) fn encode(&self, more: &[(&str, &str)]) -> String {
+        let filters = [
+            ("q", self.text.as_str()),
+            ("group", &self.group),
+            ("department", &self.department),
+            ("state", self.state.map_or("", AccountState::as_str)),
+            ("login", &self.last_login),
+            ("complete", if self.is_complete { "yes" } else { "" }),
+        ];
+        form_urlencoded::Serializer::new(String::new())
+            .extend_pairs(filters.iter().filter(|(_, value)| !value.is_empty()))
+            .extend_pairs(self.order_parameters())
+            .extend_pairs(more)
+            .finish()
+    }
+
+    pub(super) fn url(&self, more: &[(&str, &str)]) -> String {
+        self.path().with_query(self.encode(more))
+    }
+
+    /// The conditions of the list, except for the state. `None` if there is no group of the given name.
+    pub(super) fn filter(&self, reading: &Reader) -> Result<Option<SearchFilter>, ServiceError> {
+        let mut filter = vec![SearchFilter::Kinds(self.kinds())];
+        for word in self
+            .text
+            .splitn(WORDS_MAX, ' ')
+            .map(str::trim)
+            .filter(|it| !it.is_empty())
+        {
+            let rows = SEARCHED
+                .iter()
+                .filter_map(|name| reading.schema().by_name(name).ok());
+            let like = rows.map(|row| SearchFilter::Like {
+                attribute: row.number,
+                like: WildcardTextPattern::new("", &[word], ""),
+            });
+            filter.push(SearchFilter::Or(like.collect()));
+        }
+        if !self.group.is_empty() {
+            let Some(group) = find_group(reading, &self.group)? else {
+                return Ok(None);
+            };
+            filter.push(SearchFilter::MemberOf {
+                group: group.id,
+                at_any_depth: true,
+            });
+        }
+        if !self.department.is_empty() {
+            filter.push(SearchFilter::equal(
+                DEPARTMENT,
+                AttributeValue::Text(self.department.clone()),
+            ));
+        }
+        let last_login = LAST_LOGINS
+            .iter()
+            .find(|(value, ..)| *value == self.last_login);
+        filter.extend(last_login.map(|(.., condition)| condition.filter(reading.now())));
+        Ok(Some(SearchFilter::And(filter)))
+    }
+
+    /// Whether an object is in the wanted state. That depends on the time, so no search filter expresses it.
+    pub(super) fn has_state(&self, reading: &Reader, object: &DirectoryObject) -> bool {
+        self.state.is_none() || self.state == AccountState::of(reading, object)
+    }
+}

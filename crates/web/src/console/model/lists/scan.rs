@@ -1,0 +1,243 @@
+//! Finds the objects on one page of a list. A page takes little time even in a large directory, so its search may be
+//! unfinished.
+
+use std::{cmp::Ordering, time::Duration};
+
+use quorid_directory::{
+    AttributeNumber, DirectoryObject, FAMILY_NAME, GROUP_NAME, LOGIN_NAME, LoginName, MAIL,
+    ObjectId, ObjectKind, SearchFilter,
+};
+use quorid_service::{Reader, RunningDirectorySearch, ServiceError};
+use tokio::time::Instant;
+
+use super::{columns::ListColumn, query::ListQuery};
+
+/// Time after which the search for a page ends, unless the visitor wants a complete one.
+const SEARCH_TIME: Duration = Duration::from_millis(25);
+/// Number of objects that a search examines in any case, so that a small directory has only complete results.
+const EXAMINED_MIN: usize = 1_000;
+const FIRST_ID: ObjectId = ObjectId::from_bytes([0; 16]);
+
+/// The objects on a page of a list.
+#[derive(Default)]
+pub(crate) struct FoundPage {
+    pub(crate) objects: Vec<DirectoryObject>,
+    /// Position after which the list continues. `None` at its end.
+    pub(super) next: Option<ListPosition>,
+    /// Whether the time was over before the page was known to be complete.
+    pub(crate) is_unfinished: bool,
+}
+
+/// Position in a list: the sort key and the id of an object. An unsorted list is in the order of ids.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct ListPosition {
+    pub(super) key: String,
+    pub(super) id: ObjectId,
+}
+
+/// Finds up to `limit` objects of some kinds by a part of their name, the best matches first.
+pub(crate) async fn by_text(
+    reading: &Reader,
+    kinds: &[ObjectKind],
+    text: &str,
+    limit: usize,
+) -> Result<FoundPage, ServiceError> {
+    let query = ListQuery {
+        is_group: kinds == ObjectKind::GROUPS,
+        text: text.to_owned(),
+        ..ListQuery::default()
+    };
+    match query.filter(reading)? {
+        Some(filter) => find(reading, &query, filter, None, limit).await,
+        None => Ok(FoundPage::default()),
+    }
+}
+
+/// Finds the first accounts that match a filter, in the order of their login names.
+pub(crate) async fn by_filter(
+    reading: &Reader,
+    filter: SearchFilter,
+    limit: usize,
+) -> Result<FoundPage, ServiceError> {
+    find(reading, &ListQuery::default(), filter, None, limit).await
+}
+
+/// Finds up to `limit` objects of a list that follow the position `after`. `filter` is that of the query.
+pub(super) async fn find(
+    reading: &Reader,
+    query: &ListQuery,
+    filter: SearchFilter,
+    after: Option<ListPosition>,
+    limit: usize,
+) -> Result<FoundPage, ServiceError> {
+    let until = (!query.is_complete).then(|| Instant::now() + SEARCH_TIME);
+    let after_id = after
+        .as_ref()
+        .filter(|_| query.sorted_by().is_none())
+        .map(|it| it.id);
+    let search = reading.search(filter, after_id).await?;
+    let follows_login_names = search.reads_all() && !query.is_descending;
+    let scan = ListScan {
+        reading,
+        query,
+        search,
+        limit,
+        until,
+    };
+    match query.sorted_by() {
+        None => scan.by_relevance(after.is_none()).await,
+        Some(ListColumn::LoginName) if follows_login_names => scan.by_login_name(after).await,
+        Some(column) => scan.by_column(column, after).await,
+    }
+}
+
+struct ListScan<'a> {
+    reading: &'a Reader,
+    query: &'a ListQuery,
+    search: RunningDirectorySearch,
+    limit: usize,
+    until: Option<Instant>,
+}
+
+impl ListScan<'_> {
+    fn goes_on(&self) -> bool {
+        let has_time = self.until.is_none_or(|until| Instant::now() < until);
+        !self.search.has_ended() && (has_time || self.search.examined() < EXAMINED_MIN)
+    }
+
+    /// Lists the objects whose names begin with the text, and then the other matches in the order of their ids.
+    async fn by_relevance(mut self, is_first_page: bool) -> Result<FoundPage, ServiceError> {
+        let mut objects = Vec::new();
+        for (attribute, prefix) in self.prefixes() {
+            let found =
+                self.reading
+                    .find_by_prefix(&self.search, attribute, &prefix, self.limit)?;
+            self.add_new(&mut objects, found);
+        }
+        // The scan finds these objects again, but only the first page shows them.
+        let by_prefix: Vec<_> = objects.iter().map(|it| it.id).collect();
+        if !is_first_page {
+            objects.clear();
+        }
+        while objects.len() < self.limit && self.goes_on() {
+            let mut found = self
+                .reading
+                .next(&mut self.search, self.limit - objects.len())
+                .await?;
+            found.retain(|it| !by_prefix.contains(&it.id));
+            self.add_new(&mut objects, found);
+        }
+        // If the prefixes have filled the page, the scan has not begun, and the next page is its first one.
+        let next = (!self.search.has_ended()).then(|| ListPosition {
+            key: String::new(),
+            id: self.search.after().unwrap_or(FIRST_ID),
+        });
+        Ok(FoundPage {
+            is_unfinished: next.is_some() && objects.len() < self.limit,
+            objects,
+            next,
+        })
+    }
+
+    /// The beginnings that an index finds: of a name, of a mail address, and of a family name in the text's last word.
+    fn prefixes(&self) -> Vec<(AttributeNumber, String)> {
+        let text = &self.query.text;
+        if self.query.is_group {
+            return vec![(GROUP_NAME, text.clone())];
+        }
+        let name =
+            LoginName::parse(text).map_or_else(|_| text.clone(), |it| it.as_str().to_owned());
+        let last_word = text.rsplit(' ').next().unwrap_or(text);
+        vec![
+            (LOGIN_NAME, name),
+            (MAIL, text.clone()),
+            (FAMILY_NAME, last_word.to_owned()),
+        ]
+    }
+
+    fn add_new(&self, objects: &mut Vec<DirectoryObject>, found: Vec<DirectoryObject>) {
+        for object in found {
+            let is_new = objects.iter().all(|known| known.id != object.id);
+            if is_new && objects.len() < self.limit && self.query.has_state(self.reading, &object) {
+                objects.push(object);
+            }
+        }
+    }
+
+    /// Follows the index of login names, and stops when the page is full.
+    async fn by_login_name(
+        mut self,
+        after: Option<ListPosition>,
+    ) -> Result<FoundPage, ServiceError> {
+        let (mut objects, mut name) = (Vec::new(), after.map(|it| it.key).unwrap_or_default());
+        while objects.len() <= self.limit && self.goes_on() {
+            let found = self
+                .reading
+                .next_by_login_name(&mut self.search, &mut name)
+                .await?;
+            objects.extend(
+                found
+                    .into_iter()
+                    .filter(|it| self.query.has_state(self.reading, it)),
+            );
+        }
+        let is_full = objects.len() > self.limit;
+        objects.truncate(self.limit);
+        let last = objects.last().filter(|_| is_full);
+        let key = last.map_or(name, |it| it.login_name().to_owned());
+        let has_more = is_full || !self.search.has_ended();
+        Ok(FoundPage {
+            next: has_more.then_some(ListPosition {
+                key,
+                id: ObjectId::from_bytes([0xff; 16]),
+            }),
+            is_unfinished: has_more && objects.len() < self.limit,
+            objects,
+        })
+    }
+
+    /// Compares all matches, and keeps those that come first. An unfinished page has no successor, because objects that
+    /// were not examined could belong before its end.
+    async fn by_column(
+        mut self,
+        column: ListColumn,
+        after: Option<ListPosition>,
+    ) -> Result<FoundPage, ServiceError> {
+        let is_descending = self.query.is_descending;
+        let compare = |one: &ListPosition, other: &ListPosition| {
+            if is_descending {
+                other.cmp(one)
+            } else {
+                one.cmp(other)
+            }
+        };
+        let mut first: Vec<(ListPosition, DirectoryObject)> = Vec::new();
+        while self.goes_on() {
+            for object in self.reading.next(&mut self.search, usize::MAX).await? {
+                let position = ListPosition {
+                    key: column.key(self.reading, &object)?,
+                    id: object.id,
+                };
+                let follows = after
+                    .as_ref()
+                    .is_none_or(|after| compare(&position, after) == Ordering::Greater);
+                let at =
+                    first.partition_point(|(known, _)| compare(known, &position) == Ordering::Less);
+                if follows && at <= self.limit && self.query.has_state(self.reading, &object) {
+                    first.truncate(self.limit);
+                    first.insert(at, (position, object));
+                }
+            }
+        }
+        let has_more = first.len() > self.limit && self.search.has_ended();
+        first.truncate(self.limit);
+        Ok(FoundPage {
+            next: first
+                .last()
+                .filter(|_| has_more)
+                .map(|(position, _)| position.clone()),
+            objects: first.into_iter().map(|(_, object)| object).collect(),
+            is_unfinished: !self.search.has_ended(),
+        })
+    }
+}

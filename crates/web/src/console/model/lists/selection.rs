@@ -1,0 +1,438 @@
+//! Actions on several accounts of a list: invite, disable, enable, add to a group, delete, export.
+
+use futures_util::{StreamExt as _, stream};
+use http::StatusCode;
+use quorid_api::{AccountName, Client, Draft, MemberChanges, MemberName, UpdateAccount};
+use quorid_directory::{
+    AttributeEdit, AttributeValue, DISABLED, DirectoryObject, EditAction, GroupMemberEdits,
+    ObjectKind, ObjectSelector, Role,
+};
+use quorid_formats::{KIND, SERVICE, attributes, with_text_mark};
+use quorid_languages::Language;
+use quorid_plans::members::change_members;
+use quorid_service::{ChangeRequest, DeleteRequest, Reader, ServiceError};
+use strum::{EnumIter, EnumString, IntoEnumIterator as _, IntoStaticStr};
+use tokio::time::Instant;
+
+use super::{PAGE, query::ListQuery, scan};
+use crate::{
+    console::{
+        Reply,
+        accounts::invitations,
+        apps::reports,
+        model::{fields, subject::find_group},
+        visit::Visit,
+    },
+    html::{
+        forms::{ACTION, FormValues},
+        page::{
+            FormInputType, HtmlFormField, HtmlTable, HtmlTableCell, Page, PageForm, PageSection,
+            SuggestionKind,
+        },
+        problem,
+    },
+    url::Url,
+};
+
+/// Maximum number of accounts in a selection. Their ids fit into one form.
+const ACCOUNTS_MAX: usize = 1_000;
+/// Number of accounts that are changed concurrently.
+const IN_FLIGHT: usize = 16;
+
+/// An action on the selected accounts.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, EnumIter, EnumString, IntoStaticStr)]
+#[strum(serialize_all = "lowercase")]
+enum SelectionAction {
+    Export,
+    #[strum(serialize = "add")]
+    AddToGroup,
+    Disable,
+    Enable,
+    Delete,
+    /// Has no limit on the number of accounts.
+    Invite,
+}
+
+impl SelectionAction {
+    /// The message of the label, and the word for the result.
+    fn words(self) -> (&'static str, &'static str) {
+        match self {
+            Self::Export => ("desk-export", "exported"),
+            Self::AddToGroup => ("desk-add-to-group", "added to the group"),
+            Self::Disable => ("desk-disable", "disabled"),
+            Self::Enable => ("desk-enable", "enabled"),
+            Self::Delete => ("desk-delete", "deleted"),
+            Self::Invite => ("desk-send-invitation", "invited"),
+        }
+    }
+}
+
+/// Creates the form below a list. The boxes in the list's rows belong to it.
+pub(super) fn form(visit: &Visit, query: &ListQuery) -> PageForm {
+    let actions = SelectionAction::iter()
+        .filter(|action| *action != SelectionAction::Invite || visit.web.mail().is_some())
+        .map(|action| (action.into(), visit.language.text(action.words().0)));
+    PageForm {
+        id: Some("selection"),
+        to: Url::Selection.into(),
+        hidden: vec![("list", query.encode(&[]))],
+        fields: vec![
+            HtmlFormField {
+                input: FormInputType::choice([
+                    ("selected", visit.language.text("desk-selected")),
+                    ("all", visit.language.text("desk-all-matching")),
+                ]),
+                ..HtmlFormField::new("scope", visit.language.text("desk-apply-to"), "")
+            },
+            HtmlFormField {
+                input: FormInputType::choice(actions),
+                ..HtmlFormField::new(ACTION, visit.language.text("sessions-action"), "")
+            },
+            HtmlFormField {
+                suggestions: Some(SuggestionKind::Groups),
+                ..HtmlFormField::new("to-group", visit.language.text("desk-target-group"), "")
+            },
+        ],
+        submit: visit.language.text("desk-apply"),
+        ..PageForm::default()
+    }
+}
+
+/// Executes the action of the form. A deletion, and a change of accounts that the visitor has not seen, are shown first.
+pub(crate) async fn act(visit: &Visit) -> Result<Reply, ServiceError> {
+    let form = &visit.form;
+    let query = ListQuery::parse(&FormValues::parse(form.get("list").as_bytes()), false);
+    let page = Page::new("Selected accounts").link("Back to the list", query.url(&[]));
+    let refuse = |page: Page, status, why: &str| {
+        Ok(Reply::Page(
+            page.error(status, format!("Nothing was changed: {why}.")),
+        ))
+    };
+    if !visit.has(Role::UserManager) {
+        return refuse(
+            page,
+            StatusCode::FORBIDDEN,
+            "only user managers can do this",
+        );
+    }
+    let action = match form.get(ACTION).parse() {
+        Ok(SelectionAction::Invite) => return invite(visit, &query).await,
+        Ok(action) => action,
+        Err(_) => return refuse(page, StatusCode::UNPROCESSABLE_ENTITY, "choose an action"),
+    };
+    let (reading, is_all) = (visit.reading().await?, form.get("scope") == "all");
+    let accounts = if is_all {
+        all_matching(&reading, &query).await?
+    } else {
+        selected(&reading, form)?
+    };
+    let group = find_group(&reading, form.get("to-group"))?
+        .filter(|_| action == SelectionAction::AddToGroup);
+    let obstacle = match accounts.len() {
+        0 => Some("no account is selected"),
+        count if count > ACCOUNTS_MAX => {
+            Some("more than 1,000 accounts match; narrow the filters, or use the command line")
+        }
+        _ if action == SelectionAction::AddToGroup && group.is_none() => {
+            Some("enter the name of an existing group")
+        }
+        _ => None,
+    };
+    if let Some(why) = obstacle {
+        return refuse(page, StatusCode::UNPROCESSABLE_ENTITY, why);
+    }
+    if action == SelectionAction::Export {
+        return Ok(Reply::csv(
+            "accounts.csv",
+            export(&reading, &accounts).await?,
+        ));
+    }
+    drop(reading);
+    if (is_all || action == SelectionAction::Delete) && form.find("confirmed").is_none() {
+        let client = visit.client(visit.caller.clone());
+        let draft = Draft::default();
+        let drafted =
+            draft_action(&client.drafting(&draft), action, group.as_ref(), &accounts).await;
+        let effects = reports::effects(&client, &draft, drafted).await;
+        return Ok(Reply::Page(
+            page.section(effects)
+                .section(confirmation(form, action, &accounts)),
+        ));
+    }
+    let failures = match group {
+        Some(group) => match add_to_group(visit, &group, &accounts).await {
+            Ok(()) => Vec::new(),
+            Err(error) if problem::is_session_ended(&error) => return Err(error),
+            Err(error) => {
+                let page = page.error(problem::status(&error), problem::text(&error));
+                return Ok(Reply::Page(page));
+            }
+        },
+        None => change_each(visit, action, &accounts).await,
+    };
+    Ok(Reply::Page(outcome(
+        page,
+        action,
+        accounts.len(),
+        &failures,
+    )))
+}
+
+/// Invites the selected accounts at once, or all that match after a confirmation.
+async fn invite(visit: &Visit, query: &ListQuery) -> Result<Reply, ServiceError> {
+    let (reading, action) = (visit.reading().await?, invitations::Action::Invite);
+    if visit.form.get("scope") != "all" {
+        let accounts = invitations::by_id(selected(&reading, &visit.form)?.iter().map(|it| it.id));
+        drop(reading);
+        return invitations::execute(visit, action, &accounts).await;
+    }
+    let accounts = match query.filter(&reading)? {
+        Some(filter) => {
+            invitations::matching(&reading, filter, |it| query.has_state(&reading, it)).await?
+        }
+        None => Vec::new(),
+    };
+    drop(reading);
+    let hidden = ["list", ACTION, "scope"].map(|name| (name, visit.form.get(name).to_owned()));
+    let form = PageForm {
+        to: Url::Selection.into(),
+        hidden: hidden.into(),
+        ..PageForm::default()
+    };
+    invitations::confirm(visit, action, &accounts, form).await
+}
+
+/// The accounts whose ids the form has. Those that were deleted meanwhile are missing.
+fn selected(reading: &Reader, form: &FormValues) -> Result<Vec<DirectoryObject>, ServiceError> {
+    let ids = form
+        .all("id")
+        .flat_map(|ids| ids.split(' '))
+        .filter_map(|id| id.parse().ok());
+    let found = ids
+        .take(ACCOUNTS_MAX + 1)
+        .map(|id| reading.find(&ObjectSelector::AccountId(id)));
+    found.filter_map(Result::transpose).collect()
+}
+
+async fn all_matching(
+    reading: &Reader,
+    query: &ListQuery,
+) -> Result<Vec<DirectoryObject>, ServiceError> {
+    let query = ListQuery {
+        is_complete: true,
+        ..query.clone()
+    };
+    Ok(match query.filter(reading)? {
+        Some(filter) => {
+            scan::find(reading, &query, filter, None, ACCOUNTS_MAX + 1)
+                .await?
+                .objects
+        }
+        None => Vec::new(),
+    })
+}
+
+/// Creates the section that names the accounts of an action. Its form has their ids, so that accounts which match only
+/// later are not affected.
+fn confirmation(
+    form: &FormValues,
+    action: SelectionAction,
+    accounts: &[DirectoryObject],
+) -> PageSection {
+    let (label, done) = action.words();
+    let names: Vec<_> = accounts
+        .iter()
+        .take(PAGE)
+        .map(DirectoryObject::login_name)
+        .collect();
+    let more = if accounts.len() > PAGE {
+        format!(", and {} more", accounts.len() - PAGE)
+    } else {
+        String::new()
+    };
+    let ids: Vec<_> = accounts.iter().map(|it| it.id.to_string()).collect();
+    let mut section = PageSection::new(&format!("{} will be {done}", count(accounts.len())))
+        .lead("Nothing was changed yet.")
+        .fact("Accounts", names.join(", ") + &more);
+    if action == SelectionAction::AddToGroup {
+        section = section.fact("Group", form.get("to-group"));
+    }
+    section.form(PageForm {
+        to: Url::Selection.into(),
+        hidden: vec![
+            ("list", form.get("list").to_owned()),
+            (ACTION, form.get(ACTION).to_owned()),
+            ("to-group", form.get("to-group").to_owned()),
+            ("id", ids.join(" ")),
+            ("confirmed", "yes".to_owned()),
+        ],
+        submit: Language::ENGLISH.text(label),
+        is_danger: action == SelectionAction::Delete,
+        ..PageForm::default()
+    })
+}
+
+/// Adds the changes of an action to the draft of a client.
+async fn draft_action(
+    drafting: &Client,
+    action: SelectionAction,
+    group: Option<&DirectoryObject>,
+    accounts: &[DirectoryObject],
+) -> quorid_plans::Result {
+    let name = |account: &DirectoryObject| AccountName::Id(account.id.uuid());
+    if let Some(group) = group {
+        let add = accounts.iter().map(name).map(MemberName::Account).collect();
+        return Ok(change_members(
+            drafting,
+            &group.id.to_string(),
+            MemberChanges {
+                add,
+                remove: Vec::new(),
+            },
+        )
+        .await?);
+    }
+    for account in accounts {
+        if action == SelectionAction::Delete {
+            reports::draft_deletion(drafting, account).await?;
+        } else {
+            let edit = quorid_api::AttributeEdit::replace(
+                "disabled",
+                [(action == SelectionAction::Disable).to_string()],
+            );
+            drafting
+                .update_account(UpdateAccount {
+                    edits: vec![edit],
+                    ..UpdateAccount::of(name(account))
+                })
+                .await?;
+        }
+    }
+    Ok(())
+}
+
+async fn add_to_group(
+    visit: &Visit,
+    group: &DirectoryObject,
+    accounts: &[DirectoryObject],
+) -> Result<(), ServiceError> {
+    let members = GroupMemberEdits {
+        add: accounts
+            .iter()
+            .map(|it| ObjectSelector::AccountId(it.id))
+            .collect(),
+        remove: Vec::new(),
+    };
+    let change = ChangeRequest {
+        members: Some(members),
+        ..ChangeRequest::new(ObjectSelector::GroupId(group.id), Vec::new())
+    };
+    visit
+        .service()
+        .modify(&visit.caller, change)
+        .await
+        .map(drop)
+}
+
+/// Disables, enables or deletes each account. Returns the login names of those that stayed, with the reasons.
+async fn change_each(
+    visit: &Visit,
+    action: SelectionAction,
+    accounts: &[DirectoryObject],
+) -> Vec<[String; 2]> {
+    let changes: Vec<_> = accounts
+        .iter()
+        .map(|account| change(visit, action, account))
+        .collect();
+    let outcomes: Vec<_> = stream::iter(changes).buffered(IN_FLIGHT).collect().await;
+    let failures = accounts
+        .iter()
+        .zip(outcomes)
+        .filter_map(|(account, outcome)| Some([account.login_name().to_owned(), outcome.err()?]));
+    failures.collect()
+}
+
+async fn change(
+    visit: &Visit,
+    action: SelectionAction,
+    account: &DirectoryObject,
+) -> Result<(), String> {
+    if account.id == visit.visitor.account.id && action != SelectionAction::Enable {
+        return Err("This is your own account. Use its page for that.".to_owned());
+    }
+    let (service, target) = (visit.service(), ObjectSelector::AccountId(account.id));
+    let changed = if action == SelectionAction::Delete {
+        let removal = DeleteRequest {
+            target,
+            expected_version: None,
+            current_password: None,
+            request: None,
+        };
+        service.delete(&visit.caller, removal).await
+    } else {
+        let value = AttributeValue::Text((action == SelectionAction::Disable).to_string());
+        let edit = AttributeEdit {
+            attribute: DISABLED,
+            action: EditAction::Replace(vec![value]),
+        };
+        service
+            .modify(&visit.caller, ChangeRequest::new(target, vec![edit]))
+            .await
+    };
+    changed.map(drop).map_err(|error| problem::text(&error))
+}
+
+fn outcome(page: Page, action: SelectionAction, selected: usize, failures: &[[String; 2]]) -> Page {
+    let text = format!("{} {}.", count(selected - failures.len()), action.words().1);
+    if failures.is_empty() {
+        return page.with_success(&text);
+    }
+    let rows = failures
+        .iter()
+        .take(PAGE)
+        .map(|cells| cells.iter().map(HtmlTableCell::text).collect());
+    let lead = if failures.len() > PAGE {
+        format!("The first {PAGE}.")
+    } else {
+        String::new()
+    };
+    let section = PageSection::new("Failures")
+        .lead(lead)
+        .table(HtmlTable::new(&["Login name", "Reason"], "", rows));
+    page.error(
+        StatusCode::OK,
+        format!("{text} It failed for {}.", count(failures.len())),
+    )
+    .section(section)
+}
+
+fn count(accounts: usize) -> String {
+    format!("{accounts} account{}", if accounts == 1 { "" } else { "s" })
+}
+
+/// Turns accounts into records of CSV that spreadsheets open without running a value as a formula, and that an import reads.
+async fn export(
+    reading: &Reader,
+    accounts: &[DirectoryObject],
+) -> Result<Vec<Vec<String>>, ServiceError> {
+    let names = attributes(reading.schema()).map(|row| &*row.name);
+    let mut records = vec![names.chain([KIND, "id"]).map(str::to_owned).collect()];
+    let mut since = Instant::now();
+    for account in accounts {
+        let cells = attributes(reading.schema()).map(|row| {
+            Ok(with_text_mark(&fields::format_values(
+                reading, row, account,
+            )?))
+        });
+        let mut cells = cells.collect::<Result<Vec<_>, ServiceError>>()?;
+        let kind = if account.kind == ObjectKind::Service {
+            SERVICE
+        } else {
+            ""
+        };
+        cells.extend([kind.to_owned(), account.id.to_string()]);
+        records.push(cells);
+        reading.yield_after_long_work(&mut since).await;
+    }
+    Ok(records)
+}

@@ -1,0 +1,524 @@
+//! Web console page of a group, and the forms to create, change and delete accounts and groups.
+
+use http::StatusCode;
+use quorid_api::Draft;
+use quorid_directory::{
+    LOGIN_NAME, MEMBER_RULE, ObjectKind, ObjectSelector, Revision, Role, delegation::Review,
+};
+use quorid_languages::Language;
+use quorid_service::{ChangeRequest, CreateRequest, DeleteRequest, PasswordChange, ServiceError};
+
+use super::{
+    fields::{self, FormFieldErrors, WebFormWithErrors},
+    labels,
+    subject::{
+        FormOutcome, Subject, delete_section, facts, is_app_page, is_profile, missing, path,
+        path_here, path_of,
+    },
+};
+use crate::{
+    console::{
+        Reply,
+        accounts::{account, invitations},
+        apps::{self, reports},
+        authentication::new_password,
+        groups::memberships,
+        self_service::profile,
+        visit::Visit,
+    },
+    html::{
+        page::{FormInputType, HtmlFormField, Page, PageForm, PageSection, SuggestionKind},
+        problem,
+    },
+    url::Url,
+};
+
+pub(crate) async fn show(visit: &Visit, named: &ObjectSelector) -> Result<Reply, ServiceError> {
+    let page = page(visit, named, None).await?;
+    let done = success_message(page.language, visit.query.get("done"));
+    Ok(Reply::Page(page.with_success(done)))
+}
+
+/// Message of the web console after a successful action. The URL contains only a keyword, so that a link cannot make
+/// the page show other text.
+fn success_message(language: Language, what: &str) -> &'static str {
+    match what {
+        "saved" | apps::GRANTED | apps::SECRET_REVOKED => language.text("profile-saved"),
+        "created" => language.text("desk-was-created"),
+        "password" => language.text("profile-password-changed"),
+        "sessions" => language.text("desk-sessions-ended"),
+        "restored" => language.text("desk-was-restored"),
+        "reverted" => language.text("desk-was-undone"),
+        _ => "",
+    }
+}
+
+pub(crate) async fn page(
+    visit: &Visit,
+    named: &ObjectSelector,
+    given: Option<WebFormWithErrors<'_>>,
+) -> Result<Page, ServiceError> {
+    if is_app_page(visit) {
+        return apps::page(visit, named, given).await;
+    }
+    if is_profile(visit) {
+        return profile::form_page(visit, given).await;
+    }
+    if given.is_some() {
+        return form_page(visit, named, given).await;
+    }
+    let subject = Subject::read(visit, named).await?;
+    if subject.object.kind.is_account() {
+        account::page(visit, &subject).await
+    } else {
+        group_page(visit, &subject).await
+    }
+}
+
+/// Shows the refusal of a form on the page of its object.
+pub(crate) async fn after_form(
+    visit: &Visit,
+    named: &ObjectSelector,
+    outcome: FormOutcome,
+) -> Result<Reply, ServiceError> {
+    match outcome {
+        Ok(reply) => Ok(reply),
+        Err((status, text)) => Ok(page(visit, named, None).await?.error(status, text).into()),
+    }
+}
+
+async fn group_page(visit: &Visit, subject: &Subject) -> Result<Page, ServiceError> {
+    let Subject {
+        reading,
+        object: group,
+        allowed,
+    } = subject;
+    let mut page = Page::new(group.name()).language(visit.language);
+    if !allowed.attributes.is_empty() {
+        page = page.button(
+            visit.language.text("profile-edit"),
+            Url::EditGroup(group.id),
+        );
+    }
+    if allowed.attributes.contains(&MEMBER_RULE) {
+        page = page.link(visit.language.text("desk-rule"), Url::GroupRule(group.id));
+    }
+    if allowed.members && Review::of(group).is_some() {
+        page = page.link(visit.language.text("owners-title"), Url::Review(group.id));
+    }
+    if allowed.history {
+        page = page.link(
+            visit.language.text("profile-history"),
+            Url::GroupHistory(group.id),
+        );
+    }
+    page.links.extend(reports::link(visit, &page, group));
+    page.sections = memberships::members(visit, reading, group, allowed).await?;
+    Ok(page
+        .section(facts(visit, reading, group)?)
+        .section(memberships::groups(visit, reading, group)?))
+}
+
+/// Creates the page behind *Edit*, with the attributes that the visitor may change.
+pub(crate) async fn form_page(
+    visit: &Visit,
+    named: &ObjectSelector,
+    given: Option<WebFormWithErrors<'_>>,
+) -> Result<Page, ServiceError> {
+    let Subject {
+        reading,
+        object,
+        mut allowed,
+    } = Subject::read(visit, named).await?;
+    // A rule has its own page, with a preview.
+    allowed.attributes.remove(&MEMBER_RULE);
+    let back = path(object.kind, object.id);
+    let mut page = Page::new(
+        visit
+            .language
+            .format("desk-edit-title", &[("name", object.name())]),
+    )
+    .language(visit.language)
+    .link(visit.language.text("profile-cancel"), back);
+    let fields = fields::fields(
+        &reading,
+        &visit.zone,
+        &object,
+        &allowed.attributes,
+        given.as_ref(),
+    )?;
+    if fields.is_empty() {
+        return Ok(page.lead(visit.language.text("desk-nothing-to-edit")));
+    }
+    let mut fields = fields::in_sections(reading.schema(), fields);
+    labels::translate_for_staff(
+        visit.language,
+        reading.schema(),
+        &visit.zone,
+        &mut fields,
+        given.as_ref(),
+    );
+    page = page.section(PageSection::default().form(PageForm {
+        to: back.into(),
+        hidden: vec![
+            ("version", object.version.etag()),
+            (fields::ZONE_FIELD, visit.zone.name().to_owned()),
+        ],
+        fields,
+        submit: visit.language.text("profile-save"),
+        ..PageForm::default()
+    }));
+    if allowed.delete {
+        let to = if object.kind == ObjectKind::Group {
+            Url::DeleteGroup(object.id)
+        } else {
+            Url::DeleteAccount(object.id)
+        };
+        page = page.section(delete_section(visit, visit.language, to, &object));
+    }
+    Ok(page)
+}
+
+/// Version of the object from which the web console form was created.
+fn version(visit: &Visit) -> Option<Revision> {
+    let digits = visit.form.get("version");
+    u64::from_str_radix(digits, 16).ok().map(Revision)
+}
+
+/// Changes attributes of an object, unless another client has changed it since the web console form was created.
+pub(crate) async fn change(visit: &Visit, named: &ObjectSelector) -> Result<Reply, ServiceError> {
+    let reading = visit.reading().await?;
+    let found = reading.find(named)?;
+    let object = found.ok_or_else(|| missing(&reading, named))?;
+    let language = if is_app_page(visit) {
+        Language::ENGLISH
+    } else {
+        visit.language
+    };
+    let again = |wrong, is_conflict| WebFormWithErrors {
+        language,
+        form: &visit.form,
+        wrong,
+        is_conflict,
+    };
+    let expected = version(visit);
+    let refused = match fields::edits(&reading, Some(&object), object.kind, &visit.form)? {
+        _ if expected != Some(object.version) => None,
+        Err(wrong) => {
+            let page = page(visit, named, Some(again(wrong, false))).await?;
+            let text = language.text("profile-not-saved");
+            return Ok(Reply::Page(
+                page.error(StatusCode::UNPROCESSABLE_ENTITY, text),
+            ));
+        }
+        Ok(edits) if edits.is_empty() && !apps::plan::is_dry_run(visit) => {
+            return Ok(Reply::To(path_here(visit, named).into()));
+        }
+        Ok(edits) => {
+            let mut warnings = Vec::new();
+            if is_app_page(visit) {
+                let entered = || page(visit, named, Some(again(FormFieldErrors::new(), false)));
+                match apps::plan::of_edits(visit, &object, &edits).await {
+                    Ok(Some(plan)) if apps::plan::is_dry_run(visit) => {
+                        let mut page = entered().await?;
+                        apps::plan::show(visit, &plan, &mut page).await;
+                        return Ok(Reply::Page(page));
+                    }
+                    Ok(plan) => warnings.extend(plan.into_iter().flat_map(|plan| plan.warnings)),
+                    Err(error) => {
+                        let (status, text) = problem::of_plan(&error)?;
+                        return Ok(Reply::Page(entered().await?.error(status, text)));
+                    }
+                }
+            }
+            let service = visit.service();
+            let change = ChangeRequest {
+                expected_version: expected,
+                ..ChangeRequest::new(named.clone(), edits)
+            };
+            match service.modify(&visit.caller, change).await {
+                Ok(_) if warnings.is_empty() => {
+                    return Ok(Reply::To(path_here(visit, named).done("saved")));
+                }
+                Ok(_) => {
+                    let page = page(visit, named, None)
+                        .await?
+                        .with_success(success_message(language, "saved"));
+                    return Ok(Reply::Page(page.with_warnings(&warnings)));
+                }
+                Err(error) if problem::is_session_ended(&error) => return Err(error),
+                Err(error) if problem::is_conflict(&error) => None,
+                Err(error) => Some(error),
+            }
+        }
+    };
+    let page = page(
+        visit,
+        named,
+        Some(again(FormFieldErrors::new(), refused.is_none())),
+    )
+    .await?;
+    Ok(Reply::Page(match refused {
+        Some(error) => page.error(problem::status(&error), problem::text_in(language, &error)),
+        None => page.error(StatusCode::CONFLICT, language.text("profile-conflict")),
+    }))
+}
+
+/// Sets the password of an account other than the visitor's own.
+pub(crate) async fn set_password(
+    visit: &Visit,
+    named: &ObjectSelector,
+) -> Result<Reply, ServiceError> {
+    // Only operators can set an operator's password. Others must not learn from the rules who is one.
+    let account = visit
+        .reading()
+        .await?
+        .find(named)?
+        .filter(|_| visit.has(Role::Operator));
+    let refused = match new_password::parse(
+        visit.service(),
+        visit.language,
+        account.as_ref(),
+        &visit.form,
+    )? {
+        Err(why) => (StatusCode::UNPROCESSABLE_ENTITY, why),
+        Ok(password) => {
+            let change = ChangeRequest {
+                password: PasswordChange::Set(password),
+                ..ChangeRequest::new(named.clone(), Vec::new())
+            };
+            match visit.service().modify(&visit.caller, change).await {
+                Ok(_) => {
+                    return Ok(Reply::To(path_of(named).done("password")));
+                }
+                Err(error) if problem::is_session_ended(&error) => return Err(error),
+                Err(error) => (
+                    problem::status(&error),
+                    problem::text_in(visit.language, &error),
+                ),
+            }
+        }
+    };
+    let page = account::password_page(visit, named).await?;
+    Ok(Reply::Page(page.error(refused.0, refused.1)))
+}
+
+/// Says who would lose what by a deletion, above its button.
+pub(crate) async fn deletion_page(
+    visit: &Visit,
+    named: &ObjectSelector,
+    to: Url<'_>,
+) -> Result<Page, ServiceError> {
+    let Subject {
+        object, allowed, ..
+    } = Subject::read(visit, named).await?;
+    let page =
+        Page::new(format!("Delete {}", object.name())).link("Cancel", path_here(visit, named));
+    if !allowed.delete {
+        return Ok(page.error(StatusCode::FORBIDDEN, "You may not delete this."));
+    }
+    let client = visit.client(visit.caller.clone());
+    let draft = Draft::default();
+    let drafted = reports::draft_deletion(&client.drafting(&draft), &object).await;
+    let button = PageSection {
+        action: None,
+        ..delete_section(visit, Language::ENGLISH, to, &object)
+    };
+    Ok(page
+        .section(reports::effects(&client, &draft, drafted).await)
+        .section(button))
+}
+
+pub(crate) async fn delete(visit: &Visit, named: &ObjectSelector) -> Result<Reply, ServiceError> {
+    let removal = DeleteRequest {
+        target: named.clone(),
+        expected_version: version(visit),
+        current_password: None,
+        request: None,
+    };
+    visit.service().delete(&visit.caller, removal).await?;
+    let list = match named.kind() {
+        _ if is_app_page(visit) => Url::AllApps,
+        ObjectKind::Group => Url::Groups,
+        ObjectKind::Person | ObjectKind::Service => Url::Accounts,
+    };
+    Ok(Reply::To(list.done("deleted")))
+}
+
+/// Creates the web console form for a new account or group with its most important attributes. The other attributes can
+/// be set later on the page of the new object.
+pub(crate) async fn new(visit: &Visit, is_group: bool) -> Result<Reply, ServiceError> {
+    Ok(Reply::Page(
+        new_page(visit, is_group, FormFieldErrors::new()).await?,
+    ))
+}
+
+async fn new_page(
+    visit: &Visit,
+    is_group: bool,
+    wrong: FormFieldErrors,
+) -> Result<Page, ServiceError> {
+    let reading = visit.reading().await?;
+    let names: &[&str] = if is_group {
+        &["group_name", "description"]
+    } else {
+        &["login_name", "real_name", "mail"]
+    };
+    let rows = names
+        .iter()
+        .filter_map(|name| reading.schema().by_name(name).ok());
+    let mut fields: Vec<_> = rows
+        .map(|row| {
+            let mut field = fields::field(row);
+            field.value = visit.form.get(&field.name).to_owned();
+            field.error = wrong.get(&row.number).cloned();
+            // A real name is required for people, but not for service accounts, which this web console form can also
+            // create.
+            field.is_required &= row.kinds.contains(&ObjectKind::Service) || is_group;
+            if row.number == LOGIN_NAME {
+                field.autocomplete = Some("username");
+                field.legend = Some("Name");
+            }
+            field
+        })
+        .collect();
+    let (title, to) = if is_group {
+        ("New group", Url::NewGroup)
+    } else {
+        ("New account", Url::NewAccount)
+    };
+    if is_group {
+        fields.push(HtmlFormField {
+            help: Some("Optional. Names of accounts and groups, one on each line.".to_owned()),
+            input: FormInputType::Lines,
+            suggestions: Some(SuggestionKind::Members),
+            ..HtmlFormField::new("members", "Members", visit.form.get("members"))
+        });
+    } else {
+        let kinds = vec![("person", "a person"), ("service", "a service")];
+        fields.push(HtmlFormField {
+            legend: Some("Login"),
+            input: FormInputType::choice(kinds),
+            ..HtmlFormField::new("kind", "For", visit.form.get("kind"))
+        });
+        fields.push(HtmlFormField {
+            help: Some(
+                "Optional. Without a password, nobody can log in to this account.".to_owned(),
+            ),
+            is_required: false,
+            ..new_password::field(visit.service(), Language::ENGLISH, None)?
+        });
+        fields.extend(invitations::field(visit));
+        fields.push(HtmlFormField {
+            legend: Some("Memberships"),
+            help: Some("Optional. One name on each line.".to_owned()),
+            input: FormInputType::Lines,
+            suggestions: Some(SuggestionKind::Groups),
+            ..HtmlFormField::new("groups", "Groups", visit.form.get("groups"))
+        });
+    }
+    let form = PageForm {
+        to: to.into(),
+        fields,
+        submit: "Create",
+        ..PageForm::default()
+    };
+    Ok(Page::new(title).section(PageSection::default().form(form)))
+}
+
+pub(crate) async fn create(visit: &Visit, is_group: bool) -> Result<Reply, ServiceError> {
+    let kind = match visit.form.get("kind") {
+        _ if is_group => ObjectKind::Group,
+        "service" => ObjectKind::Service,
+        _ => ObjectKind::Person,
+    };
+    let reading = visit.reading().await?;
+    let edits = match fields::edits(&reading, None, kind, &visit.form)? {
+        Ok(edits) => edits,
+        Err(wrong) => {
+            let page = new_page(visit, is_group, wrong).await?;
+            let text = "Nothing was created: see the fields that are marked.";
+            return Ok(Reply::Page(
+                page.error(StatusCode::UNPROCESSABLE_ENTITY, text),
+            ));
+        }
+    };
+    let mut members = Vec::new();
+    let typed = visit.form.get("members").lines();
+    for name in typed.filter(|name| is_group && !name.trim().is_empty()) {
+        match memberships::find_member(&reading, name)? {
+            Ok(member) => members.push(member),
+            Err((status, why)) => {
+                let page = new_page(visit, is_group, FormFieldErrors::new()).await?;
+                let text = format!("{why} Nothing was created.");
+                return Ok(Reply::Page(page.error(status, text)));
+            }
+        }
+    }
+    let mut groups = Vec::new();
+    for name in visit
+        .form
+        .get("groups")
+        .lines()
+        .filter(|name| !is_group && !name.trim().is_empty())
+    {
+        match memberships::find_changeable_group(visit, &reading, name).await? {
+            Ok(group) => groups.push(group),
+            Err((status, why)) => {
+                let page = new_page(visit, is_group, FormFieldErrors::new()).await?;
+                return Ok(Reply::Page(
+                    page.error(status, format!("{why} Nothing was created.")),
+                ));
+            }
+        }
+    }
+    drop(reading);
+    let mut operator = None;
+    for group in &groups {
+        if let ObjectSelector::GroupId(id) = group
+            && visit.service().is_operator(id)?
+        {
+            operator = Some(visit.form.get("a-login_name").trim());
+        }
+    }
+    let password = match visit.form.get("new-password") {
+        "" => Ok(None),
+        _ => new_password::parse_for(visit.service(), Language::ENGLISH, operator, &visit.form)
+            .map(Some),
+    };
+    let refused = match password {
+        Err(why) => (StatusCode::UNPROCESSABLE_ENTITY, why),
+        Ok(password) => {
+            let service = visit.service();
+            let new = CreateRequest {
+                members,
+                password,
+                ..CreateRequest::new(kind, edits)
+            };
+            match service.create(&visit.caller, new).await {
+                Ok(created) => {
+                    let id = created.value.object.id;
+                    for group in groups {
+                        let join =
+                            ChangeRequest::adding_member(group, ObjectSelector::AccountId(id));
+                        if let Err(error) = service.modify(&visit.caller, join).await {
+                            let page = page(visit, &ObjectSelector::AccountId(id), None).await?;
+                            let text = format!(
+                                "The account was created, but is not in all its groups. {}",
+                                problem::text(&error)
+                            );
+                            return Ok(Reply::Page(page.error(problem::status(&error), text)));
+                        }
+                    }
+                    let outcome = invitations::after_creation(visit, id).await;
+                    let outcome = outcome.map(|()| Reply::To(path(kind, id).done("created")));
+                    return after_form(visit, &ObjectSelector::AccountId(id), outcome).await;
+                }
+                Err(error) if problem::is_session_ended(&error) => return Err(error),
+                Err(error) => (problem::status(&error), problem::text(&error)),
+            }
+        }
+    };
+    let page = new_page(visit, is_group, FormFieldErrors::new()).await?;
+    Ok(Reply::Page(page.error(refused.0, refused.1)))
+}

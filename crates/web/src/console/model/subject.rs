@@ -1,0 +1,174 @@
+//! The common parts of the pages of accounts, groups and apps: the object, its paths, and the sections that all of them have.
+
+use http::StatusCode;
+use quorid_directory::{
+    DISABLED, DirectoryObject, GROUP_NAME, GroupName, LOGIN_NAME, ObjectId, ObjectKind,
+    ObjectSelector, PROVIDER_LINK, Rejection, Role, SECOND_FACTORS,
+};
+use quorid_languages::Language;
+use quorid_service::{AllowedObjectActions, Reader, ServiceError};
+
+use super::{fields, labels};
+use crate::{
+    console::{Reply, visit::Visit},
+    html::page::{PageAction, PageForm, PageSection, day},
+    url::Url,
+};
+
+/// The answer to a form on the page of an object, or the status and text with which that page is shown again.
+pub(crate) type FormOutcome = Result<Reply, (StatusCode, String)>;
+
+/// The account or group that a page is about, as the visitor sees it.
+pub(crate) struct Subject {
+    pub(crate) reading: Reader,
+    pub(crate) object: DirectoryObject,
+    pub(crate) allowed: AllowedObjectActions,
+}
+
+impl Subject {
+    pub(crate) async fn read(visit: &Visit, named: &ObjectSelector) -> Result<Self, ServiceError> {
+        let reading = visit.reading().await?;
+        let found = reading.find(named)?;
+        let object = found.ok_or_else(|| missing(&reading, named))?;
+        let allowed = visit
+            .service()
+            .allowed_actions(&visit.caller, &object)
+            .await?;
+        Ok(Self {
+            reading,
+            object,
+            allowed,
+        })
+    }
+}
+
+/// URL path of the web console page for an account or group.
+pub(crate) fn path(kind: ObjectKind, id: ObjectId) -> Url<'static> {
+    match kind {
+        ObjectKind::Person | ObjectKind::Service => Url::Account(id),
+        ObjectKind::Group => Url::Group(id),
+    }
+}
+
+pub(crate) fn path_of(named: &ObjectSelector) -> Url<'static> {
+    match named {
+        ObjectSelector::AccountId(id) => path(ObjectKind::Person, *id),
+        ObjectSelector::GroupId(id) => path(ObjectKind::Group, *id),
+        ObjectSelector::LoginName(_) | ObjectSelector::GroupName(_) => Url::Console,
+    }
+}
+
+/// URL path of the page from which the visitor acted on an object. An app has two pages: its own,
+/// and that of its service account.
+pub(crate) fn path_here(visit: &Visit, named: &ObjectSelector) -> Url<'static> {
+    if let ObjectSelector::AccountId(id) = named
+        && is_app_page(visit)
+    {
+        return Url::App(*id);
+    }
+    if is_profile(visit) {
+        Url::Profile
+    } else {
+        path_of(named)
+    }
+}
+
+pub(crate) fn is_profile(visit: &Visit) -> bool {
+    visit.path == "account"
+}
+
+pub(crate) fn is_app_page(visit: &Visit) -> bool {
+    visit.path.starts_with("apps/")
+}
+
+pub(crate) fn missing(reading: &Reader, named: &ObjectSelector) -> ServiceError {
+    let object = named.clone();
+    ServiceError::rejected(Rejection::NotFound { object }, reading.revision())
+}
+
+/// Creates the section *Delete* for the page of an account or group.
+pub(crate) fn delete_section(
+    visit: &Visit,
+    language: Language,
+    to: Url<'_>,
+    object: &DirectoryObject,
+) -> PageSection {
+    let lead = language.text("desk-delete-lead");
+    let effects = visit.has(Role::UserManager).then(|| PageAction {
+        name: language.text("desk-delete-effects"),
+        to: to.into(),
+        is_quiet: true,
+    });
+    PageSection {
+        action: effects,
+        ..PageSection::new(language.text("desk-delete"))
+    }
+    .lead(lead)
+    .form(PageForm {
+        to: to.into(),
+        hidden: vec![("version", object.version.etag())],
+        submit: language.text("desk-delete"),
+        is_danger: true,
+        ..PageForm::default()
+    })
+}
+
+/// Creates the page section with the attributes that the visitor can read.
+pub(crate) fn facts(
+    visit: &Visit,
+    reading: &Reader,
+    object: &DirectoryObject,
+) -> Result<PageSection, ServiceError> {
+    let mut section = PageSection::new(visit.language.text("profile-details"));
+    // The title, the badge and the ways to log in show these.
+    let is_shown_elsewhere = |number| {
+        [
+            LOGIN_NAME,
+            GROUP_NAME,
+            DISABLED,
+            SECOND_FACTORS,
+            PROVIDER_LINK,
+        ]
+        .contains(&number)
+    };
+    for row in reading.schema().rows() {
+        let value = fields::readable_values(reading, &visit.zone, row, object)?;
+        if !value.is_empty() && !is_shown_elsewhere(row.number) {
+            section = section.fact(&labels::for_staff(visit.language, row), value);
+        }
+    }
+    if let Some(login) = reading.last_login(&object.id)? {
+        section = section.fact(visit.language.text("desk-last-login"), day(login));
+    }
+    Ok(section
+        .fact(
+            visit.language.text("desk-created"),
+            visit.translated_time(object.created.time),
+        )
+        .fact(
+            visit.language.text("desk-last-change"),
+            visit.translated_time(object.changed.time),
+        )
+        .setting(visit.language.text("desk-id"), object.id))
+}
+
+/// Parses the URL path of an account's or group's web console page, without `/console/`.
+pub(crate) fn selector(path: &str) -> Option<ObjectSelector> {
+    let (kind, id) = path.split_once('/')?;
+    match kind {
+        "accounts" => id.parse().ok().map(ObjectSelector::AccountId),
+        "groups" => id.parse().ok().map(ObjectSelector::GroupId),
+        _ => None,
+    }
+}
+
+/// Finds the group with a name that a visitor typed.
+pub(crate) fn find_group(
+    reading: &Reader,
+    typed: &str,
+) -> Result<Option<DirectoryObject>, ServiceError> {
+    match GroupName::parse(typed.trim()) {
+        Ok(name) => reading.find(&ObjectSelector::GroupName(name)),
+        Err(_) => Ok(None),
+    }
+}

@@ -1,0 +1,54 @@
+//! Values that the script of the web console suggests while the visitor types a name.
+
+use std::collections::BTreeSet;
+
+use quorid_directory::{DEPARTMENT, ObjectKind, REAL_NAME, SearchFilter};
+use quorid_service::{Reader, ServiceError};
+
+use super::lists::scan::by_text;
+use crate::{
+    console::{Reply, visit::Visit},
+    html::page::SuggestionKind,
+};
+
+const SUGGESTIONS_MAX: usize = 10;
+/// Number of persons whose departments are compared. Many of them have the same one.
+const DEPARTMENT_HOLDERS_MAX: usize = 512;
+
+/// Responds with one suggestion on each line: the value, a tab, and a description.
+pub(crate) async fn list(visit: &Visit) -> Result<Reply, ServiceError> {
+    let (reading, typed) = (visit.reading().await?, visit.query.get("q").trim());
+    let is = |kind: SuggestionKind| visit.query.get("kind") == kind.as_str();
+    let mut lines = Vec::new();
+    if is(SuggestionKind::Departments) {
+        lines = departments(&reading, typed).await?;
+    }
+    for (kind, kinds) in [
+        (SuggestionKind::Groups, ObjectKind::GROUPS),
+        (SuggestionKind::Accounts, ObjectKind::ACCOUNTS),
+    ] {
+        if is(kind) || is(SuggestionKind::Members) {
+            let found = by_text(&reading, kinds, typed, SUGGESTIONS_MAX).await?;
+            lines.extend(found.objects.iter().map(|it| match it.kind {
+                ObjectKind::Group => format!("{}\tgroup", it.name()),
+                ObjectKind::Person | ObjectKind::Service => {
+                    format!("{}\t{}", it.name(), it.text(REAL_NAME))
+                }
+            }));
+        }
+    }
+    Ok(Reply::Text(lines.join("\n")))
+}
+
+async fn departments(reading: &Reader, typed: &str) -> Result<Vec<String>, ServiceError> {
+    let search = reading
+        .search(SearchFilter::Kinds(ObjectKind::PERSONS), None)
+        .await?;
+    let persons = reading.find_by_prefix(&search, DEPARTMENT, typed, DEPARTMENT_HOLDERS_MAX)?;
+    let departments: BTreeSet<_> = persons.iter().map(|it| it.text(DEPARTMENT)).collect();
+    Ok(departments
+        .into_iter()
+        .take(SUGGESTIONS_MAX)
+        .map(str::to_owned)
+        .collect())
+}

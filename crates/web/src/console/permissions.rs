@@ -1,0 +1,204 @@
+//! The page *Roles*: what each role allows, and the groups that give it.
+
+use http::StatusCode;
+use quorid_directory::{
+    AttributeEdit, AttributeValue, DirectoryObject, EditAction, GroupName, ObjectId, ObjectKind,
+    ObjectSelector, ROLE, Role, SearchFilter,
+};
+use quorid_service::{ChangeRequest, CreateRequest, Reader, ServiceError};
+
+use super::{
+    Reply,
+    model::{
+        fields::role_label,
+        subject::{find_group, path},
+    },
+    visit::Visit,
+};
+use crate::{
+    html::{
+        page::{
+            ButtonForm, FormInputType, HtmlFormField, HtmlTable, HtmlTableCell, Page, PageForm,
+            PageSection, SuggestionKind,
+        },
+        problem,
+    },
+    url::Url,
+};
+
+/// Maximum number of groups that the page lists for a role.
+const GROUPS_MAX: usize = 25;
+
+fn description(role: Role) -> &'static str {
+    match role {
+        Role::Reader => "Sees all accounts and groups, with all their details.",
+        Role::Auditor => {
+            "Sees what a reader sees, and access reports, logins and all changes. Changes nothing."
+        }
+        Role::HelpDesk => {
+            "Also sets passwords, resets second factors and ends sessions of people without a role."
+        }
+        Role::UserManager => {
+            "Also creates, changes and deletes accounts and groups without a role, and reads all changes."
+        }
+        Role::Operator => {
+            "The administrator: may do everything, also with roles, apps and servers."
+        }
+    }
+}
+
+/// Returns the groups that give one of these roles.
+pub(super) async fn groups(
+    reading: &Reader,
+    roles: &[Role],
+) -> Result<Vec<DirectoryObject>, ServiceError> {
+    let each = roles
+        .iter()
+        .map(|role| SearchFilter::equal(ROLE, value(*role)));
+    reading
+        .groups_by_name(SearchFilter::Or(each.collect()))
+        .await
+}
+
+/// Returns the group that makes the visitor an operator, if no other does. One click must not take that role away, or the
+/// last operator could lock everybody out. The form of the group can still do it.
+async fn only_operator_group(
+    visit: &Visit,
+    reading: &Reader,
+) -> Result<Option<ObjectId>, ServiceError> {
+    let own = reading.memberships(&visit.visitor.account.id)?;
+    let mut groups = groups(reading, &[Role::Operator]).await?;
+    groups.retain(|group| own.iter().any(|it| it.id == group.id));
+    Ok(groups.first().filter(|_| groups.len() == 1).map(|it| it.id))
+}
+
+fn value(role: Role) -> AttributeValue {
+    AttributeValue::Text(role.as_str().to_owned())
+}
+
+pub(super) async fn page(visit: &Visit) -> Result<Page, ServiceError> {
+    let reading = visit.reading().await?;
+    let mut page = Page::new("Roles")
+        .lead("People have the roles of all groups that they are in. To give somebody a role, add them to one of its groups.");
+    if visit.query.get("done") == "saved" {
+        page = page.with_success("Saved.");
+    }
+    let needed = only_operator_group(visit, &reading).await?;
+    for role in Role::ALL.into_iter().rev() {
+        let groups = groups(&reading, &[role]).await?;
+        let rows = groups.iter().take(GROUPS_MAX).map(|group| {
+            let remove = ButtonForm {
+                name: "Take the role away",
+                about: format!("from {}", group.name()),
+                to: Url::Roles.into(),
+                hidden: vec![
+                    ("role", role.as_str().to_owned()),
+                    ("remove", group.id.to_string()),
+                ],
+            };
+            vec![
+                HtmlTableCell::link(group.name(), path(group.kind, group.id).into()),
+                HtmlTableCell::button(
+                    (role != Role::Operator || needed != Some(group.id)).then_some(remove),
+                ),
+            ]
+        });
+        let table = HtmlTable::new(&["Group", "Action"], "No group gives this role.", rows);
+        let mut lead = description(role).to_owned();
+        if groups.len() > GROUPS_MAX {
+            lead += &format!(
+                " The table has the first {GROUPS_MAX} of {} groups.",
+                groups.len()
+            );
+        }
+        page = page.section(
+            PageSection::new(role_label(role))
+                .lead(lead)
+                .table(table)
+                .half(),
+        );
+    }
+    Ok(page.section(PageSection::new("Give a role to a group").form(form(visit))))
+}
+
+fn form(visit: &Visit) -> PageForm {
+    PageForm {
+        to: Url::Roles.into(),
+        fields: vec![
+            HtmlFormField {
+                input: FormInputType::choice(
+                    Role::ALL.map(|role| (role.as_str(), role_label(role))),
+                ),
+                ..HtmlFormField::new("role", "Role", visit.form.get("role"))
+            },
+            HtmlFormField {
+                help: Some("If there is no group of this name, it is created.".to_owned()),
+                is_required: true,
+                suggestions: Some(SuggestionKind::Groups),
+                ..HtmlFormField::new("group", "Group", visit.form.get("group"))
+            },
+        ],
+        submit: "Give the role",
+        ..PageForm::default()
+    }
+}
+
+/// Gives a role to a group and shows the group's members, or takes a role away.
+pub(super) async fn change(visit: &Visit) -> Result<Reply, ServiceError> {
+    let refuse = async |why: String| {
+        Ok(Reply::Page(
+            page(visit)
+                .await?
+                .error(StatusCode::UNPROCESSABLE_ENTITY, why),
+        ))
+    };
+    let Some(role) = Role::parse(visit.form.get("role")) else {
+        return refuse("Choose a role.".to_owned()).await;
+    };
+    let edit = |action| AttributeEdit {
+        attribute: ROLE,
+        action,
+    };
+    let (service, caller) = (visit.service(), &visit.caller);
+    if let Ok(id) = visit.form.get("remove").parse() {
+        if role == Role::Operator
+            && only_operator_group(visit, &visit.reading().await?).await? == Some(id)
+        {
+            return refuse("Nothing was changed: you would no longer be an operator.".to_owned())
+                .await;
+        }
+        let edits = vec![edit(EditAction::Remove(vec![value(role)]))];
+        service
+            .modify(
+                caller,
+                ChangeRequest::new(ObjectSelector::GroupId(id), edits),
+            )
+            .await?;
+        return Ok(Reply::To(Url::Roles.done("saved")));
+    }
+    let name = match GroupName::parse(visit.form.get("group").trim()) {
+        Ok(name) => name,
+        Err(why) => return refuse(problem::sentence(&why.to_string())).await,
+    };
+    let mut edits = vec![edit(EditAction::Add(vec![value(role)]))];
+    let found = find_group(&visit.reading().await?, name.as_str())?;
+    let id = match found {
+        Some(group) => {
+            service
+                .modify(
+                    caller,
+                    ChangeRequest::new(ObjectSelector::GroupId(group.id), edits),
+                )
+                .await?;
+            group.id
+        }
+        None => {
+            edits.push(AttributeEdit::group_name(&name));
+            let created = service
+                .create(caller, CreateRequest::new(ObjectKind::Group, edits))
+                .await?;
+            created.value.object.id
+        }
+    };
+    Ok(Reply::To(path(ObjectKind::Group, id).done("saved")))
+}

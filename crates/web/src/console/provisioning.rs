@@ -1,0 +1,424 @@
+//! The pages *Deliveries*, on which operators add receivers, watch them and change them.
+
+pub(super) mod actions;
+pub(super) mod receipt;
+
+use quorid_directory::{ObjectId, ObjectKind, ObjectSelector, provisioning::Protocol};
+use quorid_plans::receiver::{ReceiverSpec, ScimOptions};
+use quorid_presets::SCIM_PRESETS;
+use quorid_service::{
+    ServiceError,
+    provisioning::{State, Status},
+};
+use strum::{Display, EnumString};
+
+use super::{authentication::confirmation, model::subject, visit::Visit};
+use crate::{
+    html::{
+        forms::ACTION,
+        page::{
+            Badge, BoundFields, ButtonForm, FormInputType, HtmlFormField, HtmlTable, HtmlTableCell,
+            Page, PageForm, PageSection, SuggestionKind, Tone,
+        },
+        problem,
+    },
+    url::Url,
+};
+
+/// The choices for `scim_user_name`.
+pub(super) const USER_NAMES: [(&str, &str); 3] = [
+    ("", "not set: as the preset or the app's subject says"),
+    ("login_name", "the login name"),
+    ("mail", "the mail address"),
+];
+
+/// The forms on the page of an app's receivers.
+#[derive(Clone, Copy, Display, EnumString)]
+#[strum(serialize_all = "lowercase")]
+enum Action {
+    Approve,
+    Compare,
+    Pause,
+    Remove,
+    Resume,
+    Rewind,
+    Test,
+}
+
+/// The protocol that the form or the URL names.
+fn protocol(visit: &Visit) -> Option<Protocol> {
+    Protocol::parse(
+        visit
+            .form
+            .find("protocol")
+            .unwrap_or(visit.query.get("protocol")),
+    )
+}
+
+pub(super) async fn list(visit: &Visit) -> Result<Page, ServiceError> {
+    let receivers = visit
+        .service()
+        .deliveries()
+        .list(&visit.caller, None)
+        .await?
+        .value;
+    let rows = receivers.iter().map(|it| {
+        vec![
+            HtmlTableCell::link(&it.app, Url::Receivers(it.id.app).into()),
+            HtmlTableCell::text(label(it.id.protocol)),
+            HtmlTableCell::badge(badge(it)),
+            HtmlTableCell::text(format!("{} s", it.lag_ms / 1_000)),
+            HtmlTableCell::text(problem::sentence(&it.explanation())),
+        ]
+    });
+    let table = HtmlTable::new(
+        &["App", "By", "State", "Lag", "Details"],
+        "No app gets deliveries yet.",
+        rows,
+    );
+    let page = Page::new("Deliveries")
+        .lead("By SCIM, an app's own accounts are created, changed and deactivated. A webhook gets every change of the directory.")
+        .button("Add a SCIM receiver", of(Url::NewReceiver, Protocol::Scim))
+        .link("Add a webhook", of(Url::NewReceiver, Protocol::Webhook))
+        .section(PageSection::default().table(table));
+    Ok(Page {
+        is_live: true,
+        ..page
+    })
+}
+
+fn of(url: Url<'_>, protocol: Protocol) -> String {
+    url.with_query(format!("protocol={protocol}"))
+}
+
+fn label(protocol: Protocol) -> &'static str {
+    match protocol {
+        Protocol::Scim => "SCIM",
+        Protocol::Webhook => "Webhook",
+    }
+}
+
+fn badge(status: &Status) -> Badge {
+    let tone = match status.state {
+        State::Current if status.failed == 0 => Tone::Good,
+        State::Comparing | State::Behind => Tone::Plain,
+        State::Current | State::Paused(_) | State::Disabled | State::NoSecret => Tone::Warning,
+        State::Failing | State::Held => Tone::Bad,
+    };
+    tone.badge(status.state.as_str().replace('_', " "))
+}
+
+/// Creates the page for a new receiver, and reads its form.
+fn new_page(visit: &Visit, protocol: Protocol) -> (ReceiverSpec, Page) {
+    let mut spec = ReceiverSpec {
+        app: visit.query.get("app").to_owned(),
+        protocol,
+        address: visit.query.get("address").to_owned(),
+        scim: ScimOptions {
+            brake_creation: true,
+            ..ScimOptions::default()
+        },
+        paused: false,
+    };
+    let (title, lead, app_help, address_help) = match protocol {
+        Protocol::Scim => (
+            "Add a SCIM receiver",
+            "The app gets everybody who may open it, and the groups that open it. If it is open to everybody, it gets all persons.",
+            "The client ID of an existing app.",
+            "The base URL of its SCIM server, without /Users.",
+        ),
+        Protocol::Webhook => (
+            "Add a webhook",
+            "The address gets every change of the directory, with all attributes. Passwords and secrets are never sent.",
+            "The client ID of an app, or a name for a new service account.",
+            "For example https://audit.example.org/hook.",
+        ),
+    };
+    let mut form = BoundFields::new(visit.is_form().then_some(&visit.form));
+    form.text("app", "App", &mut spec.app)
+        .help(app_help)
+        .required()
+        .suggestions = Some(SuggestionKind::Accounts);
+    form.text("address", "Address", &mut spec.address)
+        .help(address_help)
+        .required();
+    if protocol == Protocol::Scim {
+        form.add(token_field());
+        bind_options(&mut form, &mut spec.scim);
+    } else {
+        form.add(header_field());
+    }
+    form.flag("paused", "Begin paused", &mut spec.paused)
+        .help("Then you can look at the dry run first.");
+    if protocol == Protocol::Scim {
+        bind_oauth(&mut form, &mut spec.scim);
+    }
+    let mut fields = form.fields;
+    fields.extend(confirmation::field(visit));
+    let form = PageForm {
+        to: Url::NewReceiver.into(),
+        hidden: vec![("protocol", protocol.to_string())],
+        fields,
+        submit: "Add",
+        ..PageForm::default()
+    };
+    let page = Page::new(title)
+        .link("All deliveries", Url::Deliveries)
+        .section(PageSection::default().lead(lead).form(form));
+    (spec, page)
+}
+
+fn bind_options(form: &mut BoundFields<'_>, options: &mut ScimOptions) {
+    let presets = SCIM_PRESETS
+        .iter()
+        .map(|preset| (preset.name, preset.title));
+    form.optional("preset", "Preset", &mut options.preset)
+        .input(FormInputType::choice(
+            [("", "another app")].into_iter().chain(presets),
+        ));
+    form.optional("user_name", "User name there", &mut options.user_name)
+        .input(FormInputType::choice(USER_NAMES));
+    form.flag("no_groups", "Send users only", &mut options.no_groups);
+    form.flag("adopt", "Adopt existing users", &mut options.adopt)
+        .help("Takes over the app's active users and its groups that have equal names.");
+    form.flag("delete", "Delete after a purge", &mut options.delete)
+        .help("Otherwise, users at the app are only deactivated.");
+    form.flag(
+        "brake_creation",
+        "Hold mass creation",
+        &mut options.brake_creation,
+    )
+    .help("After the first run, many new users at once wait for an approval.");
+}
+
+fn bind_oauth(form: &mut BoundFields<'_>, options: &mut ScimOptions) {
+    form.optional(
+        "token_address",
+        "Token endpoint",
+        &mut options.token_address,
+    )
+    .help("Only if the app gives you a client ID and a client secret instead of a token.")
+    .first_of("OAuth");
+    form.optional("client_id", "Client ID", &mut options.client_id);
+    form.words("scope", "Scopes", &mut options.scope);
+}
+
+fn header_field() -> HtmlFormField {
+    HtmlFormField {
+        help: Some("If the receiver needs a login, such as Authorization: Bearer TOKEN. It is never shown again.".to_owned()),
+        input: FormInputType::Password,
+        autocomplete: Some("off"),
+        ..HtmlFormField::new("header", "Header", "")
+    }
+}
+
+fn token_field() -> HtmlFormField {
+    HtmlFormField {
+        help: Some(
+            "The bearer token or client secret that the app has given you. It is never shown again.".to_owned(),
+        ),
+        input: FormInputType::Password,
+        autocomplete: Some("off"),
+        is_required: true,
+        ..HtmlFormField::new("token", "Token", "")
+    }
+}
+
+pub(super) async fn app_page(visit: &Visit, app: ObjectId) -> Result<Page, ServiceError> {
+    let named = ObjectSelector::AccountId(app);
+    let receivers = visit
+        .service()
+        .deliveries()
+        .list(&visit.caller, Some(&named))
+        .await?
+        .value;
+    let name = visit
+        .reading()
+        .await?
+        .name_of(ObjectKind::Service, &app)?
+        .unwrap_or_default();
+    let done = if visit.query.get("done") == "saved" {
+        "Saved."
+    } else {
+        ""
+    };
+    let mut page = Page::new(format!("Deliveries to {name}"))
+        .with_success(done)
+        .link("All deliveries", Url::Deliveries)
+        .link("Service account", subject::path(ObjectKind::Service, app));
+    for protocol in Protocol::ALL {
+        match receivers.iter().find(|it| it.id.protocol == protocol) {
+            Some(status) => page = with_receiver(page, visit, status),
+            None => {
+                let query = form_urlencoded::Serializer::new(String::new())
+                    .extend_pairs([("protocol", protocol.as_str()), ("app", &name)])
+                    .finish();
+                page = page.link(
+                    &format!("Add {}", label(protocol)),
+                    Url::NewReceiver.with_query(query),
+                );
+            }
+        }
+    }
+    Ok(page)
+}
+
+fn with_receiver(page: Page, visit: &Visit, status: &Status) -> Page {
+    let (app, protocol, progress) = (status.id.app, status.id.protocol, &status.progress);
+    let mut section = PageSection::new(label(protocol))
+        .lead(problem::sentence(&status.explanation()))
+        .state("State", badge(status))
+        .fact("Address", &status.address)
+        .fact("Confirmed up to", format!("revision {}", progress.cursor))
+        .fact("Lag", format!("{} s", status.lag_ms / 1_000));
+    if !progress.error.is_empty() {
+        section = section.fact(
+            "Last error",
+            format!("{}: {}", visit.time(progress.error_time), progress.error),
+        );
+    }
+    if protocol == Protocol::Scim {
+        let compared = progress
+            .read
+            .map_or("not yet".to_owned(), |it| visit.time(it));
+        section = section
+            .fact("Active accounts", status.accounts)
+            .fact("Failed objects", status.failed)
+            .fact("Existing users", status.namesakes)
+            .fact("Last comparison", compared);
+        for feature in status.lacks.iter() {
+            section = section.fact(&format!("Lacks {}", feature.as_str()), feature.fallback());
+        }
+    } else {
+        let help = "Sends the changes after this revision again, or skips those before it.";
+        section = section.form(PageForm {
+            to: Url::Receivers(app).into(),
+            hidden: vec![
+                ("protocol", protocol.to_string()),
+                (ACTION, Action::Rewind.to_string()),
+            ],
+            fields: vec![HtmlFormField {
+                help: Some(help.to_owned()),
+                is_required: true,
+                ..HtmlFormField::new("number", "Revision", "")
+            }],
+            submit: "Rewind",
+            is_quiet: true,
+            ..PageForm::default()
+        });
+    }
+    let page = page.section(section.table(action_table(status)));
+    if status.failed_items.is_empty() {
+        return page;
+    }
+    let rows = status.failed_items.iter().map(|it| {
+        [&it.name, &it.group, &it.error, &visit.time(it.retry)]
+            .map(HtmlTableCell::text)
+            .into()
+    });
+    page.section(PageSection::new("Failed objects").table(HtmlTable::new(
+        &["Name", "In group", "Error", "Next attempt"],
+        "",
+        rows,
+    )))
+}
+
+/// Creates a row for each action that fits the receiver's state.
+fn action_table(status: &Status) -> HtmlTable {
+    let (app, protocol) = (status.id.app, status.id.protocol);
+    let (deactivations, creations) = (status.progress.held, status.progress.held_creations);
+    let held = deactivations + creations;
+    let approval = match creations {
+        0 => format!("Deactivates {held} accounts at the app. The dry run lists them."),
+        _ => format!(
+            "Creates {creations} and deactivates {deactivations} accounts at the app. The dry run lists them."
+        ),
+    };
+    let (is_paused, is_scim) = (
+        matches!(status.state, State::Paused(_)),
+        protocol == Protocol::Scim,
+    );
+    let button = |name, action: Action| {
+        HtmlTableCell::button(Some(ButtonForm {
+            name,
+            about: label(protocol).to_owned(),
+            to: Url::Receivers(app).into(),
+            hidden: vec![
+                ("protocol", protocol.to_string()),
+                (ACTION, action.to_string()),
+                ("number", held.to_string()),
+            ],
+        }))
+    };
+    let link = |name, url| HtmlTableCell::link(name, of(url, protocol));
+    let rows = [
+        (
+            held > 0,
+            button("Approve", Action::Approve),
+            approval.as_str(),
+        ),
+        (
+            is_paused,
+            button("Resume", Action::Resume),
+            "Continues where the deliveries have stopped.",
+        ),
+        (
+            !is_paused && (status.failed > 0 || status.state == State::Failing),
+            button("Try again", Action::Resume),
+            "Does not wait for the next attempts.",
+        ),
+        (
+            !is_paused,
+            button("Pause", Action::Pause),
+            "Nothing is sent until you resume.",
+        ),
+        (
+            true,
+            button("Test", Action::Test),
+            "Sends requests that change nothing.",
+        ),
+        (
+            true,
+            link("Dry run", Url::ReceiverPlan(app)),
+            "Lists what would be sent next.",
+        ),
+        (
+            status.namesakes > 0,
+            HtmlTableCell::link(
+                "Existing users",
+                format!("{}&existing", of(Url::ReceiverPlan(app), protocol)),
+            ),
+            "Lists the persons with an account there that is not managed from here.",
+        ),
+        (
+            !is_scim,
+            link("Replace the header", Url::ReceiverHeader(app)),
+            if status.header_fingerprint.is_empty() {
+                "The webhooks have no header for a login."
+            } else {
+                "The webhooks have a header for a login."
+            },
+        ),
+        (
+            is_scim,
+            button("Compare", Action::Compare),
+            "Reads the app's users and groups now, and repairs the differences.",
+        ),
+        (
+            true,
+            link("Replace the secret", Url::ReceiverSecret(app)),
+            if is_scim {
+                "Sets another token."
+            } else {
+                "The old secret signs too for a day."
+            },
+        ),
+        (
+            is_paused,
+            button("Remove", Action::Remove),
+            "Ends the deliveries. What the app has stays as it is.",
+        ),
+    ]
+    .map(|(is_shown, action, effect)| is_shown.then(|| vec![action, HtmlTableCell::text(effect)]));
+    HtmlTable::new(&["Action", "Effect"], "", rows.into_iter().flatten())
+}

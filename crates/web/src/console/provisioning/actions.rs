@@ -1,0 +1,303 @@
+//! The forms of the pages *Deliveries*. Those that decide where data goes need the operator's confirmation.
+
+use http::StatusCode;
+use quorid_api::{AccountName, Read};
+use quorid_directory::{
+    AttributeEdit, EditAction, ObjectId, ObjectSelector, Revision,
+    provisioning::{Control, Protocol},
+};
+use quorid_plans::receiver::describe_findings;
+use quorid_service::{
+    ChangeRequest, ServiceError,
+    provisioning::{Error, check_secret, webhook_secret},
+};
+use zeroize::Zeroizing;
+
+use super::{Action, app_page, header_field, new_page, of, protocol, token_field};
+use crate::{
+    console::{Reply, authentication::confirmation, not_found_page, visit::Visit},
+    html::{
+        forms::ACTION,
+        page::{HtmlTable, HtmlTableCell, Page, PageForm, PageLink, PageSection},
+        problem,
+    },
+    url::Url,
+};
+
+pub(super) fn refuse(page: Page, error: &Error) -> Reply {
+    Reply::Page(match error {
+        Error::Invalid(why) => page.error(StatusCode::UNPROCESSABLE_ENTITY, problem::sentence(why)),
+        Error::Failed(error) => page.error(problem::status(error), problem::text(error)),
+    })
+}
+
+/// Shows the form for a new receiver, or adds the receiver.
+pub(crate) async fn add(visit: &Visit) -> Result<Reply, ServiceError> {
+    let Some(protocol) = protocol(visit) else {
+        return Ok(not_found_page(visit).into());
+    };
+    let (spec, page) = new_page(visit, protocol);
+    if !visit.is_form() {
+        return Ok(Reply::Page(page));
+    }
+    let confirmed =
+        secret(visit, protocol).and_then(|secret| Ok((secret, confirmation::caller(visit)?)));
+    let (secret, caller) = match confirmed {
+        Ok(confirmed) => confirmed,
+        Err(error) => return Ok(refuse(page, &error)),
+    };
+    let client = visit.client(caller);
+    let receiver = match spec
+        .add(&secret, visit.form.get("header").trim(), &client)
+        .await
+    {
+        Ok(receiver) => receiver,
+        Err(error) => {
+            let (status, text) = problem::of_plan(&error)?;
+            return Ok(Reply::Page(page.error(status, text)));
+        }
+    };
+    let warnings = spec.warnings(&client).await;
+    let warnings = warnings.unwrap_or_else(|error| vec![error.message]);
+    // The secret is stored, so it is shown even if the app cannot be read now.
+    let app = client
+        .get_account(&AccountName::meant_by(&receiver.app), Read::Linearizable)
+        .await;
+    let app = app.ok().and_then(|app| app.id.parse().ok());
+    let next = app.map_or(Url::Deliveries, Url::Receivers);
+    let page = match (protocol, app) {
+        (Protocol::Webhook, _) => secret_page(next, &secret),
+        (Protocol::Scim, Some(app)) if !warnings.is_empty() => {
+            app_page(visit, app).await?.with_success("Saved.")
+        }
+        (Protocol::Scim, _) => return Ok(Reply::To(next.done("saved"))),
+    };
+    Ok(Reply::Page(page.with_warnings(&warnings)))
+}
+
+/// The token in the form, or a new secret for webhooks.
+fn secret(visit: &Visit, protocol: Protocol) -> Result<Zeroizing<String>, Error> {
+    let secret = match protocol {
+        Protocol::Scim => Zeroizing::new(visit.form.get("token").trim().to_owned()),
+        Protocol::Webhook => webhook_secret(&visit.service().random_bytes()),
+    };
+    check_secret(protocol, &secret).map(|()| secret)
+}
+
+fn secret_page(next: Url<'_>, secret: &str) -> Page {
+    let lead = "The receiver verifies the webhooks with this secret. It is shown only now.";
+    Page::new("Secret for webhooks")
+        .button("I have copied it", next)
+        .section(PageSection::default().lead(lead).setting("Secret", secret))
+}
+
+pub(crate) async fn replace_secret(visit: &Visit, app: ObjectId) -> Result<Reply, ServiceError> {
+    let Some(protocol) = protocol(visit) else {
+        return Ok(not_found_page(visit).into());
+    };
+    let form = PageForm {
+        to: Url::ReceiverSecret(app).into(),
+        hidden: vec![("protocol", protocol.to_string())],
+        fields: (protocol == Protocol::Scim)
+            .then(token_field)
+            .into_iter()
+            .chain(confirmation::field(visit))
+            .collect(),
+        submit: "Replace the secret",
+        ..PageForm::default()
+    };
+    let page = Page::new("Replace the secret")
+        .link("Cancel", Url::Receivers(app))
+        .section(PageSection::default().form(form));
+    if !visit.is_form() {
+        return Ok(Reply::Page(page));
+    }
+    let replace = async {
+        let caller = confirmation::caller(visit)?;
+        let secret = secret(visit, protocol)?;
+        let receiver = (&ObjectSelector::AccountId(app), protocol);
+        let deliveries = visit.service().deliveries();
+        deliveries
+            .set_secret(&caller, receiver, &secret, None)
+            .await?;
+        Ok(match protocol {
+            Protocol::Scim => Reply::To(Url::Receivers(app).done("saved")),
+            Protocol::Webhook => Reply::Page(secret_page(Url::Receivers(app), &secret)),
+        })
+    };
+    Ok(replace.await.unwrap_or_else(|error| refuse(page, &error)))
+}
+
+pub(crate) async fn replace_header(visit: &Visit, app: ObjectId) -> Result<Reply, ServiceError> {
+    let form = PageForm {
+        to: Url::ReceiverHeader(app).into(),
+        fields: [header_field()]
+            .into_iter()
+            .chain(confirmation::field(visit))
+            .collect(),
+        submit: "Replace the header",
+        ..PageForm::default()
+    };
+    let page = Page::new("Replace the header")
+        .link("Cancel", Url::Receivers(app))
+        .section(
+            PageSection::default()
+                .lead("An empty header removes the present one.")
+                .form(form),
+        );
+    if !visit.is_form() {
+        return Ok(Reply::Page(page));
+    }
+    let replace = async {
+        let caller = confirmation::caller(visit)?;
+        let receiver = (&ObjectSelector::AccountId(app), Protocol::Webhook);
+        let header = visit.form.get("header").trim();
+        visit
+            .service()
+            .deliveries()
+            .set_header(&caller, receiver, header, None)
+            .await?;
+        Ok(Reply::To(Url::Receivers(app).done("saved")))
+    };
+    Ok(replace.await.unwrap_or_else(|error| refuse(page, &error)))
+}
+
+/// Tests a receiver, and shows what was found on its page.
+async fn test(visit: &Visit, app: ObjectId, protocol: Protocol) -> Result<Reply, ServiceError> {
+    let client = visit.client(visit.caller.clone());
+    let name = AccountName::meant_by(&app.to_string());
+    let tested = client.examine_receiver(&name, protocol.as_str()).await;
+    let page = app_page(visit, app).await?;
+    Ok(match tested {
+        Ok(findings) if findings.error.is_empty() => Reply::Page(
+            page.with_success("The receiver has accepted the test.")
+                .with_warnings(&describe_findings(&findings)),
+        ),
+        Ok(findings) => refuse(
+            page,
+            &Error::Invalid(format!("the test has failed: {}", findings.error)),
+        ),
+        Err(error) => {
+            let (status, text) = problem::of_plan(&error.into())?;
+            Reply::Page(page.error(status, text))
+        }
+    })
+}
+
+pub(crate) async fn control(visit: &Visit, app: ObjectId) -> Result<Reply, ServiceError> {
+    let Some(protocol) = protocol(visit) else {
+        return Ok(not_found_page(visit).into());
+    };
+    if let Ok(Action::Test) = visit.form.get(ACTION).parse() {
+        return test(visit, app, protocol).await;
+    }
+    match try_control(visit, &ObjectSelector::AccountId(app), protocol).await {
+        Ok(done) => Ok(Reply::To(Url::Receivers(app).done(done))),
+        Err(error) => Ok(refuse(app_page(visit, app).await?, &error)),
+    }
+}
+
+/// Returns the keyword of the success.
+async fn try_control(
+    visit: &Visit,
+    app: &ObjectSelector,
+    protocol: Protocol,
+) -> Result<&'static str, Error> {
+    let (service, caller) = (visit.service(), &visit.caller);
+    let number = || {
+        visit
+            .form
+            .get("number")
+            .trim()
+            .parse()
+            .map_err(|_| Error::Invalid("the revision is no number".to_owned()))
+    };
+    let control = match visit.form.get(ACTION).parse() {
+        Ok(Action::Pause) => Control::Pause,
+        Ok(Action::Resume) => Control::Resume,
+        Ok(Action::Compare) => Control::Compare,
+        Ok(Action::Approve) => Control::Approve(number()?),
+        Ok(Action::Rewind) => Control::Rewind(Revision(number()?)),
+        Ok(Action::Remove) => {
+            let edit = AttributeEdit {
+                attribute: protocol.address(),
+                action: EditAction::Clear,
+            };
+            service
+                .modify(caller, ChangeRequest::new(app.clone(), vec![edit]))
+                .await?;
+            return Ok("saved");
+        }
+        Ok(Action::Test) | Err(_) => return Ok(""),
+    };
+    service
+        .deliveries()
+        .control(caller, (app, protocol), control, None)
+        .await
+        .map(|_| "saved")
+}
+
+pub(crate) async fn plan(visit: &Visit, app: ObjectId) -> Result<Reply, ServiceError> {
+    let Some(protocol) = protocol(visit) else {
+        return Ok(not_found_page(visit).into());
+    };
+    let lists_namesakes = visit.query.find("existing").is_some();
+    let page = if lists_namesakes {
+        Page::new("Existing users").lead("These persons have an active user there that is not managed from here, as of the last comparison.")
+    } else {
+        Page::new("Dry run").lead("What the receiver would get next. Nothing was sent.")
+    };
+    let page = page.link("Back", Url::Receivers(app));
+    let receiver = (&ObjectSelector::AccountId(app), protocol);
+    let preview = match visit
+        .service()
+        .deliveries()
+        .preview(
+            &visit.caller,
+            receiver,
+            visit.query.get("after"),
+            lists_namesakes,
+        )
+        .await
+    {
+        Ok(preview) => preview.value,
+        Err(error) => return Ok(refuse(page, &error)),
+    };
+    let rows = preview.intentions.into_iter().map(|it| {
+        [it.action.replace('_', " "), it.name, it.detail]
+            .map(HtmlTableCell::text)
+            .into()
+    });
+    let more = (!preview.next.is_empty()).then(|| {
+        PageLink::new(
+            "Next page",
+            format!(
+                "{}{}&after={}",
+                of(Url::ReceiverPlan(app), protocol),
+                if lists_namesakes { "&existing" } else { "" },
+                preview.next
+            ),
+        )
+    });
+    let empty = if more.is_some() {
+        "Nothing so far."
+    } else if lists_namesakes {
+        "There are no more."
+    } else {
+        "There is nothing more to send."
+    };
+    let detail = if lists_namesakes {
+        "Id there"
+    } else if protocol == Protocol::Scim {
+        "Group"
+    } else {
+        "Revision"
+    };
+    let table = HtmlTable {
+        more,
+        ..HtmlTable::new(&["Action", "Name", detail], empty, rows)
+    };
+    Ok(Reply::Page(
+        page.section(PageSection::default().table(table)),
+    ))
+}

@@ -1,0 +1,184 @@
+//! The receipt of an account: which apps have confirmed its present state, and what is left to do by hand.
+
+use std::time::Duration;
+
+use quorid_directory::{DirectoryObject, ObjectId, ObjectKind, ObjectSelector, Role};
+use quorid_service::{
+    ServiceError,
+    provisioning::{Answer, Confirmation, Receipt},
+};
+use strum::{Display, EnumString};
+
+use super::{actions::refuse, label};
+use crate::{
+    console::{Reply, model::subject, visit::Visit},
+    html::{
+        forms::ACTION,
+        page::{ButtonForm, HtmlTable, HtmlTableCell, Page, PageForm, PageSection, Tone},
+        problem,
+    },
+    url::Url,
+};
+
+/// Time for which a page waits for confirmations after a change.
+const WAIT: Duration = Duration::from_secs(1);
+
+/// The forms of a receipt.
+#[derive(Clone, Copy, PartialEq, Eq, Display, EnumString)]
+#[strum(serialize_all = "lowercase")]
+enum Action {
+    Ask,
+    Tick,
+    Undo,
+}
+
+/// Adds the receipt to an account's page, for a visitor who may read it.
+pub(crate) async fn add(
+    page: &mut Page,
+    visit: &Visit,
+    account: &DirectoryObject,
+) -> Result<(), ServiceError> {
+    if !visit.has(Role::UserManager) {
+        return Ok(());
+    }
+    let receipt = read(visit, account.id).await?;
+    if !receipt.confirmations.is_empty() || !receipt.by_hand.is_empty() {
+        let lead = format!(
+            "Which apps have the account as it is since {}.",
+            visit.time(account.changed.time)
+        );
+        page.sections
+            .push(section(visit, account.id, &receipt).lead(lead));
+    }
+    Ok(())
+}
+
+/// Shows the receipt by itself, as a deleted account needs it, and takes the forms of all receipts.
+pub(crate) async fn page(visit: &Visit, account: ObjectId) -> Result<Reply, ServiceError> {
+    let deliveries = visit.service().deliveries();
+    let named = ObjectSelector::AccountId(account);
+    let exists = visit
+        .reading()
+        .await?
+        .name_of(ObjectKind::Person, &account)?
+        .is_some();
+    let mut refusal = None;
+    if let Ok(action) = visit.form.get(ACTION).parse::<Action>() {
+        if action == Action::Ask {
+            deliveries
+                .receipt(&visit.caller, &named, Duration::ZERO, true)
+                .await?;
+        } else if let Ok(app) = visit.form.get("app").parse() {
+            let line = (&named, &ObjectSelector::AccountId(app));
+            refusal = deliveries
+                .tick_off(&visit.caller, line, action == Action::Tick, None)
+                .await
+                .err();
+        }
+        if refusal.is_none() {
+            let next = if exists {
+                subject::path(ObjectKind::Person, account)
+            } else {
+                Url::Receipt(account)
+            };
+            return Ok(Reply::To(next.done("saved")));
+        }
+    }
+    let receipt = read(visit, account).await?;
+    let page = Page::new(format!("Receipt of {}", receipt.login_name))
+        .section(section(visit, account, &receipt));
+    Ok(match refusal {
+        Some(error) => refuse(page, &error),
+        None => Reply::Page(page),
+    })
+}
+
+async fn read(visit: &Visit, account: ObjectId) -> Result<Receipt, ServiceError> {
+    let wait = visit.query.find("done").map_or(Duration::ZERO, |_| WAIT);
+    let named = ObjectSelector::AccountId(account);
+    Ok(visit
+        .service()
+        .deliveries()
+        .receipt(&visit.caller, &named, wait, false)
+        .await?
+        .value)
+}
+
+fn section(visit: &Visit, account: ObjectId, receipt: &Receipt) -> PageSection {
+    let has_actions = receipt.has_left && visit.has(Role::UserManager);
+    let lines = receipt.confirmations.iter().chain(&receipt.by_hand);
+    let rows = lines.map(|line| {
+        let mut row = row(visit, line);
+        row.extend(has_actions.then(|| HtmlTableCell::button(button(account, line))));
+        row
+    });
+    let head: &[_] = if has_actions {
+        &["App", "By", "State", "Details", "Action"]
+    } else {
+        &["App", "By", "State", "Details"]
+    };
+    let section = PageSection::new("Deliveries").table(HtmlTable::new(
+        head,
+        "No app has to do with this account.",
+        rows,
+    ));
+    if !has_actions || receipt.confirmations.is_empty() {
+        return section;
+    }
+    section.form(PageForm {
+        to: Url::Receipt(account).into(),
+        hidden: vec![(ACTION, Action::Ask.to_string())],
+        submit: "Ask the apps again",
+        is_quiet: true,
+        ..PageForm::default()
+    })
+}
+
+fn row(visit: &Visit, line: &Confirmation) -> Vec<HtmlTableCell> {
+    let obstacle = line.answer.obstacle().unwrap_or_default().to_owned();
+    let (badge, details) = match (&line.answer, &line.tick) {
+        (Answer::Confirmed(remark), _) => (Tone::Good.badge("confirmed"), remark.clone()),
+        (_, Some(tick)) if line.protocol.is_some() => (
+            Tone::Warning.badge("ticked off"),
+            format!(
+                "by {} at {}, though not confirmed: {obstacle}",
+                tick.by,
+                visit.time(tick.time)
+            ),
+        ),
+        (_, Some(tick)) => (
+            Tone::Plain.badge("ticked off"),
+            format!("by {} at {}", tick.by, visit.time(tick.time)),
+        ),
+        _ if line.is_pending() => (Tone::Warning.badge("waiting"), obstacle),
+        _ if line.protocol.is_none() => (Tone::Warning.badge("to do"), obstacle),
+        _ => (Tone::Bad.badge("not confirmed"), obstacle),
+    };
+    vec![
+        HtmlTableCell::text(&line.app),
+        HtmlTableCell::text(line.protocol.map_or("Hand", label)),
+        HtmlTableCell::badge(badge),
+        HtmlTableCell::text(if details.is_empty() {
+            details
+        } else {
+            problem::sentence(&details)
+        }),
+    ]
+}
+
+fn button(account: ObjectId, line: &Confirmation) -> Option<ButtonForm> {
+    let (name, action) = if line.tick.is_some() {
+        ("Open again", Action::Undo)
+    } else {
+        ("Tick off", Action::Tick)
+    };
+    line.answer.obstacle().map(|_| ButtonForm {
+        name,
+        about: line.app.clone(),
+        to: Url::Receipt(account).into(),
+        hidden: vec![
+            (ACTION, action.to_string()),
+            ("app", line.app_id.to_string()),
+        ],
+    })
+}

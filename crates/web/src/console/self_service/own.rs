@@ -1,0 +1,197 @@
+//! Web console pages for the visitor's own account: logout, password and sessions.
+
+use http::{HeaderMap, StatusCode};
+use quorid_directory::{ClearTextPassword, ObjectSelector, Role, TokenId, TokenSelector};
+use quorid_runtime::access::AccessDenied;
+use quorid_service::{ChangeRequest, LoginCredentials, PasswordChange, ServiceError};
+
+use crate::{
+    console::{Reply, authentication::new_password, visit::Visit},
+    html::{
+        page::{
+            ButtonForm, FormInputType, HtmlFormField, HtmlTable, HtmlTableCell, Page, PageForm,
+            PageSection,
+        },
+        problem,
+    },
+    login::{LoginForms, browsers, session},
+    url::Url,
+};
+
+/// URL path at which the browser continues after its visitor has set a password, or a first passkey.
+pub(crate) fn password_set(is_first: bool) -> String {
+    Url::Console.done(if is_first { "welcome" } else { "password" })
+}
+
+pub(crate) async fn log_out(visit: &Visit) -> Result<Reply, ServiceError> {
+    if let Some(LoginCredentials::Token { token, .. }) = visit.caller.login() {
+        visit.service().end_session(&visit.caller, token.id).await?;
+    }
+    Ok(Reply::LoggedOut)
+}
+
+/// Whether the visitor may have a password. One who is bound to a provider may not.
+pub(crate) fn may_set_password(visit: &Visit) -> Result<bool, ServiceError> {
+    let provider = visit
+        .service()
+        .providers()
+        .only_way_in(&visit.visitor.account)?;
+    Ok(provider.is_none() || visit.has(Role::Operator))
+}
+
+pub(crate) fn password_page(visit: &Visit) -> Result<Page, ServiceError> {
+    let language = visit.language;
+    if !may_set_password(visit)? {
+        return Ok(Page::translated(language, "password-first")
+            .error(StatusCode::FORBIDDEN, language.text("providers-bound"))
+            .link(language.text("providers-back"), Url::Profile));
+    }
+    let current = visit.has_password().then(|| HtmlFormField {
+        input: FormInputType::Password,
+        autocomplete: Some("current-password"),
+        is_required: true,
+        ..HtmlFormField::new("password", language.text("password-current"), "")
+    });
+    let (title, lead) = if visit.has_password() {
+        ("password-change", "password-lead")
+    } else {
+        ("password-first", "password-first-lead")
+    };
+    let new = new_password::field(visit.service(), language, Some(&visit.visitor.account.id))?;
+    let form = PageForm {
+        to: Url::OwnPassword.into(),
+        username: Some(visit.visitor.account.login_name().to_owned()),
+        fields: current.into_iter().chain([new]).collect(),
+        submit: language.text(title),
+        ..PageForm::default()
+    };
+    let section = PageSection::default().lead(language.text(lead)).form(form);
+    Ok(Page::translated(language, title).section(section))
+}
+
+/// Changes the visitor's own password. The form must contain the current password, so that nobody else can take over
+/// the account at an unattended browser. For a first password, the rules ask for a recent login instead.
+pub(crate) async fn change_password(
+    visit: &Visit,
+    headers: &HeaderMap,
+) -> Result<Reply, ServiceError> {
+    let (form, language) = (&visit.form, visit.language);
+    let new = match new_password::parse(
+        visit.service(),
+        language,
+        Some(&visit.visitor.account),
+        form,
+    )? {
+        Ok(new) => new,
+        Err(text) => {
+            let page = password_page(visit)?;
+            return Ok(Reply::Page(
+                page.error(StatusCode::UNPROCESSABLE_ENTITY, text),
+            ));
+        }
+    };
+    let account = &visit.visitor.account;
+    let change = ChangeRequest {
+        password: PasswordChange::Set(new.clone()),
+        current_password: ClearTextPassword::presented(form.get("password"))
+            .ok()
+            .filter(|_| visit.has_password()),
+        ..ChangeRequest::new(ObjectSelector::AccountId(account.id), Vec::new())
+    };
+    let changed = if !visit.has_password() {
+        visit.service().modify(&visit.caller, change).await
+    } else if change.current_password.is_some() {
+        visit.service().modify(&visit.with(None), change).await
+    } else {
+        Err(AccessDenied::WrongPassword.into())
+    };
+    if let Err(error) = changed {
+        let page = password_page(visit)?;
+        return Ok(Reply::Page(page.error(
+            problem::status(&error),
+            problem::text_in(language, &error),
+        )));
+    }
+    let next = password_set(!visit.has_password());
+    if !visit.has_password() {
+        return Ok(Reply::To(next));
+    }
+    let forms = LoginForms::of_console(&visit.web, language, &next);
+    let begun = forms.with_password(&visit.caller, headers, account.login_name(), new.expose());
+    Ok(match begun.await {
+        Ok(outcome) => outcome.console_response(language, &next),
+        // The password was changed, but no new session could be started, so the visitor has to log in.
+        Err(_) => Reply::LoggedOut,
+    })
+}
+
+pub(crate) async fn sessions(visit: &Visit, headers: &HeaderMap) -> Result<Reply, ServiceError> {
+    let language = visit.language;
+    let sessions = visit.service().sessions(&visit.caller).await?;
+    let own = session::token(headers).map(|(token, _)| token.id);
+    let rows = sessions.into_iter().map(|session| {
+        let label = browsers::translate(language, session.label.as_str());
+        let mut lines = vec![label.clone()];
+        lines.extend(
+            (Some(session.id) == own).then(|| language.text("sessions-this-one").to_owned()),
+        );
+        let began = session.created.time;
+        let end = ButtonForm {
+            name: language.text("sessions-end"),
+            about: language.format(
+                "sessions-row",
+                &[("name", &label), ("time", &visit.translated_time(began))],
+            ),
+            to: Url::Sessions.into(),
+            hidden: vec![("session", session.id.to_string())],
+        };
+        vec![
+            HtmlTableCell::lines(lines),
+            HtmlTableCell::text(session.created.client.without_port()),
+            HtmlTableCell::text(visit.translated_time(began)),
+            HtmlTableCell::text(visit.translated_time(session.used.unwrap_or(began).max(began))),
+            HtmlTableCell::button(Some(end)),
+        ]
+    });
+    let head = [
+        "sessions-browser",
+        "sessions-address",
+        "sessions-since",
+        "sessions-last-use",
+        "sessions-action",
+    ];
+    let head = &head.map(|id| language.text(id));
+    let table = HtmlTable::new(head, language.text("sessions-none"), rows);
+    let limits = visit.service().session_time_limits()?;
+    let [idle, lifetime] = [limits.idle_ms, limits.lifetime_ms].map(|ms| language.duration(ms));
+    let lead = language.format("sessions-lead", &[("idle", &idle), ("lifetime", &lifetime)]);
+    let all = PageForm {
+        to: Url::Sessions.into(),
+        submit: language.text("sessions-end-all-submit"),
+        is_danger: true,
+        ..PageForm::default()
+    };
+    let page = Page::translated(language, "sessions-title")
+        .section(PageSection::default().lead(lead).table(table));
+    Ok(Reply::Page(page.section(
+        PageSection::new(language.text("sessions-end-all")).form(all),
+    )))
+}
+
+/// Ends one web console session of the visitor, or all of them.
+pub(crate) async fn end_sessions(visit: &Visit) -> Result<Reply, ServiceError> {
+    match visit.form.get("session").parse::<TokenId>() {
+        Ok(id) => {
+            let which = TokenSelector::Id(id);
+            visit
+                .service()
+                .revoke_tokens(&visit.caller, which, None)
+                .await?;
+            Ok(Reply::To(Url::Sessions.into()))
+        }
+        Err(_) => {
+            visit.service().end_sessions(&visit.caller).await?;
+            Ok(Reply::LoggedOut)
+        }
+    }
+}

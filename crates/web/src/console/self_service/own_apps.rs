@@ -1,0 +1,212 @@
+//! Home of people without a role: the apps that the visitor may open, and those that have access to their data.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use quorid_directory::{
+    AccountToken, DirectoryObject, GIVEN_NAME, ObjectId, ObjectSelector, REAL_NAME, Role,
+    SecondFactorKind, TokenSelector,
+};
+use quorid_oidc::OauthScopeSet;
+use quorid_service::{ActiveGrant, ReadConsistency, ServiceError, SsoApp};
+
+use crate::{
+    console::{Reply, visit::Visit},
+    html::{
+        page::{
+            AppLinkTile, ButtonForm, HtmlTable, HtmlTableCell, Page, PageAction, PageSection,
+            non_empty,
+        },
+        scopes,
+    },
+    url::Url,
+};
+
+/// Maximum number of apps on pages of the web console.
+pub(crate) const APPS_MAX: usize = 500;
+
+pub(crate) async fn show(visit: &Visit) -> Result<Reply, ServiceError> {
+    let (service, caller, language) = (visit.service(), &visit.caller, visit.language);
+    let account = &visit.visitor.account;
+    let may_open = service
+        .sso()
+        .apps_to_open(caller, &account.id, APPS_MAX)
+        .await?;
+    let connected = service.sso().connected_apps(caller).await?;
+    let has_apps = !may_open.is_empty() || !connected.is_empty();
+    let (mut apps, done) = (tiles(visit, may_open), visit.query.get("done"));
+    let mut page = Page::translated(language, "home-title");
+    match done {
+        "welcome" => {
+            let greeting = language.format("home-welcome", &[("name", first_name(account))]);
+            apps.title = Some(std::mem::replace(&mut page.title, greeting));
+            page =
+                page.lead(language.format("home-welcome-lead", &[("name", account.login_name())]));
+        }
+        "password" => page = page.with_success(language.text("password-changed")),
+        "ended" => page = page.with_success(language.text("home-access-ended")),
+        _ => {}
+    }
+    if visit.has(Role::Operator) {
+        page = page
+            .link(language.text("home-all-apps"), Url::AllApps)
+            .link(language.text("home-new-app"), Url::NewApp);
+    }
+    page = crate::console::groups::requests::with_link(visit, page)?.section(apps);
+    page.sections.extend(passkey_offer(visit).await?);
+    if has_apps || done == "ended" {
+        let head = [
+            "home-app",
+            "home-access",
+            "sessions-since",
+            "sessions-action",
+        ];
+        let rows = connected
+            .iter()
+            .map(|(app, grants)| row(visit, app, grants));
+        let rows: Vec<_> = rows.collect::<Result<_, _>>()?;
+        let empty = language.text("home-none-connected");
+        let table = HtmlTable::new(&head.map(|id| language.text(id)), empty, rows.into_iter());
+        let section = PageSection::new(language.text("home-connected"));
+        page = page.section(
+            section
+                .lead(language.text("home-connected-lead"))
+                .table(table),
+        );
+    }
+    Ok(Reply::Page(page))
+}
+
+fn first_name(account: &DirectoryObject) -> &str {
+    let mut names = [GIVEN_NAME, REAL_NAME]
+        .into_iter()
+        .map(|it| account.text(it));
+    names
+        .find(|it| !it.is_empty())
+        .unwrap_or(account.login_name())
+}
+
+/// Creates the section with a tile for each app, or with what the visitor can do without apps.
+fn tiles(visit: &Visit, apps: Vec<SsoApp>) -> PageSection {
+    let (language, mut section) = (visit.language, PageSection::default());
+    if apps.is_empty() && visit.has(Role::Operator) {
+        return section.lead(language.text("home-no-apps-for-operator"));
+    }
+    if apps.is_empty() {
+        return section
+            .lead(language.text("home-no-apps"))
+            .action(PageAction {
+                name: language.text("home-check-account"),
+                to: Url::Profile.into(),
+                is_quiet: true,
+            });
+    }
+    let tiles = apps.into_iter().map(|app| AppLinkTile {
+        name: app.registration.name,
+        to: app.address,
+        icon: crate::console::apps::icon::url(visit, &app.id),
+    });
+    section.tiles = tiles.collect();
+    section
+}
+
+/// Offers a passkey to a visitor who has none, and a second way to one who has nothing else.
+async fn passkey_offer(visit: &Visit) -> Result<Option<PageSection>, ServiceError> {
+    let (factors, language) = (visit.service().factors(), visit.language);
+    if factors.passkey_login_prompt().is_none() {
+        return Ok(None);
+    }
+    let own = ObjectSelector::AccountId(visit.visitor.account.id);
+    let listed = factors
+        .list(&visit.caller, &own, ReadConsistency::Stale)
+        .await?;
+    if let Some(section) =
+        crate::console::authentication::factors::second_way(&listed.value.factors, language)
+    {
+        let action = PageAction {
+            name: language.text("factors-title"),
+            to: Url::Factors.into(),
+            is_quiet: false,
+        };
+        return Ok(Some(section.action(action)));
+    }
+    let mut kinds = listed.value.factors.iter().map(AccountToken::second_factor);
+    if kinds.any(|kind| kind == Some(SecondFactorKind::Passkey)) {
+        return Ok(None);
+    }
+    let section = PageSection::new(language.text("home-passkey"))
+        .lead(language.text("factors-passkeys-lead"))
+        .action(PageAction {
+            name: language.text("factors-add-passkey"),
+            to: Url::AddPasskey.into(),
+            is_quiet: false,
+        });
+    Ok(Some(section))
+}
+
+fn row(
+    visit: &Visit,
+    app: &SsoApp,
+    grants: &[Arc<ActiveGrant>],
+) -> Result<Vec<HtmlTableCell>, ServiceError> {
+    let (name, language) = (&app.registration.name, visit.language);
+    let scopes: Vec<_> = grants.iter().map(|it| it.grant.scopes.as_str()).collect();
+    let may_read = OauthScopeSet::parse(&scopes.join(" ")).iter();
+    let may_read = may_read.map(|scope| scopes::describe(language, scope).to_owned());
+    let since = grants.iter().map(|it| it.grant.logged_in).min();
+    let end = ButtonForm {
+        name: language.text("home-end-access"),
+        about: language.format("home-end-access-of", &[("app", name)]),
+        to: Url::OwnApps.into(),
+        hidden: vec![("app", app.id.to_string())],
+    };
+    let mut lines = vec![name.clone(), app.address.clone()];
+    lines.retain(|line| !line.is_empty());
+    Ok(vec![
+        HtmlTableCell {
+            to: non_empty(&app.address),
+            ..HtmlTableCell::lines(lines)
+        },
+        HtmlTableCell::lines(may_read.chain(apis(visit, grants)?).collect()),
+        HtmlTableCell::text(since.map_or_else(String::new, |it| visit.translated_time(it))),
+        HtmlTableCell::button(Some(end)),
+    ])
+}
+
+/// Describes each API that an app may call in the visitor's name, with the scopes of all its grants.
+fn apis(visit: &Visit, grants: &[Arc<ActiveGrant>]) -> Result<Vec<String>, ServiceError> {
+    let mut scopes_by_api = BTreeMap::<_, BTreeSet<_>>::new();
+    for access in grants.iter().flat_map(|active| active.token.apis()) {
+        let allowed = scopes_by_api.entry(access.api).or_default();
+        allowed.extend(access.scopes.iter().cloned());
+    }
+    let mut lines = Vec::new();
+    for (api, allowed) in scopes_by_api {
+        // A deleted API gets no more tokens.
+        let Some(name) = visit.service().sso().api_name(&api)? else {
+            continue;
+        };
+        lines.push(scopes::describe_api(
+            visit.language,
+            &name,
+            &Vec::from_iter(allowed),
+        ));
+    }
+    Ok(lines)
+}
+
+/// Ends the access of an app to the visitor's data.
+pub(crate) async fn end_access(visit: &Visit) -> Result<Reply, ServiceError> {
+    let (service, caller) = (visit.service(), &visit.caller);
+    let app = visit.form.get("app").parse::<ObjectId>().ok();
+    let connected = service.sso().connected_apps(caller).await?.into_iter();
+    for (_, grants) in connected.filter(|(connected, _)| Some(connected.id) == app) {
+        for active in grants {
+            let which = TokenSelector::Id(active.token.id);
+            service.revoke_tokens(caller, which, None).await?;
+        }
+    }
+    Ok(Reply::To(Url::OwnApps.done("ended")))
+}

@@ -1,0 +1,137 @@
+//! The page *Linked accounts*, on which people add and remove their links to providers.
+
+use http::{HeaderMap, StatusCode};
+use quorid_directory::{Rejection, providers::Refusal};
+use quorid_service::{ReadConsistency, ServiceError, providers::Intent};
+
+use super::profile;
+use crate::{
+    console::{Reply, visit::Visit},
+    html::page::{ButtonForm, HtmlTable, HtmlTableCell, Page, PageSection, moving},
+    login::{self, providers},
+    url::Url,
+};
+
+pub(crate) async fn answer(visit: &Visit, headers: &HeaderMap) -> Result<Reply, ServiceError> {
+    let (service, language) = (visit.service(), visit.language);
+    if !visit.is_form() {
+        return page(visit).await.map(Reply::Page);
+    }
+    if !service.factors().may_begin_factor_change(&visit.visitor) {
+        return Ok(Reply::To(login::path(
+            &Url::OwnLinks.done("confirmed"),
+            true,
+        )));
+    }
+    let Ok(provider) = visit.form.get("unlink").parse() else {
+        let (name, back) = (visit.form.get("link"), Url::OwnLinks.to_string());
+        let departure = providers::depart(
+            &visit.web,
+            (&visit.caller, headers),
+            name,
+            Intent::Link(&visit.visitor),
+            &back,
+        );
+        return Ok(match departure.await {
+            // After a form, the directive `form-action` would block a redirect to the provider.
+            Ok((url, cookies)) => Reply::LoginPage(moving(language, url)).with_cookies(cookies),
+            Err(error) => Reply::Page(providers::failure(language, &error, &back)),
+        });
+    };
+    match service
+        .providers()
+        .unlink(&visit.caller, &profile::selector(visit), provider)
+        .await
+    {
+        Ok(()) => Ok(Reply::To(Url::OwnLinks.done("unlinked"))),
+        Err(ServiceError::Rejected {
+            rejection: Rejection::Provider(Refusal::LastWayIn),
+            ..
+        }) => {
+            let page = page(visit)
+                .await?
+                .error(StatusCode::CONFLICT, language.text("providers-last-way"));
+            let page = page.link(language.text("password-first"), Url::OwnPassword);
+            Ok(Reply::Page(page.link(
+                language.text("factors-add-passkey"),
+                Url::AddPasskey,
+            )))
+        }
+        Err(error) => Err(error),
+    }
+}
+
+async fn page(visit: &Visit) -> Result<Page, ServiceError> {
+    let (providers, language) = (visit.service().providers(), visit.language);
+    let links = providers
+        .links(
+            &visit.caller,
+            &profile::selector(visit),
+            ReadConsistency::Stale,
+        )
+        .await?
+        .value;
+    let is_bound = providers.only_way_in(&visit.visitor.account)?.is_some();
+    let row = |label: &str, account: Vec<String>, action, field| {
+        let button = ButtonForm {
+            name: language.text(action),
+            about: label.to_owned(),
+            to: Url::OwnLinks.into(),
+            hidden: vec![field],
+        };
+        vec![
+            HtmlTableCell::text(label),
+            HtmlTableCell::lines(account),
+            HtmlTableCell::button(Some(button)),
+        ]
+    };
+    let mut rows = Vec::new();
+    for link in &links {
+        let or = |text: &str, id| {
+            if text.is_empty() {
+                language.text(id)
+            } else {
+                text
+            }
+            .to_owned()
+        };
+        let mut account = vec![or(&link.label, "providers-linked")];
+        account.extend((!link.is_usable).then(|| language.text("providers-unusable").to_owned()));
+        rows.push(row(
+            &or(&link.provider_label, "providers-removed"),
+            account,
+            "providers-unlink",
+            ("unlink", link.provider.to_string()),
+        ));
+    }
+    for offer in providers.offers()? {
+        if !is_bound
+            && !links
+                .iter()
+                .any(|it| it.provider_name == offer.name && it.is_usable)
+        {
+            rows.push(row(
+                &offer.label,
+                vec![language.text("providers-no-link").to_owned()],
+                "providers-link",
+                ("link", offer.name),
+            ));
+        }
+    }
+    let head =
+        ["providers-provider", "providers-account", "sessions-action"].map(|id| language.text(id));
+    let table = HtmlTable::new(&head, language.text("providers-none"), rows.into_iter());
+    Ok(Page::translated(language, "providers-title")
+        .lead(language.text(if is_bound {
+            "providers-bound"
+        } else {
+            "providers-lead"
+        }))
+        .with_success(match visit.query.get("done") {
+            "linked" => language.text("providers-done-linked"),
+            "unlinked" => language.text("providers-done-unlinked"),
+            "confirmed" => language.text("factors-done-confirmed"),
+            _ => "",
+        })
+        .section(PageSection::default().table(table)))
+}

@@ -1,0 +1,122 @@
+//! *My account*: what the directory has about the visitor, and the form for the part that everybody may change. Both are
+//! translated.
+
+use quorid_directory::{ObjectSelector, SchemaAttribute, WriteAccess, providers::has_link};
+use quorid_service::ServiceError;
+
+use super::own;
+use crate::{
+    console::{
+        model::{
+            fields::{self, WebFormWithErrors},
+            labels,
+            subject::Subject,
+        },
+        visit::Visit,
+    },
+    html::page::{Page, PageForm, PageSection},
+    url::Url,
+};
+
+pub(crate) fn selector(visit: &Visit) -> ObjectSelector {
+    ObjectSelector::AccountId(visit.visitor.account.id)
+}
+
+pub(crate) async fn page(visit: &Visit) -> Result<Page, ServiceError> {
+    let Subject {
+        reading, object, ..
+    } = Subject::read(visit, &selector(visit)).await?;
+    let language = visit.language;
+    let mut details = PageSection::new(language.text("profile-details"));
+    for row in reading.schema().rows() {
+        let value = fields::readable_values(&reading, &visit.zone, row, &object)?;
+        if let Some(label) = labels::for_owner(language, row).filter(|_| !value.is_empty()) {
+            details = details.fact(&label, value);
+        }
+    }
+    let mut groups: Vec<_> = reading
+        .memberships(&object.id)?
+        .into_iter()
+        .map(|it| it.name)
+        .collect();
+    groups.sort_by_cached_key(|it| it.to_lowercase());
+    if !groups.is_empty() {
+        details = details.fact(language.text("profile-groups"), groups.join(", "));
+    }
+    let password = if visit.has_password() {
+        "profile-password"
+    } else {
+        "password-first"
+    };
+    let mut page = Page::new(language.text("profile-title"))
+        .language(language)
+        .with_success(success_message(visit))
+        .button(language.text("profile-edit"), Url::EditProfile);
+    if own::may_set_password(visit)? {
+        page = page.link(language.text(password), Url::OwnPassword);
+    }
+    page = page
+        .link(language.text("profile-factors"), Url::Factors)
+        .link(language.text("profile-sessions"), Url::Sessions)
+        .link(
+            language.text("profile-history"),
+            Url::AccountHistory(object.id),
+        )
+        .link(language.text("profile-tokens"), Url::Tokens(object.id));
+    if has_link(&visit.visitor.account) || !visit.service().providers().offers()?.is_empty() {
+        page = page.link(language.text("providers-title"), Url::OwnLinks);
+    }
+    if !visit.service().joinable_groups(&visit.visitor)?.is_empty() {
+        page = page.link(language.text("access-title"), Url::Access);
+    }
+    crate::console::groups::requests::with_link(visit, page.section(details))
+}
+
+/// Message about the action that has led to the visitor's start page or to *My account*.
+pub(crate) fn success_message(visit: &Visit) -> &'static str {
+    match visit.query.get("done") {
+        "saved" => visit.language.text("profile-saved"),
+        "password" => visit.language.text("profile-password-changed"),
+        "welcome" => visit.language.text("profile-welcome"),
+        _ => "",
+    }
+}
+
+pub(crate) async fn form_page(
+    visit: &Visit,
+    given: Option<WebFormWithErrors<'_>>,
+) -> Result<Page, ServiceError> {
+    let Subject {
+        reading,
+        object,
+        mut allowed,
+    } = Subject::read(visit, &selector(visit)).await?;
+    let (language, schema) = (visit.language, reading.schema());
+    let is_own = |row: &SchemaAttribute| row.changed_by == WriteAccess::Owner;
+    allowed
+        .attributes
+        .retain(|it| schema.by_number(*it).is_some_and(is_own));
+    let mut inputs = fields::fields(
+        &reading,
+        &visit.zone,
+        &object,
+        &allowed.attributes,
+        given.as_ref(),
+    )?;
+    labels::translate_own(language, schema, &mut inputs, given.as_ref());
+    let form = PageForm {
+        to: Url::Profile.into(),
+        hidden: vec![
+            ("version", object.version.etag()),
+            (fields::ZONE_FIELD, visit.zone.name().to_owned()),
+        ],
+        fields: inputs,
+        submit: language.text("profile-save"),
+        ..PageForm::default()
+    };
+    Ok(Page::new(language.text("profile-title"))
+        .language(language)
+        .lead(language.text("profile-other-details"))
+        .link(language.text("profile-cancel"), Url::Profile)
+        .section(PageSection::default().form(form)))
+}

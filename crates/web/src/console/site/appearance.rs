@@ -1,0 +1,262 @@
+//! Web console page on which operators set the site's name, logos, colour and texts.
+
+use std::sync::Arc;
+
+use axum::{body::Body, response::Response};
+use http::{StatusCode, request::Parts};
+use quorid_directory::{LoginPageAppearance, Role, SiteText, SsoConfiguration};
+use quorid_oidc::OidcIssuerUrl;
+use quorid_service::{
+    LoginPageAppearanceChange, ServiceError, SsoAvailability, SsoUpdate, SsoUpdateError,
+};
+
+use crate::{
+    Web,
+    console::{
+        Reply,
+        file_forms::{FileForm, UploadedFile},
+        for_operators_only, respond_to,
+        visit::Visit,
+    },
+    html::{
+        page::{FormInputType, HtmlFormField, Page, PageForm, PageSection},
+        problem,
+    },
+    url::Url,
+};
+
+/// The colour of `style.css` for light pages. A picker cannot be empty, so choosing it means no colour of the site's own.
+const DEFAULT_COLOR: &str = "#1f5fa8";
+
+const DARK_LOGO: &str = "dark-logo";
+
+const FORM: FileForm = FileForm {
+    role: Role::Operator,
+    bytes_max: SsoConfiguration::LOGO_BYTES_MAX,
+    too_large: "Nothing was changed: the logo is larger than 64 KiB. Choose a smaller image.",
+    page: show,
+};
+
+pub(crate) fn show(visit: &Visit) -> Result<Page, ServiceError> {
+    let page = Page::new("Appearance");
+    if !visit.has(Role::Operator) {
+        return Ok(for_operators_only(page));
+    }
+    let sso = visit.service().sso().availability()?;
+    let cluster = visit.service().cluster().watch().borrow().clone();
+    if let (SsoAvailability::Off, false, Some(leader)) =
+        (&sso, cluster.leads(), cluster.leader_member())
+    {
+        let (name, address) = (&leader.server.name, &leader.server.client_address);
+        let lead = "The appearance is stored with single sign-on, which is not set up yet. Only the leader can set it up.";
+        let to = Url::Appearance.at(address);
+        return Ok(page
+            .link(&format!("Continue at {name}, the leader"), to)
+            .section(PageSection::default().lead(lead)));
+    }
+    let mut fields = match &sso {
+        SsoAvailability::Ready(sso) => fields(visit, &sso.appearance),
+        SsoAvailability::Off => fields(visit, &LoginPageAppearance::default()),
+        // The stored values are not available, and saving an empty form would erase them.
+        SsoAvailability::SecretMissing => {
+            let why = "This server does not have the secret of single sign-on yet. Try again in a moment, or at another server.";
+            return Ok(page.error(StatusCode::SERVICE_UNAVAILABLE, why));
+        }
+    };
+    if matches!(sso, SsoAvailability::Off) {
+        let help = "Saving sets up single sign-on at this address. Apps and passkeys are bound to it, so it should stay.";
+        let usual = usual_issuer(&visit.web);
+        fields.push(HtmlFormField {
+            help: Some(help.to_owned()),
+            is_required: true,
+            ..HtmlFormField::new(
+                "issuer",
+                "Address of the login page",
+                visit.form.find("issuer").unwrap_or(&usual),
+            )
+        });
+    }
+    let form = PageForm {
+        to: Url::Appearance.into(),
+        fields,
+        submit: "Save",
+        ..PageForm::default()
+    };
+    let lead = "The login page and all pages of the console show these.";
+    let (page, done) = match visit.query.get("done") {
+        "saved" => (page, "Saved."),
+        "set-up" => (
+            page.button("New app", Url::NewApp),
+            "Saved. Single sign-on is set up, so you can add apps.",
+        ),
+        _ => (page, ""),
+    };
+    let mut page = page
+        .with_success(done)
+        .section(PageSection::default().lead(lead).form(form));
+    if let SsoAvailability::Ready(sso) = &sso {
+        page = page.link("Change the public name", Url::PublicName);
+        page.sections.extend(dark_logo_section(&sso.appearance));
+    }
+    Ok(page)
+}
+
+fn dark_logo_section(stored: &LoginPageAppearance) -> Option<PageSection> {
+    let mut fields = vec![HtmlFormField {
+        input: FormInputType::File,
+        ..HtmlFormField::new(DARK_LOGO, "Logo for dark pages", "")
+    }];
+    fields.extend((!stored.dark_logo.is_empty()).then(|| HtmlFormField {
+        input: FormInputType::Checkbox { is_checked: false },
+        ..HtmlFormField::new("remove-dark-logo", "Remove this logo", "yes")
+    }));
+    let form = PageForm {
+        to: Url::Appearance.into(),
+        hidden: vec![("scheme", "dark".to_owned())],
+        fields,
+        submit: "Set the dark logo",
+        is_quiet: true,
+        ..PageForm::default()
+    };
+    let lead = "Browsers in dark mode show it instead of the other logo.";
+    (!stored.logo.is_empty()).then(|| PageSection::new("Dark mode").lead(lead).form(form))
+}
+
+/// The setting `url`, or else the address of the console.
+fn usual_issuer(web: &Web) -> String {
+    let of_console = || {
+        let host = web.console_address.split('/').next().unwrap_or_default();
+        format!("https://{}", host.trim_end_matches(":443"))
+    };
+    web.url().unwrap_or_else(of_console)
+}
+
+fn fields(visit: &Visit, stored: &LoginPageAppearance) -> Vec<HtmlFormField> {
+    let color = if stored.color.is_empty() {
+        DEFAULT_COLOR
+    } else {
+        &stored.color
+    };
+    let field = |name, label, stored| {
+        HtmlFormField::new(name, label, visit.form.find(name).unwrap_or(stored))
+    };
+    let mut fields = vec![
+        field("name", "Site name", &stored.name),
+        HtmlFormField {
+            input: FormInputType::Color,
+            ..field("color", "Colour of buttons and links", color)
+        },
+        HtmlFormField {
+            input: FormInputType::File,
+            help: Some("PNG, JPEG, WebP or SVG, up to 64 KiB.".to_owned()),
+            ..HtmlFormField::new("logo", "New logo", "")
+        },
+    ];
+    fields.extend((!stored.logo.is_empty()).then(|| HtmlFormField {
+        input: FormInputType::Checkbox { is_checked: false },
+        ..HtmlFormField::new("remove-logo", "Remove the logo", "yes")
+    }));
+    for text in SiteText::ALL {
+        let (label, help) = match text {
+            SiteText::HelpContact => (
+                "Help contact",
+                Some("A mail address, a URL or a line of text. Every page shows it."),
+            ),
+            SiteText::PrivacyUrl => ("URL of the privacy policy", None),
+            SiteText::TermsUrl => ("URL of the terms of use", None),
+            SiteText::ImprintUrl => ("URL of the legal notice", None),
+            SiteText::InvitationText => (
+                "Your words in invitations",
+                Some("They follow the greeting, in every language."),
+            ),
+        };
+        fields.push(HtmlFormField {
+            help: help.map(str::to_owned),
+            input: if text == SiteText::InvitationText {
+                FormInputType::Lines
+            } else {
+                FormInputType::Line
+            },
+            ..field(text.as_str(), label, stored.text(text).unwrap_or_default())
+        });
+    }
+    fields
+}
+
+pub(crate) async fn change(web: &Arc<Web>, head: &Parts, body: Body) -> Response {
+    let (visit, logo) = match FORM.read(web, head, body).await {
+        Ok(read) => read,
+        Err(refusal) => return refusal,
+    };
+    let done = visit.form.find("issuer").map_or("saved", |_| "set-up");
+    save(
+        &FORM,
+        &visit,
+        request(&visit, logo),
+        Url::Appearance.done(done),
+    )
+    .await
+}
+
+/// Stores the update that a form asks for and leads to `next`, or shows the form again with the reason.
+pub(crate) async fn save(
+    form: &FileForm,
+    visit: &Visit,
+    update: Result<SsoUpdate, String>,
+    next: String,
+) -> Response {
+    let invalid = |why: String| {
+        let text = format!("Nothing was changed: {why}.");
+        form.refuse(visit, StatusCode::UNPROCESSABLE_ENTITY, &text)
+    };
+    let update = match update {
+        Ok(update) => update,
+        Err(why) => return invalid(why),
+    };
+    let sso = visit.service().sso();
+    match sso
+        .configure(&visit.caller, update, &visit.web.threads)
+        .await
+    {
+        Ok(_) => respond_to(visit, Ok(Reply::To(next))),
+        Err(SsoUpdateError::Failed(error)) => {
+            form.refuse(visit, problem::status(&error), &problem::text(&error))
+        }
+        Err(why) => invalid(why.to_string()),
+    }
+}
+
+fn request(visit: &Visit, logo: Option<UploadedFile>) -> Result<SsoUpdate, String> {
+    let form = &visit.form;
+    let file = logo.map(|file| file.content.to_vec());
+    let removal = form.find("remove-logo").or(form.find("remove-dark-logo"));
+    let file = file.or(removal.map(|_| Vec::new()));
+    let (logo, dark_logo) = if form.get("scheme") == "dark" {
+        (None, file)
+    } else {
+        (file, None)
+    };
+    let color = form
+        .find("color")
+        .map(|it| if it == DEFAULT_COLOR { "" } else { it });
+    let appearance = LoginPageAppearanceChange::parse(
+        form.find("name").map(str::to_owned),
+        color.map(str::to_owned),
+        logo,
+    );
+    let mut appearance = appearance.and_then(|change| change.with_dark_logo(dark_logo));
+    for text in SiteText::ALL {
+        if let Some(value) = form.find(text.as_str()) {
+            appearance = appearance.and_then(|change| change.with_text(text, value));
+        }
+    }
+    let issuer = form
+        .find("issuer")
+        .map(OidcIssuerUrl::normalize)
+        .transpose();
+    Ok(SsoUpdate {
+        issuer: issuer.map_err(|why| why.to_string())?,
+        appearance: appearance.map_err(|why| why.to_string())?,
+        ..SsoUpdate::default()
+    })
+}

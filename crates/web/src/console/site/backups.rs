@@ -1,0 +1,177 @@
+//! Web console pages on which operators see the scheduled backups, and choose their schedule, key and bucket.
+
+use http::StatusCode;
+use quorid_api::proto::{BackupPlace, BackupSettings, ChangeSiteRequest};
+use quorid_directory::Time;
+use quorid_formats::backup_key::BackupPublicKey;
+use quorid_frontend::backups::{LACKS_SECRET, gap};
+use quorid_service::{ServiceError, SsoUpdateError};
+
+use crate::{
+    console::{Reply, authentication::confirmation, cluster::mebibytes, site, visit::Visit},
+    html::{
+        page::{
+            BoundFields, ButtonForm, HtmlFormField, HtmlTable, HtmlTableCell, Page, PageForm,
+            PageSection,
+        },
+        problem,
+    },
+    url::Url,
+};
+
+/// Shows the state of the backups, or asks for one now.
+pub(crate) async fn answer(visit: &Visit) -> Result<Reply, ServiceError> {
+    let mut page = Page::new("Backups")
+        .lead("After the loss of all machines, an encrypted backup and its key bring everything back: quorid init --from-backup")
+        .button("Change the settings", Url::BackupSettings);
+    if visit.is_form() {
+        let request = ChangeSiteRequest {
+            back_up_now: true,
+            ..ChangeSiteRequest::default()
+        };
+        match Box::pin(visit.web.change_site(&visit.caller, &request)).await {
+            Ok(()) => return Ok(Reply::To(Url::Backups.done("due"))),
+            Err(SsoUpdateError::Failed(error)) => return Err(error),
+            Err(why) => {
+                page = page.error(StatusCode::CONFLICT, problem::sentence(&why.to_string()))
+            }
+        }
+    }
+    if visit.query.get("done") == "due" {
+        page = page
+            .with_success("A backup is being made in each place. Load this page again to see it.");
+    }
+    let places = visit.web.all_servers().await?.site().places;
+    page.buttons
+        .extend((!places.is_empty()).then(|| ButtonForm {
+            name: "Back up now",
+            about: String::new(),
+            to: Url::Backups.into(),
+            hidden: Vec::new(),
+        }));
+    Ok(page
+        .section(PageSection {
+            title: None,
+            ..section(visit, &places)
+        })
+        .into())
+}
+
+/// Lists the places, and says what their backups lack.
+pub(crate) fn section(visit: &Visit, places: &[BackupPlace]) -> PageSection {
+    let rows = places.iter().map(|place| {
+        let last = match place.time_ms {
+            0 => vec!["none yet".to_owned()],
+            ms => vec![visit.time(Time(ms)), mebibytes(place.bytes)],
+        };
+        let lack = place.lacks_secret.then_some(LACKS_SECRET);
+        let failure = Some(place.error.as_str()).filter(|error| !error.is_empty());
+        vec![
+            HtmlTableCell::text(&place.server),
+            HtmlTableCell::text(&place.location),
+            HtmlTableCell::lines(last),
+            HtmlTableCell::lines(
+                failure
+                    .into_iter()
+                    .chain(lack)
+                    .map(problem::sentence)
+                    .collect(),
+            ),
+        ]
+    });
+    let head = &["Server", "Place", "Last backup", "Problems"];
+    let lead = match gap(places, visit.service().time()) {
+        Some(_) if places.is_empty() => String::new(),
+        Some(gap) => problem::sentence(gap),
+        None => "A recent backup with the keys was read back, and outlives the loss of a machine."
+            .to_owned(),
+    };
+    let empty = "No server makes scheduled backups.";
+    PageSection::new("Backups")
+        .lead(lead)
+        .table(HtmlTable::new(head, empty, rows))
+}
+
+/// Shows or saves the form for schedule, key and bucket.
+pub(crate) async fn settings(visit: &Visit) -> Result<Reply, ServiceError> {
+    const TITLE: &str = "Settings of backups";
+    if let Some(page) = site::without_sso(visit, TITLE) {
+        return Ok(page.into());
+    }
+    let stored = visit.web.site(&visit.caller).await?.value;
+    let mut backups = stored.backups.clone().unwrap_or_default();
+    backups.recipients = quorid_plans::backups::recipients(&stored);
+    let mut makes_key = backups.recipients.is_empty();
+    let mut invalid = None;
+    let fields = fields(visit, &mut backups, &mut makes_key, &mut invalid);
+    let form = PageForm {
+        to: Url::BackupSettings.into(),
+        fields,
+        submit: "Try and save",
+        ..PageForm::default()
+    };
+    let page = Page::new(TITLE)
+        .lead("They hold for all servers. A directory is a setting in a server's configuration file, which also wins over these.")
+        .section(PageSection::default().form(form));
+    if !visit.is_form() {
+        return Ok(page.into());
+    }
+    let key = makes_key.then(BackupPublicKey::generate);
+    backups
+        .recipients
+        .extend(key.iter().map(|(public, _)| public.to_string()));
+    let request = ChangeSiteRequest {
+        backups: Some(backups),
+        bucket_secret: visit.form.get(site::SECRET).trim().to_owned(),
+        ..ChangeSiteRequest::default()
+    };
+    if let Err((status, text)) = site::save(visit, &request, invalid).await? {
+        return Ok(page.error(status, text).into());
+    }
+    let Some((_, private)) = key else {
+        return Ok(Reply::To(Url::Backups.done("due")));
+    };
+    let lead = "Save this key in a password manager now. No server has it, and nobody can open the backups without it.";
+    let page = Page::new("Key for backups")
+        .lead(lead)
+        .link("I have saved it", Url::Backups.done("due"));
+    Ok(page
+        .section(PageSection::default().setting("Key", private.as_str()))
+        .into())
+}
+
+fn fields(
+    visit: &Visit,
+    backups: &mut BackupSettings,
+    makes_key: &mut bool,
+    invalid: &mut Option<String>,
+) -> Vec<HtmlFormField> {
+    let mut bound = BoundFields::new(visit.is_form().then_some(&visit.form));
+    let has_bucket = !backups.bucket.is_empty();
+    site::number(
+        &mut bound,
+        ("every", "Minutes between backups (a day if empty)"),
+        &mut backups.every_minutes,
+        invalid,
+    );
+    site::number(
+        &mut bound,
+        ("keep", "Backups to keep (7 if empty)"),
+        &mut backups.keep,
+        invalid,
+    );
+    bound.lines("recipients", "Public keys", &mut backups.recipients)
+        .first_of("Encryption")
+        .help("Keys of the program age, one on each line. Whoever has one of their private keys can open the backups. Without any, the key of quorid init applies again.");
+    bound.flag("new-key", "Add a new key, and show it once", makes_key);
+    bound.text("bucket", "URL", &mut backups.bucket)
+        .first_of("S3 bucket")
+        .help("Endpoint, bucket and folder, such as https://s3.example.org/backups/quorid. Leave it empty for none.");
+    bound.text("region", "Region (us-east-1 if empty)", &mut backups.region);
+    bound.text("key-id", "Access key", &mut backups.access_key);
+    bound.add(site::secret_field("Secret key", has_bucket));
+    if let Some(field) = confirmation::field(visit) {
+        bound.add(field).first_of("Confirmation");
+    }
+    bound.fields
+}

@@ -1,0 +1,186 @@
+//! Web console pages on which operators see and change the mail settings, and send a test mail.
+
+use http::StatusCode;
+use quorid_api::proto::{self, ChangeSiteRequest};
+use quorid_directory::MAIL;
+use quorid_outbound::mail::{MailSettings, MailTlsMode};
+use quorid_service::ServiceError;
+
+use crate::{
+    console::{Reply, authentication::confirmation, model::fields, site, visit::Visit},
+    html::page::{BoundFields, FormInputType, HtmlFormField, Page, PageForm, PageSection},
+    url::Url,
+};
+
+/// Shows the page, after sending the test mail that its form asks for.
+pub(crate) async fn answer(visit: &Visit) -> Result<Reply, ServiceError> {
+    let page = Page::new("Mail").lead("Quorid mails invitations, links for forgotten passwords, and notices about changed credentials.");
+    let Some(mail) = visit.web.mail() else {
+        let section = PageSection::new("Mail is not set up")
+            .lead(format!("The server {} sends no mail.", visit.web.name));
+        return Ok(Reply::Page(
+            page.button("Set up mail", Url::MailServer).section(section),
+        ));
+    };
+    let page = match visit.query.get("done") {
+        "saved" => page.with_success("Saved for all servers. Now send a test mail."),
+        _ => page,
+    };
+    let page = page.link("Change the settings", Url::MailServer);
+    let page = if visit.is_form() {
+        send(visit, page).await?
+    } else {
+        page
+    };
+    let page = page.section(facts(visit, &mail.settings));
+    Ok(Reply::Page(page.section(test_form(visit))))
+}
+
+async fn send(visit: &Visit, page: Page) -> Result<Page, ServiceError> {
+    let to = match fields::parse(&visit.reading().await?, MAIL, visit.form.get("to")) {
+        Ok(to) => to.to_string(),
+        Err(why) => {
+            let text = format!("Nothing was sent. {why}");
+            return Ok(page.error(StatusCode::UNPROCESSABLE_ENTITY, text));
+        }
+    };
+    Ok(match visit.web.send_test_mail(&visit.caller, &to).await? {
+        Ok(()) => page.with_success(&format!(
+            "The mail server has accepted a mail to {to}. Check that it arrives, and not as spam."
+        )),
+        // A reverse proxy might replace a page with the status 502.
+        Err(why) => page.error(StatusCode::CONFLICT, format!("Nothing was sent: {why}")),
+    })
+}
+
+/// Shows or saves the form for the site's mail server.
+pub(crate) async fn settings(visit: &Visit) -> Result<Reply, ServiceError> {
+    const TITLE: &str = "Mail server";
+    if let Some(page) = site::without_sso(visit, TITLE) {
+        return Ok(page.into());
+    }
+    let stored = visit.web.site(&visit.caller).await?.value;
+    let mut mail = stored.mail.unwrap_or_default();
+    let mut invalid = None;
+    let fields = form_fields(
+        visit,
+        &mut mail,
+        !stored.mail_secret_fingerprint.is_empty(),
+        &mut invalid,
+    );
+    let form = PageForm {
+        to: Url::MailServer.into(),
+        fields,
+        submit: "Try and save",
+        ..PageForm::default()
+    };
+    let own = stored
+        .report
+        .unwrap_or_default()
+        .servers_with_own_mail
+        .join(", ");
+    let own = (!own.is_empty()).then(|| {
+        format!("the table [mail] in the configuration file wins over these settings at: {own}")
+    });
+    let page = Page::new(TITLE)
+        .lead("The settings hold for all servers. They are saved only if the mail server accepts the login and the sender.")
+        .section(PageSection::default().form(form))
+        .with_warnings(own.as_slice());
+    if !visit.is_form() {
+        return Ok(page.into());
+    }
+    let request = ChangeSiteRequest {
+        mail: Some(if mail.server.is_empty() {
+            proto::MailSettings::default()
+        } else {
+            mail
+        }),
+        mail_secret: visit.form.get(site::SECRET).to_owned(),
+        ..ChangeSiteRequest::default()
+    };
+    Ok(match site::save(visit, &request, invalid).await? {
+        Ok(()) => Reply::To(Url::Mail.done("saved")),
+        Err((status, text)) => page.error(status, text).into(),
+    })
+}
+
+fn form_fields(
+    visit: &Visit,
+    mail: &mut proto::MailSettings,
+    has_secret: bool,
+    invalid: &mut Option<String>,
+) -> Vec<HtmlFormField> {
+    let mut bound = BoundFields::new(visit.is_form().then_some(&visit.form));
+    bound
+        .text("server", "Host and port", &mut mail.server)
+        .help("Such as mail.example.org:587. Leave it empty to send no mail.");
+    bound
+        .text("tls", "Encryption", &mut mail.tls)
+        .input(FormInputType::choice([
+            ("starttls", "STARTTLS, as on port 587"),
+            ("implicit", "TLS, as on port 465"),
+            ("none", "none, for a relay on each server's machine"),
+        ]));
+    bound
+        .text("from", "Sender", &mut mail.from)
+        .help("Such as id@example.org.");
+    bound
+        .text("user", "User name", &mut mail.user)
+        .help("Leave it empty if the mail server needs no login.");
+    bound.add(site::secret_field("Password or client secret", has_secret));
+    site::number(
+        &mut bound,
+        ("rate", "Invitations in a minute (600 if empty)"),
+        &mut mail.invitations_per_minute,
+        invalid,
+    );
+    bound
+        .text("token-address", "Token endpoint", &mut mail.token_address)
+        .first_of("Only for a login by XOAUTH2");
+    bound.text("client-id", "Client id", &mut mail.client_id);
+    bound.text("scope", "Scopes", &mut mail.scope);
+    if let Some(field) = confirmation::field(visit) {
+        bound.add(field).first_of("Confirmation");
+    }
+    bound.fields
+}
+
+fn facts(visit: &Visit, settings: &MailSettings) -> PageSection {
+    let encryption = match settings.tls {
+        MailTlsMode::Starttls => "STARTTLS",
+        MailTlsMode::Implicit => "TLS",
+        MailTlsMode::None => "none: the relay is on the same machine",
+    };
+    let login = match (&settings.user, &settings.oauth) {
+        (Some(user), Some(oauth)) => {
+            format!("{user}, by XOAUTH2 as the client {}", oauth.client_id)
+        }
+        (Some(user), None) => user.clone(),
+        (None, _) => "none".to_owned(),
+    };
+    PageSection::new(&format!("Settings of the server {}", visit.web.name))
+        .lead(if visit.web.shared.mail.is_some() {
+            "They are in the table [mail] of its configuration file, which wins over the settings for all servers."
+        } else {
+            "They hold for all servers."
+        })
+        .fact("Mail server", settings.server())
+        .fact("Sender", &settings.from)
+        .fact("Encryption", encryption)
+        .fact("Login", login)
+}
+
+fn test_form(visit: &Visit) -> PageSection {
+    let own = visit.visitor.account.texts(MAIL).next();
+    let to = visit.form.find("to").or(own).unwrap_or_default();
+    PageSection::new("Test").form(PageForm {
+        to: Url::Mail.into(),
+        fields: vec![HtmlFormField {
+            is_required: true,
+            autocomplete: Some("email"),
+            ..HtmlFormField::new("to", "Mail address", to)
+        }],
+        submit: "Send a test mail",
+        ..PageForm::default()
+    })
+}

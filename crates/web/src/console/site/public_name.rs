@@ -1,0 +1,177 @@
+//! Web console page on which operators change the public name, and invite again those whom that has locked out.
+
+use std::time::Duration;
+
+use axum::body::Bytes;
+use http::{Request, StatusCode};
+use quorid_api::{ChangeSsoRequest, Client};
+use quorid_oidc::OidcIssuerUrl;
+use quorid_plans::public_name::Stranded;
+use quorid_service::ServiceError;
+
+use crate::{
+    console::{Reply, authentication::confirmation, site, visit::Visit},
+    html::{
+        page::{HtmlFormField, Page, PageForm, PageSection},
+        problem,
+    },
+    url::Url,
+};
+
+const TITLE: &str = "Public name";
+/// Time limit for asking whether a name leads to a server.
+const PROBE_TIMEOUT: Duration = Duration::from_secs(5);
+/// Maximum number of persons that one request invites, so that it ends in time.
+const INVITED_MAX: usize = 25;
+
+pub(crate) async fn answer(visit: &Visit) -> Result<Reply, ServiceError> {
+    let Some(sso) = visit.web.issuer() else {
+        return Ok(site::without_sso(visit, TITLE).unwrap_or_default().into());
+    };
+    let present = sso.issuer.as_str();
+    let client = visit.client(visit.caller.clone());
+    let page = if visit.is_form() {
+        match confirmation::caller(visit) {
+            Ok(caller) => act(visit, present, &visit.client(caller)).await,
+            Err(error) if problem::is_session_ended(&error) => return Err(error),
+            Err(error) => Ok(again().error(problem::status(&error), problem::text(&error))),
+        }
+    } else if let Some(url) = visit.query.find("url") {
+        preview(visit, url, &client).await
+    } else {
+        overview(visit, present, &client).await
+    };
+    Ok(Reply::Page(match page {
+        Ok(page) => page,
+        Err(error) => {
+            let (status, text) = problem::of_plan(&error)?;
+            again().error(status, text)
+        }
+    }))
+}
+
+fn again() -> Page {
+    Page::new(TITLE).link("Back", Url::PublicName)
+}
+
+async fn overview(visit: &Visit, present: &str, client: &Client) -> quorid_plans::Result<Page> {
+    let mut page = Page::new(TITLE)
+        .lead("Apps and passkeys are bound to the address at which browsers reach the servers.");
+    let stranded = Stranded::at(present, client).await?;
+    if !stranded.locked_out.is_empty() {
+        let lead = format!(
+            "These people have only passkeys of a former name: {}. They lose those and their passwords, and get an invitation \
+             by mail. Do this once the new name is to stay.",
+            stranded.names()
+        );
+        page = page.section(PageSection::new("Locked out").lead(lead).form(PageForm {
+            to: Url::PublicName.into(),
+            fields: confirmation::field(visit).into_iter().collect(),
+            submit: "Invite them again",
+            ..PageForm::default()
+        }));
+    }
+    let form = PageForm {
+        to: Url::PublicName.into(),
+        is_query: true,
+        fields: vec![HtmlFormField {
+            is_required: true,
+            ..HtmlFormField::new("url", "New address", present)
+        }],
+        submit: "Show the consequences",
+        ..PageForm::default()
+    };
+    Ok(page.section(
+        PageSection::new("Change it")
+            .fact("Present address", present)
+            .form(form),
+    ))
+}
+
+async fn preview(visit: &Visit, url: &str, client: &Client) -> quorid_plans::Result<Page> {
+    let mut warnings = Stranded::at(url, client).await?.warnings();
+    if visit.web.shared.url.is_some() && !visit.web.shared.fallback.has_url {
+        warnings.push("links keep the old name until you remove the setting `url` from each server's configuration".to_owned());
+    }
+    let form = PageForm {
+        to: Url::PublicName.into(),
+        hidden: vec![("url", url.to_owned())],
+        fields: confirmation::field(visit).into_iter().collect(),
+        submit: "Change the name",
+        is_danger: true,
+        ..PageForm::default()
+    };
+    let lead = format!(
+        "The name must lead to the servers, with a certificate for it. Nothing was changed yet: {url}"
+    );
+    let section = PageSection {
+        items: problem::sentences(&warnings),
+        ..PageSection::new("Consequences").form(form)
+    };
+    Ok(again().lead(lead).section(section))
+}
+
+async fn act(visit: &Visit, present: &str, client: &Client) -> quorid_plans::Result<Page> {
+    let Some(url) = visit.form.find("url") else {
+        return invite(visit, present, client).await;
+    };
+    if let Err(why) = probe(visit, url).await {
+        let text = format!(
+            "Nothing was changed: this server does not reach the new address ({why}). If only browsers can, use the command \
+             quorid sso init with --replace."
+        );
+        return Ok(again().error(StatusCode::UNPROCESSABLE_ENTITY, text));
+    }
+    let change = ChangeSsoRequest {
+        issuer: url.to_owned(),
+        replace_issuer: true,
+        ..ChangeSsoRequest::default()
+    };
+    let issuer = client.change_sso(change).await?.issuer;
+    Ok(again().with_success(&format!(
+        "The public name is {issuer} now. Give it to all apps."
+    )))
+}
+
+/// An operator who cannot reach the new name could not undo the change in the console.
+async fn probe(visit: &Visit, url: &str) -> Result<(), String> {
+    let issuer = OidcIssuerUrl::normalize(url).map_err(|why| why.to_string())?;
+    let client = visit.web.apps.clone().with_timeout(PROBE_TIMEOUT);
+    let answer = client
+        .send(Request::get(issuer.url("/healthz")), Bytes::new())
+        .await;
+    answer.map(drop).map_err(|why| why.to_string())
+}
+
+async fn invite(visit: &Visit, present: &str, client: &Client) -> quorid_plans::Result<Page> {
+    let mut persons = Stranded::at(present, client).await?.locked_out;
+    let mut left = Vec::new();
+    // The reset would end the visitor's session.
+    for own in persons.extract_if(.., |person| {
+        person.id == visit.visitor.account.id.to_string()
+    }) {
+        left.push(format!(
+            "for yourself, run: quorid factor reset {} --link",
+            own.login_name
+        ));
+    }
+    let mut invited = 0;
+    let mut persons = persons.into_iter();
+    while invited < INVITED_MAX
+        && let Some(person) = persons.next()
+    {
+        match person.invite_again(client).await? {
+            Ok(()) => invited += 1,
+            Err(why) => left.push(format!("`{}` was not invited: {why}", person.login_name)),
+        }
+    }
+    if persons.len() > 0 {
+        left.push(format!(
+            "{} more are left: go back and repeat this, or run quorid sso reinvite",
+            persons.len()
+        ));
+    }
+    Ok(again()
+        .with_success(&format!("Invitations on their way: {invited}."))
+        .with_warnings(&left))
+}
