@@ -45,7 +45,7 @@ def main():
             page.get_by_label("Password").fill(PASSWORD)
             with page.expect_navigation():
                 page.get_by_role("button", name="Log in", exact=True).click()
-            page.get_by_role("link", name="Accounts").wait_for()
+            page.get_by_role("link", name="Users").wait_for()
             page.screenshot(path=picture)
     if picture.stat().st_size > BYTES_MAX:
         sys.exit(f"error: {picture} has {picture.stat().st_size} bytes, and {BYTES_MAX} at most are wanted")

@@ -1,7 +1,8 @@
-//! The lifecycle of an account: invitations, name confirmation, last logins and inactivity.
-//! Credentials are in `authentication`.
+//! The types of accounts and their lifecycle: invitations, name confirmation, last logins and
+//! inactivity. Credentials are in `authentication`.
 
 pub(crate) mod account_invitation;
+pub(crate) mod account_type;
 pub(crate) mod dormancy;
 pub(crate) mod invitation;
 pub(crate) mod last_login;

@@ -25,6 +25,7 @@ pub use accounts::{
         InvitationObstacle, InvitationStage, InvitationState, InvitationStep,
         cancellation_obstacle, invitation_obstacle,
     },
+    account_type::AccountType,
     dormancy::Dormancy,
     invitation::{INVITED_LOGIN_NAME_PREFIX, is_unused_invitation},
     last_login::should_store_login,

@@ -88,10 +88,13 @@ urls! {
         NewApp = "apps/new",
         NewApi = "apps/new-api",
         NewMachine = "apps/new-machine",
+        /// The page *Users*.
         Accounts = "accounts",
         NewAccount = "accounts/new",
         /// Action on the accounts that are selected in a list.
         Selection = "accounts/selection",
+        ServiceAccounts = "service-accounts",
+        ServiceAccountSelection = "service-accounts/selection",
         /// Invitations of accounts by mail.
         Invitations = "invitations",
         Deliveries = "deliveries",

@@ -503,7 +503,7 @@ async fn an_app_is_no_person_and_its_page_begins_with_its_groups() {
     let mut browser = Browser::default();
     let overview = browser.log_in(at, "olga").await;
     assert_eq!(
-        between(overview.body(), "<small>Accounts</small> <strong>", "<"),
+        between(overview.body(), "<small>Users</small> <strong>", "<"),
         "1"
     );
 

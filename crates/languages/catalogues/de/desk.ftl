@@ -10,6 +10,7 @@ desk-total = { $count } insgesamt
 desk-deleted = Gelöscht. Sie können das eine Zeit lang rückgängig machen.
 desk-new-group = Neue Gruppe
 desk-new-account = Neues Konto
+desk-new-service-account = Neues Dienstkonto
 desk-import = Datei importieren
 desk-own-groups = In diesen Gruppen sind Sie Mitglied.
 desk-no-such-group = Es gibt keine Gruppe mit diesem Namen.
@@ -227,7 +228,10 @@ desk-all-members = Alle passenden Mitglieder auflisten
 desk-name-or-kind = Vollständiger Name oder Art
 desk-direct-member = Direktes Mitglied
 desk-kind-group = Gruppe
-desk-kind-service = Dienst
+desk-kind-user = Benutzer
+desk-kind-service = Dienstkonto
+desk-kind-app = App
+desk-kind-provider = Identitätsanbieter
 
 ## Invitations
 

@@ -8,6 +8,7 @@ desk-total = { $count } in all
 desk-deleted = Deleted. You can restore it for a while.
 desk-new-group = New group
 desk-new-account = New account
+desk-new-service-account = New service account
 desk-import = Import a file
 desk-own-groups = These are the groups that you are in.
 desk-no-such-group = There is no group of that name.
@@ -225,7 +226,10 @@ desk-all-members = List all members that match
 desk-name-or-kind = Real name or kind
 desk-direct-member = Direct member
 desk-kind-group = group
-desk-kind-service = service
+desk-kind-user = user
+desk-kind-service = service account
+desk-kind-app = app
+desk-kind-provider = identity provider
 
 ## Invitations
 

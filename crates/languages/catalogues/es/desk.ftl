@@ -10,6 +10,7 @@ desk-total = { $count } en total
 desk-deleted = Eliminado. Puedes restaurarlo durante un tiempo.
 desk-new-group = Nuevo grupo
 desk-new-account = Nueva cuenta
+desk-new-service-account = Nueva cuenta de servicio
 desk-import = Importar un archivo
 desk-own-groups = Estos son los grupos a los que perteneces.
 desk-no-such-group = No hay ningún grupo con ese nombre.
@@ -227,7 +228,10 @@ desk-all-members = Listar todos los miembros que coinciden
 desk-name-or-kind = Nombre completo o tipo
 desk-direct-member = Miembro directo
 desk-kind-group = grupo
-desk-kind-service = servicio
+desk-kind-user = usuario
+desk-kind-service = cuenta de servicio
+desk-kind-app = aplicación
+desk-kind-provider = proveedor de identidad
 
 ## Invitations
 

@@ -10,6 +10,7 @@ desk-total = { $count } au total
 desk-deleted = Supprimé. Vous pouvez le restaurer pendant un certain temps.
 desk-new-group = Nouveau groupe
 desk-new-account = Nouveau compte
+desk-new-service-account = Nouveau compte de service
 desk-import = Importer un fichier
 desk-own-groups = Voici les groupes dont vous êtes membre.
 desk-no-such-group = Aucun groupe ne porte ce nom.
@@ -227,7 +228,10 @@ desk-all-members = Lister tous les membres correspondants
 desk-name-or-kind = Nom complet ou type
 desk-direct-member = Membre direct
 desk-kind-group = groupe
-desk-kind-service = service
+desk-kind-user = utilisateur
+desk-kind-service = compte de service
+desk-kind-app = application
+desk-kind-provider = fournisseur d’identité
 
 ## Invitations
 

@@ -10,6 +10,7 @@ desk-total = { $count } no total
 desk-deleted = Excluído. Você pode restaurá-lo por algum tempo.
 desk-new-group = Novo grupo
 desk-new-account = Nova conta
+desk-new-service-account = Nova conta de serviço
 desk-import = Importar um arquivo
 desk-own-groups = Estes são os grupos dos quais você faz parte.
 desk-no-such-group = Não há nenhum grupo com esse nome.
@@ -227,7 +228,10 @@ desk-all-members = Listar todos os membros correspondentes
 desk-name-or-kind = Nome completo ou tipo
 desk-direct-member = Membro direto
 desk-kind-group = grupo
-desk-kind-service = serviço
+desk-kind-user = usuário
+desk-kind-service = conta de serviço
+desk-kind-app = aplicativo
+desk-kind-provider = provedor de identidade
 
 ## Invitations
 

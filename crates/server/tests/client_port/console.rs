@@ -6,6 +6,7 @@ mod browsers;
 mod large_directories;
 mod lifecycle;
 mod links;
+mod lists;
 pub(crate) mod mail;
 mod passwords;
 mod rights;

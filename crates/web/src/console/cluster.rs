@@ -50,8 +50,7 @@ pub(super) async fn show(visit: &Visit) -> Result<Reply, ServiceError> {
         .find(|it| it.member.id == all.cluster.this);
     if let Some(Ok(ServerStatusReport { status, .. })) = own.map(|it| &it.status_report) {
         let directory = PageSection::new("The directory")
-            .fact("Accounts", status.accounts)
-            .fact("Groups", status.groups)
+            .fact("Objects", status.accounts + status.groups)
             .fact("Revision", status.applied_index)
             .fact("Feature level", status.level);
         page = page.section(directory);

@@ -42,7 +42,7 @@ fn groups(visit: &Visit) -> Vec<NavigationGroup> {
             true,
         ),
         (
-            language.text("frame-accounts"),
+            language.text("frame-users"),
             Icon::List,
             Url::Accounts,
             !helps,
@@ -62,7 +62,7 @@ fn groups(visit: &Visit) -> Vec<NavigationGroup> {
             helps,
         ),
         (
-            language.text("frame-accounts"),
+            language.text("frame-users"),
             Icon::List,
             Url::Accounts,
             helps,
@@ -72,6 +72,12 @@ fn groups(visit: &Visit) -> Vec<NavigationGroup> {
             Icon::Group,
             Url::Groups,
             helps,
+        ),
+        (
+            language.text("frame-service-accounts"),
+            Icon::Terminal,
+            Url::ServiceAccounts,
+            helps || audits,
         ),
         (
             language.text("desk-invitations"),

@@ -36,10 +36,9 @@ pub(super) async fn page(visit: &Visit) -> Result<Page, ServiceError> {
         to: url.into(),
         badge: None,
     };
-    let apps = visit.reading().await?.clients(APPS_MAX).await?.len();
-    let accounts = status.accounts.saturating_sub(apps as u64);
+    let users = visit.reading().await?.user_count().await?;
     page.figures = vec![
-        figure(language.text("frame-accounts"), &accounts, Url::Accounts),
+        figure(language.text("frame-users"), &users, Url::Accounts),
         figure(language.text("frame-groups"), &status.groups, Url::Groups),
     ];
     if visit.has(Role::UserManager) {
@@ -53,6 +52,7 @@ pub(super) async fn page(visit: &Visit) -> Result<Page, ServiceError> {
     if visit.has(Role::Operator) {
         let all = servers?;
         let reading = visit.reading().await?;
+        let apps = reading.clients(APPS_MAX).await?.len();
         let answering = all.members.iter().filter(|it| it.status_report.is_ok());
         let servers = format!("{} of {}", answering.count(), all.members.len());
         page.figures
@@ -69,7 +69,7 @@ pub(super) async fn page(visit: &Visit) -> Result<Page, ServiceError> {
         to: Url::Accounts.into(),
         is_query: true,
         fields: vec![HtmlFormField {
-            suggestions: Some(SuggestionKind::Accounts),
+            suggestions: Some(SuggestionKind::Users),
             ..HtmlFormField::new("q", language.text("desk-name-or-mail"), "")
         }],
         submit: language.text("desk-find"),

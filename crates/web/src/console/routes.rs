@@ -22,7 +22,10 @@ use super::{
     for_operators_only,
     groups::{joining, memberships, requests, review, rule},
     history::{changes, deleted},
-    model::{lists, objects, suggestions},
+    model::{
+        lists::{self, ListKind},
+        objects, suggestions,
+    },
     navigation::{self, Home},
     not_found_page, overview, permissions, providers, provisioning,
     self_service::{own, own_apps, own_links, profile},
@@ -117,9 +120,11 @@ routes! {
     RecoveryCodes for All { POST: factors::answer(visit, FactorPage::RenewRecoveryCodes).await? }
     ForgetDevice for All { POST: factors::answer(visit, FactorPage::ForgetDevice).await? }
 
-    Accounts for Admitted { GET: lists::search(visit, false).await? }
+    Accounts for Admitted { GET: lists::search(visit, ListKind::Users).await? }
     NewAccount for Admitted { GET: objects::new(visit, false).await?, POST: objects::create(visit, false).await? }
-    Selection for Admitted { POST: lists::selection::act(visit).await? }
+    Selection for Admitted { POST: lists::selection::act(visit, ListKind::Users).await? }
+    ServiceAccounts for Admitted { GET: lists::search(visit, ListKind::ServiceAccounts).await? }
+    ServiceAccountSelection for Admitted { POST: lists::selection::act(visit, ListKind::ServiceAccounts).await? }
     Account for Admitted { GET: objects::show(visit, named).await?, POST: objects::change(visit, named).await? }
     EditAccount for Admitted { GET: objects::form_page(visit, named, None).await? }
     AccountHistory for Admitted { GET: changes::history(visit, named).await? }
@@ -143,7 +148,7 @@ routes! {
     Invitation for Admitted { POST: objects::after_form(visit, named, invitations::change(visit, named).await?).await? }
     LinksOf for Admitted { POST: providers::unlink(visit, named).await? }
 
-    Groups for Admitted { GET: lists::search(visit, true).await? }
+    Groups for Admitted { GET: lists::search(visit, ListKind::Groups).await? }
     NewGroup for Admitted { GET: objects::new(visit, true).await?, POST: objects::create(visit, true).await? }
     Group for Admitted { GET: objects::show(visit, named).await?, POST: objects::change(visit, named).await? }
     EditGroup for Admitted { GET: objects::form_page(visit, named, None).await? }

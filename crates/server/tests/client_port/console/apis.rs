@@ -227,11 +227,16 @@ async fn an_api_or_a_machine_with_a_mistake_is_not_created() {
         );
         assert!(refused.contains("value=\"mistaken\""), "{refused}");
     }
-    let accounts = console.get("/console/accounts").await;
-    assert!(
-        accounts.contains("billing") && !accounts.contains("mistaken"),
-        "{accounts}"
-    );
+    for (path, listed) in [
+        ("apps/all", "billing"),
+        ("service-accounts", "Service accounts"),
+    ] {
+        let list = console.get(&format!("/console/{path}")).await;
+        assert!(
+            list.contains(listed) && !list.contains("mistaken"),
+            "{list}"
+        );
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

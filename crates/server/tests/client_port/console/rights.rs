@@ -55,6 +55,13 @@ const TABLE: &[(&str, &str, &str, &str)] = &[
         "scope=all&do=enable&list=q%3Dotto&confirmed=yes",
         "oOm",
     ),
+    ("GET", "service-accounts", "", READERS),
+    (
+        "POST",
+        "service-accounts/selection",
+        "scope=all&do=export",
+        "oOm",
+    ),
     ("GET", "suggestions?kind=members&q=o", "", READERS),
     ("GET", "account", "", READERS),
     ("GET", "account/edit", "", READERS),

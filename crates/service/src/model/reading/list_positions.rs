@@ -38,6 +38,14 @@ struct ListPosition {
 }
 
 impl Reader {
+    /// Counts the users. The first call reads all objects; later calls only read recent changes.
+    pub async fn user_count(&self) -> Result<usize, ServiceError> {
+        let filter = SearchFilter::And(vec![SearchFilter::Kinds(ObjectKind::PERSONS)]);
+        let search = self.search(filter, None).await?;
+        let (_, total) = self.page_by_index(search, 0, 0).await?;
+        Ok(total)
+    }
+
     /// Returns the ids of up to `limit` results of a new search after the first `skip`, and the number of all results.
     pub async fn page_by_index(
         &self,

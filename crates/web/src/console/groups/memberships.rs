@@ -12,6 +12,7 @@ use crate::{
     console::{
         Reply,
         model::{
+            labels,
             lists::{PAGE, scan::by_text},
             subject::{FormOutcome, find_group, path, path_of, selector},
         },
@@ -363,8 +364,7 @@ fn row(
     }
     let about = match object.kind {
         ObjectKind::Person => object.text(REAL_NAME),
-        ObjectKind::Group => language.text("desk-kind-group"),
-        ObjectKind::Service => language.text("desk-kind-service"),
+        ObjectKind::Group | ObjectKind::Service => labels::object_type(language, object),
     };
     let mut row = vec![
         HtmlTableCell::link(object.name(), path(object.kind, object.id).into()),

@@ -1,12 +1,14 @@
 //! Web console list of the deleted accounts and groups that can be restored.
 
 use quorid_directory::{ObjectKind, Role};
+use quorid_languages::Language;
 use quorid_service::{ReadConsistency, ServiceError};
 
 use crate::{
     console::{
         Reply,
         model::{
+            labels,
             lists::PAGE,
             subject::{path, selector},
         },
@@ -36,7 +38,7 @@ pub(crate) async fn list(visit: &Visit) -> Result<Reply, ServiceError> {
             } else {
                 HtmlTableCell::text(object.name())
             },
-            HtmlTableCell::text(object.kind.to_string()),
+            HtmlTableCell::text(labels::object_type(Language::ENGLISH, &object)),
             HtmlTableCell::text(visit.time(gone.deleted.time)),
             HtmlTableCell::text(visit.time(gone.until)),
             HtmlTableCell::button(visit.has(Role::UserManager).then_some(restore)),

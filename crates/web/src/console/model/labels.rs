@@ -1,6 +1,6 @@
 //! Translations of the labels of attributes, and of their fields in forms.
 
-use quorid_directory::{LOCALE, Schema, SchemaAttribute};
+use quorid_directory::{AccountType, DirectoryObject, LOCALE, Schema, SchemaAttribute};
 use quorid_languages::Language;
 
 use super::fields::{self, WebFormWithErrors};
@@ -59,6 +59,17 @@ const LEGENDS: [(&str, &str); 5] = [
     ("Access", "desk-access"),
     ("Other", "desk-other"),
 ];
+
+/// Returns the type of an object, such as "service account", for lists that mix types.
+pub(crate) fn object_type(language: Language, object: &DirectoryObject) -> &'static str {
+    language.text(match AccountType::of(object) {
+        None => "desk-kind-group",
+        Some(AccountType::User) => "desk-kind-user",
+        Some(AccountType::ServiceAccount) => "desk-kind-service",
+        Some(AccountType::App) => "desk-kind-app",
+        Some(AccountType::Provider) => "desk-kind-provider",
+    })
+}
 
 /// Label of an attribute on the pages of the staff. In English, it is the attribute's name, as on the command line.
 pub(crate) fn for_staff(language: Language, row: &SchemaAttribute) -> String {

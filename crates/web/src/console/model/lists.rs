@@ -1,6 +1,7 @@
-//! Web console lists of accounts and groups, with a search, filters and an order.
+//! Web console lists of users, service accounts and groups, with a search, filters and an order.
 
 pub(crate) mod columns;
+mod kind;
 mod query;
 pub(crate) mod scan;
 pub(crate) mod selection;
@@ -9,6 +10,7 @@ use quorid_directory::{DirectoryObject, Role};
 use quorid_languages::Language;
 use quorid_service::{Reader, ServiceError};
 
+pub(crate) use self::kind::ListKind;
 use self::{
     columns::{AccountState, ListColumn},
     query::{LAST_LOGINS, ListQuery},
@@ -27,10 +29,11 @@ use crate::{
 /// Maximum number of accounts, groups or deleted objects on a page of the web console.
 pub(crate) const PAGE: usize = 40;
 
-pub(crate) async fn search(visit: &Visit, is_group: bool) -> Result<Reply, ServiceError> {
-    let (query, language) = (ListQuery::parse(&visit.query, is_group), visit.language);
+pub(crate) async fn search(visit: &Visit, kind: ListKind) -> Result<Reply, ServiceError> {
+    let query = ListQuery::parse(&visit.query, kind);
+    let language = visit.language;
     let reading = visit.reading().await?;
-    let columns = ListColumn::visible(visit, &reading, is_group)?;
+    let columns = ListColumn::visible(visit, &reading, kind)?;
     let table = match query.filter(&reading)? {
         Some(filter) => {
             let key = visit.query.get("from").to_owned();
@@ -47,21 +50,8 @@ pub(crate) async fn search(visit: &Visit, is_group: bool) -> Result<Reply, Servi
         }
         None => HtmlTable::new(&[], language.text("desk-no-such-group"), [].into_iter()),
     };
-    let mut page = Page::translated(
-        language,
-        if is_group {
-            "frame-groups"
-        } else {
-            "frame-accounts"
-        },
-    );
-    if reading.shows_all_groups() {
-        let status = visit.service().cluster().status()?;
-        let total = if is_group {
-            status.groups
-        } else {
-            status.accounts
-        };
+    let mut page = Page::translated(language, kind.title());
+    if let Some(total) = total(visit, &reading, kind).await? {
         page.badges
             .push(Tone::Plain.badge(language.plural("desk-total", total, &[])));
     }
@@ -69,31 +59,41 @@ pub(crate) async fn search(visit: &Visit, is_group: bool) -> Result<Reply, Servi
         page = page.with_success(language.text("desk-deleted"));
     }
     if visit.has(Role::UserManager) {
-        let new = if is_group {
-            language.text("desk-new-group")
-        } else {
-            language.text("desk-new-account")
+        page = match kind {
+            ListKind::Users => page
+                .button(language.text("desk-new-account"), Url::NewAccount)
+                .link(language.text("desk-import"), Url::Import)
+                .link(language.text("desk-dormant"), Url::Dormant),
+            ListKind::ServiceAccounts => page.button(
+                language.text("desk-new-service-account"),
+                Url::NewAccount.with_query("kind=service"),
+            ),
+            ListKind::Groups => page.button(language.text("desk-new-group"), Url::NewGroup),
         };
-        page = page.button(
-            new,
-            if query.is_group {
-                Url::NewGroup
-            } else {
-                Url::NewAccount
-            },
-        );
-        if !is_group {
-            page = page.link(language.text("desk-import"), Url::Import);
-            page = page.link(language.text("desk-dormant"), Url::Dormant);
-        }
     }
-    if is_group && !reading.shows_all_groups() {
+    if kind == ListKind::Groups && !reading.shows_all_groups() {
         page = page.lead(language.text("desk-own-groups"));
     }
     let section = PageSection::default()
         .form(form(language, &query, &columns))
         .table(table);
     Ok(Reply::Page(page.section(section)))
+}
+
+/// Returns the size of a list. Service accounts have no index by which to count them.
+async fn total(
+    visit: &Visit,
+    reading: &Reader,
+    kind: ListKind,
+) -> Result<Option<u64>, ServiceError> {
+    if !reading.shows_all_groups() {
+        return Ok(None);
+    }
+    Ok(match kind {
+        ListKind::Users => Some(reading.user_count().await? as u64),
+        ListKind::ServiceAccounts => None,
+        ListKind::Groups => Some(visit.service().cluster().status()?.groups),
+    })
 }
 
 /// Creates the search form, with a filter for each column that the visitor sees.
@@ -117,7 +117,7 @@ fn form(language: Language, query: &ListQuery, columns: &[ListColumn]) -> PageFo
         ),
         ..HtmlFormField::new(name, label, value)
     };
-    if !query.is_group {
+    if !query.is_of_groups() {
         fields.push(suggested(
             "group",
             language.text("desk-in-group"),
@@ -152,7 +152,7 @@ fn form(language: Language, query: &ListQuery, columns: &[ListColumn]) -> PageFo
         ));
     }
     PageForm {
-        to: query.path().into(),
+        to: query.kind.url().into(),
         is_search: true,
         hidden: query.order_parameters(),
         fields,
@@ -169,7 +169,7 @@ fn table(
     objects: &[DirectoryObject],
 ) -> Result<HtmlTable, ServiceError> {
     let language = visit.language;
-    let selects = !query.is_group && visit.has(Role::UserManager) && !objects.is_empty();
+    let selects = !query.is_of_groups() && visit.has(Role::UserManager) && !objects.is_empty();
     let mut rows = Vec::new();
     for object in objects {
         let mut row = Vec::from_iter(selects.then(|| HtmlTableCell {
@@ -195,7 +195,7 @@ fn table(
         .into_iter()
         .chain(columns.iter().map(|it| it.heading(language)))
         .collect();
-    let empty = if query.is_group {
+    let empty = if query.is_of_groups() {
         language.text("desk-no-group-found")
     } else {
         language.text("desk-no-account-found")

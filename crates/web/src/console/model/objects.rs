@@ -11,6 +11,7 @@ use quorid_service::{ChangeRequest, CreateRequest, DeleteRequest, PasswordChange
 use super::{
     fields::{self, FormFieldErrors, WebFormWithErrors},
     labels,
+    lists::ListKind,
     subject::{
         FormOutcome, Subject, delete_section, facts, is_app_page, is_profile, missing, path,
         path_here, path_of,
@@ -336,11 +337,11 @@ pub(crate) async fn delete(visit: &Visit, named: &ObjectSelector) -> Result<Repl
         current_password: None,
         request: None,
     };
+    let object = visit.reading().await?.find(named)?;
     visit.service().delete(&visit.caller, removal).await?;
-    let list = match named.kind() {
+    let list = match object.as_ref().and_then(ListKind::of) {
         _ if is_app_page(visit) => Url::AllApps,
-        ObjectKind::Group => Url::Groups,
-        ObjectKind::Person | ObjectKind::Service => Url::Accounts,
+        kind => kind.unwrap_or_default().url(),
     };
     Ok(Reply::To(list.done("deleted")))
 }
@@ -396,10 +397,11 @@ async fn new_page(
         });
     } else {
         let kinds = vec![("person", "a person"), ("service", "a service")];
+        let kind = visit.form.find("kind").unwrap_or(visit.query.get("kind"));
         fields.push(HtmlFormField {
             legend: Some("Login"),
             input: FormInputType::choice(kinds),
-            ..HtmlFormField::new("kind", "For", visit.form.get("kind"))
+            ..HtmlFormField::new("kind", "For", kind)
         });
         fields.push(HtmlFormField {
             help: Some(

@@ -26,8 +26,9 @@ pub(crate) async fn list(visit: &Visit) -> Result<Reply, ServiceError> {
     for (kind, kinds) in [
         (SuggestionKind::Groups, ObjectKind::GROUPS),
         (SuggestionKind::Accounts, ObjectKind::ACCOUNTS),
+        (SuggestionKind::Users, ObjectKind::PERSONS),
     ] {
-        if is(kind) || is(SuggestionKind::Members) {
+        if is(kind) || (is(SuggestionKind::Members) && kind != SuggestionKind::Users) {
             let found = by_text(&reading, kinds, typed, SUGGESTIONS_MAX).await?;
             lines.extend(found.objects.iter().map(|it| match it.kind {
                 ObjectKind::Group => format!("{}\tgroup", it.name()),

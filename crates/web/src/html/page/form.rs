@@ -92,6 +92,8 @@ pub(crate) struct HtmlFormField {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, IntoStaticStr)]
 #[strum(serialize_all = "kebab-case")]
 pub(crate) enum SuggestionKind {
+    Users,
+    /// Accounts of every type.
     Accounts,
     Groups,
     /// Accounts and groups.

@@ -9,6 +9,7 @@ use quorid_service::{Reader, ServiceError};
 use strum::IntoStaticStr;
 use unicode_normalization::{UnicodeNormalization as _, char::is_combining_mark};
 
+use super::ListKind;
 use crate::{
     console::visit::Visit,
     html::page::{Badge, Tone, day, shortened},
@@ -48,14 +49,15 @@ impl ListColumn {
     pub(super) fn visible(
         visit: &Visit,
         reading: &Reader,
-        is_group: bool,
+        kind: ListKind,
     ) -> Result<Vec<Self>, ServiceError> {
-        if is_group {
+        if kind == ListKind::Groups {
             return Ok(Self::OF_GROUPS.into());
         }
         let shows_logins = Role::ALL.into_iter().any(|role| visit.has(role))
             && visit.service().cluster().status()?.level >= FeatureLevel::LAST_LOGINS;
         let is_visible = |column: &Self| match (column, column.attribute()) {
+            (Self::RealName | Self::Department, _) if kind != ListKind::Users => false,
             (_, Some(attribute)) => reading.shows_of_persons(attribute),
             (Self::LastLogin, _) => shows_logins,
             (Self::State, _) => reading.shows_of_persons(DISABLED),

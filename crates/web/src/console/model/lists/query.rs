@@ -6,8 +6,11 @@ use quorid_directory::{
 };
 use quorid_service::{Reader, ServiceError};
 
-use super::columns::{AccountState, ListColumn};
-use crate::{console::model::subject::find_group, html::forms::FormValues, url::Url};
+use super::{
+    ListKind,
+    columns::{AccountState, ListColumn},
+};
+use crate::{console::model::subject::find_group, html::forms::FormValues};
 
 const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
 
@@ -82,7 +85,9 @@ impl LastLoginCondition {
 /// The objects that a list shows, and their order. Empty texts are no conditions.
 #[derive(Debug, Clone, Default)]
 pub(super) struct ListQuery {
-    pub(super) is_group: bool,
+    pub(super) kind: ListKind,
+    /// Whether accounts of every type match, as in the search for a group's members.
+    pub(super) includes_all_accounts: bool,
     /// Parts of names or mail addresses, in any order.
     pub(super) text: String,
     pub(super) group: String,
@@ -97,10 +102,11 @@ pub(super) struct ListQuery {
 }
 
 impl ListQuery {
-    pub(super) fn parse(parameters: &FormValues, is_group: bool) -> Self {
+    pub(super) fn parse(parameters: &FormValues, kind: ListKind) -> Self {
         let text = |name| parameters.get(name).trim().to_owned();
         Self {
-            is_group,
+            kind,
+            includes_all_accounts: false,
             text: text("q"),
             group: text("group"),
             department: text("department"),
@@ -112,30 +118,18 @@ impl ListQuery {
         }
     }
 
-    pub(super) fn kinds(&self) -> &'static [ObjectKind] {
-        if self.is_group {
-            ObjectKind::GROUPS
-        } else {
-            ObjectKind::ACCOUNTS
-        }
+    pub(super) fn is_of_groups(&self) -> bool {
+        self.kind == ListKind::Groups
     }
 
     /// The column by which the list is sorted. `None` for the results of a text, whose best matches are first.
     pub(super) fn sorted_by(&self) -> Option<ListColumn> {
-        let name = if self.is_group {
+        let name = if self.is_of_groups() {
             ListColumn::GroupName
         } else {
             ListColumn::LoginName
         };
         self.sort.or(self.text.is_empty().then_some(name))
-    }
-
-    pub(super) fn path(&self) -> Url<'static> {
-        if self.is_group {
-            Url::Groups
-        } else {
-            Url::Accounts
-        }
     }
 
     /// The parameters that choose the order of the list.
@@ -165,12 +159,17 @@ impl ListQuery {
     }
 
     pub(super) fn url(&self, more: &[(&str, &str)]) -> String {
-        self.path().with_query(self.encode(more))
+        self.kind.url().with_query(self.encode(more))
     }
 
-    /// The conditions of the list, except for the state. `None` if there is no group of the given name.
+    /// The indexable conditions of the list. `None` if there is no group of the given name.
     pub(super) fn filter(&self, reading: &Reader) -> Result<Option<SearchFilter>, ServiceError> {
-        let mut filter = vec![SearchFilter::Kinds(self.kinds())];
+        let kinds = if self.includes_all_accounts {
+            ObjectKind::ACCOUNTS
+        } else {
+            self.kind.object_kinds()
+        };
+        let mut filter = vec![SearchFilter::Kinds(kinds)];
         for word in self
             .text
             .splitn(WORDS_MAX, ' ')
@@ -208,8 +207,9 @@ impl ListQuery {
         Ok(Some(SearchFilter::And(filter)))
     }
 
-    /// Whether an object is in the wanted state. That depends on the time, so no search filter expresses it.
-    pub(super) fn has_state(&self, reading: &Reader, object: &DirectoryObject) -> bool {
-        self.state.is_none() || self.state == AccountState::of(reading, object)
+    /// Checks the conditions that no search filter expresses: an account's type and state.
+    pub(super) fn accepts(&self, reading: &Reader, object: &DirectoryObject) -> bool {
+        (self.includes_all_accounts || ListKind::of(object) == Some(self.kind))
+            && (self.state.is_none() || self.state == AccountState::of(reading, object))
     }
 }

@@ -10,7 +10,7 @@ use quorid_directory::{
 use quorid_service::{Reader, RunningDirectorySearch, ServiceError};
 use tokio::time::Instant;
 
-use super::{columns::ListColumn, query::ListQuery};
+use super::{ListKind, columns::ListColumn, query::ListQuery};
 
 /// Time after which the search for a page ends, unless the visitor wants a complete one.
 const SEARCH_TIME: Duration = Duration::from_millis(25);
@@ -43,7 +43,12 @@ pub(crate) async fn by_text(
     limit: usize,
 ) -> Result<FoundPage, ServiceError> {
     let query = ListQuery {
-        is_group: kinds == ObjectKind::GROUPS,
+        kind: if kinds == ObjectKind::GROUPS {
+            ListKind::Groups
+        } else {
+            ListKind::Users
+        },
+        includes_all_accounts: kinds == ObjectKind::ACCOUNTS,
         text: text.to_owned(),
         ..ListQuery::default()
     };
@@ -59,7 +64,11 @@ pub(crate) async fn by_filter(
     filter: SearchFilter,
     limit: usize,
 ) -> Result<FoundPage, ServiceError> {
-    find(reading, &ListQuery::default(), filter, None, limit).await
+    let query = ListQuery {
+        includes_all_accounts: true,
+        ..ListQuery::default()
+    };
+    find(reading, &query, filter, None, limit).await
 }
 
 /// Finds up to `limit` objects of a list that follow the position `after`. `filter` is that of the query.
@@ -142,7 +151,7 @@ impl ListScan<'_> {
     /// The beginnings that an index finds: of a name, of a mail address, and of a family name in the text's last word.
     fn prefixes(&self) -> Vec<(AttributeNumber, String)> {
         let text = &self.query.text;
-        if self.query.is_group {
+        if self.query.is_of_groups() {
             return vec![(GROUP_NAME, text.clone())];
         }
         let name =
@@ -158,7 +167,7 @@ impl ListScan<'_> {
     fn add_new(&self, objects: &mut Vec<DirectoryObject>, found: Vec<DirectoryObject>) {
         for object in found {
             let is_new = objects.iter().all(|known| known.id != object.id);
-            if is_new && objects.len() < self.limit && self.query.has_state(self.reading, &object) {
+            if is_new && objects.len() < self.limit && self.query.accepts(self.reading, &object) {
                 objects.push(object);
             }
         }
@@ -178,7 +187,7 @@ impl ListScan<'_> {
             objects.extend(
                 found
                     .into_iter()
-                    .filter(|it| self.query.has_state(self.reading, it)),
+                    .filter(|it| self.query.accepts(self.reading, it)),
             );
         }
         let is_full = objects.len() > self.limit;
@@ -223,7 +232,7 @@ impl ListScan<'_> {
                     .is_none_or(|after| compare(&position, after) == Ordering::Greater);
                 let at =
                     first.partition_point(|(known, _)| compare(known, &position) == Ordering::Less);
-                if follows && at <= self.limit && self.query.has_state(self.reading, &object) {
+                if follows && at <= self.limit && self.query.accepts(self.reading, &object) {
                     first.truncate(self.limit);
                     first.insert(at, (position, object));
                 }

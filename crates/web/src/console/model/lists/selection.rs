@@ -14,7 +14,7 @@ use quorid_service::{ChangeRequest, DeleteRequest, Reader, ServiceError};
 use strum::{EnumIter, EnumString, IntoEnumIterator as _, IntoStaticStr};
 use tokio::time::Instant;
 
-use super::{PAGE, query::ListQuery, scan};
+use super::{ListKind, PAGE, query::ListQuery, scan};
 use crate::{
     console::{
         Reply,
@@ -31,7 +31,6 @@ use crate::{
         },
         problem,
     },
-    url::Url,
 };
 
 /// Maximum number of accounts in a selection. Their ids fit into one form.
@@ -69,12 +68,13 @@ impl SelectionAction {
 
 /// Creates the form below a list. The boxes in the list's rows belong to it.
 pub(super) fn form(visit: &Visit, query: &ListQuery) -> PageForm {
+    let can_invite = query.kind == ListKind::Users && visit.web.mail().is_some();
     let actions = SelectionAction::iter()
-        .filter(|action| *action != SelectionAction::Invite || visit.web.mail().is_some())
+        .filter(|action| *action != SelectionAction::Invite || can_invite)
         .map(|action| (action.into(), visit.language.text(action.words().0)));
     PageForm {
         id: Some("selection"),
-        to: Url::Selection.into(),
+        to: query.kind.selection_url().into(),
         hidden: vec![("list", query.encode(&[]))],
         fields: vec![
             HtmlFormField {
@@ -99,9 +99,9 @@ pub(super) fn form(visit: &Visit, query: &ListQuery) -> PageForm {
 }
 
 /// Executes the action of the form. A deletion, and a change of accounts that the visitor has not seen, are shown first.
-pub(crate) async fn act(visit: &Visit) -> Result<Reply, ServiceError> {
+pub(crate) async fn act(visit: &Visit, kind: ListKind) -> Result<Reply, ServiceError> {
     let form = &visit.form;
-    let query = ListQuery::parse(&FormValues::parse(form.get("list").as_bytes()), false);
+    let query = ListQuery::parse(&FormValues::parse(form.get("list").as_bytes()), kind);
     let page = Page::new("Selected accounts").link("Back to the list", query.url(&[]));
     let refuse = |page: Page, status, why: &str| {
         Ok(Reply::Page(
@@ -124,7 +124,7 @@ pub(crate) async fn act(visit: &Visit) -> Result<Reply, ServiceError> {
     let accounts = if is_all {
         all_matching(&reading, &query).await?
     } else {
-        selected(&reading, form)?
+        selected(&reading, kind, form)?
     };
     let group = find_group(&reading, form.get("to-group"))?
         .filter(|_| action == SelectionAction::AddToGroup);
@@ -156,7 +156,7 @@ pub(crate) async fn act(visit: &Visit) -> Result<Reply, ServiceError> {
         let effects = reports::effects(&client, &draft, drafted).await;
         return Ok(Reply::Page(
             page.section(effects)
-                .section(confirmation(form, action, &accounts)),
+                .section(confirmation(form, &query, action, &accounts)),
         ));
     }
     let failures = match group {
@@ -182,28 +182,36 @@ pub(crate) async fn act(visit: &Visit) -> Result<Reply, ServiceError> {
 async fn invite(visit: &Visit, query: &ListQuery) -> Result<Reply, ServiceError> {
     let (reading, action) = (visit.reading().await?, invitations::Action::Invite);
     if visit.form.get("scope") != "all" {
-        let accounts = invitations::by_id(selected(&reading, &visit.form)?.iter().map(|it| it.id));
+        let accounts = invitations::by_id(
+            selected(&reading, query.kind, &visit.form)?
+                .iter()
+                .map(|it| it.id),
+        );
         drop(reading);
         return invitations::execute(visit, action, &accounts).await;
     }
     let accounts = match query.filter(&reading)? {
         Some(filter) => {
-            invitations::matching(&reading, filter, |it| query.has_state(&reading, it)).await?
+            invitations::matching(&reading, filter, |it| query.accepts(&reading, it)).await?
         }
         None => Vec::new(),
     };
     drop(reading);
     let hidden = ["list", ACTION, "scope"].map(|name| (name, visit.form.get(name).to_owned()));
     let form = PageForm {
-        to: Url::Selection.into(),
+        to: query.kind.selection_url().into(),
         hidden: hidden.into(),
         ..PageForm::default()
     };
     invitations::confirm(visit, action, &accounts, form).await
 }
 
-/// The accounts whose ids the form has. Those that were deleted meanwhile are missing.
-fn selected(reading: &Reader, form: &FormValues) -> Result<Vec<DirectoryObject>, ServiceError> {
+/// Returns the selected accounts, except those that were deleted or have left the list meanwhile.
+fn selected(
+    reading: &Reader,
+    kind: ListKind,
+    form: &FormValues,
+) -> Result<Vec<DirectoryObject>, ServiceError> {
     let ids = form
         .all("id")
         .flat_map(|ids| ids.split(' '))
@@ -211,7 +219,11 @@ fn selected(reading: &Reader, form: &FormValues) -> Result<Vec<DirectoryObject>,
     let found = ids
         .take(ACCOUNTS_MAX + 1)
         .map(|id| reading.find(&ObjectSelector::AccountId(id)));
-    found.filter_map(Result::transpose).collect()
+    let mut accounts: Vec<_> = found
+        .filter_map(Result::transpose)
+        .collect::<Result<_, _>>()?;
+    accounts.retain(|account| ListKind::of(account) == Some(kind));
+    Ok(accounts)
 }
 
 async fn all_matching(
@@ -236,6 +248,7 @@ async fn all_matching(
 /// later are not affected.
 fn confirmation(
     form: &FormValues,
+    query: &ListQuery,
     action: SelectionAction,
     accounts: &[DirectoryObject],
 ) -> PageSection {
@@ -258,7 +271,7 @@ fn confirmation(
         section = section.fact("Group", form.get("to-group"));
     }
     section.form(PageForm {
-        to: Url::Selection.into(),
+        to: query.kind.selection_url().into(),
         hidden: vec![
             ("list", form.get("list").to_owned()),
             (ACTION, form.get(ACTION).to_owned()),

@@ -1,0 +1,36 @@
+//! The types of accounts that admins manage separately.
+
+use crate::{
+    apps::api::is_oauth_client,
+    model::object::{DirectoryObject, ObjectKind},
+    providers::is_provider,
+    provisioning::Protocol,
+};
+
+/// What an account is used for. All types but `User` are stored as [`ObjectKind::Service`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum AccountType {
+    /// A person.
+    User,
+    /// An account with which a program logs in to Quorid, for example via LDAP or the API.
+    ServiceAccount,
+    /// An OAuth or SAML client, an API, a SCIM target or a webhook endpoint.
+    App,
+    /// An upstream identity provider.
+    Provider,
+}
+
+impl AccountType {
+    /// Returns the type of an account, or `None` for a group.
+    pub fn of(object: &DirectoryObject) -> Option<Self> {
+        let receives = |protocol: &Protocol| !object.values(protocol.address()).is_empty();
+        Some(match object.kind {
+            ObjectKind::Group => return None,
+            ObjectKind::Person => Self::User,
+            ObjectKind::Service if is_provider(object) => Self::Provider,
+            ObjectKind::Service if is_oauth_client(object) => Self::App,
+            ObjectKind::Service if Protocol::ALL.iter().any(receives) => Self::App,
+            ObjectKind::Service => Self::ServiceAccount,
+        })
+    }
+}

@@ -1,0 +1,173 @@
+//! Tests that the console's lists, counts and bulk actions keep the types of accounts apart.
+
+use quorid_api::proto::{Account, Attribute, CreateAccountRequest, ListAccountsRequest};
+
+use super::{OWN, apps::start, header, hidden};
+use crate::{
+    rights::person,
+    support::{TestServer, accounts},
+};
+
+/// Service accounts, each with the attribute that makes it an app or an identity provider.
+const SERVICES: [(&str, Option<(&str, &str)>); 6] = [
+    ("backup-job", None),
+    (
+        "wiki-app",
+        Some(("redirect_uri", "https://wiki.example.org/in")),
+    ),
+    (
+        "billing-api",
+        Some(("api_address", "https://billing.example.org")),
+    ),
+    ("report-job", Some(("calls_api", "billing-api"))),
+    (
+        "chat-hook",
+        Some(("webhook_address", "http://127.0.0.1:1/hook")),
+    ),
+    (
+        "upstream-idp",
+        Some(("provider_issuer", "https://idp.example.org")),
+    ),
+];
+
+/// An admin's browser. The directory has the users ana and ben-okri, and [`SERVICES`].
+struct Console {
+    server: TestServer,
+    cookie: String,
+    seal: String,
+}
+
+impl Console {
+    async fn start() -> Self {
+        let (server, cookie, seal) = start().await;
+        let mut client = accounts(&server.connect_as_operator().await);
+        let user = client.create_account(person("ben-okri", "")).await;
+        user.expect("a user");
+        for (name, attribute) in SERVICES {
+            let attribute = attribute.map(|(name, value)| Attribute {
+                name: name.to_owned(),
+                values: vec![value.to_owned()],
+            });
+            let account = Account {
+                login_name: name.to_owned(),
+                kind: "service".to_owned(),
+                attributes: attribute.into_iter().collect(),
+                ..Account::default()
+            };
+            let request = CreateAccountRequest {
+                account: Some(account),
+                ..CreateAccountRequest::default()
+            };
+            client.create_account(request).await.expect(name);
+        }
+        Self {
+            server,
+            cookie,
+            seal,
+        }
+    }
+
+    async fn get(&self, path: &str) -> String {
+        let path = format!("/console{path}");
+        self.server.get_with(&path, &[&self.cookie]).await
+    }
+
+    async fn post(&self, path: &str, form: &str) -> String {
+        let path = format!("/console{path}");
+        let form = format!("seal={}&{form}", self.seal);
+        self.server.post(&path, &[&self.cookie, OWN], &form).await
+    }
+
+    async fn accounts(&self) -> Vec<Account> {
+        let mut client = accounts(&self.server.connect_as_operator().await);
+        let listed = client.list_accounts(ListAccountsRequest::default()).await;
+        listed.expect("a list").into_inner().accounts
+    }
+
+    async fn disabled(&self) -> Vec<String> {
+        let is_disabled = |account: &Account| {
+            let mut attributes = account.attributes.iter();
+            attributes.any(|attribute| attribute.name == "disabled")
+        };
+        let disabled = self.accounts().await.into_iter().filter(is_disabled);
+        disabled.map(|account| account.login_name).collect()
+    }
+}
+
+/// The accounts, other than the admin, that a page names.
+fn named(page: &str) -> Vec<&'static str> {
+    let names = ["ben-okri"]
+        .into_iter()
+        .chain(SERVICES.map(|(name, _)| name));
+    names.filter(|name| page.contains(name)).collect()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn each_list_and_count_has_one_type_of_account() {
+    let console = Console::start().await;
+    for query in ["", "?q=-", "?sort=state", "?state=no-password"] {
+        let users = console.get(&format!("/accounts{query}")).await;
+        assert_eq!(named(&users), ["ben-okri"], "{query}");
+        assert!(users.contains("2 in all"), "{users}");
+        let services = console.get(&format!("/service-accounts{query}")).await;
+        assert_eq!(named(&services), ["backup-job"], "{query}");
+    }
+    let overview = console.get("").await;
+    assert!(
+        overview.contains("<small>Users</small> <strong>2<"),
+        "{overview}"
+    );
+
+    // Accounts of every type can still be group members.
+    let members = console.get("/suggestions?kind=members&q=-").await;
+    assert_eq!(named(&members).len(), 1 + SERVICES.len(), "{members}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_deletion_returns_to_the_list_of_the_account_and_updates_the_count() {
+    let console = Console::start().await;
+    assert!(console.get("/accounts").await.contains("2 in all"));
+    for (name, list) in [("backup-job", "service-accounts"), ("ben-okri", "accounts")] {
+        let mut accounts = console.accounts().await.into_iter();
+        let account = accounts.find(|account| account.login_name == name);
+        let path = format!("/accounts/{}/delete", account.expect(name).id);
+        let deleted = console.post(&path, "").await;
+        assert_eq!(
+            header(&deleted, "location"),
+            format!("/console/{list}?done=deleted")
+        );
+    }
+    assert!(console.get("/accounts").await.contains("1 in all"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_bulk_action_on_all_matches_stays_within_its_list() {
+    let console = Console::start().await;
+    let mut expected = Vec::new();
+    for (list, name) in [("accounts", "ben-okri"), ("service-accounts", "backup-job")] {
+        let path = format!("/{list}/selection");
+        let form = "scope=all&do=disable&list=state%3Dno-password";
+        let preview = console.post(&path, form).await;
+        assert!(
+            preview.contains(&format!("action=\"/console{path}\"")),
+            "{preview}"
+        );
+        let form = format!("do=disable&confirmed=yes&id={}", hidden(&preview, "id"));
+        console.post(&path, &form).await;
+        expected.push(name);
+        assert_eq!(console.disabled().await, expected);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_bulk_action_skips_selected_accounts_of_other_types() {
+    let console = Console::start().await;
+    let accounts = console.accounts().await;
+    let ids: Vec<_> = accounts.into_iter().map(|account| account.id).collect();
+    let form = format!("do=disable&confirmed=yes&id={}", ids.join("+"));
+
+    console.post("/service-accounts/selection", &form).await;
+    assert_eq!(console.disabled().await, ["backup-job"]);
+    console.post("/accounts/selection", &form).await;
+    assert_eq!(console.disabled().await, ["ben-okri", "backup-job"]);
+}
