@@ -31,6 +31,7 @@ impl GrpcCall<'_> {
         let consistency = convert::consistency(request.read)?;
         let service = self.service;
         let found = service
+            .objects()
             .get(self.caller, &account, request.with_groups, consistency)
             .await?;
         Ok(found.map(|found| proto::Account {
@@ -45,7 +46,11 @@ impl GrpcCall<'_> {
         request: proto::ListDormantAccountsRequest,
     ) -> GrpcResult<proto::ListDormantAccountsResponse> {
         let after_ms = Some(request.after_ms).filter(|ms| *ms > 0);
-        let report = self.service.dormant_accounts(self.caller, after_ms).await?;
+        let report = self
+            .service
+            .accounts()
+            .dormant_accounts(self.caller, after_ms)
+            .await?;
         Ok(report.map(|report| {
             let held = report.is_held();
             let accounts = report
@@ -75,24 +80,33 @@ impl GrpcCall<'_> {
         let after = pages::ACCOUNTS.start(&request.page_token)?;
         let consistency = convert::consistency(request.read)?;
         let kinds = convert::kinds(request.kinds)?;
-        let mut schema = self.service.schema();
+        let mut schema = self.service.objects().schema();
         // A custom attribute may just have taken the name of a built-in one.
         if schema
             .rows()
             .iter()
             .any(|row| row.number.yields_name() && request.filter.contains(&*row.name))
         {
-            schema = self.service.fresh_schema(self.caller, consistency).await?;
+            schema = self
+                .service
+                .objects()
+                .fresh_schema(self.caller, consistency)
+                .await?;
         }
         let filter = match convert::filter(&schema, &request.filter) {
             Err(RequestError::Filter(InvalidSearchFilter::Attribute(_))) => {
-                let schema = self.service.fresh_schema(self.caller, consistency).await?;
+                let schema = self
+                    .service
+                    .objects()
+                    .fresh_schema(self.caller, consistency)
+                    .await?;
                 convert::filter(&schema, &request.filter)?
             }
             read => read?,
         };
         let service = self.service;
         let page = service
+            .objects()
             .list(
                 self.caller,
                 (after, size),
@@ -116,7 +130,7 @@ impl GrpcCall<'_> {
         let names = given.map(|it| it.name.as_str());
         let schema = self.schema_with(names).await?;
         let new = convert::new_account(&schema, request)?;
-        let created = self.service.create(self.caller, new).await?;
+        let created = self.service.objects().create(self.caller, new).await?;
         Ok(created.map(|shown| convert::account(&shown)))
     }
 
@@ -127,13 +141,13 @@ impl GrpcCall<'_> {
         let names = request.edits.iter().map(|it| it.attribute.as_str());
         let schema = self.schema_with(names).await?;
         let change = convert::account_change(&schema, request)?;
-        let changed = self.service.modify(self.caller, change).await?;
+        let changed = self.service.objects().modify(self.caller, change).await?;
         Ok(changed.map(|shown| convert::account(&shown)))
     }
 
     pub(super) async fn delete_account(self, request: DeleteAccountRequest) -> GrpcResult<()> {
         let removal = convert::account_removal(request)?;
-        let deleted = self.service.delete(self.caller, removal).await?;
+        let deleted = self.service.objects().delete(self.caller, removal).await?;
         Ok(deleted.map(drop))
     }
 
@@ -146,6 +160,7 @@ impl GrpcCall<'_> {
         let consistency = convert::consistency(request.read)?;
         let service = self.service;
         let fitted = service
+            .passwords()
             .check_password(self.caller, &account, password, consistency)
             .await?;
         Ok(fitted.map(|shown| convert::account(&shown)))

@@ -33,11 +33,17 @@ impl<'a> GrpcCall<'a> {
         self,
         mut names: impl Iterator<Item = &str>,
     ) -> Result<Schema, ServiceError> {
-        let (schema, newest) = (self.service.schema(), ReadConsistency::Linearizable);
+        let (schema, newest) = (
+            self.service.objects().schema(),
+            ReadConsistency::Linearizable,
+        );
         if names.all(|name| schema.name_holder(name).is_some()) {
             Ok(schema)
         } else {
-            self.service.fresh_schema(self.caller, newest).await
+            self.service
+                .objects()
+                .fresh_schema(self.caller, newest)
+                .await
         }
     }
 }

@@ -42,7 +42,7 @@ grpc_service!(Changes {
             (0, true) => ChangeSubscriptionStart::Oldest,
             (revision, _) => ChangeSubscriptionStart::Revision(Revision(revision)),
         };
-        let watch = self.0.service.watch_changes(&caller, since).await;
+        let watch = self.0.service.history().watch_changes(&caller, since).await;
         let watch = watch.map_err(errors::to_status)?;
         let following = WatchChangesStreamState {
             frontend: Arc::clone(&self.0),
@@ -62,6 +62,7 @@ impl GrpcCall<'_> {
         let since = Revision(request.since_revision);
         let service = self.service;
         let page = service
+            .history()
             .changes(self.caller, since, size, consistency)
             .await?;
         Ok(page.map(|page| ListChangesResponse {
@@ -74,7 +75,10 @@ impl GrpcCall<'_> {
     async fn get_change(self, request: GetChangeRequest) -> GrpcResult<proto::Change> {
         let consistency = convert::consistency(request.read)?;
         let revision = Revision(request.revision);
-        let found = self.service.change(self.caller, revision, consistency);
+        let found = self
+            .service
+            .history()
+            .change(self.caller, revision, consistency);
         Ok(found.await?.map(|change| convert::change(&change)))
     }
 
@@ -88,7 +92,9 @@ impl GrpcCall<'_> {
             changes: size,
             member_names: usize::MAX,
         };
-        let page = service.history(self.caller, &named, from, limits, consistency);
+        let page = service
+            .history()
+            .of_object(self.caller, &named, from, limits, consistency);
         Ok(page.await?.map(|page| ListHistoryResponse {
             changes: page.changes.iter().map(convert::change).collect(),
             next_page_token: pages::HISTORY.token(page.next),
@@ -99,7 +105,11 @@ impl GrpcCall<'_> {
     async fn revert_change(self, request: RevertChangeRequest) -> GrpcResult<proto::Change> {
         let id = convert::request_id(&request.request_id)?;
         let revision = Revision(request.revision);
-        let made = self.service.revert(self.caller, revision, id).await?;
+        let made = self
+            .service
+            .history()
+            .revert(self.caller, revision, id)
+            .await?;
         Ok(made.map(|change| convert::change(&change)))
     }
 }
@@ -121,7 +131,7 @@ async fn next_changes(
 )> {
     let mut following = following?;
     let next = tokio::select! {
-        next = following.frontend.service.next_changes(&mut following.watch) => next,
+        next = following.frontend.service.history().next_changes(&mut following.watch) => next,
         () = ShutdownPhase::Closing.reached(&mut following.phase) => {
             return Some((Err(errors::shutting_down()), None));
         }

@@ -26,6 +26,7 @@ impl GrpcCall<'_> {
         let consistency = convert::consistency(request.read)?;
         let service = self.service;
         let page = service
+            .history()
             .deleted(self.caller, after, size, consistency)
             .await?;
         Ok(page.map(|page| ListDeletedResponse {
@@ -37,14 +38,23 @@ impl GrpcCall<'_> {
     async fn restore(self, request: RestoreRequest) -> GrpcResult<RestoreResponse> {
         let target = convert::object_name(&request.name)?;
         let id = convert::request_id(&request.request_id)?;
-        let restored = self.service.restore(self.caller, target, id).await?;
+        let restored = self
+            .service
+            .history()
+            .restore(self.caller, target, id)
+            .await?;
         Ok(restored.map(|shown| convert::restored(&shown)))
     }
 
     async fn purge(self, request: PurgeRequest) -> GrpcResult<()> {
         let target = convert::object_name(&request.name)?;
         let id = convert::request_id(&request.request_id)?;
-        Ok(self.service.purge(self.caller, target, id).await?.map(drop))
+        Ok(self
+            .service
+            .history()
+            .purge(self.caller, target, id)
+            .await?
+            .map(drop))
     }
 
     async fn list_reserved_names(
@@ -55,7 +65,9 @@ impl GrpcCall<'_> {
         let after = pages::RESERVED_NAMES.start(&request.page_token)?;
         let consistency = convert::consistency(request.read)?;
         let service = self.service;
-        let page = service.reserved_names(self.caller, after, size, consistency);
+        let page = service
+            .history()
+            .reserved_names(self.caller, after, size, consistency);
         Ok(page.await?.map(|page| ListReservedNamesResponse {
             names: page.items.iter().map(convert::reserved_name).collect(),
             next_page_token: pages::RESERVED_NAMES.token(page.next),
@@ -65,6 +77,10 @@ impl GrpcCall<'_> {
     async fn free_name(self, request: FreeNameRequest) -> GrpcResult<()> {
         let name = convert::login_name(&request.login_name)?;
         let id = convert::request_id(&request.request_id)?;
-        Ok(self.service.free_name(self.caller, name, id).await?)
+        Ok(self
+            .service
+            .history()
+            .free_name(self.caller, name, id)
+            .await?)
     }
 }

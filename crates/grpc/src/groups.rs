@@ -34,7 +34,8 @@ impl GrpcCall<'_> {
         let consistency = convert::consistency(request.read)?;
         let service = self.service;
         let page = service
-            .groups(self.caller, after, size, consistency)
+            .groups()
+            .list(self.caller, after, size, consistency)
             .await?;
         Ok(page.map(|page| ListGroupsResponse {
             groups: page.items.iter().map(convert::group).collect(),
@@ -48,7 +49,9 @@ impl GrpcCall<'_> {
         let after = pages::MEMBERS.start(&request.page_token)?;
         let consistency = convert::consistency(request.read)?;
         let service = self.service;
-        let page = service.members(self.caller, &group, after, size, consistency);
+        let page = service
+            .groups()
+            .members(self.caller, &group, after, size, consistency);
         Ok(page.await?.map(|page| ListMembersResponse {
             members: page.items.iter().map(convert::member).collect(),
             next_page_token: pages::MEMBERS.token(page.next),
@@ -60,6 +63,7 @@ impl GrpcCall<'_> {
         let consistency = convert::consistency(request.read)?;
         let service = self.service;
         let found = service
+            .objects()
             .get(self.caller, &group, request.with_groups, consistency)
             .await?;
         Ok(found.map(|found| proto::Group {
@@ -77,7 +81,7 @@ impl GrpcCall<'_> {
         let schema = self.schema_with(names).await?;
         let new = convert::new_group(&schema, request)?;
         let members_changed = !new.members.is_empty();
-        let created = self.service.create(self.caller, new).await?;
+        let created = self.service.objects().create(self.caller, new).await?;
         Ok(created.map(|shown| proto::Group {
             members_changed,
             ..convert::group(&shown)
@@ -92,7 +96,7 @@ impl GrpcCall<'_> {
         let schema = self.schema_with(names).await?;
         let change = convert::group_change(&schema, &request)?;
         let members_changed = change.members.is_some();
-        let changed = self.service.modify(self.caller, change).await?;
+        let changed = self.service.objects().modify(self.caller, change).await?;
         Ok(changed.map(|shown| proto::Group {
             members_changed,
             ..convert::group(&shown)
@@ -106,7 +110,7 @@ impl GrpcCall<'_> {
             current_password: None,
             request: convert::request_id(&request.request_id)?,
         };
-        let deleted = self.service.delete(self.caller, removal).await?;
+        let deleted = self.service.objects().delete(self.caller, removal).await?;
         Ok(deleted.map(drop))
     }
 
@@ -120,6 +124,7 @@ impl GrpcCall<'_> {
         );
         let changed = self
             .service
+            .groups()
             .add_timed_members(self.caller, timed, id)
             .await?;
         Ok(changed.map(|shown| convert::group(&shown)))
@@ -135,7 +140,7 @@ impl GrpcCall<'_> {
             request: convert::request_id(&request.request_id)?,
             ..ChangeRequest::new(convert::group_name(&request.name)?, Vec::new())
         };
-        let changed = self.service.modify(self.caller, change).await?;
+        let changed = self.service.objects().modify(self.caller, change).await?;
         Ok(changed.map(|shown| convert::group(&shown)))
     }
 }

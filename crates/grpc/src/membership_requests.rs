@@ -28,6 +28,7 @@ impl GrpcCall<'_> {
         })?;
         Ok(self
             .service
+            .delegation()
             .request_membership(self.caller, group, reason, id)
             .await?)
     }
@@ -37,6 +38,7 @@ impl GrpcCall<'_> {
         let id = convert::request_id(&request.request_id)?;
         Ok(self
             .service
+            .delegation()
             .withdraw_request(self.caller, group, id)
             .await?)
     }
@@ -47,6 +49,7 @@ impl GrpcCall<'_> {
         let id = convert::request_id(&request.request_id)?;
         Ok(self
             .service
+            .delegation()
             .answer_request(self.caller, group, account, request.approve, id)
             .await?)
     }
@@ -58,6 +61,7 @@ impl GrpcCall<'_> {
         let consistency = convert::consistency(request.read)?;
         let listed = self
             .service
+            .delegation()
             .membership_requests(self.caller, consistency)
             .await?;
         Ok(listed.map(|requests| ListMembershipRequestsResponse {

@@ -85,6 +85,7 @@ impl GrpcCall<'_> {
     async fn preview_access(self, message: PreviewAccessRequest) -> GrpcResult<AccessEffects> {
         let schema = self
             .service
+            .objects()
             .fresh_schema(self.caller, ReadConsistency::Linearizable)
             .await?;
         let mut steps = Vec::new();

@@ -21,7 +21,11 @@ impl GrpcCall<'_> {
         request: ListAttributesRequest,
     ) -> GrpcResult<ListAttributesResponse> {
         let consistency = convert::consistency(request.read)?;
-        let found = self.service.attributes(self.caller, consistency).await?;
+        let found = self
+            .service
+            .objects()
+            .attributes(self.caller, consistency)
+            .await?;
         Ok(found.map(|schema| ListAttributesResponse {
             attributes: schema.rows().iter().map(convert::attribute_row).collect(),
         }))
@@ -30,7 +34,10 @@ impl GrpcCall<'_> {
     async fn add_attribute(self, request: AddAttributeRequest) -> GrpcResult<AttributeDefinition> {
         let definition = convert::definition(request.attribute.unwrap_or_default())?;
         let id = convert::request_id(&request.request_id)?;
-        let added = self.service.add_attribute(self.caller, definition, id);
+        let added = self
+            .service
+            .objects()
+            .add_attribute(self.caller, definition, id);
         Ok(added.await?.map(|row| convert::attribute_row(&row)))
     }
 }

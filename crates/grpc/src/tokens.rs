@@ -20,7 +20,7 @@ grpc_service!(Tokens {
 impl GrpcCall<'_> {
     async fn create_token(self, request: CreateTokenRequest) -> GrpcResult<CreateTokenResponse> {
         let new = convert::new_token(request)?;
-        let created = self.service.create_token(self.caller, new).await?;
+        let created = self.service.tokens().create(self.caller, new).await?;
         Ok(created.map(|created| CreateTokenResponse {
             token: Some(convert::token(&created.shown)),
             text: created.text.to_string(),
@@ -33,7 +33,7 @@ impl GrpcCall<'_> {
     ) -> GrpcResult<CreatePasswordLinkResponse> {
         let with_names = request.with_names;
         let new = convert::new_password_link(request)?;
-        let created = self.service.create_token(self.caller, new).await?;
+        let created = self.service.tokens().create(self.caller, new).await?;
         Ok(created.map(|created| {
             let url = self.frontend.password_link(&created.text, with_names);
             convert::password_link(url, &created.shown)
@@ -50,7 +50,10 @@ impl GrpcCall<'_> {
             name => Some(convert::account_name(name)?),
         };
         let service = self.service;
-        let page = service.tokens(self.caller, purpose, of.as_ref(), after, size, consistency);
+        let page =
+            service
+                .tokens()
+                .list(self.caller, purpose, of.as_ref(), after, size, consistency);
         Ok(page.await?.map(|mut page| {
             page.items.retain(|it| it.token.is_ended_grant() == ended);
             ListTokensResponse {
@@ -63,6 +66,10 @@ impl GrpcCall<'_> {
     async fn revoke_tokens(self, request: RevokeTokensRequest) -> GrpcResult<()> {
         let tokens = convert::revoked_tokens(request.tokens)?;
         let id = convert::request_id(&request.request_id)?;
-        Ok(self.service.revoke_tokens(self.caller, tokens, id).await?)
+        Ok(self
+            .service
+            .tokens()
+            .revoke(self.caller, tokens, id)
+            .await?)
     }
 }

@@ -59,7 +59,7 @@ impl LdapServerSession {
             Some(PasswordChange::Keep | PasswordChange::Remove) | None => {}
         }
         let group = self.primary_group(asked.primary_group).await?;
-        let added = service.create(&self.caller()?, new).await?.value;
+        let added = service.objects().create(&self.caller()?, new).await?.value;
         self.join(group, &added.object).await?;
         let result = success_with_warnings(&added, &asked.left_out);
         let before = ReadControlState::new_entry(request_controls);
@@ -84,7 +84,7 @@ impl LdapServerSession {
                 | DnTarget::Object(..) => tree.misplaced_error(),
             });
         };
-        let schema = self.ldap.frontend.service.schema();
+        let schema = self.ldap.frontend.service.objects().schema();
         let changes = asked.attributes.into_iter().map(|it| added(&schema, it));
         let (names, mut changes): (Vec<_>, Vec<_>) = changes
             .collect::<Result<Vec<_>, _>>()?
@@ -147,6 +147,7 @@ impl LdapServerSession {
             .ldap
             .frontend
             .service
+            .objects()
             .modify(&self.caller()?, change)
             .await;
         joined.map(drop).map_err(|error| {
@@ -166,7 +167,7 @@ impl LdapServerSession {
         request_controls: LdapRequestControls,
     ) -> Result<(LdapResult, Vec<LdapControl>), Failure> {
         let (unit, named) = self.object(&asked.dn)?;
-        let schema = self.ldap.frontend.service.schema();
+        let schema = self.ldap.frontend.service.objects().schema();
         let changes = asked.changes.into_iter().map(|it| {
             let action = it.operation.try_into()?;
             added(&schema, it.modification)
@@ -242,7 +243,7 @@ impl LdapServerSession {
         let above = asked.new_superior.as_deref().map(parse).transpose()?;
         let stays = above.is_none_or(|above| tree.entry_kind(&above) == DnTarget::Unit(unit));
         let new = parse(&asked.newrdn)?;
-        let schema = self.ldap.frontend.service.schema();
+        let schema = self.ldap.frontend.service.objects().schema();
         let row = schema
             .by_ldap_name(unit.named_by())
             .find(|row| row.kinds.contains(&unit.kind()));
@@ -283,7 +284,7 @@ impl LdapServerSession {
             request: None,
         };
         let service = &self.ldap.frontend.service;
-        let deleted = service.delete(&self.caller()?, removal).await?;
+        let deleted = service.objects().delete(&self.caller()?, removal).await?;
         Ok(self.response_controls(before, &deleted.value.object).await)
     }
 
@@ -331,7 +332,11 @@ impl LdapServerSession {
     ) -> Result<VisibleObject, ServiceError> {
         let sets_password = matches!(change.password, PasswordChange::Set(_));
         let service = &self.ldap.frontend.service;
-        let changed = service.modify(&self.caller()?, change).await?.value;
+        let changed = service
+            .objects()
+            .modify(&self.caller()?, change)
+            .await?
+            .value;
         if sets_password {
             self.update_own_password(&changed.object);
         }

@@ -51,7 +51,7 @@ impl LdapServerSession {
         request_controls: LdapRequestControls,
     ) -> Result<Vec<LdapControl>, Failure> {
         let wanted = AttributeSelection::new(
-            &self.ldap.frontend.service.schema(),
+            &self.ldap.frontend.service.objects().schema(),
             &asked.attrs,
             asked.typesonly,
         )
@@ -70,7 +70,7 @@ impl LdapServerSession {
                 root::root(tree, wanted, service.revision().0).map(Some)
             }
             (DnTarget::Schema, LdapSearchScope::Base | LdapSearchScope::Subtree) => {
-                subschema::schema(&service.schema(), wanted, service.time()).map(Some)
+                subschema::schema(&service.objects().schema(), wanted, service.time()).map(Some)
             }
             _ => Ok(None),
         };

@@ -229,7 +229,7 @@ impl LdapServerSession {
             wire.allow_long_messages(false);
         }
         let id = request.id;
-        let schema = self.ldap.frontend.service.schema();
+        let schema = self.ldap.frontend.service.objects().schema();
         let request_controls = LdapRequestControls::new(&schema, &request.op, &request.controls);
         let wants_policy = request_controls.as_ref().is_ok_and(|it| it.password_policy);
         let (frontend, remote) = (Arc::clone(&self.ldap.frontend), self.remote.clone());
@@ -426,8 +426,9 @@ impl LdapServerSession {
                 let login = LoginCredentials::new(login_name.ok_or_else(wrong)?, password);
                 let caller = caller(&self.remote, Interface::Ldap)?.with_login(Some(login));
                 let service = &self.ldap.frontend.service;
-                let verified =
-                    self.with_current_state(|consistency| service.log_in(&caller, consistency));
+                let verified = self.with_current_state(|consistency| {
+                    service.authenticator().log_in(&caller, consistency)
+                });
                 let (account, login) = verified.await?;
                 self.identity = LdapBindIdentity::Account(account, login);
             }
@@ -524,7 +525,7 @@ impl LdapServerSession {
     pub(super) async fn reading(&self) -> Result<Reader, Failure> {
         let caller = self.caller()?;
         let service = &self.ldap.frontend.service;
-        self.with_current_state(|consistency| service.reading(&caller, consistency))
+        self.with_current_state(|consistency| service.objects().reading(&caller, consistency))
             .await
     }
 

@@ -132,7 +132,12 @@ impl ScimRequest {
             },
             ..CreateRequest::new(of.kinds()[0], changes.edits)
         };
-        let made = self.frontend.service.create(&self.caller, new).await?;
+        let made = self
+            .frontend
+            .service
+            .objects()
+            .create(&self.caller, new)
+            .await?;
         let reading = match of {
             ScimResourceType::User => reading,
             // The response to the creation of a group lists its members, so they are read after the creation.
@@ -236,7 +241,7 @@ impl ScimRequest {
             ..ChangeRequest::new(of.selector(object.id), changes.edits)
         };
         let service = &self.frontend.service;
-        let changed = service.modify(&self.caller, change).await?;
+        let changed = service.objects().modify(&self.caller, change).await?;
         Ok(Some((changed.value, changed.revision)))
     }
 
@@ -256,7 +261,11 @@ impl ScimRequest {
             current_password: None,
             request: None,
         };
-        self.frontend.service.delete(&self.caller, removal).await?;
+        self.frontend
+            .service
+            .objects()
+            .delete(&self.caller, removal)
+            .await?;
         Ok(super::empty())
     }
 }

@@ -332,7 +332,9 @@ fn about(
     let all = match what {
         ScimDiscoveryDocument::Config => return Ok(json(StatusCode::OK, &about::config(base))),
         ScimDiscoveryDocument::Types => about::types(base),
-        ScimDiscoveryDocument::Schemas => about::schemas(&frontend.service.schema(), base),
+        ScimDiscoveryDocument::Schemas => {
+            about::schemas(&frontend.service.objects().schema(), base)
+        }
     };
     if id.is_empty() {
         return Ok(json(StatusCode::OK, &about::list(&all)));
@@ -345,13 +347,18 @@ fn about(
 impl ScimRequest {
     /// Authenticates the client of a SCIM write request once, for all steps of the request.
     async fn begin_change(self) -> Result<Self, ScimError> {
-        let caller = self.frontend.service.begin_change(&self.caller).await?;
+        let caller = self
+            .frontend
+            .service
+            .authenticator()
+            .begin_change(&self.caller)
+            .await?;
         Ok(Self { caller, ..self })
     }
 
     async fn reading(&self, consistency: ReadConsistency) -> Result<Reader, ScimError> {
         let service = &self.frontend.service;
-        Ok(service.reading(&self.caller, consistency).await?)
+        Ok(service.objects().reading(&self.caller, consistency).await?)
     }
 
     /// Name under which the external ids of this SCIM client are stored. Each client has its own external ids.
@@ -472,7 +479,9 @@ impl ScimRequest {
             // body.
             self.reading(ReadConsistency::Leased).await?;
             let service = &self.frontend.service;
-            let login = service.log_in(&self.caller, ReadConsistency::Leased);
+            let login = service
+                .authenticator()
+                .log_in(&self.caller, ReadConsistency::Leased);
             self.caller.operator.is_some() || login.await.is_ok()
         };
         let (max, _room) = if is_known {

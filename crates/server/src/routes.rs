@@ -186,9 +186,9 @@ async fn metrics(State(web): State<Arc<Web>>, request: Request) -> Response {
     let text = web.metrics.text(
         &status,
         web.expiry.now(),
-        service.passwords_in_flight(),
-        service.failed_logins(),
-        service.watchers() + web.live_pages(),
+        service.passwords().passwords_in_flight(),
+        service.passwords().failed_logins(),
+        service.history().watchers() + web.live_pages(),
         service.admission().refused(),
     );
     let kind = [(

@@ -149,6 +149,7 @@ impl Cluster<'_> {
             // digests from followers.
             let what = "computing the digest of the directory";
             self.service
+                .permissions()
                 .authorize(caller, Action::Operate, what)
                 .await?;
         }
@@ -185,6 +186,7 @@ impl Cluster<'_> {
         let what = "making a backup of the directory";
         let principal = self
             .service
+            .permissions()
             .authorize(caller, Action::Operate, what)
             .await?;
         self.service.node.wait_applied(min_revision).await?;
@@ -195,11 +197,14 @@ impl Cluster<'_> {
                 .backup(self.service.clock.now(), with_secret)
                 .await?)
         };
-        let line = self.service.cluster_line(caller, &principal, "backup", "");
+        let line = self
+            .service
+            .audit()
+            .cluster_line(caller, &principal, "backup", "");
         let tell = |backup: &StateBackupReader, line: &mut AuditLine| {
             line.revision = backup.about.revision.0
         };
-        let backup = self.service.execute_audited(line, begin, tell).await?;
+        let backup = self.service.audit().execute(line, begin, tell).await?;
         let revision = backup.about.revision;
         info!(event = "backup_sent", %revision, "sending a backup of revision {revision}");
         Ok(backup)
@@ -304,7 +309,7 @@ impl Cluster<'_> {
         request: Option<RequestId>,
     ) -> Result<AtRevision<Vec<SettingValue>>, ServiceError> {
         let what = "changing settings of the directory";
-        let principal = self.service.operator(caller, what).await?;
+        let principal = self.service.permissions().operator(caller, what).await?;
         let by = principal.actor();
         let operation = Operation::Configure(changes.clone());
         self.service
@@ -327,7 +332,7 @@ impl Cluster<'_> {
         caller: &Caller,
     ) -> Result<AtRevision<RevocationTimesByHolder>, ServiceError> {
         let what = "listing revoked certificates";
-        self.service.operator(caller, what).await?;
+        self.service.permissions().operator(caller, what).await?;
         self.service.read_barrier(caller).await?;
         revoked_in(&self.service.node.read()?)
     }
@@ -342,7 +347,7 @@ impl Cluster<'_> {
         request: Option<RequestId>,
     ) -> Result<AtRevision<RevocationTimesByHolder>, ServiceError> {
         let what = "revoking certificates";
-        let principal = self.service.operator(caller, what).await?;
+        let principal = self.service.permissions().operator(caller, what).await?;
         let by = principal.actor();
         let now = self.service.clock.now();
         // A revocation time far in the future would also revoke every certificate that is issued
@@ -370,9 +375,14 @@ impl Cluster<'_> {
         caller: &Caller,
         to: Option<FeatureLevel>,
     ) -> Result<AtRevision<FeatureLevel>, ServiceError> {
-        let principal = self.service.authorize_cluster_change(caller).await?;
+        let principal = self
+            .service
+            .permissions()
+            .authorize_cluster_change(caller)
+            .await?;
         let line = self
             .service
+            .audit()
             .cluster_line(caller, &principal, "raise_level", "");
         let command = |to| {
             self.service.command(
@@ -394,20 +404,26 @@ impl Cluster<'_> {
             line.revision = raised.revision.0;
             line.display_name = format!("level {}", raised.value.0);
         };
-        self.service.execute_audited(line, raise, tell).await
+        self.service.audit().execute(line, raise, tell).await
     }
 
     /// Checks that the client may let this server send a test mail, and writes that to the audit log.
     pub async fn authorize_test_mail(self, caller: &Caller, to: &str) -> Result<(), ServiceError> {
         let service = self.service;
-        let principal = service.operator(caller, "sending a test mail").await?;
-        let line = service.cluster_line(caller, &principal, "test_mail", "");
+        let principal = service
+            .permissions()
+            .operator(caller, "sending a test mail")
+            .await?;
+        let line = service
+            .audit()
+            .cluster_line(caller, &principal, "test_mail", "");
         let line = line.map(|line| AuditLine {
             display_name: to.to_owned(),
             ..line
         });
         service
-            .execute_audited(line, async { Ok(()) }, |(), _| {})
+            .audit()
+            .execute(line, async { Ok(()) }, |(), _| {})
             .await
     }
 
@@ -420,14 +436,20 @@ impl Cluster<'_> {
         server: &str,
         change: impl Future<Output = Result<(), MembershipError>>,
     ) -> Result<Arc<ObservedCluster>, ServiceError> {
-        let principal = self.service.authorize_cluster_change(caller).await?;
+        let principal = self
+            .service
+            .permissions()
+            .authorize_cluster_change(caller)
+            .await?;
         let line = self
             .service
+            .audit()
             .cluster_line(caller, &principal, action, server);
         // The future of a membership change is boxed, because it is large and would be copied.
         let change = Box::pin(async { Ok(change.await?) });
         self.service
-            .execute_audited(line, change, |(), _| {})
+            .audit()
+            .execute(line, change, |(), _| {})
             .await?;
         Ok(self.observed())
     }

@@ -31,10 +31,24 @@ pub struct GroupMember {
     pub end: Option<Time>,
 }
 
+/// The service's operations for groups and their members.
+#[derive(Clone, Copy)]
+pub struct Groups<'a> {
+    service: &'a DirectoryService,
+}
+
 impl DirectoryService {
+    /// Returns the operations for groups and their members.
+    #[must_use]
+    pub fn groups(&self) -> Groups<'_> {
+        Groups { service: self }
+    }
+}
+
+impl Groups<'_> {
     /// Changes the attributes and members of a group.
-    pub(super) async fn modify_group(
-        &self,
+    pub(super) async fn modify(
+        self,
         caller: &Caller,
         change: ChangeRequest,
     ) -> Result<AtRevision<VisibleObject>, ServiceError> {
@@ -48,15 +62,16 @@ impl DirectoryService {
         };
         let authorized = self.authorize_group_change(caller, &target, &operation);
         let principal = authorized.await?;
-        self.check_growth(caller, change.request, &operation)
+        self.service
+            .check_growth(caller, change.request, &operation)
             .await?;
         self.propose_with_members(caller, principal, change.request, operation)
             .await
     }
 
     /// Deletes a group. Returns its last version.
-    pub(super) async fn delete_group(
-        &self,
+    pub(super) async fn delete(
+        self,
         caller: &Caller,
         removal: DeleteRequest,
     ) -> Result<AtRevision<VisibleObject>, ServiceError> {
@@ -75,19 +90,21 @@ impl DirectoryService {
     /// If the group does not exist, the command is still proposed, so that the error comes from the
     /// Raft log. But only clients that may create such a group can propose the command.
     pub(super) async fn authorize_group_change(
-        &self,
+        self,
         caller: &Caller,
         target: &ObjectSelector,
         operation: &Operation,
     ) -> Result<Principal, ServiceError> {
         const WHAT: &str = "changing a group";
         if !caller.has_login() {
-            return self.operator(caller, WHAT).await;
+            return self.service.permissions().operator(caller, WHAT).await;
         }
-        self.read_barrier(caller).await?;
-        let principal = self.authenticate(caller).await?;
-        let view = self.node.read()?;
+        self.service.read_barrier(caller).await?;
+        let principal = self.service.authenticator().authenticate(caller).await?;
+        let view = self.service.node.read()?;
         let found = self
+            .service
+            .permissions()
             .visibility(caller, &view, &principal)?
             .find(&view, target)?;
         let actions = match &found {
@@ -97,12 +114,18 @@ impl DirectoryService {
         for action in actions {
             // The rules check the limits of an owner.
             if let Action::ChangeMembers(group) = action
-                && authority(&view, self.clock.now(), &principal, group)? == Ok(Authority::Owner)
+                && authority(&view, self.service.clock.now(), &principal, group)?
+                    == Ok(Authority::Owner)
             {
                 continue;
             }
-            let may = self.check_right(caller, &view, &principal, action);
-            self.audit_refusal(caller, || refused(action, WHAT), may)?;
+            let may = self
+                .service
+                .permissions()
+                .check_right(caller, &view, &principal, action);
+            self.service
+                .audit()
+                .record_refusal(caller, || refused(action, WHAT), may)?;
         }
         Ok(principal)
     }
@@ -113,7 +136,7 @@ impl DirectoryService {
     /// a new group is deleted again, but changed attributes of an existing group stay. A dry run
     /// for a new group then only checks that the members exist, because the group itself does not.
     pub(super) async fn propose_with_members(
-        &self,
+        self,
         caller: &Caller,
         principal: Principal,
         request: Option<RequestId>,
@@ -125,21 +148,29 @@ impl DirectoryService {
             return Box::pin(self.propose_staged(caller, principal, operation, members)).await;
         }
         let needed = FeatureLevel::MEMBERS_WITH_GROUP;
-        if operation.level() < needed || self.node.read()?.level()? >= needed {
-            return self.propose(caller, principal, request, operation).await;
+        if operation.level() < needed || self.service.node.read()?.level()? >= needed {
+            return self
+                .service
+                .propose(caller, principal, request, operation)
+                .await;
         }
         let members = take_members(&mut operation);
         // Checks that all members exist before the group is changed. The later command that sets
         // the members is rarely refused for another reason.
-        self.read_barrier(caller).await?;
-        let view = self.node.read()?;
-        let visibility = self.visibility(caller, &view, &principal)?;
+        self.service.read_barrier(caller).await?;
+        let view = self.service.node.read()?;
+        let visibility = self
+            .service
+            .permissions()
+            .visibility(caller, &view, &principal)?;
         for member in members.add.iter().chain(&members.remove) {
             find_existing(&view, &visibility, member)?;
         }
         drop(view);
         let is_new = matches!(operation, Operation::Create { .. });
-        let first = self.propose(caller, principal.clone(), request, operation);
+        let first = self
+            .service
+            .propose(caller, principal.clone(), request, operation);
         let first = first.await?;
         if caller.dry_run && is_new {
             return Ok(first);
@@ -153,7 +184,11 @@ impl DirectoryService {
             verifier: HashChange::Keep,
             members: Some(members),
         };
-        match self.propose(caller, principal.clone(), None, change).await {
+        match self
+            .service
+            .propose(caller, principal.clone(), None, change)
+            .await
+        {
             Err(refused @ ServiceError::Rejected { .. }) if is_new => {
                 let removal = Operation::Delete {
                     target,
@@ -161,7 +196,7 @@ impl DirectoryService {
                 };
                 // An error from deleting the new group is ignored: the client needs the reason why
                 // the members were refused.
-                drop(self.propose(caller, principal, None, removal).await);
+                drop(self.service.propose(caller, principal, None, removal).await);
                 Err(refused)
             }
             // A dry run stores nothing, so only the result of the first of the two commands has the
@@ -172,14 +207,14 @@ impl DirectoryService {
     }
 
     /// Returns up to `limit` groups that follow the group `after`. Groups are sorted by name.
-    pub async fn groups(
-        &self,
+    pub async fn list(
+        self,
         caller: &Caller,
         after: Option<UniqueValueKey>,
         limit: usize,
         consistency: ReadConsistency,
     ) -> Result<AtRevision<ListPage<VisibleObject, UniqueValueKey>>, ServiceError> {
-        let (view, visibility) = self.authorize_reader(caller, consistency).await?;
+        let (view, visibility) = self.service.authorize_reader(caller, consistency).await?;
         turn(&SEARCHES, caller.source()).await;
         let (groups, more) = view.groups(after.as_ref(), limit, PAGE_BYTES_MAX, |id| {
             visibility.shows_object(ObjectKind::Group, id)
@@ -199,14 +234,14 @@ impl DirectoryService {
 
     /// Returns up to `limit` direct members of a group that follow the member `after`, sorted by kind and id.
     pub async fn members(
-        &self,
+        self,
         caller: &Caller,
         group: &ObjectSelector,
         after: Option<(ObjectKind, ObjectId)>,
         limit: usize,
         consistency: ReadConsistency,
     ) -> Result<AtRevision<ListPage<GroupMember, (ObjectKind, ObjectId)>>, ServiceError> {
-        let reading = self.reading(caller, consistency).await?;
+        let reading = self.service.objects().reading(caller, consistency).await?;
         let view = &reading.view;
         let group = find_existing(view, &reading.visibility, group)?;
         let after = after.map(|(kind, member)| GroupMembership {

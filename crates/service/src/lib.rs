@@ -22,38 +22,16 @@ pub mod provisioning;
 mod requests;
 mod secret_fingerprint;
 
-use std::sync::{Arc, atomic::AtomicUsize};
-
-/// Parameters and results of operations on the Raft cluster.
-pub use accounts::dormancy::{DormancyReport, DormantAccount};
-use parking_lot::Mutex;
-use quorid_directory::Time;
-use quorid_node::RaftNode;
-pub use quorid_node::{
-    ClusterMember, Freshness, IfNotLeader, MembershipError, NotReady, ObservedCluster, RaftRole,
-    ServerStatus, ServerStatusForPeers, ServerUnavailable, StateBackupReader, Timing,
-    VotersShortOfDiskSpace,
-};
-use quorid_passwords::HashPool;
-use quorid_runtime::{
-    access::AccessMode,
-    admission::Admission,
-    audit::AuditLineQueue,
-    http_client,
-    seams::{Clock, RandomByteSource},
-    turns::FairSemaphore,
-};
-/// Error after a disk failure or a bug of the server.
-pub use quorid_storage::Fault;
-/// The rows of a backup.
-pub use quorid_storage::{ROW_FORMATS, SnapshotChunk, SnapshotTotals};
+use std::sync::Arc;
 
 pub use self::{
     accounts::{
+        Accounts,
         account_invitations::{
             AccountInvitations, InvitationCounts, InvitationList, InvitationMail,
             InvitationOutcome, InvitationQuery, ShownInvitation,
         },
+        dormancy::{DormancyReport, DormantAccount},
         owner_notices::{CredentialChange, OwnerNotice},
     },
     apps::{
@@ -67,6 +45,7 @@ pub use self::{
         },
     },
     authentication::{
+        Authenticator,
         factors::{
             AccountSecondFactors, BrowserStateAtLogin, Factors, ForeignCredentials, ImportError,
             ImportTarget, NewBrowserSession, PasskeyPrompt, PasswordLoginOutcome,
@@ -76,12 +55,13 @@ pub use self::{
         forgotten_passwords::PasswordResetLinkMail,
         guard::FailedLoginCounts,
         password_links::PasswordResetLinkAccount,
+        passwords::Passwords,
         recent_logins::{
             AllLogins, HourlyLogins, Interface, LoginCounts, LoginEntry, LoginFailure, LoginWay,
             Logins, RecentLogins,
         },
-        sessions::{AllowedObjectActions, BrowserSessionTimeLimits, SessionUser},
-        tokens::{NewTokenWithSecret, TokenCreationRequest, TokenWithLoginName},
+        sessions::{BrowserSessionTimeLimits, SessionUser, Sessions},
+        tokens::{NewTokenWithSecret, TokenCreationRequest, TokenWithLoginName, Tokens},
     },
     cluster::{
         Cluster, ClusterWatch, RevocationTimesByHolder, ServerReplacementRequest,
@@ -91,12 +71,15 @@ pub use self::{
             PendingInviteeRequest,
         },
     },
+    engine::audit::Audit,
     error::ServiceError,
     groups::{
-        GroupMember, delegation,
+        GroupMember, Groups,
+        delegation::{self, Delegation},
         timed_members::{JoinObstacle, JoinableGroup},
     },
     history::{
+        History,
         changes::{
             ChangePageLimits, ChangeSearch, ChangeSubscription, ChangeSubscriptionStart,
             DirectoryChangesPage, FoundChanges, ObjectChangesPage, ObjectHistoryCursor,
@@ -104,9 +87,11 @@ pub use self::{
         },
         deleted::{ReservedLoginName, VisibleTombstone},
     },
-    model::reading::{
-        AccountCursor, GroupMemberCursor, ParentGroup, Reader, RunningDirectorySearch,
+    model::{
+        Objects,
+        reading::{AccountCursor, GroupMemberCursor, ParentGroup, Reader, RunningDirectorySearch},
     },
+    permissions::{Permissions, allowed_actions::AllowedObjectActions},
     requests::{
         AtRevision, Caller, ChangeRequest, CreateRequest, DeleteRequest, ListPage,
         LoginCredentials, ObjectWithParentGroups, PasswordChange, ReadConsistency,
@@ -114,16 +99,26 @@ pub use self::{
     },
     secret_fingerprint::secret_fingerprint,
 };
-use self::{
-    apps::sso,
-    authentication::{
-        by_token::TokenLastUseTimes, forgotten_passwords::PasswordResetRateLimiter,
-        guard::PasswordGuessThrottle, logins::VerifiedLoginCache, recent_logins::LoginTable,
-    },
-    cluster::invitations::OpenClusterInvitations,
-    engine::audit::RefusalAuditRateLimiter,
-    model::reading::RecentListPositions,
+use quorid_directory::Time;
+use quorid_node::RaftNode;
+pub use quorid_node::{
+    ClusterMember, Freshness, IfNotLeader, MembershipError, NotReady, ObservedCluster, RaftRole,
+    ServerStatus, ServerStatusForPeers, ServerUnavailable, StateBackupReader, Timing,
+    VotersShortOfDiskSpace,
 };
+use quorid_passwords::HashPool;
+use quorid_runtime::{
+    access::AccessMode,
+    admission::Admission,
+    http_client,
+    seams::{Clock, RandomByteSource},
+};
+/// Error after a disk failure or a bug of the server.
+pub use quorid_storage::Fault;
+/// The rows of a backup.
+pub use quorid_storage::{ROW_FORMATS, SnapshotChunk, SnapshotTotals};
+
+use self::{apps::sso, cluster::invitations::OpenClusterInvitations};
 
 /// Maximum size of the accounts on one page of a list, in bytes as stored. This is half of the
 /// usual message limit of gRPC libraries, because the response also has attribute names and other
@@ -134,40 +129,29 @@ const PAGE_BYTES_MAX: usize = 2 * 1024 * 1024;
 /// other tasks run on the same thread.
 const LOOKED_AT_MAX: usize = 1_000;
 
-/// Operations of the directory server that the front ends offer to clients.
+/// Entry to the use cases. It holds what all features share, and hands out a handle for each
+/// feature, such as [`sessions`](Self::sessions) or [`sso`](Self::sso). The fields of a feature's
+/// state are private to its folder.
 pub struct DirectoryService {
     node: RaftNode,
     access: AccessMode,
     /// Whether accounts without a role may change their own login names. With `AccessMode::Open`,
     /// they always may.
     self_rename: bool,
-    passwords: Arc<HashPool>,
-    guard: Arc<PasswordGuessThrottle>,
-    logins: VerifiedLoginCache,
-    token_uses: TokenLastUseTimes,
-    login_table: Arc<Mutex<LoginTable>>,
-    /// Time until which logins are not stored, because the cluster was too slow to store one.
-    last_logins_paused_until: Mutex<Option<tokio::time::Instant>>,
-    asked_for_mail: PasswordResetRateLimiter,
-    invitations: OpenClusterInvitations,
-    /// Number of clients that subscribe to changes of the directory at this server.
-    watchers: Arc<AtomicUsize>,
-    list_positions: Arc<RecentListPositions>,
-    /// Queue for reports about the present access of one account.
-    short_reports: FairSemaphore,
-    /// Queue for all other reports.
-    long_reports: FairSemaphore,
-    /// Audit log. None if the audit log is disabled.
-    audit: Option<Arc<AuditLineQueue>>,
-    refusals: Mutex<RefusalAuditRateLimiter>,
-    sso: sso::State,
-    signer: sso::Signer,
-    providers: providers::Remote,
     admission: Admission,
-    /// Time of the last new object id in ms, and the number of earlier ids with that time.
-    last_object_id: Mutex<(u64, u16)>,
     clock: Arc<dyn Clock>,
     entropy: Arc<dyn RandomByteSource>,
+
+    accounts: accounts::State,
+    audit: engine::audit::State,
+    authentication: authentication::State,
+    history: history::State,
+    invitations: OpenClusterInvitations,
+    model: model::State,
+    providers: providers::Remote,
+    reports: reports::State,
+    sso: sso::State,
+    signer: sso::Signer,
 }
 
 impl DirectoryService {
@@ -182,41 +166,24 @@ impl DirectoryService {
         entropy: Arc<dyn RandomByteSource>,
         http: http_client::Client,
     ) -> Self {
-        let logins = VerifiedLoginCache::new(entropy.as_ref());
-        let passwords = Arc::new(passwords);
         Self {
+            accounts: accounts::State::default(),
+            audit: engine::audit::State::default(),
+            authentication: authentication::State::new(passwords, entropy.as_ref()),
+            history: history::State::default(),
+            invitations: OpenClusterInvitations::default(),
+            model: model::State::default(),
+            providers: providers::Remote::new(http),
+            reports: reports::State::default(),
+            sso: sso::State::default(),
             signer: sso::Signer::new(node.threads()),
             node,
             access,
             self_rename,
-            guard: Arc::new(PasswordGuessThrottle::new(Arc::clone(&passwords))),
-            passwords,
-            logins,
-            token_uses: TokenLastUseTimes::default(),
-            login_table: Arc::default(),
-            last_logins_paused_until: Mutex::default(),
-            asked_for_mail: PasswordResetRateLimiter::default(),
-            invitations: OpenClusterInvitations::default(),
-            watchers: Arc::default(),
-            list_positions: Arc::default(),
-            short_reports: FairSemaphore::of(1),
-            long_reports: FairSemaphore::of(1),
-            audit: None,
-            refusals: Mutex::default(),
-            sso: sso::State::default(),
-            providers: providers::Remote::new(http),
             admission: Admission::default(),
-            last_object_id: Mutex::default(),
             clock,
             entropy,
         }
-    }
-
-    /// Sets the audit log, to which the service writes all requests.
-    #[must_use]
-    pub fn with_audit_log(mut self, audit: Option<Arc<AuditLineQueue>>) -> Self {
-        self.audit = audit;
-        self
     }
 
     /// Returns the queues in which requests wait while this server is overloaded.

@@ -240,7 +240,11 @@ impl Deliveries<'_> {
         app: &ObjectSelector,
         protocol: Protocol,
     ) -> Result<(Principal, ReceiverId), Error> {
-        let principal = self.service.operator(caller, "managing deliveries").await?;
+        let principal = self
+            .service
+            .permissions()
+            .operator(caller, "managing deliveries")
+            .await?;
         self.service.read_barrier(caller).await?;
         let view = self.service.node.read()?;
         let app = view

@@ -370,7 +370,7 @@ async fn authenticate(
     let Some((token, text)) = session::token(&parts.headers) else {
         return Ok((caller, None));
     };
-    let visitor = web.service.visitor(&caller, token).await?;
+    let visitor = web.service.sessions().visitor(&caller, token).await?;
     let visit = visitor
         .map(|(known, visitor)| Visit::new(web, known, visitor, text, &parts.headers, path, route));
     Ok((caller, visit))
@@ -409,7 +409,7 @@ async fn respond_unauthenticated(
         // The apps of a session that has timed out may still be open.
         (Some(Path::ConsoleLogout), Some(_)) => {
             if let Some((cookie, _)) = session::token(&parts.headers)
-                && let Some(session) = web.service.cookie_session(&cookie)?
+                && let Some(session) = web.service.sessions().cookie_session(&cookie)?
             {
                 web.service.sso().end_login(&caller, &session).await?;
             }

@@ -312,7 +312,10 @@ impl<'a> LoginForms<'a> {
         let service = &self.web.service;
         // An invalid login name or password cannot belong to an account, so the visitor gets the same error as for a
         // wrong password. Phones add a space after a word that they have completed.
-        let parsed = service.resolve_login_name(caller, name.trim()).await?;
+        let parsed = service
+            .authenticator()
+            .resolve_login_name(caller, name.trim())
+            .await?;
         let parsed = parsed.zip(ClearTextPassword::presented(password).ok());
         let (login_name, password) =
             parsed.ok_or(ServiceError::from(AccessDenied::WrongPassword))?;
@@ -388,7 +391,7 @@ impl<'a> LoginForms<'a> {
     ) -> LoginFormOutcome {
         let service = &self.web.service;
         if let Some(earlier) = browser.session
-            && let Ok(Some(earlier)) = service.cookie_session(&earlier)
+            && let Ok(Some(earlier)) = service.sessions().cookie_session(&earlier)
         {
             let _ = service.sso().end_login(caller, &earlier).await;
         }

@@ -83,7 +83,7 @@ impl GroupMailSender {
             return Ok(LOOK);
         };
         let after = progress.cursor.take();
-        let Some(notice) = service.next_group_notice(after.as_ref())? else {
+        let Some(notice) = service.delegation().next_group_notice(after.as_ref())? else {
             if after.is_none() {
                 *progress = Progress::default();
             }
@@ -93,7 +93,7 @@ impl GroupMailSender {
         if !progress.is_due(&notice) {
             return Ok(Duration::ZERO);
         }
-        let mail = service.group_mail(notice)?;
+        let mail = service.delegation().group_mail(notice)?;
         let site = client.site(&service);
         drop(service);
         let mut is_deferred = false;
@@ -140,7 +140,7 @@ impl GroupMailSender {
             return Ok(Duration::ZERO);
         }
         if let Some(service) = self.service.upgrade() {
-            service.finish_group_notice(notice).await?;
+            service.delegation().finish_group_notice(notice).await?;
         }
         progress.deferred.remove(&notice);
         progress.served.retain(|(served, _)| *served != notice);

@@ -41,7 +41,7 @@ pub async fn run(service: Weak<DirectoryService>, mailer: Arc<Mailer>, mut seen:
             sleep(INTERVAL).await;
             continue;
         };
-        let found = present.owner_notices(seen);
+        let found = present.accounts().owner_notices(seen);
         drop(present);
         let (notices, next) = found.unwrap_or_else(|why| {
             warn!(event = "mail_failed", %why, "cannot find the changes to mail: {why}");

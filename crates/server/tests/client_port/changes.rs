@@ -501,18 +501,23 @@ async fn a_change_is_revertible_although_others_are_made_meanwhile() {
         .without_certificate()
         .with_login(Some(login));
     let service = server.server.service();
-    let caller = service.begin_change(&caller).await.expect("authenticated");
+    let caller = service
+        .authenticator()
+        .begin_change(&caller)
+        .await
+        .expect("authenticated");
     let (_, created) = create(&operator, "ana").await;
     let limits = ChangePageLimits {
         changes: 1,
         member_names: 0,
     };
     let latest = service
+        .history()
         .latest_changes(&caller, limits, ChangeSearch::ALL)
         .await;
     let latest = latest.expect("read").value.changes;
 
-    let mut revertible = pin!(service.revertible(&caller, &latest));
+    let mut revertible = pin!(service.history().revertible(&caller, &latest));
     assert!(
         revertible.as_mut().now_or_never().is_none(),
         "it waits for its turn"

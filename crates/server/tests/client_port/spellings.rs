@@ -28,7 +28,10 @@ async fn after_an_upgrade_no_login_or_link_reaches_another_account() {
 
     let (service, caller) = (server.server.service(), operator_caller());
     let resolve = async |typed: &str| {
-        let name = service.resolve_login_name(&caller, typed).await;
+        let name = service
+            .authenticator()
+            .resolve_login_name(&caller, typed)
+            .await;
         name.expect("read").expect("a name").to_string()
     };
     for (typed, owner) in [
@@ -39,6 +42,7 @@ async fn after_an_upgrade_no_login_or_link_reaches_another_account() {
     ] {
         assert_eq!(resolve(typed).await, owner.to_lowercase());
         let mail = service
+            .passwords()
             .create_reset_mail(&caller, typed)
             .await
             .expect("read");

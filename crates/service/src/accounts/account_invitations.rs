@@ -146,7 +146,7 @@ impl AccountInvitations<'_> {
         account: &DirectoryObject,
     ) -> Result<bool, ServiceError> {
         let service = self.service;
-        let principal = service.authenticate(caller).await?;
+        let principal = service.authenticator().authenticate(caller).await?;
         let view = service.node.read()?;
         Ok(invitation_obstacle(&view, service.time(), &principal, account, true)?.is_none())
     }
@@ -160,7 +160,10 @@ impl AccountInvitations<'_> {
     ) -> Result<AtRevision<InvitationList>, ServiceError> {
         let service = self.service;
         service.wait_until_fresh(caller, consistency).await?;
-        let read = service.authorize(caller, Action::ReadInvitations, "reading invitations");
+        let read =
+            service
+                .permissions()
+                .authorize(caller, Action::ReadInvitations, "reading invitations");
         read.await?;
         let (view, now) = (service.node.read()?, service.time());
         let (mut found, mut next) = (Vec::new(), None);
@@ -204,7 +207,10 @@ impl AccountInvitations<'_> {
     pub async fn inviter(self, caller: &Caller) -> Result<Principal, ServiceError> {
         self.service.read_barrier(caller).await?;
         let what = "inviting people";
-        self.service.authorize(caller, Action::Invite, what).await
+        self.service
+            .permissions()
+            .authorize(caller, Action::Invite, what)
+            .await
     }
 }
 

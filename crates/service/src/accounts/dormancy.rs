@@ -8,7 +8,7 @@ use quorid_directory::{
 use quorid_runtime::turns::{SEARCHES, turn};
 use tracing::warn;
 
-use crate::{AtRevision, Caller, DirectoryService, IfNotLeader, ServiceError, engine::audit};
+use crate::{Accounts, AtRevision, Caller, IfNotLeader, ServiceError, engine::audit};
 
 const HOUR_MS: u64 = 60 * 60 * 1_000;
 /// Number of objects that are read in one view.
@@ -66,22 +66,28 @@ pub(crate) struct Sweep {
     steps: Vec<ObjectId>,
 }
 
-impl DirectoryService {
+impl Accounts<'_> {
     /// Lists the accounts that are dormant, or would be with `after_ms` as the setting.
     pub async fn dormant_accounts(
-        &self,
+        self,
         caller: &Caller,
         after_ms: Option<u64>,
     ) -> Result<AtRevision<DormancyReport>, ServiceError> {
-        self.update_rights(caller).await?;
-        self.authorize(
-            caller,
-            Action::ReadHistory(None),
-            "listing dormant accounts",
-        )
-        .await?;
-        let setting = self.node.read()?.setting(DirectorySetting::DormantAfter)?;
-        let revision = self.revision();
+        self.service.permissions().update_rights(caller).await?;
+        self.service
+            .permissions()
+            .authorize(
+                caller,
+                Action::ReadHistory(None),
+                "listing dormant accounts",
+            )
+            .await?;
+        let setting = self
+            .service
+            .node
+            .read()?
+            .setting(DirectorySetting::DormantAfter)?;
+        let revision = self.service.revision();
         let value = self
             .find_dormant(Some(caller), after_ms.unwrap_or(setting))
             .await?;
@@ -89,10 +95,18 @@ impl DirectoryService {
     }
 
     /// Takes the next steps. The rules judge each account again.
-    pub(crate) async fn follow_dormancy(&self, sweep: &mut Sweep) -> Result<(), ServiceError> {
-        let hour = self.clock.now().0 / HOUR_MS;
-        let after_ms = self.node.read()?.setting(DirectorySetting::DormantAfter)?;
-        let limit = self.node.read()?.setting(DirectorySetting::DormantLimit)?;
+    pub(crate) async fn follow_dormancy(self, sweep: &mut Sweep) -> Result<(), ServiceError> {
+        let hour = self.service.clock.now().0 / HOUR_MS;
+        let after_ms = self
+            .service
+            .node
+            .read()?
+            .setting(DirectorySetting::DormantAfter)?;
+        let limit = self
+            .service
+            .node
+            .read()?
+            .setting(DirectorySetting::DormantLimit)?;
         if sweep.hour != hour || sweep.after_ms != after_ms || sweep.limit != limit {
             let report = self.find_dormant(None, after_ms).await?;
             if report.is_held() {
@@ -120,21 +134,29 @@ impl DirectoryService {
         join_all(steps).await.into_iter().collect()
     }
 
-    async fn propose_dormancy(&self, account: ObjectId) -> Result<(), ServiceError> {
-        let command = self.own_command(Operation::FollowDormancy { account });
-        let line = self.command_line(&command);
-        let step = self.propose_command(IfNotLeader::Refuse, command);
-        self.execute_audited(line, step, audit::tell_proposed)
+    async fn propose_dormancy(self, account: ObjectId) -> Result<(), ServiceError> {
+        let command = self
+            .service
+            .own_command(Operation::FollowDormancy { account });
+        let line = self.service.audit().command_line(&command);
+        let step = self.service.propose_command(IfNotLeader::Refuse, command);
+        self.service
+            .audit()
+            .execute(line, step, audit::tell_proposed)
             .await
             .map(drop)
     }
 
     async fn find_dormant(
-        &self,
+        self,
         caller: Option<&Caller>,
         after_ms: u64,
     ) -> Result<DormancyReport, ServiceError> {
-        let limit = self.node.read()?.setting(DirectorySetting::DormantLimit)?;
+        let limit = self
+            .service
+            .node
+            .read()?
+            .setting(DirectorySetting::DormantLimit)?;
         let mut report = DormancyReport {
             after_ms,
             limit,
@@ -142,6 +164,7 @@ impl DirectoryService {
         };
         if after_ms == 0
             && self
+                .service
                 .node
                 .read()?
                 .holders_with_prefix(DORMANCY_DEADLINE, "", 1)?
@@ -149,12 +172,12 @@ impl DirectoryService {
         {
             return Ok(report);
         }
-        let now = self.clock.now();
+        let now = self.service.clock.now();
         let mut reprieved = Vec::new();
         let mut next = Some(ObjectId::from_bytes([0; 16]));
         while let Some(after) = next {
             turn(&SEARCHES, caller.and_then(Caller::source)).await;
-            let view = self.node.read()?;
+            let view = self.service.node.read()?;
             let objects = view.objects_after(&after, PAGE)?;
             next = objects.last().map(|last| last.id);
             for account in objects {

@@ -5,37 +5,43 @@ use std::time::Duration;
 use quorid_directory::{ObjectId, Operation, Principal, should_store_login};
 use tokio::time::{Instant, timeout};
 
-use crate::{Caller, DirectoryService, IfNotLeader, ServiceError};
+use crate::{Accounts, Caller, IfNotLeader, ServiceError};
 
 /// Maximum time by which a login is delayed so that its day is stored.
 const STORED_WITHIN: Duration = Duration::from_secs(1);
 /// Time for which no login waits after one has waited in vain.
 const PAUSE: Duration = Duration::from_secs(10);
 
-impl DirectoryService {
+impl Accounts<'_> {
     /// Stores the day of an account's first login on that day. The login succeeds even if the cluster cannot store it;
     /// then a later login tries again.
     pub(crate) async fn record_login(
-        &self,
+        self,
         caller: &Caller,
         account: ObjectId,
     ) -> Result<(), ServiceError> {
         if !caller.dry_run
-            && should_store_login(&self.node.read()?, &account, self.clock.now())?
-            && self.node.knows_leader(IfNotLeader::Forward)
+            && should_store_login(
+                &self.service.node.read()?,
+                &account,
+                self.service.clock.now(),
+            )?
+            && self.service.node.knows_leader(IfNotLeader::Forward)
             && self
+                .state
                 .last_logins_paused_until
                 .lock()
                 .is_none_or(|until| until <= Instant::now())
         {
             let operation = Operation::NoteLogin { account };
             let command =
-                self.command(&caller.address, Principal::Unauthenticated, None, operation);
-            if timeout(STORED_WITHIN, self.node.propose_anywhere(command))
+                self.service
+                    .command(&caller.address, Principal::Unauthenticated, None, operation);
+            if timeout(STORED_WITHIN, self.service.node.propose_anywhere(command))
                 .await
                 .is_err()
             {
-                *self.last_logins_paused_until.lock() = Some(Instant::now() + PAUSE);
+                *self.state.last_logins_paused_until.lock() = Some(Instant::now() + PAUSE);
             }
         }
         Ok(())

@@ -8,7 +8,7 @@ use quorid_directory::{
 use quorid_state::ReadView;
 use quorid_storage::Fault;
 
-use crate::{DirectoryService, LOOKED_AT_MAX, ServerUnavailable};
+use crate::{Accounts, LOOKED_AT_MAX, ServerUnavailable};
 
 /// Change of something that opens an account.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -48,12 +48,12 @@ pub struct OwnerNotice {
     pub time: Time,
 }
 
-impl DirectoryService {
+impl Accounts<'_> {
     /// Returns the notices for some changes after the revision `seen`, and the revision after which to continue.
     /// Followers skip the changes, because the leader sends their notices.
-    pub fn owner_notices(&self, seen: Revision) -> Result<(Vec<OwnerNotice>, Revision), Fault> {
-        let (mut notices, applied) = (Vec::new(), self.node.applied());
-        match self.node.check_leader() {
+    pub fn owner_notices(self, seen: Revision) -> Result<(Vec<OwnerNotice>, Revision), Fault> {
+        let (mut notices, applied) = (Vec::new(), self.service.node.applied());
+        match self.service.node.check_leader() {
             Ok(()) if applied > seen => {}
             Err(ServerUnavailable::NotLeader {
                 leader: Some(_), ..
@@ -61,7 +61,7 @@ impl DirectoryService {
             // During an election, this server keeps its position, because it may win.
             Ok(()) | Err(_) => return Ok((notices, seen)),
         }
-        let view = self.node.read()?;
+        let view = self.service.node.read()?;
         let (mut next, mut left) = (view.revision()?, LOOKED_AT_MAX);
         view.changes(seen, |revision, record| {
             if let Some(record) = record.object() {

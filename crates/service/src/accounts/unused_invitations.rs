@@ -6,19 +6,19 @@ use quorid_directory::{
 };
 use tracing::info;
 
-use crate::{DirectoryService, ServiceError};
+use crate::{Accounts, ServiceError};
 
 /// Maximum number of login names that the leader examines. Reserved names of used invitations count too.
 const CANDIDATES_MAX: usize = 1_000;
 
-impl DirectoryService {
-    pub(crate) async fn delete_unused_invitations(&self) -> Result<(), ServiceError> {
+impl Accounts<'_> {
+    pub(crate) async fn delete_unused_invitations(self) -> Result<(), ServiceError> {
         for (account, login_name) in self.unused_invitations()? {
             let operation = Operation::DeleteUnusedInvitation { account };
-            let command = self.own_command(operation);
-            let line = self.command_line(&command);
-            let delete = async { Ok(self.node.propose(command).await?) };
-            let reply = self.execute_audited(line, delete, |reply, line| {
+            let command = self.service.own_command(operation);
+            let line = self.service.audit().command_line(&command);
+            let delete = async { Ok(self.service.node.propose(command).await?) };
+            let reply = self.service.audit().execute(line, delete, |reply, line| {
                 line.revision = reply.outcome.revision.0
             });
             if reply.await?.object.is_some() {
@@ -28,11 +28,11 @@ impl DirectoryService {
         Ok(())
     }
 
-    fn unused_invitations(&self) -> Result<Vec<(ObjectId, String)>, ServiceError> {
-        let (view, mut unused) = (self.node.read()?, Vec::new());
+    fn unused_invitations(self) -> Result<Vec<(ObjectId, String)>, ServiceError> {
+        let (view, mut unused) = (self.service.node.read()?, Vec::new());
         for id in view.holders_with_prefix(LOGIN_NAME, INVITED_LOGIN_NAME_PREFIX, CANDIDATES_MAX)? {
             if let Some(account) = view.object(&id)?
-                && is_unused_invitation(&view, &account, self.clock.now())?
+                && is_unused_invitation(&view, &account, self.service.clock.now())?
             {
                 unused.push((id, account.login_name().to_owned()));
             }

@@ -16,7 +16,7 @@ use quorid_directory::{
         timeline::Setup,
     },
 };
-use quorid_runtime::seams::Executor;
+use quorid_runtime::{seams::Executor, turns::FairSemaphore};
 use quorid_state::ReadView;
 use quorid_storage::Fault;
 use tokio::time::Instant;
@@ -143,6 +143,22 @@ impl DirectoryService {
     }
 }
 
+/// The queues in which reports wait for their turn.
+pub(crate) struct State {
+    /// For reports about the present access of one account.
+    short: FairSemaphore,
+    long: FairSemaphore,
+}
+
+impl Default for State {
+    fn default() -> Self {
+        Self {
+            short: FairSemaphore::of(1),
+            long: FairSemaphore::of(1),
+        }
+    }
+}
+
 impl Reports<'_> {
     /// Lists who has access to what.
     pub async fn entries(
@@ -193,7 +209,10 @@ impl Reports<'_> {
         } else {
             Action::ReadHistory(None)
         };
-        service.authorize(caller, action, WHAT).await?;
+        service
+            .permissions()
+            .authorize(caller, action, WHAT)
+            .await?;
         if let Some(revision) = request
             .cursor
             .map(|cursor| cursor.point.revision)
@@ -218,6 +237,7 @@ impl Reports<'_> {
         let service = self.service;
         service.read_barrier(caller).await?;
         let principal = service
+            .permissions()
             .authorize(caller, Action::ReadHistory(None), WHAT)
             .await?;
         let seen = service.node.read()?.revision()?;
@@ -262,7 +282,7 @@ impl Reports<'_> {
     fn operation(self, step: Step) -> Operation {
         match step {
             Step::Create(new) => Operation::Create {
-                id: self.service.new_object_id(),
+                id: self.service.objects().new_object_id(),
                 kind: new.kind,
                 edits: new.edits,
                 verifier: None,
@@ -294,9 +314,9 @@ impl Reports<'_> {
     ) -> Result<AtRevision<T>, Error> {
         let service = self.service;
         let queue = if is_short {
-            &service.short_reports
+            &service.reports.short
         } else {
-            &service.long_reports
+            &service.reports.long
         };
         let turn = queue.turn(caller.source()).await;
         let view = service.node.read()?;

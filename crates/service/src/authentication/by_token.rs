@@ -17,7 +17,7 @@ use subtle::ConstantTimeEq as _;
 use tokio::time::Instant;
 
 use super::login_names::is_name_of;
-use crate::{Caller, DirectoryService, LoginCredentials, ServiceError};
+use crate::{Authenticator, Caller, LoginCredentials, ServiceError};
 
 /// Interval at which the use of the same access token is recorded again.
 const NOTED_FOR: Duration = Duration::from_secs(300);
@@ -42,18 +42,18 @@ impl TokenLastUseTimes {
     }
 }
 
-impl DirectoryService {
+impl Authenticator<'_> {
     /// Authenticates a client by an access token, using this server's state. If `login_name` is
     /// given, the token must belong to that account. Returns the principal, and whether the use of
     /// the token was recorded recently.
     pub(crate) async fn recognize_token(
-        &self,
+        self,
         caller: &Caller,
         login_name: Option<&LoginName>,
         given: &PresentedToken,
         purpose: TokenPurpose,
     ) -> Result<(Principal, bool), ServiceError> {
-        let good = self.good_token(&self.node.read()?, login_name, given, purpose)?;
+        let good = self.good_token(&self.service.node.read()?, login_name, given, purpose)?;
         let Some((token, account)) = good else {
             return Err(self.refuse_token(caller, given).await);
         };
@@ -63,7 +63,7 @@ impl DirectoryService {
     /// Returns the principal for a valid access token, and whether the token's use was recorded
     /// recently. If it was not, the use is recorded now.
     pub(crate) fn token_used(
-        &self,
+        self,
         caller: &Caller,
         token: &AccountToken,
         account: &DirectoryObject,
@@ -72,11 +72,15 @@ impl DirectoryService {
             id: token.id,
             account: account.id,
         };
-        let noted = !self.token_uses.is_due(token.id, Instant::now());
+        let noted = !self.state.token_uses.is_due(token.id, Instant::now());
         if !noted {
-            self.login_noted(self.known_login_line(caller, &principal)?, true);
+            self.service.audit().login_noted(
+                self.service.audit().known_login_line(caller, &principal)?,
+                true,
+            );
             self.record_token_use(caller, token);
-            self.logins()
+            self.service
+                .logins()
                 .token_accepted(caller, account.id, token.purpose);
         }
         Ok((principal, noted))
@@ -84,7 +88,7 @@ impl DirectoryService {
 
     /// Returns the access token and its account if the token is valid for this purpose.
     pub(crate) fn good_token(
-        &self,
+        self,
         view: &ReadView,
         login_name: Option<&LoginName>,
         given: &PresentedToken,
@@ -95,7 +99,7 @@ impl DirectoryService {
         };
         let account = view
             .object(&token.account)?
-            .filter(|it| self.may_log_in(it));
+            .filter(|it| self.service.passwords().may_log_in(it));
         if let (Some(name), Some(account)) = (login_name, &account)
             && !is_name_of(view, name, account)?
         {
@@ -106,7 +110,7 @@ impl DirectoryService {
 
     /// Returns the token if it is valid for this purpose, whatever the state of its account.
     pub(crate) fn valid_token(
-        &self,
+        self,
         view: &ReadView,
         given: &PresentedToken,
         purpose: TokenPurpose,
@@ -117,7 +121,7 @@ impl DirectoryService {
             fits && token.purpose == purpose
         };
         match view.token(&given.id)?.filter(fits) {
-            Some(token) if !token.has_ended(view, self.clock.now())? => Ok(Some(token)),
+            Some(token) if !token.has_ended(view, self.service.clock.now())? => Ok(Some(token)),
             Some(_) | None => Ok(None),
         }
     }
@@ -125,16 +129,18 @@ impl DirectoryService {
     /// Counts an invalid access token like a wrong password from the same address. Returns the
     /// error for the client.
     pub(crate) async fn refuse_token(
-        &self,
+        self,
         caller: &Caller,
         given: &PresentedToken,
     ) -> ServiceError {
-        if let Err(error) = self.logins().token_refused(caller, given) {
+        if let Err(error) = self.service.logins().token_refused(caller, given) {
             return error;
         }
         match self.count_wrong_token(caller, given).await {
             Ok(()) => {
-                self.login_noted(self.token_line(caller, given.id), false);
+                self.service
+                    .audit()
+                    .login_noted(self.service.audit().token_line(caller, given.id), false);
                 AccessDenied::WrongToken.into()
             }
             Err(error) => error,
@@ -143,31 +149,37 @@ impl DirectoryService {
 
     /// Counts a wrong secret for a token's id and for the client's address, unless one of them must already wait.
     pub(crate) async fn count_wrong_token(
-        &self,
+        self,
         caller: &Caller,
         given: &PresentedToken,
     ) -> Result<(), ServiceError> {
-        let limits = self.limits()?;
-        let led = self.node.check_leader();
-        let elsewhere = self.counts_elsewhere(&led);
-        (self.guard.refuse_token(caller, given, limits, elsewhere)).await
+        let limits = self.service.passwords().limits()?;
+        let led = self.service.node.check_leader();
+        let elsewhere = self.service.passwords().counts_elsewhere(&led);
+        (self
+            .state
+            .guard
+            .refuse_token(caller, given, limits, elsewhere))
+        .await
     }
 
     /// Records in the replicated state that an access token was used today, unless the state
     /// already says so. If the cluster cannot execute the command now, the next use of the token is
     /// recorded instead.
-    fn record_token_use(&self, caller: &Caller, token: &AccountToken) {
-        if token.should_propose_use(self.clock.now()) {
+    fn record_token_use(self, caller: &Caller, token: &AccountToken) {
+        if token.should_propose_use(self.service.clock.now()) {
             self.propose_use(caller, token.id);
         }
     }
 
     /// Proposes a command that records the use of an access token, without waiting for the outcome.
     /// If the token does not exist, the command changes nothing.
-    pub(crate) fn propose_use(&self, caller: &Caller, token: TokenId) {
+    pub(crate) fn propose_use(self, caller: &Caller, token: TokenId) {
         let operation = Operation::NoteTokenUse { token };
-        let command = self.command(&caller.address, Principal::Unauthenticated, None, operation);
-        let node = self.node.clone();
+        let command =
+            self.service
+                .command(&caller.address, Principal::Unauthenticated, None, operation);
+        let node = self.service.node.clone();
         tokio::spawn(async move { node.propose_anywhere(command).await });
     }
 }

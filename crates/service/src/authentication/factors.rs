@@ -134,7 +134,7 @@ impl Factors<'_> {
         self.service.wait_until_fresh(caller, consistency).await?;
         let reader = match caller.operator {
             Some(_) => None,
-            None => Some(self.service.authenticate(caller).await?),
+            None => Some(self.service.authenticator().authenticate(caller).await?),
         };
         let view = self.service.node.read()?;
         let revision = view.revision()?;
@@ -189,7 +189,7 @@ impl Factors<'_> {
 
     /// Removes one of the second factors of the person who is logged in.
     pub async fn remove_own(self, caller: &Caller, factor: TokenId) -> Result<(), ServiceError> {
-        let principal = self.service.authenticate(caller).await?;
+        let principal = self.service.authenticator().authenticate(caller).await?;
         let account = principal.account().ok_or(AccessDenied::LoginNeeded)?;
         let operation = Operation::RemoveFactors {
             account: ObjectSelector::AccountId(account),
@@ -209,17 +209,22 @@ impl Factors<'_> {
         request: Option<RequestId>,
     ) -> Result<AtRevision<SecondFactorReset>, ServiceError> {
         const WHAT: &str = "resetting second factors";
-        self.service.update_rights(caller).await?;
+        self.service.permissions().update_rights(caller).await?;
         let found = self.service.node.read()?.find(&named)?;
         let principal = match &found {
             // A client that has logged in may read the directory, so it may learn that the account does not exist.
-            Err(_) if caller.has_login() => self.service.authenticate(caller).await?,
+            Err(_) if caller.has_login() => {
+                self.service.authenticator().authenticate(caller).await?
+            }
             found => {
                 let action = match found {
                     Ok(account) => Action::ChangeFactors(account),
                     Err(_) => Action::Create(ObjectKind::Service, &[]),
                 };
-                self.service.authorize(caller, action, WHAT).await?
+                self.service
+                    .permissions()
+                    .authorize(caller, action, WHAT)
+                    .await?
             }
         };
         let by = principal.actor();
@@ -297,6 +302,7 @@ impl Factors<'_> {
         let refusal = AccessDenied::SecondFactorNeeded;
         if let Some(account) = self.service.node.read()?.object(id)? {
             self.service
+                .audit()
                 .login_refused(caller, &account, &refusal.to_string());
         }
         Err(refusal.into())

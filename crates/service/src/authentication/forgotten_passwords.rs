@@ -16,7 +16,7 @@ use tracing::info;
 use zeroize::Zeroizing;
 
 use super::login_names::find_by_name_or_mail;
-use crate::{Caller, DirectoryService, ServiceError, TokenCreationRequest};
+use crate::{Caller, Passwords, ServiceError, TokenCreationRequest};
 
 /// Validity of a password link that was sent by mail, in ms.
 const LIFETIME_MS: u64 = 60 * 60 * 1_000;
@@ -67,38 +67,39 @@ impl PasswordResetRateLimiter {
     }
 }
 
-impl DirectoryService {
+impl Passwords<'_> {
     /// Creates a password link for the account with this login name or mail address. Returns none
     /// if the account does not exist, has no mail address, is disabled, expired or not valid yet,
     /// if too many links were requested, or if the command fails.
     pub async fn create_reset_mail(
-        &self,
+        self,
         caller: &Caller,
         named: &str,
     ) -> Result<Option<PasswordResetLinkMail>, ServiceError> {
         let source = caller.source();
         // For client addresses that many people share, only the limit of password links for each
         // account applies.
-        let source = source.filter(|source| !self.passwords.shares(*source));
-        if source.is_some_and(|source| !self.asked_for_mail.try_admit(source, Instant::now())) {
+        let source = source.filter(|source| !self.state.passwords.shares(*source));
+        if source.is_some_and(|source| !self.state.asked_for_mail.try_admit(source, Instant::now()))
+        {
             info!(event = "link_not_mailed", address = %caller.address, "no password link sent: too many requests from {}", caller.address);
             return Ok(None);
         }
-        self.read_barrier(caller).await?;
-        let view = self.node.read()?;
+        self.service.read_barrier(caller).await?;
+        let view = self.service.node.read()?;
         let gets_mail =
             |account: &DirectoryObject| self.may_log_in(account) && !account.text(MAIL).is_empty();
         let found = find_by_name_or_mail(&view, named)?.filter(gets_mail);
         drop(view);
-        let (id, secret) = self.new_token();
+        let (id, secret) = self.service.tokens().generate();
         let Some(account) = found else {
             // A request for a password link writes a Raft log entry even if the account does not
             // exist. Otherwise the length of the log, which anybody can read, would reveal which
             // accounts exist.
-            self.propose_use(caller, id);
+            self.service.authenticator().propose_use(caller, id);
             return Ok(None);
         };
-        let now = self.clock.now();
+        let now = self.service.clock.now();
         let address = account.text(MAIL).to_owned();
         let link = TokenCreationRequest::password_link(
             ObjectSelector::AccountId(account.id),
@@ -109,13 +110,15 @@ impl DirectoryService {
         let operation = link.operation(id, &secret);
         // The state machine enforces the limit of password links for each account, because requests
         // may reach several servers at the same time.
-        let proposed = self.propose_any(caller, Principal::Unauthenticated, None, operation);
+        let proposed =
+            self.service
+                .propose_any(caller, Principal::Unauthenticated, None, operation);
         if let Err(why) = proposed.await {
             info!(event = "link_not_mailed", account = %account.id, %why, "no password link sent to account {}: {why}", account.id);
             return Ok(None);
         }
         // An address that was replaced just before the link was stored has not ended it.
-        let current = self.node.read()?.object(&account.id)?;
+        let current = self.service.node.read()?.object(&account.id)?;
         if current.is_none_or(|it| it.text(MAIL) != address) {
             return Ok(None);
         }

@@ -15,55 +15,64 @@ use super::{
     failure_counters::{LoginTarget, WrongPasswordLimits},
     guard::{LoginAttempt, PasswordCheckResult},
 };
-use crate::{Caller, DirectoryService, LoginFailure, LoginWay, ServiceError};
+use crate::{Caller, DirectoryService, LoginFailure, LoginWay, Passwords, ServiceError};
 
-impl DirectoryService {
+impl<'a> Passwords<'a> {
     /// Checks a password, unless the client must wait after earlier wrong passwords. Returns true
     /// if the password is correct. Writes the result to the audit log.
-    pub(crate) fn verify_password<'a>(
-        &'a self,
+    pub(crate) fn verify_password(
+        self,
         attempt: LoginAttempt<'a>,
     ) -> BoxFuture<'a, Result<bool, ServiceError>> {
         Box::pin(async move {
-            let line = self.login_line(&attempt);
+            let line = self.service.audit().login_line(&attempt);
             let (caller, account) = (attempt.caller, attempt.account);
             let fits = self.verify_unaudited(attempt).await.inspect_err(|error| {
                 if matches!(error, ServiceError::TooManyFailures { .. }) {
                     let (id, failure) = (account.map(|it| it.id), LoginFailure::Throttled);
-                    self.logins()
+                    self.service
+                        .logins()
                         .failed(caller, id, LoginWay::Password, failure);
                 }
             })?;
-            self.login_noted(line, fits);
+            self.service.audit().login_noted(line, fits);
             if !fits {
-                self.logins().password_refused(caller, account);
+                self.service.logins().password_refused(caller, account);
             }
             Ok(fits)
         })
     }
 
-    async fn verify_unaudited(&self, attempt: LoginAttempt<'_>) -> Result<bool, ServiceError> {
+    async fn verify_unaudited(self, attempt: LoginAttempt<'_>) -> Result<bool, ServiceError> {
         let limits = self.limits()?;
         let (caller, account) = (attempt.caller, attempt.account);
-        let led = self.node.check_leader();
+        let led = self.service.node.check_leader();
         let elsewhere = self.counts_elsewhere(&led);
         if elsewhere.is_some()
             && caller.if_not_leader == IfNotLeader::Refuse
-            && self.guard.has_failures(caller, attempt.target(), limits)
+            && self
+                .state
+                .guard
+                .has_failures(caller, attempt.target(), limits)
         {
             led?;
         }
-        let locked = account.is_some_and(|it| it.is_locked(self.clock.now()));
+        let locked = account.is_some_and(|it| it.is_locked(self.service.clock.now()));
         // An account that has no password, or is disabled, expired or not valid yet, need not be
         // locked.
         let account = account.filter(|_| attempt.verifier.is_some());
-        match self.guard.check(attempt, locked, limits, elsewhere).await? {
+        match self
+            .state
+            .guard
+            .check(attempt, locked, limits, elsewhere)
+            .await?
+        {
             PasswordCheckResult::Right => Ok(true),
             PasswordCheckResult::Wrong { last } => {
                 match account.filter(|_| last) {
                     Some(account) if locked => {
                         let target = LoginTarget::of_account(account);
-                        self.guard.locked(caller, target, account.version);
+                        self.state.guard.locked(caller, target, account.version);
                     }
                     Some(account) => self.lock(caller, account, limits),
                     None => {}
@@ -76,57 +85,50 @@ impl DirectoryService {
     /// If another server is the Raft leader, returns the node through which wrong passwords are
     /// reported to it. Otherwise returns none.
     pub(crate) fn counts_elsewhere(
-        &self,
+        self,
         led: &Result<(), ServerUnavailable>,
-    ) -> Option<&RaftNode> {
+    ) -> Option<&'a RaftNode> {
         match led {
             Err(ServerUnavailable::NotLeader {
                 leader: Some(_), ..
-            }) => Some(&self.node),
+            }) => Some(&self.service.node),
             Ok(()) | Err(_) => None,
         }
     }
 
-    /// Makes this server count the login attempts that followers report while it is the Raft
-    /// leader.
-    pub fn count_guesses(self: &Arc<Self>) {
-        // The callback that the node calls holds only a weak reference to the service, because the
-        // service owns the node.
-        let service = Arc::downgrade(self);
-        self.node
-            .count_guesses_by(Box::new(move |guess: PasswordAttemptAtFollower| {
-                let service = service.upgrade()?;
-                let view = service.node.read().ok()?;
-                let account = view.object(&ObjectId::from_bytes(guess.target)).ok()?;
-                let now = service.clock.now();
-                let account = account.as_ref().map(|it| (it, it.is_locked(now)));
-                Some(service.guard.count(&guess, service.limits().ok()?, account))
-            }));
+    /// Fails if the caller must wait because of earlier wrong guesses for `target`.
+    pub(crate) fn check_delay(
+        self,
+        caller: &Caller,
+        target: LoginTarget,
+    ) -> Result<(), ServiceError> {
+        self.state.guard.check_delay(caller, target, self.limits()?)
     }
 
     /// Returns the limits for wrong passwords from the replicated settings of the directory.
-    pub(crate) fn limits(&self) -> Result<WrongPasswordLimits, ServiceError> {
-        let view = self.node.read()?;
+    pub(crate) fn limits(self) -> Result<WrongPasswordLimits, ServiceError> {
+        let view = self.service.node.read()?;
         Ok(WrongPasswordLimits::of(|setting| view.setting(setting))?)
     }
 
     /// Locks an account in a separate task. If the response to the login waited for the lock, the
     /// duration would reveal that the account exists.
-    fn lock(&self, caller: &Caller, account: &DirectoryObject, limits: WrongPasswordLimits) {
-        let now = self.clock.now();
+    fn lock(self, caller: &Caller, account: &DirectoryObject, limits: WrongPasswordLimits) {
+        let now = self.service.clock.now();
         let lock_ms = u64::try_from(limits.lock.as_millis()).unwrap_or(u64::MAX);
         let operation = Operation::Lock {
             account: account.id,
             until: Time(now.0.saturating_add(lock_ms)),
         };
         let mut command =
-            self.command(&caller.address, Principal::Unauthenticated, None, operation);
+            self.service
+                .command(&caller.address, Principal::Unauthenticated, None, operation);
         command.time = now;
-        let line = self.command_line(&command);
+        let line = self.service.audit().command_line(&command);
         let (node, guard, audit) = (
-            self.node.clone(),
-            Arc::clone(&self.guard),
-            self.audit.clone(),
+            self.service.node.clone(),
+            Arc::clone(&self.state.guard),
+            self.service.audit().queue(),
         );
         let (caller, target) = (caller.clone(), LoginTarget::of_account(account));
         let login_name = account.login_name().to_owned();
@@ -162,5 +164,28 @@ impl DirectoryService {
                 "cannot lock account {login_name:?} on all servers, so only this one delays its logins: {why}"
             );
         });
+    }
+}
+
+impl DirectoryService {
+    /// Makes this server count the login attempts that followers report while it is the Raft
+    /// leader.
+    pub fn count_guesses(self: &Arc<Self>) {
+        // The callback that the node calls holds only a weak reference to the service, because the
+        // service owns the node.
+        let service = Arc::downgrade(self);
+        self.node
+            .count_guesses_by(Box::new(move |guess: PasswordAttemptAtFollower| {
+                let service = service.upgrade()?;
+                let view = service.node.read().ok()?;
+                let account = view.object(&ObjectId::from_bytes(guess.target)).ok()?;
+                let now = service.clock.now();
+                let account = account.as_ref().map(|it| (it, it.is_locked(now)));
+                Some(service.authentication.guard.count(
+                    &guess,
+                    service.passwords().limits().ok()?,
+                    account,
+                ))
+            }));
     }
 }

@@ -8,13 +8,13 @@ use quorid_directory::{
 use quorid_state::ReadView;
 use sha2::{Digest as _, Sha256};
 
-use crate::{Caller, DirectoryService, ServiceError};
+use crate::{Authenticator, Caller, ServiceError};
 
-impl DirectoryService {
+impl Authenticator<'_> {
     /// Returns the login name under which to check a password, so that name and addresses share one count of wrong
     /// passwords. `None` if the text is neither a name nor an address. The result must not be shown to the client.
     pub async fn resolve_login_name(
-        &self,
+        self,
         caller: &Caller,
         typed: &str,
     ) -> Result<Option<LoginName>, ServiceError> {
@@ -23,8 +23,8 @@ impl DirectoryService {
         if !normal.contains('@') {
             return Ok(name);
         }
-        self.read_barrier(caller).await?;
-        let view = self.node.read()?;
+        self.service.read_barrier(caller).await?;
+        let view = self.service.node.read()?;
         if let Some(account) = find_by_name_or_mail(&view, typed)? {
             return Ok(LoginName::from_stored(account.login_name().to_owned()).ok());
         }

@@ -30,7 +30,7 @@ use tokio::time::Instant;
 use zeroize::Zeroizing;
 
 use super::{guard::LoginAttempt, keyed_lock::KeyedLock};
-use crate::{Caller, DirectoryService, LoginCredentials, ReadConsistency, ServiceError};
+use crate::{Authenticator, Caller, LoginCredentials, ReadConsistency, ServiceError};
 
 const REMEMBERED_MAX: usize = 16_384;
 const REMEMBERED_FOR: Duration = Duration::from_secs(300);
@@ -39,11 +39,11 @@ const CONNECTIONS_MAX: usize = 16;
 /// Number of other passwords within [`REMEMBERED_FOR`] from which the cache admits no new connection.
 const MISSES_MAX: usize = 4;
 
-impl DirectoryService {
+impl<'a> Authenticator<'a> {
     /// Verifies a login, for interfaces with one login for each connection, such as LDAP. Returns
     /// the account, and the login for later requests, which contains no password.
     pub async fn log_in(
-        &self,
+        self,
         caller: &Caller,
         consistency: ReadConsistency,
     ) -> Result<(ObjectId, LoginCredentials), ServiceError> {
@@ -54,25 +54,29 @@ impl DirectoryService {
 
     /// Verifies a login with which a client logs in explicitly. Returns its account and principal.
     pub(crate) async fn verify_login(
-        &self,
+        self,
         caller: &Caller,
         consistency: ReadConsistency,
     ) -> Result<(ObjectId, Principal), ServiceError> {
         let login = caller.login.as_ref().ok_or(AccessDenied::LoginNeeded)?;
-        self.wait_until_fresh(caller, consistency).await?;
+        self.service.wait_until_fresh(caller, consistency).await?;
         let (principal, remembered) = self.recognize(caller, login).await?;
         let account = principal.account().ok_or(AccessDenied::LoginNeeded)?;
         if remembered {
             // If a login is found in the cache of verified logins, no audit line is written. But
             // here the client logs in explicitly, so the audit line is written now.
-            self.login_noted(self.known_login_line(caller, &principal)?, true);
+            self.service.audit().login_noted(
+                self.service.audit().known_login_line(caller, &principal)?,
+                true,
+            );
             match login {
                 LoginCredentials::Password { .. } => {
-                    self.logins().password_accepted(caller, account)
+                    self.service.logins().password_accepted(caller, account)
                 }
-                LoginCredentials::Token { purpose, .. } => {
-                    self.logins().token_accepted(caller, account, *purpose)
-                }
+                LoginCredentials::Token { purpose, .. } => self
+                    .service
+                    .logins()
+                    .token_accepted(caller, account, *purpose),
                 LoginCredentials::Verified { .. } => {}
             }
         }
@@ -82,8 +86,8 @@ impl DirectoryService {
     /// Prepares a client for a request that reads the directory and then changes it. The state of this
     /// server becomes current, and the client is authenticated, once for the whole request. The login
     /// of the returned client contains no password.
-    pub async fn begin_change(&self, caller: &Caller) -> Result<Caller, ServiceError> {
-        let mut caller = self.after_read_barrier(caller).await?;
+    pub async fn begin_change(self, caller: &Caller) -> Result<Caller, ServiceError> {
+        let mut caller = self.service.after_read_barrier(caller).await?;
         // A client with an operator's certificate is already authenticated, so a login that it also
         // sends is not verified.
         if let Some(login) = caller.login.as_ref().filter(|_| caller.operator.is_none()) {
@@ -96,7 +100,7 @@ impl DirectoryService {
 
     /// Authenticates a client by its login, using this server's state, unless an earlier step of the
     /// same request has done so.
-    pub(crate) async fn authenticate(&self, caller: &Caller) -> Result<Principal, ServiceError> {
+    pub(crate) async fn authenticate(self, caller: &Caller) -> Result<Principal, ServiceError> {
         if let Some(principal) = &caller.principal {
             return Ok(principal.clone());
         }
@@ -107,8 +111,8 @@ impl DirectoryService {
 
     /// Authenticates a client by its login. Also returns whether the login was verified earlier, so
     /// that this time no line was written to the audit log.
-    fn recognize<'a>(
-        &'a self,
+    fn recognize(
+        self,
         caller: &'a Caller,
         login: &'a LoginCredentials,
     ) -> BoxFuture<'a, Result<(Principal, bool), ServiceError>> {
@@ -131,9 +135,10 @@ impl DirectoryService {
                     account,
                     password_version,
                 } => {
-                    let found = self.node.read()?.object(account)?;
+                    let found = self.service.node.read()?.object(account)?;
                     let is_valid = found.is_some_and(|found| {
-                        found.password_version == Some(*password_version) && self.may_log_in(&found)
+                        found.password_version == Some(*password_version)
+                            && self.service.passwords().may_log_in(&found)
                     });
                     if is_valid {
                         Ok((
@@ -148,7 +153,8 @@ impl DirectoryService {
                     }
                 }
             }?;
-            self.factors()
+            self.service
+                .factors()
                 .check_password_is_enough(caller, &principal)?;
             // A login in a browser counts when its session begins, because a second factor may still fail.
             // An LDAP connection may stay logged in for weeks, so each of its requests counts.
@@ -156,9 +162,9 @@ impl DirectoryService {
                 && (!remembered || matches!(login, LoginCredentials::Verified { .. }))
                 && !caller.checks_second_factor
             {
-                self.record_login(caller, id).await?;
+                self.service.accounts().record_login(caller, id).await?;
                 if !remembered {
-                    self.logins().password_accepted(caller, id);
+                    self.service.logins().password_accepted(caller, id);
                 }
             }
             Ok((principal, remembered))
@@ -166,12 +172,12 @@ impl DirectoryService {
     }
 
     async fn recognize_password(
-        &self,
+        self,
         caller: &Caller,
         login_name: &LoginName,
         password: &ClearTextPassword,
     ) -> Result<(Principal, bool), ServiceError> {
-        let view = self.node.read()?;
+        let view = self.service.node.read()?;
         let named = ObjectSelector::LoginName(login_name.clone());
         let found = view.find(&named)?.ok();
         let attempt = LoginAttempt {
@@ -182,12 +188,12 @@ impl DirectoryService {
             verifier: None,
             proven: false,
         };
-        let now = self.clock.now();
+        let now = self.service.clock.now();
         let account = found.as_ref().filter(|account| account.may_log_in(now));
         let with_password = account.and_then(|it| Some((it.id, it.password_version?, it)));
         let Some((id, version, account)) = with_password else {
             drop(view);
-            self.verify_password(attempt).await?;
+            self.service.passwords().verify_password(attempt).await?;
             return Err(AccessDenied::WrongPassword.into());
         };
         let principal = Principal::Account {
@@ -195,39 +201,45 @@ impl DirectoryService {
             password: version,
         };
         let digest = self
+            .state
             .logins
             .digest(id, version, password.expose().as_bytes());
         let connection = &caller.address;
         let held_up = || {
-            let limits = self.limits();
+            let limits = self.service.passwords().limits();
             limits.map_or(true, |it| {
-                self.guard.must_wait(caller, attempt.target(), it)
+                self.state.guard.must_wait(caller, attempt.target(), it)
             })
         };
-        let remembers = || (self.logins).remembers(id, digest, connection, Instant::now(), held_up);
+        let remembers =
+            || (self.state.logins).remembers(id, digest, connection, Instant::now(), held_up);
         if remembers() {
             return Ok((principal, true));
         }
         let verifier = view.verifier(&id)?;
         drop(view);
         // Simultaneous requests with the same login share one password check.
-        let line = self.logins.lines.entry(digest);
+        let line = self.state.logins.lines.entry(digest);
         let _turn = line.acquire().await;
         if remembers() {
             return Ok((principal, true));
         }
-        let fits = self.verify_password(LoginAttempt {
+        let fits = self.service.passwords().verify_password(LoginAttempt {
             verifier: verifier.clone(),
-            proven: self.logins.was_right_on(connection, id, digest),
+            proven: self.state.logins.was_right_on(connection, id, digest),
             ..attempt
         });
         if !fits.await? {
             return Err(AccessDenied::WrongPassword.into());
         }
-        self.logins.remember(id, digest, connection, Instant::now());
+        self.state
+            .logins
+            .remember(id, digest, connection, Instant::now());
         // A new hash of the same password keeps the password's version, so the principal has the same
         // version whether or not the hash was replaced.
-        self.hash_anew(caller, account, password.clone(), verifier)
+        self.service
+            .passwords()
+            .hash_anew(caller, account, password.clone(), verifier)
             .await;
         Ok((principal, false))
     }

@@ -11,7 +11,7 @@ use quorid_directory::{
     is_newcomer,
 };
 
-use crate::{Caller, DirectoryService, ServiceError, TokenCreationRequest};
+use crate::{Caller, Passwords, ServiceError, TokenCreationRequest};
 
 /// Default validity of a password link, in ms.
 const LIFETIME_MS: u64 = 24 * 60 * 60 * 1_000;
@@ -55,20 +55,25 @@ impl TokenCreationRequest {
     }
 }
 
-impl DirectoryService {
+impl Passwords<'_> {
     /// Returns the account to which a password link belongs. Returns none if the link is no longer
     /// valid.
     ///
     /// This call does not use up the password link, and an invalid link does not count as a wrong
     /// password: mail programs open links before people do, and browsers open old links again.
     pub async fn link_holder(
-        &self,
+        self,
         caller: &Caller,
         code: &PresentedToken,
     ) -> Result<Option<PasswordResetLinkAccount>, ServiceError> {
-        self.read_barrier(caller).await?;
-        let view = self.node.read()?;
-        let good = self.good_token(&view, None, code, TokenPurpose::PasswordLink)?;
+        self.service.read_barrier(caller).await?;
+        let view = self.service.node.read()?;
+        let good = self.service.authenticator().good_token(
+            &view,
+            None,
+            code,
+            TokenPurpose::PasswordLink,
+        )?;
         let Some((token, account)) = good else {
             return Ok(None);
         };
@@ -77,13 +82,16 @@ impl DirectoryService {
             account: account.id,
         };
         let set = Action::Change(&account, &[], PasswordAction::Set);
-        if authorize(&view, self.clock.now(), &by_link, set)?.is_err() {
+        if authorize(&view, self.service.clock.now(), &by_link, set)?.is_err() {
             return Ok(None);
         }
         Ok(Some(PasswordResetLinkAccount {
             id: token.id,
             is_newcomer: is_newcomer(&view, &account)?,
-            renames_itself: self.renames_itself(&view, &account.id)?,
+            renames_itself: self
+                .service
+                .permissions()
+                .renames_itself(&view, &account.id)?,
             is_self_made: token.created.actor == ChangeAuthor::Account(account.id),
             account,
         }))

@@ -5,7 +5,7 @@ use quorid_directory::{
     ObjectView as _, PlantedBug, Principal, REAL_NAME, StateView as _, StoredHash,
     WeakPasswordReason, is_planted,
 };
-use quorid_passwords::PasswordHashPriority;
+use quorid_passwords::{PasswordHashPriority, Scope};
 use quorid_runtime::access::AccessDenied;
 
 use crate::{
@@ -14,7 +14,25 @@ use crate::{
     permissions::visibility::Visibility,
 };
 
+/// The service's operations for checking, hashing and resetting passwords.
+#[derive(Clone, Copy)]
+pub struct Passwords<'a> {
+    pub(super) service: &'a DirectoryService,
+    pub(super) state: &'a super::State,
+}
+
 impl DirectoryService {
+    /// Returns the operations for checking, hashing and resetting passwords.
+    #[must_use]
+    pub fn passwords(&self) -> Passwords<'_> {
+        Passwords {
+            service: self,
+            state: &self.authentication,
+        }
+    }
+}
+
+impl Passwords<'_> {
     /// Verifies the password of an account. Returns the account if the password is correct and the
     /// account may log in.
     ///
@@ -22,18 +40,18 @@ impl DirectoryService {
     /// error, after the same time, as a wrong password. Only operators learn that the account is
     /// missing.
     pub async fn check_password(
-        &self,
+        self,
         caller: &Caller,
         account: &ObjectSelector,
         password: ClearTextPassword,
         consistency: ReadConsistency,
     ) -> Result<AtRevision<VisibleObject>, ServiceError> {
-        self.wait_until_fresh(caller, consistency).await?;
-        let view = self.node.read()?;
+        self.service.wait_until_fresh(caller, consistency).await?;
+        let view = self.service.node.read()?;
         let revision = view.revision()?;
         let found = view.find(account)?;
         if let Err(missing) = &found
-            && (self.access.anonymous_can_read() || caller.operator.is_some())
+            && (self.service.access.anonymous_can_read() || caller.operator.is_some())
         {
             return Err(ServiceError::rejected(missing.clone(), revision));
         }
@@ -55,19 +73,19 @@ impl DirectoryService {
         match found {
             Ok(account) if fits => {
                 let (id, version) = (account.id, account.password_version.unwrap_or(revision));
-                self.factors().check_password_is_enough(
+                self.service.factors().check_password_is_enough(
                     caller,
                     &Principal::Account {
                         id,
                         password: version,
                     },
                 )?;
-                self.record_login(caller, id).await?;
-                self.logins().password_accepted(caller, id);
+                self.service.accounts().record_login(caller, id).await?;
+                self.service.logins().password_accepted(caller, id);
                 match self.hash_anew(caller, &account, password, verifier).await {
                     Some(anew) => Ok(anew),
                     None => Ok(AtRevision {
-                        value: self.with_references(visibility.show(account))?,
+                        value: self.service.with_references(visibility.show(account))?,
                         revision,
                     }),
                 }
@@ -76,34 +94,49 @@ impl DirectoryService {
         }
     }
 
+    /// Takes as long as a password check, so that the response time does not reveal that there was
+    /// no password to check.
+    pub(crate) async fn simulate_check(
+        self,
+        password: ClearTextPassword,
+        priority: PasswordHashPriority,
+        scope: Scope<'_>,
+    ) -> Result<(), ServiceError> {
+        self.state
+            .passwords
+            .verify(password, None, priority, scope)
+            .await?;
+        Ok(())
+    }
+
     /// Whether the account may log in now: it is not disabled, and the current time is within its
     /// period of validity.
-    pub(crate) fn may_log_in(&self, account: &DirectoryObject) -> bool {
-        account.may_log_in(self.clock.now()) || is_planted(PlantedBug::DisabledLogsIn)
+    pub(crate) fn may_log_in(self, account: &DirectoryObject) -> bool {
+        account.may_log_in(self.service.clock.now()) || is_planted(PlantedBug::DisabledLogsIn)
     }
 
     /// Returns the numbers of failed logins at this server.
     #[must_use]
-    pub fn failed_logins(&self) -> FailedLoginCounts {
-        self.guard.failed()
+    pub fn failed_logins(self) -> FailedLoginCounts {
+        self.state.guard.failed()
     }
 
     /// Number of passwords that this server is hashing or that wait to be hashed.
     #[must_use]
-    pub fn passwords_in_flight(&self) -> usize {
-        self.passwords.in_flight()
+    pub fn passwords_in_flight(self) -> usize {
+        self.state.passwords.in_flight()
     }
 
     /// Minimum length of a new password at this server, in characters.
     #[must_use]
-    pub fn password_length_min(&self) -> usize {
-        self.passwords.length_min()
+    pub fn password_length_min(self) -> usize {
+        self.state.passwords.length_min()
     }
 
     /// Checks that a new password is hard to guess, and hashes it. In a dry run, returns a placeholder for the hash.
     /// The password is compared with the account's present names, and with those that `edits` give it.
     pub(crate) async fn hash_new(
-        &self,
+        self,
         caller: &Caller,
         password: ClearTextPassword,
         present: Option<&DirectoryObject>,
@@ -118,18 +151,21 @@ impl DirectoryService {
                 .collect()
         };
         let (logins, reals) = (names(LOGIN_NAME), names(REAL_NAME));
-        let weakness = self.passwords.check_strength(
+        let weakness = self.state.passwords.check_strength(
             &password,
             &logins,
             &reals,
             caller.interface == Interface::Web,
         )?;
         if caller.dry_run {
-            return Ok((self.passwords.placeholder(), weakness));
+            return Ok((self.state.passwords.placeholder(), weakness));
         }
         let asker = PasswordHashPriority::at(&caller.address);
         let account = logins.join(" ");
         let scope = caller.scope(account.as_bytes());
-        Ok((self.passwords.hash(password, asker, scope).await?, weakness))
+        Ok((
+            self.state.passwords.hash(password, asker, scope).await?,
+            weakness,
+        ))
     }
 }

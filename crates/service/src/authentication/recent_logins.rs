@@ -99,6 +99,12 @@ impl DirectoryService {
 }
 
 impl Logins<'_> {
+    /// Drops the entries that are too old to be listed.
+    pub(crate) fn expire(self) {
+        let now = self.service.clock.now();
+        self.service.authentication.login_table.lock().advance(now);
+    }
+
     /// Returns the recent logins of an account, for its owner and for those who may read its history or set its password.
     pub async fn recent(
         self,
@@ -111,7 +117,11 @@ impl Logins<'_> {
         let reader = self.authorize(caller, named).await?;
         let (others, missing_servers) = self.ask_others(Some(reader.account)).await;
         let now = service.clock.now();
-        let mut all = service.login_table.lock().of_account(&reader.account, now);
+        let mut all = service
+            .authentication
+            .login_table
+            .lock()
+            .of_account(&reader.account, now);
         all.extend(others.iter().flat_map(peers::repeats));
         all.sort_by_key(|it| Reverse(it.last));
         let mut merged = Vec::new();
@@ -143,12 +153,13 @@ impl Logins<'_> {
     /// Returns the numbers of logins in each of the last 24 hours, for user managers and operators.
     pub async fn hourly(self, caller: &Caller) -> Result<AtRevision<HourlyLogins>, ServiceError> {
         let service = self.service;
-        service.update_rights(caller).await?;
+        service.permissions().update_rights(caller).await?;
         service
+            .permissions()
             .authorize(caller, Action::ReadHistory(None), "counting logins")
             .await?;
         let (others, missing_servers) = self.ask_others(None).await;
-        let mut all = service.login_table.lock().hours();
+        let mut all = service.authentication.login_table.lock().hours();
         all.extend(others.iter().flat_map(peers::hours));
         let running = service.clock.now().0 / HOUR_MS;
         let hours = (0..HOURS).rev().map(|ago| {
@@ -177,12 +188,15 @@ impl Logins<'_> {
         let found = service.node.read()?.find(named)?;
         let mut principal = None;
         if caller.has_login() {
-            let own = service.authenticate(caller).await?;
+            let own = service.authenticator().authenticate(caller).await?;
             let view = service.node.read()?;
             // A client that has logged in may read the directory, so it may learn that the account does not exist.
             let is_allowed = found.as_ref().map_or(true, |account| {
                 let action = Action::RevokeTokens(account);
-                service.check_right(caller, &view, &own, action).is_ok()
+                service
+                    .permissions()
+                    .check_right(caller, &view, &own, action)
+                    .is_ok()
             });
             principal = is_allowed.then_some(own);
         }
@@ -190,7 +204,10 @@ impl Logins<'_> {
             Some(principal) => principal,
             None => {
                 let action = Action::ReadHistory(found.as_ref().ok().map(|it| it.id));
-                service.authorize(caller, action, "reading logins").await?
+                service
+                    .permissions()
+                    .authorize(caller, action, "reading logins")
+                    .await?
             }
         };
         let (view, revision) = (service.node.read()?, service.node.applied());

@@ -12,27 +12,26 @@ use quorid_directory::{
 use quorid_passwords::PasswordHashPriority;
 use tracing::info;
 
-use crate::{
-    AtRevision, Caller, DirectoryService, ServiceError, VisibleObject, engine::audit::refused,
-};
+use crate::{AtRevision, Caller, Passwords, ServiceError, VisibleObject, engine::audit::refused};
 
-impl DirectoryService {
+impl Passwords<'_> {
     /// Replaces the hash of a password that was just verified, if this server would now compute the
     /// hash in another way. Returns the changed account, or none if nothing was replaced.
     pub(crate) async fn hash_anew(
-        &self,
+        self,
         caller: &Caller,
         account: &DirectoryObject,
         password: ClearTextPassword,
         checked: Option<StoredHash>,
     ) -> Option<AtRevision<VisibleObject>> {
-        let foreign = checked.is_some_and(|checked| !self.passwords.are_as_made_here(&checked));
-        if !foreign || caller.dry_run || !self.node.knows_leader(caller.if_not_leader) {
+        let foreign =
+            checked.is_some_and(|checked| !self.state.passwords.are_as_made_here(&checked));
+        if !foreign || caller.dry_run || !self.service.node.knows_leader(caller.if_not_leader) {
             return None;
         }
         // Below this feature level, passwords are not rehashed, because a new hash would count as a
         // new password and end the logins that were verified before.
-        let level = self.node.read().and_then(|view| view.level());
+        let level = self.service.node.read().and_then(|view| view.level());
         if !level.is_ok_and(|level| level >= FeatureLevel::REHASH_KEEPS_VERSION) {
             return None;
         }
@@ -54,7 +53,7 @@ impl DirectoryService {
     }
 
     async fn replace_verifier(
-        &self,
+        self,
         caller: &Caller,
         account: &DirectoryObject,
         password: ClearTextPassword,
@@ -63,6 +62,7 @@ impl DirectoryService {
             return Ok(None);
         };
         let verifier = self
+            .state
             .passwords
             .hash(
                 password,
@@ -81,7 +81,7 @@ impl DirectoryService {
             id: account.id,
             password: version,
         };
-        let proposed = self.propose(caller, itself, None, operation).await;
+        let proposed = self.service.propose(caller, itself, None, operation).await;
         proposed.map(Some)
     }
 
@@ -89,12 +89,17 @@ impl DirectoryService {
     /// hashes, because a client that creates a hash knows the password. Replicated commands do not
     /// show who computed a hash, so the right must be checked before the proposal.
     pub(crate) fn may_give_hashes(
-        &self,
+        self,
         caller: &Caller,
         principal: &Principal,
     ) -> Result<(), ServiceError> {
-        let may = self.check_right(caller, &self.node.read()?, principal, Action::Operate);
+        let may = self.service.permissions().check_right(
+            caller,
+            &self.service.node.read()?,
+            principal,
+            Action::Operate,
+        );
         let line = || refused(Action::Operate, "giving a password hash");
-        self.audit_refusal(caller, line, may)
+        self.service.audit().record_refusal(caller, line, may)
     }
 }

@@ -84,16 +84,30 @@ impl TokenWithLoginName {
     }
 }
 
+/// The service's operations for creating, listing and revoking tokens.
+#[derive(Clone, Copy)]
+pub struct Tokens<'a> {
+    service: &'a DirectoryService,
+}
+
 impl DirectoryService {
+    /// Returns the operations for creating, listing and revoking tokens.
+    #[must_use]
+    pub fn tokens(&self) -> Tokens<'_> {
+        Tokens { service: self }
+    }
+}
+
+impl Tokens<'_> {
     /// Creates an access token. Only this response contains the token's secret.
-    pub async fn create_token(
-        &self,
+    pub async fn create(
+        self,
         caller: &Caller,
         new: TokenCreationRequest,
     ) -> Result<AtRevision<NewTokenWithSecret>, ServiceError> {
         let what = "creating a token";
-        self.update_rights(caller).await?;
-        let found = self.node.read()?.find(&new.account)?;
+        self.service.permissions().update_rights(caller).await?;
+        let found = self.service.node.read()?.find(&new.account)?;
         let action = match &found {
             Ok(account) => Action::CreateToken(account, new.purpose),
             // The error that an account does not exist is shown only to clients that would have the
@@ -104,28 +118,33 @@ impl DirectoryService {
         // request is mistyped, they get the error that there is no such account.
         let is_mistyped = found.is_err() && new.purpose == TokenPurpose::PasswordLink;
         let principal = if is_mistyped && caller.has_login() {
-            self.authenticate(caller).await?
+            self.service.authenticator().authenticate(caller).await?
         } else {
-            self.authorize(caller, action, what).await?
+            self.service
+                .permissions()
+                .authorize(caller, action, what)
+                .await?
         };
         let by = principal.actor();
-        let (id, made_here) = self.new_token();
+        let (id, made_here) = self.generate();
         let secret = new.secret.clone().unwrap_or(made_here);
         let digest = secret.digest();
         let (request, purpose) = (new.request, new.purpose.as_str());
         let operation = new.operation(id, &secret);
-        let proposed = self.propose_any(caller, principal, request, operation);
+        let proposed = self
+            .service
+            .propose_any(caller, principal, request, operation);
         let created = proposed.await?;
         let Effect::Object(change) = created.effect else {
             let why = "the outcome names no object";
             return Err(Fault::new(what, why).into());
         };
-        let view = self.node.read()?;
+        let view = self.service.node.read()?;
         // A repeated request finds the access token of the first attempt by its digest. The id
         // cannot be used, because the retry has created a new one.
         let mut tokens = view.tokens_of(&change.id)?.into_iter();
         let Some(token) = tokens.find(|token| token.digest == digest) else {
-            let request = request.unwrap_or_else(|| self.new_request_id());
+            let request = request.unwrap_or_else(|| self.service.new_request_id());
             let reused = Rejection::RequestReused { request };
             return Err(ServiceError::rejected(reused, created.revision));
         };
@@ -138,17 +157,17 @@ impl DirectoryService {
     }
 
     /// Creates the random id and secret of a new token.
-    pub(crate) fn new_token(&self) -> (TokenId, TokenSecret) {
+    pub(crate) fn generate(self) -> (TokenId, TokenSecret) {
         let (mut id, mut random) = ([0; 8], Zeroizing::new([0; 32]));
-        self.entropy.fill(&mut id);
-        self.entropy.fill(random.as_mut_slice());
+        self.service.entropy.fill(&mut id);
+        self.service.entropy.fill(random.as_mut_slice());
         (TokenId::from_bytes(id), TokenSecret::new(*random))
     }
 
     /// Returns up to `limit` access tokens with this purpose that follow the token `after`, for one
     /// account or for all accounts. A page may have fewer tokens than `limit` although more follow.
-    pub async fn tokens(
-        &self,
+    pub async fn list(
+        self,
         caller: &Caller,
         purpose: TokenPurpose,
         of: Option<&ObjectSelector>,
@@ -156,16 +175,19 @@ impl DirectoryService {
         limit: usize,
         consistency: ReadConsistency,
     ) -> Result<AtRevision<ListPage<TokenWithLoginName, ApiTokenCursor>>, ServiceError> {
-        self.wait_until_fresh(caller, consistency).await?;
+        self.service.wait_until_fresh(caller, consistency).await?;
         let found = match of {
-            Some(named) => Some(self.node.read()?.find(named)?),
+            Some(named) => Some(self.service.node.read()?.find(named)?),
             None => None,
         };
         // Clients that may read the change history of an account may also list its access tokens.
         let account = found.as_ref().and_then(|found| found.as_ref().ok());
         let action = Action::ReadHistory(account.map(|account| account.id));
-        self.authorize(caller, action, "reading tokens").await?;
-        let view = self.node.read()?;
+        self.service
+            .permissions()
+            .authorize(caller, action, "reading tokens")
+            .await?;
+        let view = self.service.node.read()?;
         let revision = view.revision()?;
         let is_wanted = |token: &AccountToken| token.purpose == purpose;
         let (tokens, next) = match found {
@@ -187,13 +209,13 @@ impl DirectoryService {
 
     /// Revokes one token, or all tokens and sessions of an account. After the response, no server
     /// accepts the revoked tokens.
-    pub async fn revoke_tokens(
-        &self,
+    pub async fn revoke(
+        self,
         caller: &Caller,
         tokens: TokenSelector,
         request: Option<RequestId>,
     ) -> Result<AtRevision<()>, ServiceError> {
-        self.update_rights(caller).await?;
+        self.service.permissions().update_rights(caller).await?;
         let principal = match self.has_revoked_itself(caller, request)? {
             Some(principal) => principal,
             None => self.who_revokes(caller, &tokens).await?,
@@ -204,7 +226,9 @@ impl DirectoryService {
             TokenSelector::AllOfAccount(account) => format!("all of {account}"),
         };
         let operation = Operation::RevokeTokens { tokens };
-        let proposed = self.propose_any(caller, principal, request, operation);
+        let proposed = self
+            .service
+            .propose_any(caller, principal, request, operation);
         let revoked = proposed.await?;
         info!(event = "token_revoked", token = what, %by, "{by} revoked tokens: {what}");
         Ok(revoked.answer(()))
@@ -215,7 +239,7 @@ impl DirectoryService {
     /// safe: only the client knows the request id, and the retry only returns the first answer
     /// again.
     fn has_revoked_itself(
-        &self,
+        self,
         caller: &Caller,
         request: Option<RequestId>,
     ) -> Result<Option<Principal>, ServiceError> {
@@ -223,7 +247,7 @@ impl DirectoryService {
         else {
             return Ok(None);
         };
-        let view = self.node.read()?;
+        let view = self.service.node.read()?;
         if caller.operator.is_some() || view.token(&token.id)?.is_some() {
             return Ok(None);
         }
@@ -238,12 +262,12 @@ impl DirectoryService {
     }
 
     pub(crate) async fn who_revokes(
-        &self,
+        self,
         caller: &Caller,
         tokens: &TokenSelector,
     ) -> Result<Principal, ServiceError> {
         const WHAT: &str = "revoking a token";
-        let view = self.node.read()?;
+        let view = self.service.node.read()?;
         let account = match tokens {
             TokenSelector::AllOfAccount(named) => view.find(named)?.ok(),
             TokenSelector::Id(id) => match view.token(id)? {
@@ -257,10 +281,13 @@ impl DirectoryService {
             // The command is proposed although the token does not exist, because an earlier attempt
             // may have revoked it. Token ids are random, so the response reveals nothing.
             (None, TokenSelector::Id(_)) if caller.has_login() => {
-                return self.authenticate(caller).await;
+                return self.service.authenticator().authenticate(caller).await;
             }
             (None, _) => Action::Create(ObjectKind::Service, &[]),
         };
-        self.authorize(caller, action, WHAT).await
+        self.service
+            .permissions()
+            .authorize(caller, action, WHAT)
+            .await
     }
 }

@@ -154,11 +154,18 @@ impl Invitations<'_> {
         invited: &str,
         said: InviteCommandMessage,
     ) -> Result<Option<PendingInviteeRequest>, ServiceError> {
-        let principal = self.service.authorize_cluster_change(caller).await?;
+        let principal = self
+            .service
+            .permissions()
+            .authorize_cluster_change(caller)
+            .await?;
         let by = principal.actor();
         let held = self.service.invitations.hold(id, said);
         let line = |action, added: Vec<String>| {
-            let line = self.service.cluster_line(caller, &principal, action, "")?;
+            let line = self
+                .service
+                .audit()
+                .cluster_line(caller, &principal, action, "")?;
             Some(AuditLine {
                 display_name: invited.to_owned(),
                 added,
@@ -170,7 +177,8 @@ impl Invitations<'_> {
             info!(event = "invited", invited, %by, "{by} invites {invited}");
             let line = line("invite", Vec::new());
             self.service
-                .execute_audited(line, done(), |(), _| {})
+                .audit()
+                .execute(line, done(), |(), _| {})
                 .await?;
         }
         if let (true, Some(PendingInviteeRequest { from, .. })) = (held.is_answered, &held.waiting)
@@ -178,7 +186,8 @@ impl Invitations<'_> {
             info!(event = "invitation_answered", invited, %from, %by, "{by} answered {invited}, who is at {from}");
             let line = line("answer_invitation", vec![from.to_string()]);
             self.service
-                .execute_audited(line, done(), |(), _| {})
+                .audit()
+                .execute(line, done(), |(), _| {})
                 .await?;
         }
         Ok(held.waiting)

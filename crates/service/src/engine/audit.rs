@@ -10,8 +10,9 @@ mod logins;
 mod oauth;
 mod providers;
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, sync::Arc};
 
+use parking_lot::Mutex;
 use quorid_directory::{
     Action, AttributeEdit, ChangeAuthor, ChangeMetadata, Command, DirectoryObject, Effect,
     GROUP_NAME, GroupMemberEdits, HashChange, ImportedAccount, ImportedCredentials, LOGIN_NAME,
@@ -77,16 +78,54 @@ impl Drop for InFlightRequestAuditLine<'_> {
     }
 }
 
+/// The service's operations for writing the audit log.
+#[derive(Clone, Copy)]
+pub struct Audit<'a> {
+    service: &'a DirectoryService,
+    state: &'a State,
+}
+
 impl DirectoryService {
+    /// Sets the audit log, to which the service writes all requests.
+    #[must_use]
+    pub fn with_audit_log(mut self, audit: Option<Arc<AuditLineQueue>>) -> Self {
+        self.audit.queue = audit;
+        self
+    }
+
+    /// Returns the operations for writing the audit log.
+    #[must_use]
+    pub fn audit(&self) -> Audit<'_> {
+        Audit {
+            service: self,
+            state: &self.audit,
+        }
+    }
+}
+
+/// The audit log, and the rate limit for denied requests in it.
+#[derive(Default)]
+pub(crate) struct State {
+    /// `None` if the audit log is disabled.
+    queue: Option<Arc<AuditLineQueue>>,
+    refusals: Mutex<RefusalAuditRateLimiter>,
+}
+
+impl Audit<'_> {
+    /// Returns the log's queue, for a task that outlives its request.
+    pub(crate) fn queue(self) -> Option<Arc<AuditLineQueue>> {
+        self.state.queue.clone()
+    }
+
     /// Executes `work` and writes its outcome to the audit log, even if the client disconnects
     /// before the end. `tell` adds details of a successful result to the audit line.
-    pub(crate) async fn execute_audited<T>(
-        &self,
+    pub(crate) async fn execute<T>(
+        self,
         line: Option<AuditLine>,
         work: impl Future<Output = Result<T, ServiceError>>,
         tell: impl FnOnce(&T, &mut AuditLine),
     ) -> Result<T, ServiceError> {
-        let (Some(audit), Some(_)) = (&self.audit, &line) else {
+        let (Some(audit), Some(_)) = (&self.state.queue, &line) else {
             return work.await;
         };
         let mut unfinished = InFlightRequestAuditLine { audit, line };
@@ -115,13 +154,13 @@ impl DirectoryService {
 
     /// Writes a request that was refused for lack of rights to the audit log. `line` creates the
     /// audit line that describes the request.
-    pub(crate) fn audit_refusal<T>(
-        &self,
+    pub(crate) fn record_refusal<T>(
+        self,
         caller: &Caller,
         line: impl FnOnce() -> AuditLine,
         answer: Result<T, ServiceError>,
     ) -> Result<T, ServiceError> {
-        let Some(audit) = &self.audit else {
+        let Some(audit) = &self.state.queue else {
             return answer;
         };
         let Err(error) = &answer else {
@@ -170,20 +209,23 @@ impl DirectoryService {
 
     /// Counts a line that anybody can cause. Returns none if there were too many in this second, and otherwise the number
     /// of those that were left out before it.
-    fn admit_refusal(&self) -> Option<u64> {
-        self.refusals.lock().next(self.clock.now().0 / 1_000)
+    fn admit_refusal(self) -> Option<u64> {
+        self.state
+            .refusals
+            .lock()
+            .next(self.service.clock.now().0 / 1_000)
     }
 
     /// Creates the audit line for a change of the cluster, or for an operation on the whole state
     /// of a server. Returns none if the audit log is disabled.
     pub(crate) fn cluster_line(
-        &self,
+        self,
         caller: &Caller,
         principal: &Principal,
         action: &'static str,
         server: &str,
     ) -> Option<AuditLine> {
-        self.audit.as_ref()?;
+        self.state.queue.as_ref()?;
         let mut line = self.line_by(principal, action);
         line.address = caller.address.to_string();
         if !server.is_empty() {
@@ -193,8 +235,8 @@ impl DirectoryService {
     }
 
     /// Creates the audit line for a replicated command. Returns none if the audit log is disabled.
-    pub(crate) fn command_line(&self, command: &Command) -> Option<AuditLine> {
-        self.audit.as_ref()?;
+    pub(crate) fn command_line(self, command: &Command) -> Option<AuditLine> {
+        self.state.queue.as_ref()?;
         let by = self.line_by(&command.principal, "");
         let stamp = ChangeMetadata {
             time: command.time,
@@ -205,21 +247,21 @@ impl DirectoryService {
             actor: stamp.author(),
             address: stamp.address().map(ToString::to_string).unwrap_or_default(),
             request_id: command.request.to_string(),
-            ..operation_line(&command.operation, &self.schema(), by)
+            ..operation_line(&command.operation, &self.service.objects().schema(), by)
         })
     }
 
     /// Creates the audit line for a request to change an account that was refused before the server
     /// created a command.
     pub(crate) fn account_line(
-        &self,
+        self,
         principal: &Principal,
         claim: &AccountChangeToAuthorize<'_>,
     ) -> AuditLine {
         made_by(claim_line(claim), self.line_by(principal, ""))
     }
 
-    fn line_by(&self, principal: &Principal, action: &'static str) -> AuditLine {
+    fn line_by(self, principal: &Principal, action: &'static str) -> AuditLine {
         let mut line = AuditLine {
             action,
             actor: principal.actor().to_string(),
@@ -228,7 +270,7 @@ impl DirectoryService {
         // If the directory cannot be read, the audit line has no login name, and the request itself
         // reports the error.
         if let Some(id) = principal.account()
-            && let Ok(view) = self.node.read()
+            && let Ok(view) = self.service.node.read()
         {
             if let Ok(Some(account)) = view.object(&id) {
                 account.login_name().clone_into(&mut line.actor_login_name);

@@ -58,9 +58,10 @@ impl DirectoryService {
             task,
             DueTask::EndMembership(_) | DueTask::PassValidity(_) | DueTask::ApplyRule(_)
         );
-        let line = self.command_line(&command).filter(|_| is_change);
+        let line = self.audit().command_line(&command).filter(|_| is_change);
         let pass = self.propose_command(quorid_node::IfNotLeader::Refuse, command);
-        self.execute_audited(line, pass, audit::tell_proposed)
+        self.audit()
+            .execute(line, pass, audit::tell_proposed)
             .await
             .map(drop)
     }

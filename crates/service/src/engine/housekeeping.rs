@@ -22,17 +22,17 @@ impl DirectoryService {
                 let Some(service) = service.upgrade() else {
                     return;
                 };
-                service.login_table.lock().advance(service.clock.now());
+                service.logins().expire();
                 if service.node.check_leader().is_err() {
                     continue;
                 }
-                if let Err(error) = service.finish_interrupted_changes().await {
+                if let Err(error) = service.groups().finish_interrupted_changes().await {
                     debug!("interrupted changes of members are finished later: {error}");
                 }
-                if let Err(error) = service.follow_dormancy(&mut sweep).await {
+                if let Err(error) = service.accounts().follow_dormancy(&mut sweep).await {
                     debug!("dormant accounts are warned or disabled later: {error}");
                 }
-                if let Err(error) = service.delete_unused_invitations().await {
+                if let Err(error) = service.accounts().delete_unused_invitations().await {
                     debug!("unused invitations are deleted later: {error}");
                 }
             }

@@ -34,9 +34,9 @@ impl DirectoryService {
         }
         self.wait_until_fresh(caller, consistency).await?;
         let (view, visibility) = if login_needed {
-            let principal = self.authenticate(caller).await?;
+            let principal = self.authenticator().authenticate(caller).await?;
             let view = self.node.read()?;
-            let visibility = self.visibility(caller, &view, &principal)?;
+            let visibility = self.permissions().visibility(caller, &view, &principal)?;
             (view, visibility)
         } else {
             let view = self.node.read()?;

@@ -52,10 +52,14 @@ impl DirectoryService {
         principal: &Principal,
         object: DirectoryObject,
     ) -> Result<VisibleObject, ServiceError> {
-        let visibility = if self.sees_all(principal) {
-            Visibility::without_roles(&self.schema(), matches!(principal, Principal::Operator(_)))
+        let visibility = if self.permissions().sees_all(principal) {
+            Visibility::without_roles(
+                &self.objects().schema(),
+                matches!(principal, Principal::Operator(_)),
+            )
         } else {
-            self.visibility(caller, &self.node.read()?, principal)?
+            self.permissions()
+                .visibility(caller, &self.node.read()?, principal)?
         };
         self.with_references(visibility.show(object))
     }
@@ -110,14 +114,15 @@ impl DirectoryService {
             let view = self.node.read()?;
             return AcceptedCommand::of(view.dry_run(&command)?.reply(), view.revision()?);
         }
-        let line = self.command_line(&command);
-        // The future that proposes the command is boxed, because the state of `execute_audited`
+        let line = self.audit().command_line(&command);
+        // The future that proposes the command is boxed, because the state of `Audit::execute`
         // would contain it twice.
         let propose = Box::pin(async {
             allowed?;
             self.propose_command(caller.if_not_leader, command).await
         });
-        self.execute_audited(line, propose, audit::tell_proposed)
+        self.audit()
+            .execute(line, propose, audit::tell_proposed)
             .await
     }
 

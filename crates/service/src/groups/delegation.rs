@@ -84,10 +84,24 @@ pub struct RosterEntry {
     pub is_due: bool,
 }
 
+/// The service's operations for group owners and membership requests.
+#[derive(Clone, Copy)]
+pub struct Delegation<'a> {
+    service: &'a DirectoryService,
+}
+
 impl DirectoryService {
+    /// Returns the operations for group owners and membership requests.
+    #[must_use]
+    pub fn delegation(&self) -> Delegation<'_> {
+        Delegation { service: self }
+    }
+}
+
+impl Delegation<'_> {
     /// Asks to add the client to a group.
     pub async fn request_membership(
-        &self,
+        self,
         caller: &Caller,
         group: ObjectSelector,
         reason: String,
@@ -99,7 +113,7 @@ impl DirectoryService {
 
     /// Takes back the client's open request for a group.
     pub async fn withdraw_request(
-        &self,
+        self,
         caller: &Caller,
         group: ObjectSelector,
         request: Option<RequestId>,
@@ -110,7 +124,7 @@ impl DirectoryService {
 
     /// Approves or refuses a person's open request.
     pub async fn answer_request(
-        &self,
+        self,
         caller: &Caller,
         group: ObjectSelector,
         account: ObjectSelector,
@@ -130,40 +144,43 @@ impl DirectoryService {
     }
 
     async fn propose_delegation(
-        &self,
+        self,
         caller: &Caller,
         step: Step,
         request: Option<RequestId>,
     ) -> Result<AtRevision<()>, ServiceError> {
-        self.update_rights(caller).await?;
+        self.service.permissions().update_rights(caller).await?;
         let principal = self.operator_or_account(caller).await?;
         let operation = Operation::Delegation(step);
-        self.check_growth(caller, request, &operation).await?;
+        self.service
+            .check_growth(caller, request, &operation)
+            .await?;
         Ok(self
+            .service
             .propose_any(caller, principal, request, operation)
             .await?
             .answer(()))
     }
 
-    async fn operator_or_account(&self, caller: &Caller) -> Result<Principal, ServiceError> {
+    async fn operator_or_account(self, caller: &Caller) -> Result<Principal, ServiceError> {
         match &caller.operator {
             Some(name) => Ok(Principal::Operator(name.clone())),
-            None => self.authenticate(caller).await,
+            None => self.service.authenticator().authenticate(caller).await,
         }
     }
 
     /// The client's own requests, then the open ones for the groups that it owns, the oldest first. Whoever reads all
     /// changes gets all open ones.
     pub async fn membership_requests(
-        &self,
+        self,
         caller: &Caller,
         consistency: ReadConsistency,
     ) -> Result<AtRevision<Vec<ShownRequest>>, ServiceError> {
-        self.wait_until_fresh(caller, consistency).await?;
+        self.service.wait_until_fresh(caller, consistency).await?;
         let principal = self.operator_or_account(caller).await?;
         turn(&SEARCHES, caller.source()).await;
-        let view = self.node.read()?;
-        let now = self.clock.now();
+        let view = self.service.node.read()?;
+        let now = self.service.clock.now();
         let own = principal.account();
         let mut shown = Vec::new();
         let mut groups = Vec::new();
@@ -174,6 +191,8 @@ impl DirectoryService {
             groups.extend(delegation::owned_groups(&view, own)?);
         }
         if self
+            .service
+            .permissions()
             .check_right(caller, &view, &principal, Action::ReadHistory(None))
             .is_ok()
         {
@@ -197,26 +216,26 @@ impl DirectoryService {
     }
 
     /// Whether any group takes requests, or this account owns one.
-    pub fn has_delegated_groups(&self, account: &ObjectId) -> Result<bool, ServiceError> {
-        let view = self.node.read()?;
+    pub fn has_delegated_groups(self, account: &ObjectId) -> Result<bool, ServiceError> {
+        let view = self.service.node.read()?;
         Ok(!delegation::requestable_groups(&view)?.is_empty()
             || !delegation::owned_groups(&view, account)?.is_empty())
     }
 
     /// The groups that an account owns, by name.
-    pub fn owned_groups(&self, account: &ObjectId) -> Result<Vec<GroupSummary>, ServiceError> {
-        let view = self.node.read()?;
+    pub fn owned_groups(self, account: &ObjectId) -> Result<Vec<GroupSummary>, ServiceError> {
+        let view = self.service.node.read()?;
         Ok(summaries(&view, delegation::owned_groups(&view, account)?)?)
     }
 
     /// The groups that a person can ask for, by name. With `app`, only those that name it in `opens_app`.
     pub fn requestable_groups(
-        &self,
+        self,
         person: &DirectoryObject,
         app: Option<&ObjectId>,
     ) -> Result<Vec<GroupSummary>, ServiceError> {
-        let view = self.node.read()?;
-        let now = self.clock.now();
+        let view = self.service.node.read()?;
+        let now = self.service.clock.now();
         if !delegation::may_ask(&view, now, person)? {
             return Ok(Vec::new());
         }
@@ -235,17 +254,20 @@ impl DirectoryService {
 
     /// A page of a group's members in this server's state. The first page also has those that end next.
     pub async fn roster(
-        &self,
+        self,
         caller: &Caller,
         group: ObjectId,
         after: Option<(ObjectKind, ObjectId)>,
     ) -> Result<Roster, ServiceError> {
-        let principal = self.authenticate(caller).await?;
+        let principal = self.service.authenticator().authenticate(caller).await?;
         turn(&SEARCHES, caller.source()).await;
-        let view = self.node.read()?;
-        let now = self.clock.now();
+        let view = self.service.node.read()?;
+        let now = self.service.clock.now();
         let revision = view.revision()?;
-        let visibility = self.visibility(caller, &view, &principal)?;
+        let visibility = self
+            .service
+            .permissions()
+            .visibility(caller, &view, &principal)?;
         let group = find_existing(&view, &visibility, &ObjectSelector::GroupId(group))?;
         let authority = delegation::authority(&view, now, &principal, &group)?
             .map_err(|rejection| ServiceError::rejected(rejection, revision))?;

@@ -12,7 +12,7 @@ use quorid_node::IfNotLeader;
 use quorid_runtime::turns::{SEARCHES, turn};
 use tracing::{debug, info};
 
-use crate::{AtRevision, Caller, DirectoryService, ServiceError, VisibleObject};
+use crate::{AtRevision, Caller, Groups, ServiceError, VisibleObject};
 
 /// Maximum number of members that are added and removed without staging. Groups are never staged, so this is their
 /// limit too.
@@ -28,11 +28,11 @@ const SAMPLE: usize = 16;
 /// Time without a step after which the leader treats an open change as interrupted, in ms.
 const OPEN_IDLE_MAX_MS: u64 = 60_000;
 
-impl DirectoryService {
+impl Groups<'_> {
     /// Whether the members of an operation are staged. Those of a request with an id never are, because the id
     /// identifies one command. Only gRPC has request ids, and its messages are limited to 64 KiB.
     pub(crate) fn needs_staging(
-        &self,
+        self,
         request: Option<RequestId>,
         operation: &Operation,
     ) -> Result<bool, ServiceError> {
@@ -40,15 +40,15 @@ impl DirectoryService {
         let is_long = added.len() + removed.len() > UNSTAGED_MEMBERS_MAX;
         Ok(request.is_none()
             && (is_long || added.len() * self.groups_per_member(added)? > UNSTAGED_WORK_MAX)
-            && self.node.read()?.level()? >= FeatureLevel::STAGED_CHANGES)
+            && self.service.node.read()?.level()? >= FeatureLevel::STAGED_CHANGES)
     }
 
     /// Estimates in how many groups each of these new members is already. Returns 0 for so few that it cannot matter.
-    fn groups_per_member(&self, added: &[ObjectSelector]) -> Result<usize, ServiceError> {
+    fn groups_per_member(self, added: &[ObjectSelector]) -> Result<usize, ServiceError> {
         if added.len() * DirectoryLimit::GroupsOfOne.max() <= UNSTAGED_WORK_MAX {
             return Ok(0);
         }
-        let view = self.node.read()?;
+        let view = self.service.node.read()?;
         let mut groups = 0;
         for named in added.iter().step_by(added.len() / SAMPLE).take(SAMPLE) {
             // Only accounts are staged.
@@ -63,7 +63,7 @@ impl DirectoryService {
 
     /// Stages `members`, commits them with the creation or change of their group, and settles them.
     pub(crate) async fn propose_staged(
-        &self,
+        self,
         caller: &Caller,
         principal: Principal,
         without_members: Operation,
@@ -74,7 +74,7 @@ impl DirectoryService {
             let limit = DirectoryLimit::SubgroupsChangedAtOnce;
             return Err(ServiceError::rejected(
                 Rejection::LimitExceeded { limit },
-                self.node.applied(),
+                self.service.node.applied(),
             ));
         }
         // A dry run finds the group, and refuses most invalid requests before anything is staged.
@@ -82,9 +82,11 @@ impl DirectoryService {
             dry_run: true,
             ..caller.clone()
         };
-        let checked = self.propose(&dry_run, principal.clone(), None, without_members.clone());
+        let checked =
+            self.service
+                .propose(&dry_run, principal.clone(), None, without_members.clone());
         let step = StagedChangeStep {
-            change: StagedChangeId(u64::from_be_bytes(self.random_bytes())),
+            change: StagedChangeId(u64::from_be_bytes(self.service.random_bytes())),
             group: checked.await?.value.object.id,
             earlier_steps: 0,
         };
@@ -101,17 +103,17 @@ impl DirectoryService {
             debug!("the leader finishes a staged change later: {error}");
         }
         // Settling has given the group a later version, which the client needs for its next change.
-        let (committed, view) = (committed?, self.node.read()?);
+        let (committed, view) = (committed?, self.service.node.read()?);
         match view.object(&step.group)? {
             Some(group) => {
-                AtRevision::read_from(&view, self.show_changed(caller, &principal, group)?)
+                AtRevision::read_from(&view, self.service.show_changed(caller, &principal, group)?)
             }
             None => Ok(committed),
         }
     }
 
     async fn stage_and_commit(
-        &self,
+        self,
         caller: &Caller,
         principal: &Principal,
         steps: Vec<GroupMemberEdits>,
@@ -121,7 +123,9 @@ impl DirectoryService {
             turn(&SEARCHES, caller.source()).await;
             let step = commit.step;
             let stage = Operation::StageMembers { step, members };
-            self.execute(caller, principal.clone(), None, stage).await?;
+            self.service
+                .execute(caller, principal.clone(), None, stage)
+                .await?;
             // A dry run stores nothing, so each of its steps is the first.
             commit.step.earlier_steps += u32::from(!caller.dry_run);
         }
@@ -136,7 +140,7 @@ impl DirectoryService {
 
     /// Proposes an operation that is refused while its group has members to settle. Settles them first if there are any.
     pub(crate) async fn propose_when_settled(
-        &self,
+        self,
         caller: &Caller,
         principal: Principal,
         request: Option<RequestId>,
@@ -144,6 +148,7 @@ impl DirectoryService {
     ) -> Result<AtRevision<VisibleObject>, ServiceError> {
         loop {
             match self
+                .service
                 .propose(caller, principal.clone(), request, operation.clone())
                 .await
             {
@@ -158,27 +163,28 @@ impl DirectoryService {
 
     /// Settles all members of a committed change, or discards those of an open one.
     async fn finish_staged(
-        &self,
+        self,
         if_not_leader: IfNotLeader,
         change: StagedChangeId,
     ) -> Result<(), ServiceError> {
         while self
+            .service
             .node
             .read()?
             .staged_changes()?
             .iter()
             .any(|it| it.id == change)
         {
-            let command = self.own_command(Operation::FinishStaged { change });
-            self.propose_command(if_not_leader, command).await?;
+            let command = self.service.own_command(Operation::FinishStaged { change });
+            self.service.propose_command(if_not_leader, command).await?;
         }
         Ok(())
     }
 
     /// Finishes the staged changes that a lost connection or a lost server may have left. Fails unless this server is
     /// the Raft leader.
-    pub(crate) async fn finish_interrupted_changes(&self) -> Result<(), ServiceError> {
-        let changes = self.node.read()?.staged_changes()?;
+    pub(crate) async fn finish_interrupted_changes(self) -> Result<(), ServiceError> {
+        let changes = self.service.node.read()?.staged_changes()?;
         for StagedChange {
             id,
             group,
@@ -187,7 +193,7 @@ impl DirectoryService {
         } in changes
         {
             if matches!(phase, StagedChangePhase::Open { .. }) {
-                if self.clock.now().0.abs_diff(stamp.time.0) <= OPEN_IDLE_MAX_MS {
+                if self.service.clock.now().0.abs_diff(stamp.time.0) <= OPEN_IDLE_MAX_MS {
                     continue;
                 }
                 info!(event = "staged_change_abandoned", %group, "discarding an interrupted change of the members of group {group}");

@@ -7,7 +7,7 @@ use quorid_directory::{
     StateView as _, Time, TimedMembers, has_confirmed_factor, has_fresh_factor, latest_end,
 };
 
-use crate::{AtRevision, Caller, DirectoryService, ServiceError, SessionUser, VisibleObject};
+use crate::{AtRevision, Caller, Groups, ServiceError, SessionUser, VisibleObject};
 
 /// A group that a person may join.
 #[derive(Debug)]
@@ -31,34 +31,43 @@ pub enum JoinObstacle {
     StaleLogin,
 }
 
-impl DirectoryService {
+impl Groups<'_> {
     /// Adds members to a group until a time, or makes their memberships permanent.
     pub async fn add_timed_members(
-        &self,
+        self,
         caller: &Caller,
         timed: TimedMembers,
         request: Option<RequestId>,
     ) -> Result<AtRevision<VisibleObject>, ServiceError> {
-        self.check_before_proposal(caller, request).await?;
+        self.service.check_before_proposal(caller, request).await?;
         let (group, operation) = (timed.group.clone(), Operation::AddTimedMembers(timed));
         let principal = self
             .authorize_group_change(caller, &group, &operation)
             .await?;
-        self.check_growth(caller, request, &operation).await?;
-        self.propose(caller, principal, request, operation).await
+        self.service
+            .check_growth(caller, request, &operation)
+            .await?;
+        self.service
+            .propose(caller, principal, request, operation)
+            .await
     }
 
     /// Adds the person of a session to a group for a while, or ends that early.
-    pub async fn join(&self, caller: &Caller, joining: Joining) -> Result<(), ServiceError> {
-        let principal = self.authenticate(caller).await?;
-        self.propose_any(caller, principal, None, Operation::Join(joining))
+    pub async fn join(self, caller: &Caller, joining: Joining) -> Result<(), ServiceError> {
+        let principal = self.service.authenticator().authenticate(caller).await?;
+        self.service
+            .propose_any(caller, principal, None, Operation::Join(joining))
             .await
             .map(drop)
     }
 
     /// The groups that a person may join and is no permanent member of, in the order of their names.
-    pub fn joinable_groups(&self, user: &SessionUser) -> Result<Vec<JoinableGroup>, ServiceError> {
-        let (view, now, person) = (self.node.read()?, self.clock.now(), &user.account.id);
+    pub fn joinable_groups(self, user: &SessionUser) -> Result<Vec<JoinableGroup>, ServiceError> {
+        let (view, now, person) = (
+            self.service.node.read()?,
+            self.service.clock.now(),
+            &user.account.id,
+        );
         let (mut ids, mut found) = (BTreeSet::new(), Vec::new());
         for group in view.all_groups_of(person)? {
             ids.extend(view.indexed(&SearchKey::of(
@@ -88,12 +97,16 @@ impl DirectoryService {
     }
 
     /// The reason why a session cannot join groups now, if there is one.
-    pub fn join_obstacle(&self, user: &SessionUser) -> Result<Option<JoinObstacle>, ServiceError> {
-        let view = self.node.read()?;
+    pub fn join_obstacle(self, user: &SessionUser) -> Result<Option<JoinObstacle>, ServiceError> {
+        let view = self.service.node.read()?;
         if !has_confirmed_factor(&view.tokens_at(&user.account.id, None)?) {
             return Ok(Some(JoinObstacle::NoConfirmedFactor));
         }
-        let is_fresh = has_fresh_factor(&view, (user.logged_in, user.login), self.clock.now())?;
+        let is_fresh = has_fresh_factor(
+            &view,
+            (user.logged_in, user.login),
+            self.service.clock.now(),
+        )?;
         Ok((!is_fresh).then_some(JoinObstacle::StaleLogin))
     }
 }

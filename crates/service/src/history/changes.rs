@@ -31,7 +31,7 @@ use quorid_storage::Fault;
 pub(crate) use self::search::last_before;
 pub use self::search::{ChangeSearch, FoundChanges};
 use crate::{
-    AtRevision, Caller, DirectoryService, ReadConsistency, ServiceError,
+    AtRevision, Caller, History, ReadConsistency, ServiceError,
     authentication::{bare_password::usable_roles, by_token},
 };
 /// Position at which the next page of an object's change history starts.
@@ -168,20 +168,24 @@ impl Drop for SubscriptionCountGuard {
     }
 }
 
-impl DirectoryService {
+impl History<'_> {
     /// Returns up to `limit` changes of the directory after a revision, sorted by revision.
     pub async fn changes(
-        &self,
+        self,
         caller: &Caller,
         since: Revision,
         limit: usize,
         consistency: ReadConsistency,
     ) -> Result<AtRevision<DirectoryChangesPage>, ServiceError> {
-        self.wait_until_fresh(caller, consistency).await?;
-        self.node.wait_applied(since).await?;
+        self.service.wait_until_fresh(caller, consistency).await?;
+        self.service.node.wait_applied(since).await?;
         let action = Action::ReadHistory(None);
-        let principal = self.authorize(caller, action, WHAT).await?;
-        let view = self.node.read()?;
+        let principal = self
+            .service
+            .permissions()
+            .authorize(caller, action, WHAT)
+            .await?;
+        let view = self.service.node.read()?;
         let since = match since {
             Revision(0) => view.changes_floor()?,
             since => since,
@@ -192,14 +196,14 @@ impl DirectoryService {
 
     /// Returns the change that was made at this revision.
     pub async fn change(
-        &self,
+        self,
         caller: &Caller,
         revision: Revision,
         consistency: ReadConsistency,
     ) -> Result<AtRevision<VisibleChange>, ServiceError> {
-        self.wait_until_fresh(caller, consistency).await?;
+        self.service.wait_until_fresh(caller, consistency).await?;
         let (record, principal) = self.readable(caller, revision).await?;
-        let view = self.node.read()?;
+        let view = self.service.node.read()?;
         let visibility = self.change_visibility(caller, &view, &principal)?;
         let floor = view.changes_floor()?;
         let record = match record {
@@ -216,11 +220,11 @@ impl DirectoryService {
     /// Returns the change that was made at this revision, if there is one, after checking that the
     /// client may read the change.
     async fn readable(
-        &self,
+        self,
         caller: &Caller,
         revision: Revision,
     ) -> Result<(Option<HistoryRecord>, Principal), ServiceError> {
-        let view = self.node.read()?;
+        let view = self.service.node.read()?;
         let record = view.recorded(revision)?;
         // A client that may read only its own history must not learn from the error which object
         // was changed.
@@ -234,31 +238,36 @@ impl DirectoryService {
         };
         drop(view);
         let action = Action::ReadHistory(own);
-        let principal = self.authorize(caller, action, WHAT).await?;
+        let principal = self
+            .service
+            .permissions()
+            .authorize(caller, action, WHAT)
+            .await?;
         Ok((record, principal))
     }
 
     /// Undoes a change of the directory by making the opposite change. The client needs the rights
     /// to read the old change and to make the new one. Returns the new change.
     pub async fn revert(
-        &self,
+        self,
         caller: &Caller,
         revision: Revision,
         request: Option<RequestId>,
     ) -> Result<AtRevision<VisibleChange>, ServiceError> {
-        self.update_rights(caller).await?;
+        self.service.permissions().update_rights(caller).await?;
         let (record, principal) = self.readable(caller, revision).await?;
         if let Some(record) = record.as_ref().and_then(HistoryRecord::object)
-            && self.is_forbidden_renaming(&self.node.read()?, &principal, record)?
+            && self.is_forbidden_renaming(&self.service.node.read()?, &principal, record)?
         {
             let what = "changing one's own login name";
             return Err(AccessDenied::OperatorNeeded { what }.into());
         }
         let operation = Operation::Revert { revision };
         let proposed = self
+            .service
             .propose_any(caller, principal.clone(), request, operation)
             .await?;
-        let view = self.node.read()?;
+        let view = self.service.node.read()?;
         let made = proposed.revision;
         let Some(record) = view.recorded(made)? else {
             let floor = view.changes_floor()?;
@@ -271,12 +280,12 @@ impl DirectoryService {
     /// Returns the revisions of those changes that the client could undo now. Of many large changes of members, only the
     /// first ones are tried, because each try costs as much as the change.
     pub async fn revertible(
-        &self,
+        self,
         caller: &Caller,
         changes: &[VisibleChange],
     ) -> Result<BTreeSet<Revision>, ServiceError> {
-        let principal = self.authenticate(caller).await?;
-        let (view, mut revertible) = (self.node.read()?, BTreeSet::new());
+        let principal = self.service.authenticator().authenticate(caller).await?;
+        let (view, mut revertible) = (self.service.node.read()?, BTreeSet::new());
         let mut members_left = TRIED_MEMBERS_MAX;
         for VisibleChange {
             revision, record, ..
@@ -294,9 +303,13 @@ impl DirectoryService {
                 revision: *revision,
             };
             // A new request id may have a later revision than the view, which would refuse it.
-            let request = RequestId::new(view.revision()?, u64::from_be_bytes(self.random_bytes()));
+            let request = RequestId::new(
+                view.revision()?,
+                u64::from_be_bytes(self.service.random_bytes()),
+            );
             let command =
-                self.command(&caller.address, principal.clone(), Some(request), operation);
+                self.service
+                    .command(&caller.address, principal.clone(), Some(request), operation);
             if !self.is_forbidden_renaming(&view, &principal, record)?
                 && view.dry_run(&command)?.outcome.result.is_ok()
             {
@@ -308,7 +321,7 @@ impl DirectoryService {
 
     /// Whether undoing a change would give the client's own account another login name, which it may not choose.
     fn is_forbidden_renaming(
-        &self,
+        self,
         view: &ReadView,
         principal: &Principal,
         record: &ChangeRecord,
@@ -316,24 +329,31 @@ impl DirectoryService {
         let is_itself = principal.actor() == ChangeAuthor::Account(record.id);
         Ok(is_itself
             && record.attributes.contains_key(&LOGIN_NAME)
-            && !self.renames_itself(view, &record.id)?)
+            && !self
+                .service
+                .permissions()
+                .renames_itself(view, &record.id)?)
     }
 
     /// Returns changes of an account or group, the newest first, and no more than fit into one message. `from` is the
     /// end of the previous page.
-    pub async fn history(
-        &self,
+    pub async fn of_object(
+        self,
         caller: &Caller,
         named: &ObjectSelector,
         from: Option<ObjectHistoryCursor>,
         limits: ChangePageLimits,
         consistency: ReadConsistency,
     ) -> Result<AtRevision<ObjectChangesPage>, ServiceError> {
-        self.wait_until_fresh(caller, consistency).await?;
+        self.service.wait_until_fresh(caller, consistency).await?;
         let id = self.resolve_id(named)?;
         let action = Action::ReadHistory(id.as_ref().ok().copied());
-        let principal = self.authorize(caller, action, WHAT).await?;
-        let view = self.node.read()?;
+        let principal = self
+            .service
+            .permissions()
+            .authorize(caller, action, WHAT)
+            .await?;
+        let view = self.service.node.read()?;
         let revision = view.revision()?;
         let id = id.map_err(|missing| ServiceError::rejected(missing, revision))?;
         let stretch = view.history(&id, from, limits.changes, PAGE_BYTES_MAX)?;
@@ -359,19 +379,23 @@ impl DirectoryService {
 
     /// Starts a subscription to changes of the directory for a client.
     pub async fn watch_changes(
-        &self,
+        self,
         caller: &Caller,
         since: ChangeSubscriptionStart,
     ) -> Result<ChangeSubscription, ServiceError> {
         if let ChangeSubscriptionStart::Revision(since) = since {
-            self.node.wait_applied(since).await?;
+            self.service.node.wait_applied(since).await?;
         }
         let action = Action::ReadHistory(None);
-        let principal = self.authorize(caller, action, WHAT).await?;
+        let principal = self
+            .service
+            .permissions()
+            .authorize(caller, action, WHAT)
+            .await?;
         // A subscription is counted after the client was authorized, so that refused clients use up
         // no slots.
         let counted = self.count_watcher()?;
-        let view = self.node.read()?;
+        let view = self.service.node.read()?;
         let floor = view.changes_floor()?;
         let last = match since {
             ChangeSubscriptionStart::Revision(since) if is_planted(PlantedBug::ChangeTwice) => {
@@ -398,13 +422,13 @@ impl DirectoryService {
     /// immediately. Changes are read only when the client is ready for them, so a slow client needs
     /// no queue.
     pub async fn next_changes(
-        &self,
+        self,
         watch: &mut ChangeSubscription,
     ) -> Result<DirectoryChangesPage, ServiceError> {
         if !watch.is_new {
-            self.node.wait_beyond(watch.last).await?;
+            self.service.node.wait_beyond(watch.last).await?;
         }
-        let view = self.node.read()?;
+        let view = self.service.node.read()?;
         if !watch.is_new && view.revision()? <= watch.last {
             // The server reported newer changes as applied, but they are missing in the state that
             // was read. Another wait would return immediately, so the subscription would loop
@@ -414,7 +438,7 @@ impl DirectoryService {
         }
         // The client's right is checked for each message, so that the subscription ends when the
         // client loses the right.
-        self.check_right(
+        self.service.permissions().check_right(
             &watch.caller,
             &view,
             &watch.principal,
@@ -436,13 +460,13 @@ impl DirectoryService {
 
     /// Number of clients that subscribe to changes of the directory at this server.
     #[must_use]
-    pub fn watchers(&self) -> usize {
-        self.watchers.load(Ordering::Relaxed)
+    pub fn watchers(self) -> usize {
+        self.state.watchers.load(Ordering::Relaxed)
     }
 
-    fn count_watcher(&self) -> Result<SubscriptionCountGuard, ServiceError> {
-        let before = self.watchers.fetch_add(1, Ordering::Relaxed);
-        let counted = SubscriptionCountGuard(Arc::clone(&self.watchers));
+    fn count_watcher(self) -> Result<SubscriptionCountGuard, ServiceError> {
+        let before = self.state.watchers.fetch_add(1, Ordering::Relaxed);
+        let counted = SubscriptionCountGuard(Arc::clone(&self.state.watchers));
         if before < WATCHERS_MAX {
             Ok(counted)
         } else {
@@ -453,7 +477,7 @@ impl DirectoryService {
     /// Returns changes after a revision: at most `limit` changes, and no more than fit into one
     /// message.
     async fn page(
-        &self,
+        self,
         view: &ReadView,
         principal: &Principal,
         caller: &Caller,
@@ -494,10 +518,10 @@ impl DirectoryService {
     /// Finds the id of an object by its name or id. Also finds deleted objects whose history is
     /// kept.
     fn resolve_id(
-        &self,
+        self,
         named: &ObjectSelector,
     ) -> Result<Result<ObjectId, Rejection>, ServiceError> {
-        let view = self.node.read()?;
+        let view = self.service.node.read()?;
         let missing = match view.find(named)? {
             Ok(object) => return Ok(Ok(object.id)),
             Err(missing) => missing,
@@ -514,7 +538,7 @@ impl DirectoryService {
     }
 
     fn change_visibility(
-        &self,
+        self,
         caller: &Caller,
         view: &ReadView,
         principal: &Principal,

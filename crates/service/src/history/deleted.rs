@@ -8,7 +8,7 @@ use quorid_directory::{
 use tracing::info;
 
 use crate::{
-    AtRevision, Caller, DirectoryService, ListPage, PAGE_BYTES_MAX, ReadConsistency, ServiceError,
+    AtRevision, Caller, History, ListPage, PAGE_BYTES_MAX, ReadConsistency, ServiceError,
     VisibleObject,
 };
 
@@ -41,18 +41,21 @@ pub struct ReservedLoginName {
     pub until: Time,
 }
 
-impl DirectoryService {
+impl History<'_> {
     /// Returns up to `limit` deleted objects whose id is greater than `after`.
     pub async fn deleted(
-        &self,
+        self,
         caller: &Caller,
         after: Option<ObjectId>,
         limit: usize,
         consistency: ReadConsistency,
     ) -> Result<AtRevision<ListPage<VisibleTombstone, ObjectId>>, ServiceError> {
         let principal = self.who_reads_deleted(caller, consistency).await?;
-        let view = self.node.read()?;
-        let visibility = self.visibility(caller, &view, &principal)?;
+        let view = self.service.node.read()?;
+        let visibility = self
+            .service
+            .permissions()
+            .visibility(caller, &view, &principal)?;
         let (tombstones, more) = view.deleted(after.as_ref(), limit, PAGE_BYTES_MAX)?;
         let mut objects = Vec::with_capacity(tombstones.len());
         for tombstone in tombstones {
@@ -71,27 +74,33 @@ impl DirectoryService {
 
     /// Restores a deleted account or group and returns it.
     pub async fn restore(
-        &self,
+        self,
         caller: &Caller,
         target: ObjectSelector,
         request: Option<RequestId>,
     ) -> Result<AtRevision<VisibleObject>, ServiceError> {
-        self.check_before_proposal(caller, request).await?;
-        self.update_rights(caller).await?;
-        let found = self.node.read()?.find_deleted(&target)?;
+        self.service.check_before_proposal(caller, request).await?;
+        self.service.permissions().update_rights(caller).await?;
+        let found = self.service.node.read()?.find_deleted(&target)?;
         let action = match &found {
             Ok(tombstone) => Action::Restore(&tombstone.object),
             // The error that a deleted object does not exist is shown only to clients that would
             // have the right to restore it.
             Err(_) => Action::ReadHistory(None),
         };
-        let is_open = self.access.anonymous_can_write();
+        let is_open = self.service.access.anonymous_can_write();
         let what = "restoring what was deleted";
-        let authorized = self.authorize_or_anonymous(caller, action, what, is_open);
+        let authorized = self
+            .service
+            .permissions()
+            .authorize_or_anonymous(caller, action, what, is_open);
         let principal = authorized.await?;
         let by = principal.actor();
         let operation = Operation::Restore { target };
-        let restored = self.propose(caller, principal, request, operation).await?;
+        let restored = self
+            .service
+            .propose(caller, principal, request, operation)
+            .await?;
         let id = restored.value.object.id;
         info!(event = "restored", %id, %by, revision = restored.revision.0, "{by} restored the deleted object {id}");
         Ok(restored)
@@ -99,16 +108,18 @@ impl DirectoryService {
 
     /// Removes a deleted account or group permanently. Returns the kind of the object.
     pub async fn purge(
-        &self,
+        self,
         caller: &Caller,
         target: ObjectSelector,
         request: Option<RequestId>,
     ) -> Result<AtRevision<Option<ObjectKind>>, ServiceError> {
         let what = "erasing what was deleted";
-        let principal = self.operator(caller, what).await?;
+        let principal = self.service.permissions().operator(caller, what).await?;
         let by = principal.actor();
         let operation = Operation::Purge { target };
-        let proposed = self.propose_any(caller, principal, request, operation);
+        let proposed = self
+            .service
+            .propose_any(caller, principal, request, operation);
         let purged = proposed.await?;
         let Effect::Object(change) = purged.effect else {
             return Ok(purged.answer(None));
@@ -121,14 +132,14 @@ impl DirectoryService {
     /// Returns up to `limit` reserved login names that follow the reservation `after`, sorted by the ids of their last
     /// owners.
     pub async fn reserved_names(
-        &self,
+        self,
         caller: &Caller,
         after: Option<LoginNameReservation>,
         limit: usize,
         consistency: ReadConsistency,
     ) -> Result<AtRevision<ListPage<ReservedLoginName, LoginNameReservation>>, ServiceError> {
         self.who_reads_deleted(caller, consistency).await?;
-        let view = self.node.read()?;
+        let view = self.service.node.read()?;
         let (reserved, more) = view.reserved(after.as_ref(), limit)?;
         let mut names = Vec::with_capacity(reserved.len());
         for (reserved, until) in reserved {
@@ -145,15 +156,21 @@ impl DirectoryService {
 
     /// Ends the reservation of a login name before its time.
     pub async fn free_name(
-        &self,
+        self,
         caller: &Caller,
         name: LoginName,
         request: Option<RequestId>,
     ) -> Result<AtRevision<()>, ServiceError> {
-        let principal = self.operator(caller, "freeing a reserved name").await?;
+        let principal = self
+            .service
+            .permissions()
+            .operator(caller, "freeing a reserved name")
+            .await?;
         let by = principal.actor();
         let operation = Operation::FreeName { name: name.clone() };
-        let proposed = self.propose_any(caller, principal, request, operation);
+        let proposed = self
+            .service
+            .propose_any(caller, principal, request, operation);
         let freed = proposed.await?;
         let revision = freed.revision;
         info!(event = "name_freed", login_name = %name, %by, revision = revision.0, "{by} freed the reserved login name {name}");
@@ -161,12 +178,15 @@ impl DirectoryService {
     }
 
     async fn who_reads_deleted(
-        &self,
+        self,
         caller: &Caller,
         consistency: ReadConsistency,
     ) -> Result<Principal, ServiceError> {
-        self.wait_until_fresh(caller, consistency).await?;
+        self.service.wait_until_fresh(caller, consistency).await?;
         let action = Action::ReadHistory(None);
-        self.authorize(caller, action, READING).await
+        self.service
+            .permissions()
+            .authorize(caller, action, READING)
+            .await
     }
 }

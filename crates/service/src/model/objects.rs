@@ -8,16 +8,16 @@ use quorid_runtime::{access::AccessDenied, seams::BoxFuture};
 use quorid_state::ReadView;
 
 use crate::{
-    AtRevision, Caller, ChangeRequest, CreateRequest, DeleteRequest, DirectoryService,
-    ObjectWithParentGroups, PasswordChange, ReadConsistency, ServiceError, VisibleObject,
+    AtRevision, Caller, ChangeRequest, CreateRequest, DeleteRequest, ObjectWithParentGroups,
+    Objects, PasswordChange, ReadConsistency, ServiceError, VisibleObject,
     permissions::{account_authorization::AccountChangeToAuthorize, visibility::Visibility},
 };
 
 // Changes return boxed futures. As `async fn`, each interface would compile the write path again.
-impl DirectoryService {
+impl<'a> Objects<'a> {
     /// Creates an account, or a group with its members.
-    pub fn create<'a>(
-        &'a self,
+    pub fn create(
+        self,
         caller: &'a Caller,
         new: CreateRequest,
     ) -> BoxFuture<'a, Result<AtRevision<VisibleObject>, ServiceError>> {
@@ -29,12 +29,17 @@ impl DirectoryService {
             } else {
                 "creating an account"
             };
-            let is_open = self.access.anonymous_can_write() && !is_group;
-            self.update_rights(caller).await?;
-            let authorized = self.authorize_or_anonymous(caller, action, what, is_open);
+            let is_open = self.service.access.anonymous_can_write() && !is_group;
+            self.service.permissions().update_rights(caller).await?;
+            let authorized = self
+                .service
+                .permissions()
+                .authorize_or_anonymous(caller, action, what, is_open);
             let principal = authorized.await?;
             if new.verifier.is_some() {
-                self.may_give_hashes(caller, &principal)?;
+                self.service
+                    .passwords()
+                    .may_give_hashes(caller, &principal)?;
             }
             let mut operation = Operation::Create {
                 id: self.new_object_id(),
@@ -44,8 +49,12 @@ impl DirectoryService {
                 members: new.members,
             };
             // Hashing is expensive, so a request that cannot succeed is refused before it.
-            self.check_before_proposal(caller, new.request).await?;
-            self.check_growth(caller, new.request, &operation).await?;
+            self.service
+                .check_before_proposal(caller, new.request)
+                .await?;
+            self.service
+                .check_growth(caller, new.request, &operation)
+                .await?;
             let mut weakness = None;
             if let (
                 Some(password),
@@ -54,14 +63,21 @@ impl DirectoryService {
                 },
             ) = (new.password, &mut operation)
             {
-                let (hash, weak) = self.hash_new(caller, password, None, edits).await?;
+                let (hash, weak) = self
+                    .service
+                    .passwords()
+                    .hash_new(caller, password, None, edits)
+                    .await?;
                 (*verifier, weakness) = (Some(hash), weak);
             }
             let created = if is_group {
-                self.propose_with_members(caller, principal, new.request, operation)
+                self.service
+                    .groups()
+                    .propose_with_members(caller, principal, new.request, operation)
                     .await?
             } else {
-                self.propose(caller, principal, new.request, operation)
+                self.service
+                    .propose(caller, principal, new.request, operation)
                     .await?
             };
             Ok(created.map(|shown| VisibleObject { weakness, ..shown }))
@@ -69,15 +85,17 @@ impl DirectoryService {
     }
 
     /// Changes the attributes, the password or the members of an object.
-    pub fn modify<'a>(
-        &'a self,
+    pub fn modify(
+        self,
         caller: &'a Caller,
         change: ChangeRequest,
     ) -> BoxFuture<'a, Result<AtRevision<VisibleObject>, ServiceError>> {
         Box::pin(async move {
-            self.check_before_proposal(caller, change.request).await?;
+            self.service
+                .check_before_proposal(caller, change.request)
+                .await?;
             if change.target.kind() == ObjectKind::Group {
-                return self.modify_group(caller, change).await;
+                return self.service.groups().modify(caller, change).await;
             }
             let claim = AccountChangeToAuthorize {
                 account: &change.target,
@@ -86,19 +104,28 @@ impl DirectoryService {
                 change: &change.password,
                 request: change.request,
             };
-            let proven = self.authorize_account_change(caller, &claim).await?;
+            let proven = self
+                .service
+                .permissions()
+                .authorize_account_change(caller, &claim)
+                .await?;
             let renames = change.edits.iter().any(|it| it.attribute == LOGIN_NAME);
             let itself = proven.principal.account().filter(|_| proven.is_itself);
             if let Some(id) = itself.filter(|_| renames)
-                && !self.renames_itself(&self.node.read()?, &id)?
+                && !self
+                    .service
+                    .permissions()
+                    .renames_itself(&self.service.node.read()?, &id)?
             {
                 let what = "changing one's own login name";
                 let refused = Err(AccessDenied::OperatorNeeded { what }.into());
-                let line = || self.account_line(&proven.principal, &claim);
-                return self.audit_refusal(caller, line, refused);
+                let line = || self.service.audit().account_line(&proven.principal, &claim);
+                return self.service.audit().record_refusal(caller, line, refused);
             }
             if matches!(change.password, PasswordChange::SetVerifier(_)) {
-                self.may_give_hashes(caller, &proven.principal)?;
+                self.service
+                    .passwords()
+                    .may_give_hashes(caller, &proven.principal)?;
             }
             let mut weakness = None;
             // The password is hashed only after the client's right to change the account was checked,
@@ -109,35 +136,43 @@ impl DirectoryService {
                 PasswordChange::SetVerifier(verifier) => HashChange::Set(verifier.clone()),
                 PasswordChange::Set(password) => {
                     let present = self.present_account(caller, &change.target).await?;
-                    let hash =
-                        self.hash_new(caller, password.clone(), present.as_ref(), &change.edits);
+                    let hash = self.service.passwords().hash_new(
+                        caller,
+                        password.clone(),
+                        present.as_ref(),
+                        &change.edits,
+                    );
                     let (hash, weak) = hash.await?;
                     weakness = weak;
                     HashChange::Set(hash)
                 }
             };
-            self.propose_account_change(caller, &claim, proven.principal, || Operation::Change {
-                target: change.target.clone(),
-                expected_version: change.expected_version,
-                edits: change.edits.clone(),
-                verifier: verifier.clone(),
-                members: None,
-            })
-            .await
-            .map(|changed| changed.map(|shown| VisibleObject { weakness, ..shown }))
+            self.service
+                .permissions()
+                .propose_account_change(caller, &claim, proven.principal, || Operation::Change {
+                    target: change.target.clone(),
+                    expected_version: change.expected_version,
+                    edits: change.edits.clone(),
+                    verifier: verifier.clone(),
+                    members: None,
+                })
+                .await
+                .map(|changed| changed.map(|shown| VisibleObject { weakness, ..shown }))
         })
     }
 
     /// Deletes an account or a group. Returns its last version.
-    pub fn delete<'a>(
-        &'a self,
+    pub fn delete(
+        self,
         caller: &'a Caller,
         removal: DeleteRequest,
     ) -> BoxFuture<'a, Result<AtRevision<VisibleObject>, ServiceError>> {
         Box::pin(async move {
-            self.check_before_proposal(caller, removal.request).await?;
+            self.service
+                .check_before_proposal(caller, removal.request)
+                .await?;
             if removal.target.kind() == ObjectKind::Group {
-                return self.delete_group(caller, removal).await;
+                return self.service.groups().delete(caller, removal).await;
             }
             let claim = AccountChangeToAuthorize {
                 account: &removal.target,
@@ -146,25 +181,31 @@ impl DirectoryService {
                 change: &PasswordChange::Keep,
                 request: removal.request,
             };
-            let proven = self.authorize_account_change(caller, &claim).await?;
-            self.propose_account_change(caller, &claim, proven.principal, || Operation::Delete {
-                target: removal.target.clone(),
-                expected_version: removal.expected_version,
-            })
-            .await
+            let proven = self
+                .service
+                .permissions()
+                .authorize_account_change(caller, &claim)
+                .await?;
+            self.service
+                .permissions()
+                .propose_account_change(caller, &claim, proven.principal, || Operation::Delete {
+                    target: removal.target.clone(),
+                    expected_version: removal.expected_version,
+                })
+                .await
         })
     }
 
     /// Returns an account or group. With `with_groups`, also returns its last login, and the names of all groups
     /// that contain it, directly or through other groups, the nearest group first.
     pub async fn get(
-        &self,
+        self,
         caller: &Caller,
         named: &ObjectSelector,
         with_groups: bool,
         consistency: ReadConsistency,
     ) -> Result<AtRevision<ObjectWithParentGroups>, ServiceError> {
-        let (view, visibility) = self.authorize_reader(caller, consistency).await?;
+        let (view, visibility) = self.service.authorize_reader(caller, consistency).await?;
         let object = find_existing(&view, &visibility, named)?;
         let groups = if with_groups {
             visibility.groups_of(&view, &object.id)?
@@ -190,21 +231,21 @@ impl DirectoryService {
 
     /// Returns the account whose password is changed; `None` if there is no such account.
     async fn present_account(
-        &self,
+        self,
         caller: &Caller,
         account: &ObjectSelector,
     ) -> Result<Option<DirectoryObject>, ServiceError> {
         // A follower may not have applied the creation or the renaming of the account yet.
-        self.read_barrier(caller).await?;
-        Ok(self.node.read()?.find(account)?.ok())
+        self.service.read_barrier(caller).await?;
+        Ok(self.service.node.read()?.find(account)?.ok())
     }
 
     /// Returns a UUID of version 7. Those of one millisecond ascend too (RFC 9562, section 6.2, method 1), because only
     /// a row that follows all others leaves a full page behind.
-    pub(crate) fn new_object_id(&self) -> ObjectId {
-        let mut random = self.random_bytes();
-        let now = self.clock.now().0;
-        let mut last = self.last_object_id.lock();
+    pub(crate) fn new_object_id(self) -> ObjectId {
+        let mut random = self.service.random_bytes();
+        let now = self.service.clock.now().0;
+        let mut last = self.state.last_object_id.lock();
         let counter = if last.0 == now {
             last.1.wrapping_add(1)
         } else {

@@ -22,7 +22,7 @@ use tokio::time::Instant;
 pub(crate) use self::list_positions::RecentListPositions;
 pub use self::members::GroupMemberCursor;
 use crate::{
-    AtRevision, Caller, DirectoryService, LOOKED_AT_MAX, ListPage, ReadConsistency, ServiceError,
+    AtRevision, Caller, LOOKED_AT_MAX, ListPage, Objects, ReadConsistency, ServiceError,
     VisibleObject, permissions::visibility::Visibility,
 };
 
@@ -100,27 +100,27 @@ pub struct RunningDirectorySearch {
     has_ended: bool,
 }
 
-impl DirectoryService {
+impl Objects<'_> {
     /// Returns read access to the directory for a client, after authorizing the client.
     pub async fn reading(
-        &self,
+        self,
         caller: &Caller,
         consistency: ReadConsistency,
     ) -> Result<Reader, ServiceError> {
-        let (view, visibility) = self.authorize_reader(caller, consistency).await?;
+        let (view, visibility) = self.service.authorize_reader(caller, consistency).await?;
         let revision = view.revision()?;
         Ok(Reader {
             view,
             visibility,
             revision,
-            now: self.clock.now(),
+            now: self.service.clock.now(),
             from: caller.source(),
-            positions: Arc::clone(&self.list_positions),
+            positions: Arc::clone(&self.state.list_positions),
         })
     }
 }
 
-impl DirectoryService {
+impl Objects<'_> {
     /// Returns a page of accounts that follow `cursor`, with at most `limit` accounts.
     ///
     /// The page has only accounts of the given kinds that match the filter. It may have fewer
@@ -129,7 +129,7 @@ impl DirectoryService {
     ///
     /// A search that needs a hidden attribute fails on its last page if no page had an account.
     pub async fn list<A>(
-        &self,
+        self,
         caller: &Caller,
         (cursor, limit): (Option<AccountCursor>, usize),
         kinds: &'static [ObjectKind],

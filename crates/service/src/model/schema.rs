@@ -7,48 +7,50 @@ use quorid_directory::{
 use quorid_storage::Fault;
 use tracing::info;
 
-use crate::{AtRevision, Caller, DirectoryService, ReadConsistency, ServiceError};
+use crate::{AtRevision, Caller, Objects, ReadConsistency, ServiceError};
 
-impl DirectoryService {
+impl Objects<'_> {
     /// Returns the attribute definitions that this server has applied so far.
     #[must_use]
-    pub fn schema(&self) -> Schema {
-        self.node.schema()
+    pub fn schema(self) -> Schema {
+        self.service.node.schema()
     }
 
     /// Returns the attribute definitions of the directory, with the requested consistency.
     pub async fn fresh_schema(
-        &self,
+        self,
         caller: &Caller,
         consistency: ReadConsistency,
     ) -> Result<Schema, ServiceError> {
-        self.wait_until_fresh(caller, consistency).await?;
+        self.service.wait_until_fresh(caller, consistency).await?;
         Ok(self.schema())
     }
 
     /// Returns the attribute definitions to a client that may read the directory.
     pub async fn attributes(
-        &self,
+        self,
         caller: &Caller,
         consistency: ReadConsistency,
     ) -> Result<AtRevision<Schema>, ServiceError> {
-        let (view, _) = self.authorize_reader(caller, consistency).await?;
+        let (view, _) = self.service.authorize_reader(caller, consistency).await?;
         AtRevision::read_from(&view, view.schema().clone())
     }
 
     /// Adds a new attribute that an operator defines. Returns the attribute with its new number.
     pub async fn add_attribute(
-        &self,
+        self,
         caller: &Caller,
         definition: Definition,
         request: Option<RequestId>,
     ) -> Result<AtRevision<SchemaAttribute>, ServiceError> {
         let what = "adding an attribute";
-        let principal = self.operator(caller, what).await?;
+        let principal = self.service.permissions().operator(caller, what).await?;
         let name = definition.name().to_owned();
         let actor = principal.actor();
         let operation = Operation::DefineAttribute { definition };
-        let proposed = self.propose_any(caller, principal, request, operation);
+        let proposed = self
+            .service
+            .propose_any(caller, principal, request, operation);
         let added = proposed.await?;
         let unknown = || Fault::new(what, "the schema does not have it afterwards");
         match added.effect {

@@ -38,8 +38,7 @@ use quorid_passwords::PasswordHashPriority;
 use quorid_runtime::access::AccessDenied;
 
 use crate::{
-    AtRevision, Caller, DirectoryService, LoginCredentials, PasswordChange, ServiceError,
-    VisibleObject,
+    AtRevision, Caller, LoginCredentials, PasswordChange, Permissions, ServiceError, VisibleObject,
     authentication::{guard::LoginAttempt, login_names::is_name_of},
     engine::audit::claim_line,
 };
@@ -81,53 +80,61 @@ enum Target {
     Missing(Rejection, Revision),
 }
 
-impl DirectoryService {
+impl Permissions<'_> {
     /// Proposes a change of an account for an authorized client. If the account's password changed
     /// since the authorization, the client is authorized again and the change is proposed once
     /// more, because the request may contain the new password.
     pub(crate) async fn propose_account_change(
-        &self,
+        self,
         caller: &Caller,
         claim: &AccountChangeToAuthorize<'_>,
         principal: Principal,
         operation: impl Fn() -> Operation + Send,
     ) -> Result<AtRevision<VisibleObject>, ServiceError> {
         let change = operation();
-        self.check_growth(caller, claim.request, &change).await?;
-        let first = self.propose(caller, principal, claim.request, change).await;
+        self.service
+            .check_growth(caller, claim.request, &change)
+            .await?;
+        let first = self
+            .service
+            .propose(caller, principal, claim.request, change)
+            .await;
         let Err(ServiceError::Denied(AccessDenied::PasswordChanged | AccessDenied::PasswordNeeded)) =
             first
         else {
             return first;
         };
         let proven = self.authorize_account_change(caller, claim).await?;
-        self.propose(caller, proven.principal, claim.request, operation())
+        self.service
+            .propose(caller, proven.principal, claim.request, operation())
             .await
     }
 
     /// Authorizes a client to change or delete an account.
     pub(crate) async fn authorize_account_change(
-        &self,
+        self,
         caller: &Caller,
         claim: &AccountChangeToAuthorize<'_>,
     ) -> Result<Authorization, ServiceError> {
         let proven = self.find_change_principal(caller, claim).await;
-        self.audit_refusal(caller, || claim_line(claim), proven)
+        self.service
+            .audit()
+            .record_refusal(caller, || claim_line(claim), proven)
     }
 
     async fn find_change_principal(
-        &self,
+        self,
         caller: &Caller,
         claim: &AccountChangeToAuthorize<'_>,
     ) -> Result<Authorization, ServiceError> {
         if let Some(name) = &caller.operator {
             return Ok(Authorization::other(Principal::Operator(name.clone())));
         }
-        let strangers_write = self.access.anonymous_can_write();
+        let strangers_write = self.service.access.anonymous_can_write();
         if !strangers_write && claim.current_password.is_none() && caller.login.is_none() {
             return Err(AccessDenied::PasswordNeeded.into());
         }
-        self.read_barrier(caller).await?;
+        self.service.read_barrier(caller).await?;
         let (account, verifier, known) = match self.load_change_target(claim)? {
             Target::Exists(account, verifier) => (account, verifier, false),
             Target::AlreadyExecuted(account, verifier) => (account, verifier, true),
@@ -149,7 +156,7 @@ impl DirectoryService {
         if let Some(verifier) = verifier {
             // If the account is disabled, expired or not valid yet, the response and its duration
             // are the same as for a wrong password.
-            let usable = known || account.may_log_in(self.clock.now());
+            let usable = known || account.may_log_in(self.service.clock.now());
             let verifier = usable.then_some(verifier);
             self.check(caller, claim, &account, verifier, known).await?;
         }
@@ -161,7 +168,8 @@ impl DirectoryService {
             let (id, password) = (account.id, version.unwrap_or(Revision(0)));
             let principal = Principal::Account { id, password };
             if !known {
-                self.factors()
+                self.service
+                    .factors()
                     .check_password_is_enough(caller, &principal)?;
             }
             return Ok(Authorization {
@@ -184,7 +192,7 @@ impl DirectoryService {
     /// none if the client must give the password of the account instead. A client that has a role
     /// but lacks the needed right gets an error that names the right.
     async fn authorize_by_role(
-        &self,
+        self,
         caller: &Caller,
         claim: &AccountChangeToAuthorize<'_>,
         account: &DirectoryObject,
@@ -197,7 +205,7 @@ impl DirectoryService {
         let Some(login) = login else {
             return Ok(None);
         };
-        let principal = self.authenticate(caller).await?;
+        let principal = self.service.authenticator().authenticate(caller).await?;
         let Some(id) = principal.account() else {
             return Ok(None); // Cannot happen: every login belongs to an account.
         };
@@ -206,7 +214,7 @@ impl DirectoryService {
         if id == account.id && matches!(login, LoginCredentials::Verified { .. }) {
             return Ok(Some(principal));
         }
-        let view = self.node.read()?;
+        let view = self.service.node.read()?;
         let action = match claim.edits {
             Some(edits) => Action::Change(account, edits, claim.change.into()),
             None => Action::Delete(account),
@@ -224,7 +232,7 @@ impl DirectoryService {
 
     /// Returns the password of a client's login. None if the login is for another account or uses a token.
     fn own_password<'c>(
-        &self,
+        self,
         caller: &'c Caller,
         account: &DirectoryObject,
     ) -> Result<Option<&'c ClearTextPassword>, ServiceError> {
@@ -235,14 +243,14 @@ impl DirectoryService {
         else {
             return Ok(None);
         };
-        Ok(is_name_of(&self.node.read()?, login_name, account)?.then_some(password))
+        Ok(is_name_of(&self.service.node.read()?, login_name, account)?.then_some(password))
     }
 
     fn load_change_target(
-        &self,
+        self,
         claim: &AccountChangeToAuthorize<'_>,
     ) -> Result<Target, ServiceError> {
-        let view = self.node.read()?;
+        let view = self.service.node.read()?;
         if let Some(request) = &claim.request
             && let Some(outcome) = view.outcome(request)?
             && let Ok(Effect::Object(change)) = outcome.result
@@ -269,7 +277,7 @@ impl DirectoryService {
 
     /// Checks that the client knows the password of the account that it wants to change.
     async fn check(
-        &self,
+        self,
         caller: &Caller,
         claim: &AccountChangeToAuthorize<'_>,
         account: &DirectoryObject,
@@ -287,14 +295,14 @@ impl DirectoryService {
         };
         if current.is_none() {
             // An error that asks for the password would reveal that the account exists.
-            if !self.access.anonymous_can_read() {
+            if !self.service.access.anonymous_can_read() {
                 self.authenticate_reader(caller, claim, Some(account))
                     .await?;
             }
             return Err(AccessDenied::PasswordNeeded.into());
         }
         let passwords: Vec<_> = [current, new].into_iter().flatten().collect();
-        let fits = self.verify_password(LoginAttempt {
+        let fits = self.service.passwords().verify_password(LoginAttempt {
             caller,
             named: claim.account,
             account: Some(account),
@@ -314,13 +322,13 @@ impl DirectoryService {
     /// password, after the same time. Returns a principal for the case that the account is created
     /// before the command is applied.
     async fn missing(
-        &self,
+        self,
         caller: &Caller,
         claim: &AccountChangeToAuthorize<'_>,
         why: Rejection,
         revision: Revision,
     ) -> Result<Principal, ServiceError> {
-        let reader = if self.access.anonymous_can_read() {
+        let reader = if self.service.access.anonymous_can_read() {
             Principal::Unauthenticated
         } else {
             self.authenticate_reader(caller, claim, None).await?
@@ -328,7 +336,7 @@ impl DirectoryService {
         if claim.request.is_none() {
             return Err(ServiceError::rejected(why, revision));
         }
-        if self.access.anonymous_can_write() {
+        if self.service.access.anonymous_can_write() {
             return Ok(Principal::Unauthenticated);
         }
         // If the account existed, the server would check this password now. A check without a stored
@@ -337,8 +345,10 @@ impl DirectoryService {
             let asker = PasswordHashPriority::at(&caller.address);
             let account = claim.account.to_string();
             let scope = caller.scope(account.as_bytes());
-            let verified = self.passwords.verify(password.clone(), None, asker, scope);
-            verified.await?;
+            let passwords = self.service.passwords();
+            passwords
+                .simulate_check(password.clone(), asker, scope)
+                .await?;
         }
         Ok(reader)
     }
@@ -346,24 +356,26 @@ impl DirectoryService {
     /// Authenticates a client that must be allowed to read the directory, because the response will
     /// reveal whether an account exists.
     async fn authenticate_reader(
-        &self,
+        self,
         caller: &Caller,
         claim: &AccountChangeToAuthorize<'_>,
         account: Option<&DirectoryObject>,
     ) -> Result<Principal, ServiceError> {
         if caller.login.is_some() {
-            return self.authenticate(caller).await;
+            return self.service.authenticator().authenticate(caller).await;
         }
         if let Some(password) = claim.current_password {
-            self.verify_password(LoginAttempt {
-                caller,
-                named: claim.account,
-                account,
-                passwords: &[password],
-                verifier: None,
-                proven: false,
-            })
-            .await?;
+            self.service
+                .passwords()
+                .verify_password(LoginAttempt {
+                    caller,
+                    named: claim.account,
+                    account,
+                    passwords: &[password],
+                    verifier: None,
+                    proven: false,
+                })
+                .await?;
         }
         Err(AccessDenied::WrongPassword.into())
     }

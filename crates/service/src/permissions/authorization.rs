@@ -6,17 +6,17 @@ use quorid_state::ReadView;
 
 use super::visibility::Visibility;
 use crate::{
-    Caller, DirectoryService, ServiceError,
+    Caller, Permissions, ServiceError,
     authentication::bare_password::{self, usable_roles},
     engine::audit::refused,
 };
 
-impl DirectoryService {
+impl Permissions<'_> {
     /// Makes sure that this server knows the current rights of the client's account, if the client
     /// has one.
-    pub(crate) async fn update_rights(&self, caller: &Caller) -> Result<(), ServiceError> {
+    pub(crate) async fn update_rights(self, caller: &Caller) -> Result<(), ServiceError> {
         if caller.has_login() {
-            self.read_barrier(caller).await
+            self.service.read_barrier(caller).await
         } else {
             Ok(())
         }
@@ -24,7 +24,7 @@ impl DirectoryService {
 
     /// Checks that the client is an operator, using the newest state of the directory.
     pub(crate) async fn operator(
-        &self,
+        self,
         caller: &Caller,
         what: &'static str,
     ) -> Result<Principal, ServiceError> {
@@ -34,18 +34,18 @@ impl DirectoryService {
 
     /// Checks that the client is an operator, and that this server is the leader.
     pub(crate) async fn authorize_cluster_change(
-        &self,
+        self,
         caller: &Caller,
     ) -> Result<Principal, ServiceError> {
         let principal = self.operator(caller, "changing the cluster").await?;
-        self.node.check_leader()?;
+        self.service.node.check_leader()?;
         Ok(principal)
     }
 
     /// Authorizes an action that unauthenticated clients may not execute, using this server's own state, which may be
     /// stale. `what` describes the action in errors, as in `creating an account`.
     pub(crate) async fn authorize(
-        &self,
+        self,
         caller: &Caller,
         action: Action<'_>,
         what: &'static str,
@@ -57,7 +57,7 @@ impl DirectoryService {
     /// Like [`authorize`](Self::authorize). If `is_open`, unauthenticated clients may execute the action too, and an
     /// account without the right is treated like one of them.
     pub(crate) async fn authorize_or_anonymous(
-        &self,
+        self,
         caller: &Caller,
         action: Action<'_>,
         what: &'static str,
@@ -67,30 +67,39 @@ impl DirectoryService {
             (Some(name), _) => Ok(Principal::Operator(name.clone())),
             (None, None) if is_open => Ok(Principal::Unauthenticated),
             (None, None) => Err(AccessDenied::OperatorNeeded { what }.into()),
-            (None, Some(_)) => self.authenticate(caller).await.and_then(|principal| {
-                match self.check_right(caller, &self.node.read()?, &principal, action) {
-                    Ok(()) => Ok(principal),
-                    Err(refused) if refused.is_out_of_scope() => Err(refused),
-                    Err(ServiceError::Rejected { .. }) if is_open => Ok(Principal::Unauthenticated),
-                    Err(refused) => Err(refused),
-                }
-            }),
+            (None, Some(_)) => self
+                .service
+                .authenticator()
+                .authenticate(caller)
+                .await
+                .and_then(|principal| {
+                    match self.check_right(caller, &self.service.node.read()?, &principal, action) {
+                        Ok(()) => Ok(principal),
+                        Err(refused) if refused.is_out_of_scope() => Err(refused),
+                        Err(ServiceError::Rejected { .. }) if is_open => {
+                            Ok(Principal::Unauthenticated)
+                        }
+                        Err(refused) => Err(refused),
+                    }
+                }),
         };
-        self.audit_refusal(caller, || refused(action, what), principal)
+        self.service
+            .audit()
+            .record_refusal(caller, || refused(action, what), principal)
     }
 
     /// Returns an error if the principal may not execute the action in this state of the directory.
     /// The state machine checks the right again when it applies the command, and only that check is
     /// decisive.
     pub(crate) fn check_right(
-        &self,
+        self,
         caller: &Caller,
         view: &ReadView,
         principal: &Principal,
         action: Action<'_>,
     ) -> Result<(), ServiceError> {
         let revision = view.revision()?;
-        authorize(view, self.clock.now(), principal, action)?
+        authorize(view, self.service.clock.now(), principal, action)?
             .map_err(|rejection| ServiceError::rejected(rejection, revision))?;
         bare_password::check_action(caller, view, principal, action)
     }
@@ -99,26 +108,26 @@ impl DirectoryService {
     /// may. For accounts without a role, the configuration decides. Accounts with only other roles
     /// never may.
     pub(crate) fn renames_itself(
-        &self,
+        self,
         view: &ReadView,
         id: &ObjectId,
     ) -> Result<bool, ServiceError> {
         let roles = roles_of(view, id)?;
         Ok(if roles.is_empty() {
-            self.self_rename || self.access.owners_rename()
+            self.service.self_rename || self.service.access.owners_rename()
         } else {
             roles.contains(&Role::Operator)
         })
     }
 
     /// Whether the principal may see every attribute, whatever roles it has.
-    pub(crate) fn sees_all(&self, principal: &Principal) -> bool {
-        self.access.anonymous_can_read() || matches!(principal, Principal::Operator(_))
+    pub(crate) fn sees_all(self, principal: &Principal) -> bool {
+        self.service.access.anonymous_can_read() || matches!(principal, Principal::Operator(_))
     }
 
     /// Returns the attributes and groups that the principal may see.
     pub(crate) fn visibility(
-        &self,
+        self,
         caller: &Caller,
         view: &ReadView,
         principal: &Principal,

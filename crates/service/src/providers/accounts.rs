@@ -77,7 +77,7 @@ impl Providers<'_> {
             match self.adopt(caller, provider, identity, link).await {
                 Err(Error::Refused(Refusal::NotLinked)) if provider.settings.creates => {
                     let (id, edits) = (
-                        self.service.new_object_id(),
+                        self.service.objects().new_object_id(),
                         new_person(&provider.settings, identity)?,
                     );
                     self.propose_link(

@@ -76,6 +76,7 @@ impl Providers<'_> {
             .await?;
         let principal = self
             .service
+            .permissions()
             .authorize(caller, Action::ChangeFactors(&account), "removing a link")
             .await?;
         self.propose(

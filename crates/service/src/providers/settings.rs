@@ -82,7 +82,10 @@ impl Providers<'_> {
         caller: &Caller,
         name: Option<&str>,
     ) -> Result<AtRevision<Vec<Status>>, Error> {
-        self.service.operator(caller, MANAGING).await?;
+        self.service
+            .permissions()
+            .operator(caller, MANAGING)
+            .await?;
         self.service.read_barrier(caller).await?;
         let view = self.service.node.read()?;
         let providers = match name {
@@ -106,7 +109,7 @@ impl Providers<'_> {
         secret: &str,
     ) -> Result<AtRevision<Status>, Error> {
         let service = self.service;
-        let operator = service.operator(caller, MANAGING).await?;
+        let operator = service.permissions().operator(caller, MANAGING).await?;
         let sso = self.issuer()?;
         settings.complete();
         let mut edits = edits(&settings)?;
@@ -155,6 +158,7 @@ impl Providers<'_> {
         let saved = match stored {
             Some(stored) => {
                 service
+                    .objects()
                     .modify(
                         caller,
                         ChangeRequest::new(ObjectSelector::AccountId(stored.account.id), edits),
@@ -163,6 +167,7 @@ impl Providers<'_> {
             }
             None => {
                 service
+                    .objects()
                     .create(caller, CreateRequest::new(ObjectKind::Service, edits))
                     .await?
             }
@@ -170,7 +175,7 @@ impl Providers<'_> {
         if !secret.is_empty() {
             let step = Step::SetSecret {
                 provider: saved.value.object.id,
-                token: service.new_token().0,
+                token: service.tokens().generate().0,
                 secret: sso
                     .secret
                     .wrap(SECRET, service.random_bytes(), secret.as_bytes()),
@@ -191,7 +196,7 @@ impl Providers<'_> {
     }
 
     pub(super) fn state(self, provider: &Provider) -> State {
-        if !self.service.may_log_in(&provider.account) {
+        if !self.service.passwords().may_log_in(&provider.account) {
             State::Disabled
         } else if let Err(why) = provider.settings.check() {
             State::Invalid(why.to_string())

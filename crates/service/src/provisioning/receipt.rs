@@ -112,6 +112,7 @@ impl Deliveries<'_> {
     ) -> Result<AtRevision<Receipt>, ServiceError> {
         self.service.read_barrier_if_leader_answers(caller).await?;
         self.service
+            .permissions()
             .authorize(caller, Action::ReadHistory(None), "reading receipts")
             .await?;
         let until = Instant::now() + wait.min(WAIT_MAX);
@@ -159,6 +160,7 @@ impl Deliveries<'_> {
         self.service.read_barrier(caller).await?;
         let principal = self
             .service
+            .permissions()
             .authorize(caller, Action::ReadHistory(None), "ticking off apps")
             .await?;
         let receipt = self
@@ -257,7 +259,11 @@ impl Deliveries<'_> {
         person: &DirectoryObject,
         mut checklist: Checklist,
     ) -> Result<Vec<Confirmation>, ServiceError> {
-        let reading = self.service.reading(caller, ReadConsistency::Stale).await?;
+        let reading = self
+            .service
+            .objects()
+            .reading(caller, ReadConsistency::Stale)
+            .await?;
         let apps = reading.apps(APPS_MAX).await?;
         let view = &reading.view;
         let now = self.service.clock.now();

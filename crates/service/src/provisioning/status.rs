@@ -141,6 +141,7 @@ impl Deliveries<'_> {
     ) -> Result<AtRevision<Vec<Status>>, ServiceError> {
         self.service.read_barrier_if_leader_answers(caller).await?;
         self.service
+            .permissions()
             .authorize(
                 caller,
                 quorid_directory::Action::Operate,

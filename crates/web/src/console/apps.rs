@@ -222,7 +222,11 @@ async fn change_group(
 ) -> Result<(), ServiceError> {
     let edit = AttributeEdit { attribute, action };
     let change = ChangeRequest::new(ObjectSelector::GroupId(group), vec![edit]);
-    visit.service().modify(&visit.caller, change).await?;
+    visit
+        .service()
+        .objects()
+        .modify(&visit.caller, change)
+        .await?;
     Ok(())
 }
 
@@ -310,7 +314,11 @@ pub(super) async fn page(
 ) -> Result<Page, ServiceError> {
     let reading = visit.reading().await?;
     let app = find(&reading, named)?;
-    let allowed = visit.service().allowed_actions(&visit.caller, &app).await?;
+    let allowed = visit
+        .service()
+        .permissions()
+        .allowed_actions(&visit.caller, &app)
+        .await?;
     let mut page = Page::new(display_name(&app)).link("All apps", Url::AllApps);
     if !app.text(APP_ADDRESS).is_empty() {
         page = page.link("Open the app", app.text(APP_ADDRESS));

@@ -189,7 +189,7 @@ impl LivePageEventStream {
         let Some(LoginCredentials::Token { token, .. }) = self.visit.caller.login() else {
             return false;
         };
-        let visitor = self.visit.service().visitor_by_own_state(token);
+        let visitor = self.visit.service().sessions().visitor_by_own_state(token);
         match visitor {
             Ok(Some(visitor)) => {
                 self.visit.visitor = visitor;

@@ -169,6 +169,7 @@ pub(super) async fn change(visit: &Visit) -> Result<Reply, ServiceError> {
         }
         let edits = vec![edit(EditAction::Remove(vec![value(role)]))];
         service
+            .objects()
             .modify(
                 caller,
                 ChangeRequest::new(ObjectSelector::GroupId(id), edits),
@@ -185,6 +186,7 @@ pub(super) async fn change(visit: &Visit) -> Result<Reply, ServiceError> {
     let id = match found {
         Some(group) => {
             service
+                .objects()
                 .modify(
                     caller,
                     ChangeRequest::new(ObjectSelector::GroupId(group.id), edits),
@@ -195,6 +197,7 @@ pub(super) async fn change(visit: &Visit) -> Result<Reply, ServiceError> {
         None => {
             edits.push(AttributeEdit::group_name(&name));
             let created = service
+                .objects()
                 .create(caller, CreateRequest::new(ObjectKind::Group, edits))
                 .await?;
             created.value.object.id

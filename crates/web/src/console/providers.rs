@@ -214,6 +214,7 @@ pub(super) async fn one(visit: &Visit, name: &str) -> Result<Reply, Error> {
         Ok(Action::Remove) => {
             let target = ObjectSelector::AccountId(status.id);
             service
+                .objects()
                 .delete(
                     caller,
                     DeleteRequest {

@@ -115,7 +115,10 @@ impl Visit {
     /// Returns a reader of the directory for the visitor. A local read is up to date here, because
     /// the session check has already waited for all changes acknowledged before the request.
     pub(super) async fn reading(&self) -> Result<Reader, ServiceError> {
-        let reading = self.service().reading(&self.caller, ReadConsistency::Stale);
+        let reading = self
+            .service()
+            .objects()
+            .reading(&self.caller, ReadConsistency::Stale);
         reading.await
     }
 

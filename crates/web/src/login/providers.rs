@@ -185,6 +185,7 @@ pub(crate) fn report(web: &Web, caller: &Caller, provider: &str, error: &Error) 
         return;
     }
     web.service
+        .audit()
         .client_refused(caller, "provider_login", provider, error);
     if is_fault && let Some(suppressed) = web.failed_providers.admit(Instant::now()) {
         tracing::warn!(event = "provider_failed", provider, %error, "a login by the provider {provider} has failed: {error}{suppressed}");

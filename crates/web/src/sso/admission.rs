@@ -41,7 +41,7 @@ pub(super) fn report(
         LoginRefusal::App(_) => ("refusal-app", name.clone()),
     };
     let reason = format!("{} has no access to {denied}", account.login_name());
-    request.service().client_refused(
+    request.service().audit().client_refused(
         &request.caller,
         "issue_token",
         &app.registration.client_id,
@@ -67,7 +67,10 @@ pub(super) fn report(
     let page = Page::translated(language, "refusal-title").error(StatusCode::FORBIDDEN, text);
     if request.web.console
         && matches!(refusal, LoginRefusal::App(Refusal::NotInGroup))
-        && let Ok(groups) = request.service().requestable_groups(account, Some(&app.id))
+        && let Ok(groups) = request
+            .service()
+            .delegation()
+            .requestable_groups(account, Some(&app.id))
         && let Some(group) = groups.first()
     {
         return page.link(

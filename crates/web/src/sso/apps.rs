@@ -65,6 +65,7 @@ pub(super) fn audit(
     ) {
         request
             .service()
+            .audit()
             .client_refused(&request.caller, action, client_id, error);
     }
 }
@@ -210,7 +211,7 @@ pub(super) async fn introspect(request: &SsoHttpRequest) -> Result<Json, GrantEr
         .introspect(keys, &client, asked.token.expose())
         .await?;
     Ok(answer.unwrap_or_else(|why| {
-        service.client_refused(
+        service.audit().client_refused(
             &request.caller,
             ACTION,
             client_id,

@@ -104,7 +104,7 @@ async fn begin_pushed(
     let Some(pushed) = pushed.filter(|pushed| pushed.request.is_allowed_by(&app.registration))
     else {
         let fault = NonRedirectableError::UnknownRequestUri;
-        request.service().client_refused(
+        request.service().audit().client_refused(
             &request.caller,
             "issue_token",
             &app.registration.client_id,

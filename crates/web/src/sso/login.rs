@@ -57,7 +57,7 @@ pub(super) async fn visitor(
     };
     let service = request.service();
     let (_, caller) = request.barrier().await?;
-    let visitor = service.visitor(caller, token).await?;
+    let visitor = service.sessions().visitor(caller, token).await?;
     Ok(visitor.map(|(caller, user)| LoggedInBrowserUser {
         user,
         caller,

@@ -57,7 +57,9 @@ pub(super) async fn answer(request: &SsoHttpRequest) -> Result<BrowserReply, Ser
         if let Err(refusal) = &next {
             let reason = refusal.text(Language::ENGLISH);
             let service = request.service();
-            service.client_refused(&request.caller, "logout_request", &client_id, &reason);
+            service
+                .audit()
+                .client_refused(&request.caller, "logout_request", &client_id, &reason);
         }
         logged_out_response(page, next, app.as_ref())
     };
@@ -77,11 +79,11 @@ pub(super) async fn answer(request: &SsoHttpRequest) -> Result<BrowserReply, Ser
     }
     let (service, caller) = (request.service(), &request.caller);
     request.barrier().await?;
-    let user = cookie.map(|(cookie, _)| service.visitor_by_own_state(&cookie));
+    let user = cookie.map(|(cookie, _)| service.sessions().visitor_by_own_state(&cookie));
     let user = user.transpose()?.flatten();
     let language = request.language(user.as_ref().map(|it| &it.account));
     if let Some((cookie, text)) = cookie
-        && let Some(session) = service.cookie_session(&cookie)?
+        && let Some(session) = service.sessions().cookie_session(&cookie)?
     {
         let form_token = forms::form_token(text);
         if hinted != Some(session.id) && !login::has_sent_form(request, &form_token) {
@@ -101,7 +103,7 @@ pub(super) async fn answer(request: &SsoHttpRequest) -> Result<BrowserReply, Ser
         service.sso().end_login(caller, &session).await?;
     }
     if let Some(id) = hinted
-        && let Some(session) = service.stored_session(&id)?
+        && let Some(session) = service.sessions().stored_session(&id)?
     {
         service.sso().end_login(caller, &session).await?;
     }

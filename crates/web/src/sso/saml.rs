@@ -338,6 +338,7 @@ fn unmet(
 fn audit(request: &SsoHttpRequest, app: &SsoApp, why: &dyn Display) {
     request
         .service()
+        .audit()
         .client_refused(&request.caller, "issue_token", &app.login_name, why);
 }
 

@@ -106,12 +106,16 @@ impl<'s> ServiceTestClient<'s> {
             members: Some(GroupMemberEdits { add, remove }),
             ..ChangeRequest::new(self.group.clone(), Vec::new())
         };
-        self.service.modify(&self.caller, request).await.map(drop)
+        self.service
+            .objects()
+            .modify(&self.caller, request)
+            .await
+            .map(drop)
     }
 
     /// The directory's revision and the number of members. Asserts that the group is either empty or complete.
     async fn read(&self) -> (Revision, usize) {
-        let page = self.service.members(
+        let page = self.service.groups().members(
             &self.caller,
             &self.group,
             None,
@@ -145,6 +149,7 @@ impl<'s> ServiceTestClient<'s> {
     async fn recorded_since(&self, since: Revision) -> usize {
         let page = self
             .service
+            .history()
             .changes(&self.caller, since, 100, ReadConsistency::Stale);
         let changes = page.await.expect("read").value.changes;
         changes.iter().map(|it| it.members.len()).sum()
@@ -179,6 +184,7 @@ async fn fewer_members_are_staged_if_they_are_in_many_groups() {
         };
         client
             .service
+            .objects()
             .modify(&client.caller, request)
             .await
             .expect("added");
@@ -205,6 +211,7 @@ async fn a_request_with_more_than_5000_groups_as_members_is_refused() {
     };
     let refused = client
         .service
+        .objects()
         .modify(&client.caller, request)
         .await
         .map(drop);
@@ -293,6 +300,7 @@ async fn an_interrupted_change_is_discarded_before_its_commit_and_completed_afte
     };
     client
         .service
+        .objects()
         .delete(&client.caller, deletion)
         .await
         .expect("deleted");

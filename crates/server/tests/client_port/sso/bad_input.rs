@@ -253,7 +253,7 @@ async fn a_wrong_client_secret_counts_as_a_failed_login_and_has_an_audit_line() 
     assert_eq!((status, &answer["error"]), (401, &"invalid_client".into()));
 
     let server = &testbed.servers[0];
-    assert_eq!(server.server.service().failed_logins().wrong, 1);
+    assert_eq!(server.server.service().passwords().failed_logins().wrong, 1);
     let lines = server
         .audit()
         .until(|line| line["token"] == id.to_string())

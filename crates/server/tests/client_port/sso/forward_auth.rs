@@ -246,7 +246,9 @@ async fn requests_keep_the_session_alive() {
     ana.log_in(PAGE).await;
     let (service, operator) = (bed.servers[0].server.service(), operator_caller());
     let named = ObjectSelector::LoginName(LoginName::parse("ana").expect("valid"));
-    let found = service.get(&operator, &named, false, ReadConsistency::Stale);
+    let found = service
+        .objects()
+        .get(&operator, &named, false, ReadConsistency::Stale);
     let id = found.await.expect("found").value.shown.object.id;
     for _ in 0..3 {
         let before = service.time();
@@ -254,7 +256,11 @@ async fn requests_keep_the_session_alive() {
         assert!(ana.passes(PAGE).await);
         // A new revision is no proof, because the use of the grant is a command of its own.
         wait_until("the use of the session is stored", async || {
-            let sessions = service.sessions_of(&operator, &id).await.expect("listed");
+            let sessions = service
+                .sessions()
+                .list(&operator, &id)
+                .await
+                .expect("listed");
             sessions[0].used > Some(before)
         })
         .await;

@@ -81,7 +81,11 @@ async fn visitor(testbed: &SsoTestbed, browser: &SsoTestBrowser) -> (Caller, Ses
     let session = PresentedToken::parse(session).expect("a session");
     let stranger = Caller::new(ClientAddress::parse("127.0.0.1").expect("an address"));
     let service = testbed.servers[0].server.service();
-    let visitor = service.visitor(&stranger, session).await.expect("answered");
+    let visitor = service
+        .sessions()
+        .visitor(&stranger, session)
+        .await
+        .expect("answered");
     visitor.expect("a session")
 }
 

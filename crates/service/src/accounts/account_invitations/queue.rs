@@ -50,7 +50,7 @@ impl AccountInvitations<'_> {
     pub async fn issue(self, accounts: &[ObjectId]) -> Result<Vec<InvitationMail>, ServiceError> {
         let (mut links, mut secrets) = (Vec::new(), Vec::new());
         for &account in accounts {
-            let (id, secret) = self.service.new_token();
+            let (id, secret) = self.service.tokens().generate();
             let digest = secret.digest();
             links.push(InvitationLink {
                 account,
@@ -76,9 +76,9 @@ impl AccountInvitations<'_> {
     async fn propose(self, step: InvitationStep) -> Result<(), ServiceError> {
         let service = self.service;
         let command = service.own_command(Operation::Invitations(step));
-        let line = service.command_line(&command);
+        let line = service.audit().command_line(&command);
         let propose = Box::pin(service.propose_command(IfNotLeader::Refuse, command));
-        let audited = service.execute_audited(line, propose, audit::tell_proposed);
+        let audited = service.audit().execute(line, propose, audit::tell_proposed);
         audited.await.map(drop)
     }
 }

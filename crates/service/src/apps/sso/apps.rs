@@ -253,7 +253,11 @@ impl Sso<'_> {
         person: &ObjectId,
         limit: usize,
     ) -> Result<Vec<SsoApp>, ServiceError> {
-        let reading = self.service.reading(caller, ReadConsistency::Stale).await?;
+        let reading = self
+            .service
+            .objects()
+            .reading(caller, ReadConsistency::Stale)
+            .await?;
         let mut apps = Vec::new();
         let view = &reading.view;
         let Some(person) = view.object(person)? else {

@@ -50,7 +50,7 @@ impl Sso<'_> {
                 memo.put(revision, client_id.to_owned(), client.clone());
             }
         }
-        Ok(client.filter(|it| self.service.may_log_in(&it.account)))
+        Ok(client.filter(|it| self.service.passwords().may_log_in(&it.account)))
     }
 
     /// Checks the secret or the assertion of a client. The issuer shows that this server knows of all revocations.
@@ -112,7 +112,7 @@ impl Sso<'_> {
             let Some(presented) = presented else {
                 return Ok(None);
             };
-            let good = self.service.valid_token(
+            let good = self.service.authenticator().valid_token(
                 &self.service.node.read()?,
                 &presented,
                 TokenPurpose::ClientSecret,
@@ -131,11 +131,13 @@ impl Sso<'_> {
         let Some(token) = good else {
             if let Some(presented) = &generated {
                 // OAuth has one error for every wrong client secret, whether or not its sender must wait.
-                Box::pin(self.service.refuse_token(caller, presented)).await;
+                Box::pin(self.service.authenticator().refuse_token(caller, presented)).await;
             }
             return Err(wrong());
         };
-        self.service.token_used(caller, &token, &app.account)?;
+        self.service
+            .authenticator()
+            .token_used(caller, &token, &app.account)?;
         Ok(token)
     }
 
@@ -219,14 +221,18 @@ impl Sso<'_> {
         );
         let mut apps = Vec::new();
         for id in view.indexed(&allows)? {
-            let account = view.object(&id)?.filter(|it| self.service.may_log_in(it));
+            let account = view
+                .object(&id)?
+                .filter(|it| self.service.passwords().may_log_in(it));
             let app = account
                 .map(to_sso_app)
                 .filter(|it| it.saml_entity().is_none());
             apps.extend(app.map(|it| it.registration));
         }
         let app = request.choose(apps.iter())?;
-        self.service.client_registered(caller, &app.client_id);
+        self.service
+            .audit()
+            .client_registered(caller, &app.client_id);
         Ok(request.response(app))
     }
 }

@@ -137,6 +137,7 @@ impl Sso<'_> {
         caller: &Caller,
     ) -> Result<AtRevision<SsoConfigurationOverview>, ServiceError> {
         self.service
+            .permissions()
             .operator(caller, "reading the configuration of single sign-on")
             .await?;
         self.service.read_barrier(caller).await?;
@@ -154,9 +155,13 @@ impl Sso<'_> {
         let is_first =
             change.issuer.is_some() && matches!(self.availability()?, SsoAvailability::Off);
         let principal = if is_first || change.renews_keys {
-            self.service.authorize_cluster_change(caller).await?
+            self.service
+                .permissions()
+                .authorize_cluster_change(caller)
+                .await?
         } else {
             self.service
+                .permissions()
                 .operator(caller, "changing the cluster")
                 .await?
         };

@@ -230,7 +230,7 @@ impl Sso<'_> {
         let now = self.service.clock.now();
         for token in used.into_iter().flatten() {
             if token.should_propose_use(now) && !token.is_expired(now) {
-                self.service.propose_use(caller, token.id);
+                self.service.authenticator().propose_use(caller, token.id);
             }
         }
     }
@@ -274,7 +274,7 @@ impl Sso<'_> {
 
     /// Returns the apps that have access to the data of the requesting person, each with its grants.
     pub async fn connected_apps(self, caller: &Caller) -> Result<Vec<ConnectedApp>, ServiceError> {
-        let principal = self.service.authenticate(caller).await?;
+        let principal = self.service.authenticator().authenticate(caller).await?;
         let account = principal.account().ok_or(AccessDenied::LoginNeeded)?;
         self.apps_with_grants(&account)
     }

@@ -60,7 +60,10 @@ impl Sso<'_> {
         caller: &Caller,
         request: PreviewRequest,
     ) -> Result<AtRevision<Preview>, ServiceError> {
-        self.service.operator(caller, "previewing claims").await?;
+        self.service
+            .permissions()
+            .operator(caller, "previewing claims")
+            .await?;
         self.service.read_barrier(caller).await?;
         let view = self.service.node.read()?;
         let revision = view.revision()?;

@@ -44,6 +44,7 @@ impl Sso<'_> {
     /// Returns the current settings of the site to an operator.
     pub async fn current_site(self, caller: &Caller) -> Result<AtRevision<Site>, ServiceError> {
         self.service
+            .permissions()
             .operator(caller, "reading the settings for mail and backups")
             .await?;
         self.service.read_barrier(caller).await?;

@@ -25,7 +25,7 @@ impl Sso<'_> {
                 None => view.holder_of(SAML_ENTITY, client_id)?,
             }
         };
-        let Some(app) = app.filter(|app| self.service.may_log_in(app)) else {
+        let Some(app) = app.filter(|app| self.service.passwords().may_log_in(app)) else {
             return Ok(false);
         };
         let tried = TriedAddress {

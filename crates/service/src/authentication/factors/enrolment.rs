@@ -235,7 +235,7 @@ impl Factors<'_> {
             credential: FactorCredential::default(),
         });
         let operation = Operation::AddFactors(factor.into_iter().chain(stored).collect());
-        let principal = self.service.authenticate(caller).await?;
+        let principal = self.service.authenticator().authenticate(caller).await?;
         let added = self
             .service
             .propose_any(caller, principal, None, operation)

@@ -45,7 +45,7 @@ impl Factors<'_> {
         let state = state.ok_or(SecondFactorError::Expired)?;
         let label = browser.label.clone();
         let passkey = self.finish_registration(state, response, label, link.is_self_made)?;
-        let lifetime_ms = self.service.session_time_limits()?.lifetime_ms;
+        let lifetime_ms = self.service.sessions().time_limits()?.lifetime_ms;
         let (session, token) =
             self.new_browser_token(None, TokenPurpose::Session, browser, lifetime_ms);
         let (id, account) = (link.id, link.account.id);

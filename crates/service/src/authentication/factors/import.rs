@@ -70,7 +70,7 @@ impl Factors<'_> {
         request: Option<RequestId>,
     ) -> Result<AtRevision<VisibleObject>, ImportError> {
         let service = self.service;
-        let operator = service.operator(caller, IMPORTING).await?;
+        let operator = service.permissions().operator(caller, IMPORTING).await?;
         service.check_before_proposal(caller, request).await?;
         if !foreign.links.is_empty() {
             service.read_barrier(caller).await?;
@@ -84,10 +84,11 @@ impl Factors<'_> {
                 ));
             }
             ImportTarget::New(new) => ImportedAccount::New {
-                id: service.new_object_id(),
+                id: service.objects().new_object_id(),
                 verifier: match new.password {
                     Some(password) => Some(
                         service
+                            .passwords()
                             .hash_new(caller, password, None, &new.edits)
                             .await?
                             .0,
@@ -161,7 +162,7 @@ impl Factors<'_> {
         allows_short: bool,
     ) -> Result<AtRevision<()>, ImportError> {
         let service = self.service;
-        let operator = service.operator(caller, IMPORTING).await?;
+        let operator = service.permissions().operator(caller, IMPORTING).await?;
         service.read_barrier(caller).await?;
         let operation = {
             let view = service.node.read()?;

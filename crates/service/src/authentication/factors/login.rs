@@ -127,6 +127,7 @@ impl Factors<'_> {
         };
         let (account, principal) = self
             .service
+            .authenticator()
             .verify_login(caller, ReadConsistency::Linearizable)
             .await?;
         let found = self.service.node.read()?.object(&account)?;
@@ -173,7 +174,7 @@ impl Factors<'_> {
     /// Returns the lifetime in ms of a session cookie that outlasts the browser, if the site's sessions are long enough.
     #[must_use]
     pub fn stay_ms(self) -> Option<u64> {
-        let limits = self.service.session_time_limits().ok()?;
+        let limits = self.service.sessions().time_limits().ok()?;
         (limits.idle_ms.min(limits.lifetime_ms) >= STAY_MIN_MS).then_some(limits.lifetime_ms)
     }
 
@@ -189,9 +190,12 @@ impl Factors<'_> {
         }
         let remembered_ms = view.setting(DirectorySetting::RememberedDevices)?;
         for given in presented {
-            let found =
-                self.service
-                    .good_token(&view, None, given, TokenPurpose::RememberedDevice)?;
+            let found = self.service.authenticator().good_token(
+                &view,
+                None,
+                given,
+                TokenPurpose::RememberedDevice,
+            )?;
             if let Some((token, owner)) = found
                 && owner.id == *account
                 && self.is_remembered(&token, remembered_ms)
@@ -279,7 +283,7 @@ impl Factors<'_> {
         let password = state.revision;
         let account = self.service.node.read()?.object(&id)?.filter(|it| {
             it.password_version == Some(password)
-                && self.service.may_log_in(it)
+                && self.service.passwords().may_log_in(it)
                 && has_second_factor(it)
         });
         let account = account.ok_or(SecondFactorError::Expired)?;
@@ -327,9 +331,11 @@ impl Factors<'_> {
         ) = &proof
         {
             self.service
+                .authentication
                 .guard
                 .report(caller, account.login_name(), None);
             self.service
+                .audit()
                 .login_refused(caller, &account, &error.to_string());
         }
         let way = first
@@ -354,7 +360,7 @@ impl Factors<'_> {
         let account = person.id;
         let (logins, way) = (self.service.logins(), LoginWay::Passkey);
         let bar = person.bar(self.service.clock.now());
-        if let Some(bar) = bar.filter(|_| !self.service.may_log_in(&person)) {
+        if let Some(bar) = bar.filter(|_| !self.service.passwords().may_log_in(&person)) {
             logins.failed(caller, Some(account), way, bar.into());
             return Err(SecondFactorError::UnknownPasskey);
         }
@@ -362,8 +368,12 @@ impl Factors<'_> {
         let proof = self.verify_passkey(None, &tokens, challenge, &assertion);
         // Anybody can name an account, so only failures of passkeys that the account has are logged.
         if let Err(SecondFactorError::Passkey(error)) = &proof {
-            self.service.guard.report(caller, person.login_name(), None);
             self.service
+                .authentication
+                .guard
+                .report(caller, person.login_name(), None);
+            self.service
+                .audit()
                 .login_refused(caller, &person, &error.to_string());
         }
         let proof =
@@ -436,7 +446,7 @@ impl Factors<'_> {
         let (app, encrypted) = found.ok_or(SecondFactorError::WrongCode)?;
         let now = self.service.clock.now();
         if let Some(until) = app.credential.as_ref().and_then(|it| it.active_lock(now)) {
-            self.service.guard.count_refusal();
+            self.service.authentication.guard.count_refusal();
             let locked = Rejection::CodesLocked { until };
             return Err(ServiceError::rejected(locked, self.service.node.applied()).into());
         }
@@ -501,9 +511,9 @@ impl Factors<'_> {
         account: &ObjectId,
         browser: &BrowserStateAtLogin,
     ) -> Result<(NewTokenSpec, Zeroizing<String>), ServiceError> {
-        let lifetime_ms = self.service.session_time_limits()?.lifetime_ms;
+        let lifetime_ms = self.service.sessions().time_limits()?.lifetime_ms;
         let id = match &browser.session {
-            Some(cookie) => self.service.continued_session(account, cookie)?,
+            Some(cookie) => self.service.sessions().continued_session(account, cookie)?,
             None => None,
         };
         Ok(self.new_browser_token(id, TokenPurpose::Session, browser, lifetime_ms))
@@ -518,7 +528,7 @@ impl Factors<'_> {
         browser: &BrowserStateAtLogin,
         lifetime_ms: u64,
     ) -> (NewTokenSpec, Zeroizing<String>) {
-        let (random_id, secret) = self.service.new_token();
+        let (random_id, secret) = self.service.tokens().generate();
         let id = id.unwrap_or(random_id);
         let token = NewTokenSpec {
             id,

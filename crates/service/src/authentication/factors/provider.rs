@@ -109,7 +109,7 @@ impl Factors<'_> {
                 .is_some();
         let person = view
             .object(&account)?
-            .filter(|it| is_linked && self.service.may_log_in(it) && has_second_factor(it))
+            .filter(|it| is_linked && self.service.passwords().may_log_in(it) && has_second_factor(it))
             // A refusal by the provider changes the account. Servers of version 0.3 seal no revision.
             .filter(|person| person.version <= state.revision || state.revision == Revision(0));
         let principal = Principal::Token {

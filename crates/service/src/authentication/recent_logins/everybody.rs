@@ -31,8 +31,9 @@ impl Logins<'_> {
         limit: usize,
     ) -> Result<AtRevision<AllLogins>, ServiceError> {
         let service = self.service;
-        service.update_rights(caller).await?;
+        service.permissions().update_rights(caller).await?;
         let principal = service
+            .permissions()
             .authorize(caller, Action::ReadHistory(None), "reading logins")
             .await?;
         let range = PeerLoginRange {
@@ -46,7 +47,11 @@ impl Logins<'_> {
                 range: Some(range),
             })
             .await;
-        let own = service.login_table.lock().all(service.clock.now());
+        let own = service
+            .authentication
+            .login_table
+            .lock()
+            .all(service.clock.now());
         let found = newest(
             own.into_iter()
                 .chain(others.iter().flat_map(peers::of_accounts))
@@ -78,7 +83,7 @@ impl Logins<'_> {
 
     /// Returns this server's logins, without those of purged accounts. It reads each account, so it belongs in the pool.
     pub fn save(self) -> Result<RecentLoginsResponse, ServiceError> {
-        let table = self.service.login_table.lock();
+        let table = self.service.authentication.login_table.lock();
         let all = table.all(self.service.clock.now());
         let hours = table.hours();
         drop(table);
@@ -95,6 +100,7 @@ impl Logins<'_> {
     /// Adds the logins that this server has saved before its restart.
     pub fn load(self, saved: &RecentLoginsResponse) {
         self.service
+            .authentication
             .login_table
             .lock()
             .load(peers::of_accounts(saved), peers::hours(saved));

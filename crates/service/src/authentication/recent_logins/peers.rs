@@ -14,7 +14,7 @@ use super::{
 impl Logins<'_> {
     /// Makes this server tell other servers its logins.
     pub fn answer_peers(self) {
-        let table = Arc::clone(&self.service.login_table);
+        let table = Arc::clone(&self.service.authentication.login_table);
         let clock = Arc::clone(&self.service.clock);
         self.service.node.report_logins_by(Box::new(move |request| {
             let hours = table.lock().hours();

@@ -4,12 +4,12 @@ use quorid_directory::{ChangeAuthor, DirectoryObject, ObjectView as _, Principal
 use quorid_runtime::audit::{AuditLine, AuditedRequestOutcome};
 
 use super::{object_line, selector_line};
-use crate::{Caller, DirectoryService, ServiceError, authentication::guard::LoginAttempt};
+use crate::{Audit, Caller, ServiceError, authentication::guard::LoginAttempt};
 
-impl DirectoryService {
+impl Audit<'_> {
     /// Writes the outcome of a login to the audit log.
-    pub(crate) fn login_noted(&self, line: Option<AuditLine>, fits: bool) {
-        let (Some(audit), Some(mut line)) = (&self.audit, line) else {
+    pub(crate) fn login_noted(self, line: Option<AuditLine>, fits: bool) {
+        let (Some(audit), Some(mut line)) = (&self.state.queue, line) else {
             return;
         };
         line.outcome = if fits {
@@ -21,7 +21,7 @@ impl DirectoryService {
     }
 
     /// Writes a login to the audit log that was refused for its second factor, or for the lack of one.
-    pub fn login_refused(&self, caller: &Caller, account: &DirectoryObject, reason: &str) {
+    pub fn login_refused(self, caller: &Caller, account: &DirectoryObject, reason: &str) {
         let mut line = AuditLine {
             action: "login",
             address: caller.address.to_string(),
@@ -32,8 +32,8 @@ impl DirectoryService {
     }
 
     /// Creates the audit line for a login whose password is about to be checked.
-    pub(crate) fn login_line(&self, attempt: &LoginAttempt<'_>) -> Option<AuditLine> {
-        self.audit.as_ref()?;
+    pub(crate) fn login_line(self, attempt: &LoginAttempt<'_>) -> Option<AuditLine> {
+        self.state.queue.as_ref()?;
         let mut line = match attempt.account {
             Some(account) => object_line(account),
             None => selector_line(attempt.named),
@@ -49,15 +49,15 @@ impl DirectoryService {
     /// Creates the audit line for a login with a token, or with a password that was verified
     /// recently.
     pub(crate) fn known_login_line(
-        &self,
+        self,
         caller: &Caller,
         principal: &Principal,
     ) -> Result<Option<AuditLine>, ServiceError> {
-        if self.audit.is_none() {
+        if self.state.queue.is_none() {
             return Ok(None);
         }
         let account = match principal.account() {
-            Some(id) => self.node.read()?.object(&id)?,
+            Some(id) => self.service.node.read()?.object(&id)?,
             None => None,
         };
         let by = self.line_by(principal, "");
@@ -75,8 +75,8 @@ impl DirectoryService {
     }
 
     /// Creates the audit line for a login with an invalid token.
-    pub(crate) fn token_line(&self, caller: &Caller, token: TokenId) -> Option<AuditLine> {
-        self.audit.as_ref()?;
+    pub(crate) fn token_line(self, caller: &Caller, token: TokenId) -> Option<AuditLine> {
+        self.state.queue.as_ref()?;
         Some(AuditLine {
             action: "login",
             address: caller.address.to_string(),

@@ -5,22 +5,22 @@ use quorid_oidc::OauthAccessTokenClaims;
 use quorid_runtime::audit::{AuditLine, AuditedRequestOutcome};
 
 use super::object_line;
-use crate::{AuthenticatedClient, Caller, DirectoryService};
+use crate::{Audit, AuthenticatedClient, Caller};
 
 /// Maximum length of a client id in a line, in characters.
 const CLIENT_ID_MAX: usize = 200;
 
-impl DirectoryService {
+impl Audit<'_> {
     /// Writes a token of a machine or an exchanged token to the audit log. `account` is its subject.
     pub(crate) fn token_issued(
-        &self,
+        self,
         caller: &Caller,
         action: &'static str,
         client: &AuthenticatedClient,
         account: &DirectoryObject,
         claims: &OauthAccessTokenClaims,
     ) {
-        let (Some(audit), Some(api)) = (&self.audit, &claims.api) else {
+        let (Some(audit), Some(api)) = (&self.state.queue, &claims.api) else {
             return;
         };
         audit.add(AuditLine {
@@ -41,13 +41,13 @@ impl DirectoryService {
     }
 
     /// Writes to the audit log that registration has handed out a client id.
-    pub(crate) fn client_registered(&self, caller: &Caller, client_id: &str) {
+    pub(crate) fn client_registered(self, caller: &Caller, client_id: &str) {
         self.add_client_line(caller, "register_client", client_id, None);
     }
 
     /// Writes a refused request of an OAuth client to the audit log. The client id is the one that it has claimed.
     pub fn client_refused(
-        &self,
+        self,
         caller: &Caller,
         action: &'static str,
         client_id: &str,
@@ -57,13 +57,13 @@ impl DirectoryService {
     }
 
     fn add_client_line(
-        &self,
+        self,
         caller: &Caller,
         action: &'static str,
         client_id: &str,
         refusal: Option<&dyn std::fmt::Display>,
     ) {
-        let Some(audit) = &self.audit else {
+        let Some(audit) = &self.state.queue else {
             return;
         };
         let Some(left_out) = self.admit_refusal() else {

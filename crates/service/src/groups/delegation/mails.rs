@@ -8,7 +8,7 @@ use quorid_state::ReadView;
 use quorid_storage::Fault;
 
 use super::{ShownRequest, due_members, show};
-use crate::{DirectoryService, ServiceError};
+use crate::{Delegation, ServiceError};
 
 /// Maximum number of owners who get one mail. An owning group may have everybody in it.
 const OWNERS_MAX: usize = 50;
@@ -55,18 +55,18 @@ pub struct Recipient {
     pub locale: String,
 }
 
-impl DirectoryService {
+impl Delegation<'_> {
     /// The queued notice that follows `after`, or the first. Followers get none.
-    pub fn next_group_notice(&self, after: Option<&Notice>) -> Result<Option<Notice>, Fault> {
-        if self.node.check_leader().is_err() {
+    pub fn next_group_notice(self, after: Option<&Notice>) -> Result<Option<Notice>, Fault> {
+        if self.service.node.check_leader().is_err() {
             return Ok(None);
         }
-        self.node.read()?.next_group_notice(after)
+        self.service.node.read()?.next_group_notice(after)
     }
 
     /// The mail for a notice; `None` if there is nothing to tell.
-    pub fn group_mail(&self, notice: Notice) -> Result<Option<GroupMail>, Fault> {
-        let view = self.node.read()?;
+    pub fn group_mail(self, notice: Notice) -> Result<Option<GroupMail>, Fault> {
+        let view = self.service.node.read()?;
         let id = match notice {
             Notice::Asked(key) | Notice::Answered(key) => key.group,
             Notice::Review(group) => group,
@@ -74,7 +74,7 @@ impl DirectoryService {
         let Some(group) = view.object(&id)? else {
             return Ok(None);
         };
-        let now = self.clock.now();
+        let now = self.service.clock.now();
         let Some(topic) = topic(&view, now, notice, &group)? else {
             return Ok(None);
         };
@@ -94,8 +94,9 @@ impl DirectoryService {
     }
 
     /// Removes a notice from the queue. Fails unless this server is the leader.
-    pub async fn finish_group_notice(&self, notice: Notice) -> Result<(), ServiceError> {
-        self.propose_own(Operation::Delegation(Step::Mailed(notice)))
+    pub async fn finish_group_notice(self, notice: Notice) -> Result<(), ServiceError> {
+        self.service
+            .propose_own(Operation::Delegation(Step::Mailed(notice)))
             .await
     }
 }

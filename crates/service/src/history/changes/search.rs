@@ -11,7 +11,7 @@ use tokio::time::Instant;
 use super::{
     ChangeHistoryVisibility, ChangePageLimits, VisibleChange, WHAT, client_view, yield_if_large,
 };
-use crate::{AtRevision, Caller, DirectoryService, LOOKED_AT_MAX, ReadConsistency, ServiceError};
+use crate::{AtRevision, Caller, History, LOOKED_AT_MAX, ReadConsistency, ServiceError};
 
 /// Time after which a search that need not be complete stops.
 const SEARCH_TIME: Duration = Duration::from_millis(15);
@@ -50,21 +50,24 @@ pub struct FoundChanges {
     pub next: Option<Revision>,
 }
 
-impl DirectoryService {
+impl History<'_> {
     /// Returns the latest changes that this server has applied and that match. A page that is not full although it has a
     /// successor has run out of time.
     pub async fn latest_changes(
-        &self,
+        self,
         caller: &Caller,
         limits: ChangePageLimits,
         search: ChangeSearch<'_>,
     ) -> Result<AtRevision<FoundChanges>, ServiceError> {
-        self.wait_until_fresh(caller, ReadConsistency::Stale)
+        self.service
+            .wait_until_fresh(caller, ReadConsistency::Stale)
             .await?;
         let principal = self
+            .service
+            .permissions()
             .authorize(caller, Action::ReadHistory(None), WHAT)
             .await?;
-        let view = self.node.read()?;
+        let view = self.service.node.read()?;
         let visibility = ChangeHistoryVisibility {
             member_names: limits.member_names,
             ..self.change_visibility(caller, &view, &principal)?

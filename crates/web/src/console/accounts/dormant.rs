@@ -40,6 +40,7 @@ pub(crate) async fn answer(visit: &Visit) -> Result<Reply, ServiceError> {
     }
     let report = visit
         .service()
+        .accounts()
         .dormant_accounts(&visit.caller, tried_ms)
         .await?
         .value;

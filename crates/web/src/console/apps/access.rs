@@ -165,6 +165,7 @@ async fn set_open_to(visit: &Visit, app: &ObjectSelector, value: &str) -> Result
     let change = ChangeRequest::new(app.clone(), vec![edit]);
     visit
         .service()
+        .objects()
         .modify(&visit.caller, change)
         .await
         .map(drop)

@@ -330,7 +330,7 @@ async fn write(visit: &Visit, kind: Kind) -> Result<Reply, Refusal> {
     let mut warnings = plan.warnings;
     for group in joined {
         let join = ChangeRequest::adding_member(ObjectSelector::GroupId(group), named.clone());
-        if let Err(error) = visit.service().modify(&visit.caller, join).await {
+        if let Err(error) = visit.service().objects().modify(&visit.caller, join).await {
             warnings.push(format!(
                 "the machine has not joined all its groups: {error}"
             ));

@@ -90,6 +90,10 @@ pub(crate) async fn change(visit: &Visit, named: &ObjectSelector) -> Result<Repl
         None => (kind.registered(), EditAction::Add(vec![address])),
     };
     let change = ChangeRequest::new(named.clone(), vec![AttributeEdit { attribute, action }]);
-    visit.service().modify(&visit.caller, change).await?;
+    visit
+        .service()
+        .objects()
+        .modify(&visit.caller, change)
+        .await?;
     Ok(Reply::To(subject::path_here(visit, named).done("saved")))
 }

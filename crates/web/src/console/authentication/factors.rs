@@ -91,7 +91,7 @@ pub(crate) async fn answer(visit: &Visit, route: FactorPage) -> Result<Reply, Se
             }
         }
         (FactorPage::ForgetDevice, Ok(device)) => {
-            service.end_session(caller, device).await?;
+            service.sessions().revoke(caller, device).await?;
             Ok(Reply::To(Url::Factors.done("forgotten")))
         }
         (FactorPage::Overview, _) | (_, Err(_)) => Ok(Reply::Page(overview(visit).await?)),

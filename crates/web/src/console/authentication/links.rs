@@ -76,7 +76,7 @@ pub(crate) fn section(visit: &Visit, account: &DirectoryObject) -> PageSection {
 /// Creates a password link for an account, and shows the link once or sends it by mail.
 pub(crate) async fn create(visit: &Visit, named: &ObjectSelector) -> Result<Reply, ServiceError> {
     let new = TokenCreationRequest::password_link(named.clone(), None, None, None);
-    let created = visit.service().create_token(&visit.caller, new).await?;
+    let created = visit.service().tokens().create(&visit.caller, new).await?;
     let shown = &created.value.shown;
     let mut unsent = None;
     if let Some(mail) = &visit.web.mail()
@@ -160,7 +160,7 @@ pub(crate) async fn follow(
     let code = form.as_ref().map_or(in_path, |form| form.get("code"));
     let holder = match PresentedToken::parse(code) {
         Some(given) => {
-            let holder = web.service.link_holder(&caller, &given).await?;
+            let holder = web.service.passwords().link_holder(&caller, &given).await?;
             holder.map(|holder| (given, holder))
         }
         None => None,
@@ -235,7 +235,7 @@ impl OpenLink<'_> {
             token: given,
             purpose: TokenPurpose::PasswordLink,
         }));
-        match web.service.modify(&by_link, change).await {
+        match web.service.objects().modify(&by_link, change).await {
             Ok(changed) => {
                 let receipt = web
                     .service

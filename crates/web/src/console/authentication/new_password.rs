@@ -19,8 +19,12 @@ pub(crate) fn length_min(
     service: &DirectoryService,
     account: Option<&ObjectId>,
 ) -> Result<usize, ServiceError> {
-    let is_operator = account.map(|it| service.is_operator(it)).transpose()? == Some(true);
+    let is_operator = account
+        .map(|it| service.permissions().is_operator(it))
+        .transpose()?
+        == Some(true);
     Ok(service
+        .passwords()
         .password_length_min()
         .max(if is_operator { NIST_LENGTH_MIN } else { 0 }))
 }
@@ -51,7 +55,9 @@ pub(crate) fn parse(
     form: &FormValues,
 ) -> Result<Result<ClearTextPassword, String>, ServiceError> {
     let operator = match account {
-        Some(account) if service.is_operator(&account.id)? => Some(account.login_name()),
+        Some(account) if service.permissions().is_operator(&account.id)? => {
+            Some(account.login_name())
+        }
         Some(_) | None => None,
     };
     Ok(parse_for(service, language, operator, form))
@@ -74,7 +80,14 @@ pub(crate) fn parse_for(
     if let Some(login_name) = operator {
         password
             .check_without_login_name(login_name)
-            .and_then(|()| password.strength(service.password_length_min().max(NIST_LENGTH_MIN)))
+            .and_then(|()| {
+                password.strength(
+                    service
+                        .passwords()
+                        .password_length_min()
+                        .max(NIST_LENGTH_MIN),
+                )
+            })
             .and_then(|()| password.check_not_predictable(login_name))
             .map_err(|why| {
                 let reason = weak_password(language, why);

@@ -68,7 +68,12 @@ async fn send(web: &Web, caller: &Caller, language: Language, named: &str) {
         );
         return;
     };
-    let mut link = match web.service.create_reset_mail(caller, named).await {
+    let mut link = match web
+        .service
+        .passwords()
+        .create_reset_mail(caller, named)
+        .await
+    {
         Ok(Some(link)) => link,
         Ok(None) => return,
         Err(why) => {

@@ -395,6 +395,7 @@ pub(crate) async fn change(visit: &Visit) -> Result<Reply, ServiceError> {
             },
         };
         service
+            .objects()
             .modify(caller, ChangeRequest::new(named, vec![edit]))
             .await?;
     }

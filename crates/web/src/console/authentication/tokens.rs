@@ -41,6 +41,7 @@ async fn page(visit: &Visit, named: &ObjectSelector) -> Result<Page, ServiceErro
     let may = match &account {
         Some(account) => {
             service
+                .permissions()
                 .allowed_actions(&visit.caller, account)
                 .await?
                 .tokens
@@ -69,7 +70,8 @@ pub(crate) async fn table(
     let (of, stale) = (Some(named), ReadConsistency::Stale);
     let listed = visit
         .service()
-        .tokens(&visit.caller, purpose, of, None, usize::MAX, stale);
+        .tokens()
+        .list(&visit.caller, purpose, of, None, usize::MAX, stale);
     let is_client_secret = purpose == TokenPurpose::ClientSecret;
     let rows = listed.await?.value.items.into_iter().map(|shown| {
         let token = shown.token;
@@ -158,7 +160,8 @@ pub(crate) async fn revoke(visit: &Visit) -> Result<bool, ServiceError> {
     let which = TokenSelector::Id(id);
     visit
         .service()
-        .revoke_tokens(&visit.caller, which, None)
+        .tokens()
+        .revoke(&visit.caller, which, None)
         .await?;
     Ok(true)
 }
@@ -243,6 +246,6 @@ pub(crate) async fn create(
         secret: None,
         request: None,
     };
-    let created = visit.service().create_token(&caller, new).await?;
+    let created = visit.service().tokens().create(&caller, new).await?;
     Ok(created.value)
 }

@@ -35,7 +35,13 @@ pub(crate) async fn route(visit: &Visit) -> Result<Reply, ServiceError> {
             page(visit)?.error(StatusCode::UNPROCESSABLE_ENTITY, why),
         ));
     };
-    if minutes > 0 && visit.service().join_obstacle(&visit.visitor)?.is_some() {
+    if minutes > 0
+        && visit
+            .service()
+            .groups()
+            .join_obstacle(&visit.visitor)?
+            .is_some()
+    {
         return Ok(Reply::Page(Page {
             status: StatusCode::FORBIDDEN,
             ..page(visit)?
@@ -46,13 +52,17 @@ pub(crate) async fn route(visit: &Visit) -> Result<Reply, ServiceError> {
         duration_ms: u64::from(minutes) * MINUTE_MS,
         reason,
     };
-    visit.service().join(&visit.caller, joining).await?;
+    visit
+        .service()
+        .groups()
+        .join(&visit.caller, joining)
+        .await?;
     Ok(Reply::To(Url::Access.done("saved")))
 }
 
 fn page(visit: &Visit) -> Result<Page, ServiceError> {
     let (language, service) = (visit.language, visit.service());
-    let groups = service.joinable_groups(&visit.visitor)?;
+    let groups = service.groups().joinable_groups(&visit.visitor)?;
     let page = Page::translated(language, "access-title")
         .lead(language.text("access-lead"))
         .with_success(crate::console::self_service::profile::success_message(
@@ -69,19 +79,23 @@ fn page(visit: &Visit) -> Result<Page, ServiceError> {
         return Ok(page);
     }
     let section = PageSection::new(language.text("access-join"));
-    Ok(page.section(match service.join_obstacle(&visit.visitor)? {
-        None => section.form(form(visit, &groups)),
-        Some(JoinObstacle::NoConfirmedFactor) => section.lead(language.text("access-no-factor")),
-        Some(JoinObstacle::StaleLogin) => {
-            section
-                .lead(language.text("access-stale"))
-                .action(PageAction {
-                    name: language.text("access-log-in"),
-                    to: login::path(&Url::Access.to_string(), true),
-                    is_quiet: false,
-                })
-        }
-    }))
+    Ok(
+        page.section(match service.groups().join_obstacle(&visit.visitor)? {
+            None => section.form(form(visit, &groups)),
+            Some(JoinObstacle::NoConfirmedFactor) => {
+                section.lead(language.text("access-no-factor"))
+            }
+            Some(JoinObstacle::StaleLogin) => {
+                section
+                    .lead(language.text("access-stale"))
+                    .action(PageAction {
+                        name: language.text("access-log-in"),
+                        to: login::path(&Url::Access.to_string(), true),
+                        is_quiet: false,
+                    })
+            }
+        }),
+    )
 }
 
 fn row(visit: &Visit, group: &JoinableGroup) -> Vec<HtmlTableCell> {

@@ -429,7 +429,7 @@ async fn save(
             members: Some(members),
             ..ChangeRequest::new(group, Vec::new())
         };
-        service.modify(&visit.caller, change).await?;
+        service.objects().modify(&visit.caller, change).await?;
     } else {
         let hours = term.parse::<u32>().ok().filter(|it| *it > 0);
         let reason = match parse_reason(visit.form.get("reason")) {
@@ -451,6 +451,7 @@ async fn save(
             reason,
         };
         service
+            .groups()
             .add_timed_members(&visit.caller, timed, None)
             .await?;
     }
@@ -480,6 +481,7 @@ pub(crate) async fn find_changeable_group(
         Some(group) => {
             if visit
                 .service()
+                .permissions()
                 .allowed_actions(&visit.caller, &group)
                 .await?
                 .members

@@ -46,17 +46,25 @@ pub(crate) async fn submit(visit: &Visit) -> Result<Reply, ServiceError> {
                     .into());
             };
             service
+                .delegation()
                 .request_membership(caller, group, reason, None)
                 .await
         }
-        ("withdraw", _) => service.withdraw_request(caller, group, None).await,
+        ("withdraw", _) => {
+            service
+                .delegation()
+                .withdraw_request(caller, group, None)
+                .await
+        }
         ("approve", Ok(account)) => {
             service
+                .delegation()
                 .answer_request(caller, group, account, true, None)
                 .await
         }
         ("refuse", Ok(account)) => {
             service
+                .delegation()
                 .answer_request(caller, group, account, false, None)
                 .await
         }
@@ -78,6 +86,7 @@ pub(crate) async fn submit(visit: &Visit) -> Result<Reply, ServiceError> {
 pub(crate) fn with_link(visit: &Visit, page: Page) -> Result<Page, ServiceError> {
     if visit
         .service()
+        .delegation()
         .has_delegated_groups(&visit.visitor.account.id)?
     {
         return Ok(page.link(visit.language.text("owners-title"), Url::Requests));
@@ -90,6 +99,7 @@ pub(crate) async fn page(visit: &Visit) -> Result<Page, ServiceError> {
     let service = visit.service();
     let account = &visit.visitor.account;
     let requests = service
+        .delegation()
         .membership_requests(&visit.caller, ReadConsistency::Stale)
         .await?
         .value;
@@ -102,7 +112,7 @@ pub(crate) async fn page(visit: &Visit) -> Result<Page, ServiceError> {
         .iter()
         .filter(|shown| shown.request.key.account == account.id)
         .collect();
-    let owned = service.owned_groups(&account.id)?;
+    let owned = service.delegation().owned_groups(&account.id)?;
     let mut page =
         Page::translated(language, "owners-title").with_success(match visit.query.get("done") {
             "ask" => language.text("owners-done-ask"),
@@ -155,7 +165,7 @@ pub(crate) async fn page(visit: &Visit) -> Result<Page, ServiceError> {
         let rows = own.iter().map(|shown| own_row(visit, shown));
         page = page.section(section("owners-own", &head, rows.collect()));
     }
-    let mut groups = service.requestable_groups(account, None)?;
+    let mut groups = service.delegation().requestable_groups(account, None)?;
     groups.retain(|group| {
         !own.iter().any(|shown| {
             shown.request.key.group == group.id && shown.request.state == RequestState::Open

@@ -25,6 +25,7 @@ use crate::{
 pub(crate) async fn route(visit: &Visit, id: ObjectId) -> Result<Reply, ServiceError> {
     let service = visit.service();
     let roster = service
+        .delegation()
         .roster(&visit.caller, id, parse_member(visit.query.get("after")))
         .await?;
     let page = page(visit, &roster);
@@ -46,7 +47,7 @@ pub(crate) async fn route(visit: &Visit, id: ObjectId) -> Result<Reply, ServiceE
     let group = ObjectSelector::GroupId(id);
     let change = |add, remove| {
         let members = Some(GroupMemberEdits { add, remove });
-        service.modify(
+        service.objects().modify(
             &visit.caller,
             ChangeRequest {
                 members,
@@ -70,7 +71,10 @@ pub(crate) async fn route(visit: &Visit, id: ObjectId) -> Result<Reply, ServiceE
                     String::new()
                 },
             };
-            service.add_timed_members(&visit.caller, timed, None).await
+            service
+                .groups()
+                .add_timed_members(&visit.caller, timed, None)
+                .await
         }
         _ => return Ok(not_found_page(visit).into()),
     };

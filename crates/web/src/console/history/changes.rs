@@ -42,7 +42,10 @@ pub(crate) async fn history(visit: &Visit, named: &ObjectSelector) -> Result<Rep
     let (own, mention) = (number("own"), number("mention"));
     let from = (own.is_some() || mention.is_some()).then_some(ObjectHistoryCursor { own, mention });
     let service = visit.service();
-    let history = service.history(&visit.caller, named, from, PAGE, ReadConsistency::Stale);
+    let history =
+        service
+            .history()
+            .of_object(&visit.caller, named, from, PAGE, ReadConsistency::Stale);
     let history = history.await?.value;
     let mut page = Page::new("History");
     let (is_group, id) = match named {
@@ -92,6 +95,7 @@ pub(crate) async fn latest(visit: &Visit) -> Result<Reply, ServiceError> {
     };
     let latest = visit
         .service()
+        .history()
         .latest_changes(&visit.caller, PAGE, search)
         .await?;
     let found = latest.value;
@@ -118,6 +122,7 @@ pub(crate) async fn revert(visit: &Visit) -> Result<Reply, ServiceError> {
     let revision = visit.form.get("revision").parse().unwrap_or_default();
     let undone = visit
         .service()
+        .history()
         .revert(&visit.caller, Revision(revision), None)
         .await?;
     Ok(Reply::To(match undone.value.record.object() {
@@ -129,7 +134,11 @@ pub(crate) async fn revert(visit: &Visit) -> Result<Reply, ServiceError> {
 }
 
 async fn table(visit: &Visit, changes: Vec<VisibleChange>) -> Result<HtmlTable, ServiceError> {
-    let revertible = visit.service().revertible(&visit.caller, &changes).await?;
+    let revertible = visit
+        .service()
+        .history()
+        .revertible(&visit.caller, &changes)
+        .await?;
     let reading = visit.reading().await?;
     let rows = changes.into_iter().map(|change| {
         let stamp = change.record.stamp();

@@ -20,9 +20,11 @@ use crate::{
 
 pub(crate) async fn list(visit: &Visit) -> Result<Reply, ServiceError> {
     let after = visit.query.get("after").parse().ok();
-    let listed = visit
-        .service()
-        .deleted(&visit.caller, after, PAGE, ReadConsistency::Stale);
+    let listed =
+        visit
+            .service()
+            .history()
+            .deleted(&visit.caller, after, PAGE, ReadConsistency::Stale);
     let listed = listed.await?.value;
     let rows = listed.items.into_iter().map(|gone| {
         let object = gone.shown.object;
@@ -65,7 +67,11 @@ pub(crate) async fn restore(visit: &Visit) -> Result<Reply, ServiceError> {
     let Some(target) = selector(below_console(object)) else {
         return Ok(Reply::To(Url::Deleted.into()));
     };
-    let restored = visit.service().restore(&visit.caller, target, None).await?;
+    let restored = visit
+        .service()
+        .history()
+        .restore(&visit.caller, target, None)
+        .await?;
     let object = restored.value.object;
     Ok(Reply::To(path(object.kind, object.id).done("restored")))
 }

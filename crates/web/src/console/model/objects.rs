@@ -237,7 +237,7 @@ pub(crate) async fn change(visit: &Visit, named: &ObjectSelector) -> Result<Repl
                 expected_version: expected,
                 ..ChangeRequest::new(named.clone(), edits)
             };
-            match service.modify(&visit.caller, change).await {
+            match service.objects().modify(&visit.caller, change).await {
                 Ok(_) if warnings.is_empty() => {
                     return Ok(Reply::To(path_here(visit, named).done("saved")));
                 }
@@ -288,7 +288,12 @@ pub(crate) async fn set_password(
                 password: PasswordChange::Set(password),
                 ..ChangeRequest::new(named.clone(), Vec::new())
             };
-            match visit.service().modify(&visit.caller, change).await {
+            match visit
+                .service()
+                .objects()
+                .modify(&visit.caller, change)
+                .await
+            {
                 Ok(_) => {
                     return Ok(Reply::To(path_of(named).done("password")));
                 }
@@ -338,7 +343,11 @@ pub(crate) async fn delete(visit: &Visit, named: &ObjectSelector) -> Result<Repl
         request: None,
     };
     let object = visit.reading().await?.find(named)?;
-    visit.service().delete(&visit.caller, removal).await?;
+    visit
+        .service()
+        .objects()
+        .delete(&visit.caller, removal)
+        .await?;
     let list = match object.as_ref().and_then(ListKind::of) {
         _ if is_app_page(visit) => Url::AllApps,
         kind => kind.unwrap_or_default().url(),
@@ -478,7 +487,7 @@ pub(crate) async fn create(visit: &Visit, is_group: bool) -> Result<Reply, Servi
     let mut operator = None;
     for group in &groups {
         if let ObjectSelector::GroupId(id) = group
-            && visit.service().is_operator(id)?
+            && visit.service().permissions().is_operator(id)?
         {
             operator = Some(visit.form.get("a-login_name").trim());
         }
@@ -497,13 +506,13 @@ pub(crate) async fn create(visit: &Visit, is_group: bool) -> Result<Reply, Servi
                 password,
                 ..CreateRequest::new(kind, edits)
             };
-            match service.create(&visit.caller, new).await {
+            match service.objects().create(&visit.caller, new).await {
                 Ok(created) => {
                     let id = created.value.object.id;
                     for group in groups {
                         let join =
                             ChangeRequest::adding_member(group, ObjectSelector::AccountId(id));
-                        if let Err(error) = service.modify(&visit.caller, join).await {
+                        if let Err(error) = service.objects().modify(&visit.caller, join).await {
                             let page = page(visit, &ObjectSelector::AccountId(id), None).await?;
                             let text = format!(
                                 "The account was created, but is not in all its groups. {}",

@@ -32,6 +32,7 @@ impl Subject {
         let object = found.ok_or_else(|| missing(&reading, named))?;
         let allowed = visit
             .service()
+            .permissions()
             .allowed_actions(&visit.caller, &object)
             .await?;
         Ok(Self {

@@ -224,6 +224,7 @@ async fn try_control(
                 action: EditAction::Clear,
             };
             service
+                .objects()
                 .modify(caller, ChangeRequest::new(app.clone(), vec![edit]))
                 .await?;
             return Ok("saved");

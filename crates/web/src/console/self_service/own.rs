@@ -25,7 +25,11 @@ pub(crate) fn password_set(is_first: bool) -> String {
 
 pub(crate) async fn log_out(visit: &Visit) -> Result<Reply, ServiceError> {
     if let Some(LoginCredentials::Token { token, .. }) = visit.caller.login() {
-        visit.service().end_session(&visit.caller, token.id).await?;
+        visit
+            .service()
+            .sessions()
+            .revoke(&visit.caller, token.id)
+            .await?;
     }
     Ok(Reply::LoggedOut)
 }
@@ -99,9 +103,17 @@ pub(crate) async fn change_password(
         ..ChangeRequest::new(ObjectSelector::AccountId(account.id), Vec::new())
     };
     let changed = if !visit.has_password() {
-        visit.service().modify(&visit.caller, change).await
+        visit
+            .service()
+            .objects()
+            .modify(&visit.caller, change)
+            .await
     } else if change.current_password.is_some() {
-        visit.service().modify(&visit.with(None), change).await
+        visit
+            .service()
+            .objects()
+            .modify(&visit.with(None), change)
+            .await
     } else {
         Err(AccessDenied::WrongPassword.into())
     };
@@ -127,7 +139,7 @@ pub(crate) async fn change_password(
 
 pub(crate) async fn sessions(visit: &Visit, headers: &HeaderMap) -> Result<Reply, ServiceError> {
     let language = visit.language;
-    let sessions = visit.service().sessions(&visit.caller).await?;
+    let sessions = visit.service().sessions().list_own(&visit.caller).await?;
     let own = session::token(headers).map(|(token, _)| token.id);
     let rows = sessions.into_iter().map(|session| {
         let label = browsers::translate(language, session.label.as_str());
@@ -162,7 +174,7 @@ pub(crate) async fn sessions(visit: &Visit, headers: &HeaderMap) -> Result<Reply
     ];
     let head = &head.map(|id| language.text(id));
     let table = HtmlTable::new(head, language.text("sessions-none"), rows);
-    let limits = visit.service().session_time_limits()?;
+    let limits = visit.service().sessions().time_limits()?;
     let [idle, lifetime] = [limits.idle_ms, limits.lifetime_ms].map(|ms| language.duration(ms));
     let lead = language.format("sessions-lead", &[("idle", &idle), ("lifetime", &lifetime)]);
     let all = PageForm {
@@ -185,12 +197,13 @@ pub(crate) async fn end_sessions(visit: &Visit) -> Result<Reply, ServiceError> {
             let which = TokenSelector::Id(id);
             visit
                 .service()
-                .revoke_tokens(&visit.caller, which, None)
+                .tokens()
+                .revoke(&visit.caller, which, None)
                 .await?;
             Ok(Reply::To(Url::Sessions.into()))
         }
         Err(_) => {
-            visit.service().end_sessions(&visit.caller).await?;
+            visit.service().sessions().revoke_own(&visit.caller).await?;
             Ok(Reply::LoggedOut)
         }
     }

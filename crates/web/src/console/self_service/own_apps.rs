@@ -205,7 +205,7 @@ pub(crate) async fn end_access(visit: &Visit) -> Result<Reply, ServiceError> {
     for (_, grants) in connected.filter(|(connected, _)| Some(connected.id) == app) {
         for active in grants {
             let which = TokenSelector::Id(active.token.id);
-            service.revoke_tokens(caller, which, None).await?;
+            service.tokens().revoke(caller, which, None).await?;
         }
     }
     Ok(Reply::To(Url::OwnApps.done("ended")))

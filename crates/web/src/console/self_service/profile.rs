@@ -66,7 +66,12 @@ pub(crate) async fn page(visit: &Visit) -> Result<Page, ServiceError> {
     if has_link(&visit.visitor.account) || !visit.service().providers().offers()?.is_empty() {
         page = page.link(language.text("providers-title"), Url::OwnLinks);
     }
-    if !visit.service().joinable_groups(&visit.visitor)?.is_empty() {
+    if !visit
+        .service()
+        .groups()
+        .joinable_groups(&visit.visitor)?
+        .is_empty()
+    {
         page = page.link(language.text("access-title"), Url::Access);
     }
     crate::console::groups::requests::with_link(visit, page.section(details))

@@ -248,23 +248,29 @@ async fn the_help_desk_sees_no_addresses_and_ends_sessions_which_other_persons_c
     });
     let named = ObjectSelector::LoginName(name("ana"));
     let ana = service
+        .objects()
         .get(&hedy, &named, false, ReadConsistency::Stale)
         .await;
     let ana = ana.expect("found").value.shown.object.id;
     for caller in [&xena, &operator_caller().without_certificate()] {
-        assert!(service.sessions_of(caller, &ana).await.is_err());
+        assert!(service.sessions().list(caller, &ana).await.is_err());
         assert!(service.sso().connected_apps_of(caller, &ana).await.is_err());
-        assert!(service.end_sessions_of(caller, &ana).await.is_err());
+        assert!(service.sessions().revoke_all(caller, &ana).await.is_err());
     }
-    let sessions = service.sessions_of(&hedy, &ana).await.expect("listed");
+    let sessions = service.sessions().list(&hedy, &ana).await.expect("listed");
     assert_eq!(sessions[0].created.client.as_str(), "-");
     let apps = service.sso().connected_apps_of(&hedy, &ana).await;
     assert_eq!(apps.expect("listed")[0].0.login_name, "gitea");
 
-    service.end_sessions_of(&hedy, &ana).await.expect("ended");
+    service
+        .sessions()
+        .revoke_all(&hedy, &ana)
+        .await
+        .expect("ended");
     assert!(
         service
-            .sessions_of(&hedy, &ana)
+            .sessions()
+            .list(&hedy, &ana)
             .await
             .expect("listed")
             .is_empty()

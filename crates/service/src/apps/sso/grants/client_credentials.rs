@@ -22,7 +22,7 @@ impl Sso<'_> {
     ) -> Result<OauthTokenResponse, GrantError> {
         let access = self.machine_access(client, request)?;
         let (claims, response) = self.sign_access_token(caller, sso, client, &access).await?;
-        self.service.token_issued(
+        self.service.audit().token_issued(
             caller,
             "issue_token",
             client,

@@ -144,16 +144,17 @@ impl Sso<'_> {
         // Apps know the session's id, and wrong tokens with it are counted too. They must not hold the person up.
         let counter = sso.derive_id("device code guesses", user.session.as_bytes());
         let target = LoginTarget::of_token(counter);
-        self.service
-            .guard
-            .check_delay(caller, target, self.service.limits()?)?;
+        self.service.passwords().check_delay(caller, target)?;
         let found = self.find_waiting_device(sso, code)?;
         if found.is_none() {
             let guess = PresentedToken {
                 id: counter,
                 digest: derived_grant(sso, code.as_str().as_bytes()).1.digest(),
             };
-            self.service.count_wrong_token(caller, &guess).await?;
+            self.service
+                .authenticator()
+                .count_wrong_token(caller, &guess)
+                .await?;
         }
         Ok(found)
     }

@@ -85,7 +85,7 @@ impl Sso<'_> {
 
     fn enabled_saml_app(self, account: Option<DirectoryObject>) -> Option<SsoApp> {
         let app = account
-            .filter(|it| is_app(it) && self.service.may_log_in(it))
+            .filter(|it| is_app(it) && self.service.passwords().may_log_in(it))
             .map(to_sso_app);
         app.filter(|it| it.saml_entity().is_some())
     }

@@ -85,7 +85,7 @@ impl Sso<'_> {
             ..held
         };
         let (claims, response) = self.sign_access_token(caller, sso, client, &access).await?;
-        self.service.token_issued(
+        self.service.audit().token_issued(
             caller,
             "exchange_token",
             client,

@@ -52,7 +52,7 @@ pub(super) async fn add(
         return Ok(());
     }
     let (service, caller) = (visit.service(), &visit.caller);
-    let sessions = service.sessions_of(caller, &account.id).await?;
+    let sessions = service.sessions().list(caller, &account.id).await?;
     let apps = service.sso().connected_apps_of(caller, &account.id).await?;
     if allowed.sessions && !(sessions.is_empty() && apps.is_empty()) {
         page.buttons.push(ButtonForm {
@@ -272,7 +272,8 @@ pub(crate) async fn end_sessions(
     let account = Subject::read(visit, named).await?.object;
     visit
         .service()
-        .end_sessions_of(&visit.caller, &account.id)
+        .sessions()
+        .revoke_all(&visit.caller, &account.id)
         .await?;
     Ok(Reply::To(path_of(named).done("sessions")))
 }

@@ -59,7 +59,7 @@ impl UploadedImportFile {
         web: &Web,
     ) -> Result<(Parsed, Vec<ImportColumn>), ServiceError> {
         let upload = self.clone();
-        let schema = web.service.schema();
+        let schema = web.service.objects().schema();
         let read = move || {
             let mut columns = Vec::new();
             (upload.read(&schema, &mut columns), columns)

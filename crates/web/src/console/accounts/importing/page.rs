@@ -95,7 +95,7 @@ fn of_import(mut page: Page, visit: &Visit, import: &WebConsoleImportJob) -> Pag
             }
             section
                 .lead("Choose the field that each column fills. Nothing was changed yet.")
-                .form(mapping::form(&visit.service().schema(), &state.columns))
+                .form(mapping::form(&visit.service().objects().schema(), &state.columns))
         }
         WebConsoleImportPhase::Planned => section
             .lead("Nothing was changed yet.")

@@ -342,6 +342,7 @@ async fn add_to_group(
     };
     visit
         .service()
+        .objects()
         .modify(&visit.caller, change)
         .await
         .map(drop)
@@ -381,7 +382,7 @@ async fn change(
             current_password: None,
             request: None,
         };
-        service.delete(&visit.caller, removal).await
+        service.objects().delete(&visit.caller, removal).await
     } else {
         let value = AttributeValue::Text((action == SelectionAction::Disable).to_string());
         let edit = AttributeEdit {
@@ -389,6 +390,7 @@ async fn change(
             action: EditAction::Replace(vec![value]),
         };
         service
+            .objects()
             .modify(&visit.caller, ChangeRequest::new(target, vec![edit]))
             .await
     };

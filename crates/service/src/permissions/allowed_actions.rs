@@ -1,0 +1,120 @@
+//! Evaluates the rules in advance, so that the console only offers actions that the user may take.
+
+use std::collections::BTreeSet;
+
+use quorid_directory::{
+    Action, AttributeEdit, AttributeNumber, DirectoryObject, EditAction, LOGIN_NAME, ObjectId,
+    ObjectView as _, PasswordAction, Principal, Role, TokenPurpose, WriteAccess, authorize,
+    roles_of,
+};
+
+use crate::{Caller, Permissions, ServiceError};
+
+/// Actions that a web console user may execute on an object now.
+#[derive(Debug, Default)]
+pub struct AllowedObjectActions {
+    /// Attributes of the object that the user may change.
+    pub attributes: BTreeSet<AttributeNumber>,
+    /// Whether the user may set a new password for the account.
+    pub password: bool,
+    /// Whether the user may reset the second factors of the account.
+    pub factors: bool,
+    /// Whether the user may change the members of the object, if it is a group.
+    pub members: bool,
+    /// Whether the user may delete the object.
+    pub delete: bool,
+    /// Whether the user may read the change history of the object.
+    pub history: bool,
+    /// Whether the user may read the logins, sessions and connected apps of the account.
+    pub logins: bool,
+    /// Whether the user may end the sessions of the account.
+    pub sessions: bool,
+    /// Whether the user may create access tokens for the account after entering their password
+    /// again, or after a new login if they have none.
+    pub tokens: bool,
+}
+
+impl Permissions<'_> {
+    /// Whether an account has the role `operator`.
+    pub fn is_operator(self, account: &ObjectId) -> Result<bool, ServiceError> {
+        Ok(roles_of(&self.service.node.read()?, account)?.contains(&Role::Operator))
+    }
+
+    /// Returns the actions that a web console user may execute on an object. The state machine
+    /// checks the rights again when an action is executed.
+    pub async fn allowed_actions(
+        self,
+        caller: &Caller,
+        object: &DirectoryObject,
+    ) -> Result<AllowedObjectActions, ServiceError> {
+        let principal = self.service.authenticator().authenticate(caller).await?;
+        let view = self.service.node.read()?;
+        let now = self.service.clock.now();
+        let may = |action: Action<'_>| authorize(&view, now, &principal, action);
+        let is_itself = principal.account() == Some(object.id);
+        let renames = !is_itself || self.renames_itself(&view, &object.id)?;
+        let itself = match principal.account() {
+            Some(id) => view.object(&id)?,
+            None => None,
+        };
+        // A person without a password confirms by a new login instead, so the session is judged as if it had just begun.
+        let began = match &principal {
+            Principal::Token { id, .. } => view.token(id)?.map(|it| it.created.time),
+            Principal::Unauthenticated | Principal::Operator(_) | Principal::Account { .. } => None,
+        };
+        let confirmed = itself.map(|itself| match itself.password_version {
+            Some(password) => (
+                Principal::Account {
+                    id: itself.id,
+                    password,
+                },
+                now,
+            ),
+            None => (principal.clone(), began.unwrap_or(now)),
+        });
+        let create = Action::CreateToken(object, TokenPurpose::Program);
+        let history = may(Action::ReadHistory(Some(object.id)))?.is_ok();
+        let sessions = object.kind.is_account() && may(Action::RevokeTokens(object))?.is_ok();
+        let mut allowed = AllowedObjectActions {
+            tokens: match confirmed {
+                Some((principal, time)) => authorize(&view, time, &principal, create)?.is_ok(),
+                None => false,
+            },
+            attributes: BTreeSet::new(),
+            password: !is_itself && may(Action::Change(object, &[], PasswordAction::Set))?.is_ok(),
+            factors: !is_itself && may(Action::ChangeFactors(object))?.is_ok(),
+            members: may(Action::ChangeMembers(object))?.is_ok(),
+            delete: may(Action::Delete(object))?.is_ok(),
+            history,
+            logins: sessions || history && object.kind.is_account(),
+            sessions,
+        };
+        // Whether a user may change an attribute depends only on the roles that may change it, and
+        // on whether it is the login name. So one check for each combination is enough.
+        let mut answers: Vec<((WriteAccess, bool), bool)> = Vec::new();
+        for row in view.schema().rows() {
+            if !row.kinds.contains(&object.kind) || row.number == LOGIN_NAME && !renames {
+                continue;
+            }
+            let asked = (row.changed_by, row.number == LOGIN_NAME);
+            let known = answers.iter().find(|(it, _)| *it == asked);
+            let is_allowed = match known {
+                Some((_, is_allowed)) => *is_allowed,
+                None => {
+                    let edit = AttributeEdit {
+                        attribute: row.number,
+                        action: EditAction::Clear,
+                    };
+                    let change = Action::Change(object, &[edit], PasswordAction::Keep);
+                    let is_allowed = may(change)?.is_ok();
+                    answers.push((asked, is_allowed));
+                    is_allowed
+                }
+            };
+            if is_allowed {
+                allowed.attributes.insert(row.number);
+            }
+        }
+        Ok(allowed)
+    }
+}
