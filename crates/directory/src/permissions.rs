@@ -470,7 +470,7 @@ pub(crate) fn may_set_password<O: ObjectView>(
 ) -> Result<bool, O::Error> {
     let is_active = objects
         .object(account)?
-        .is_some_and(|it| it.may_log_in(now));
+        .is_some_and(|account| account.may_log_in(now));
     let client = ClientWithRoles::of_account(objects, *account)?;
     Ok(is_active && client.level(objects, target)? >= ObjectAccessLevel::Password)
 }
@@ -609,7 +609,7 @@ fn is_for_operators(object: &DirectoryObject) -> bool {
     is_provider(object)
         || Protocol::ALL
             .iter()
-            .any(|it| !object.values(it.address()).is_empty())
+            .any(|protocol| !object.values(protocol.address()).is_empty())
 }
 
 /// Whether an object has a role, or can get one by joining groups. Only operators change such an object.

@@ -590,7 +590,7 @@ impl Metrics {
         set(&self.disk_bytes, status.disk_bytes);
         set(&self.passwords, passwords_in_flight as u64);
         count(&self.logins_failed, failed_logins.wrong);
-        count(&self.logins_held_up, failed_logins.held_up);
+        count(&self.logins_held_up, failed_logins.throttled);
         set(&self.level, status.level.0.into());
         set(&self.supported_level, status.supports.0.into());
         set(&self.changes, status.changes);

@@ -237,10 +237,7 @@ impl From<quorid_service::provisioning::Error> for CallError {
 
 impl From<quorid_service::providers::Error> for CallError {
     fn from(error: quorid_service::providers::Error) -> Self {
-        if let quorid_service::providers::Error::Failed(
-            quorid_service::SecondFactorError::Failed(error),
-        ) = error
-        {
+        if let quorid_service::providers::Error::Service(error) = error {
             return error.into();
         }
         let info = info(Code::FailedPrecondition, Reason::InvalidSetting);

@@ -173,9 +173,11 @@ impl LdapFilterConverter<'_> {
                 });
                 self.or_made(name, stored, || WildcardTextPattern::new("", &[], ""))
             }
-            "nsaccountlock" | "logindisabled" | "pwdaccountlockedtime" => self.login_refused(),
+            "nsaccountlock" | "logindisabled" | "pwdaccountlockedtime" => {
+                self.record_denied_login()
+            }
             "shadowexpire" => {
-                SearchFilter::And(vec![self.login_refused(), self.present("uidNumber")])
+                SearchFilter::And(vec![self.record_denied_login(), self.present("uidNumber")])
             }
             _ => self.any(name, |row| SearchFilter::Present {
                 attribute: row.number,
@@ -260,12 +262,12 @@ impl LdapFilterConverter<'_> {
                 .map_or(match_none(), |it| match_id(it.id)),
             ("memberof", Comparison::Equal) => self.member_of(value)?,
             ("pwdaccountlockedtime", Comparison::Equal) => match value {
-                LOCKED_FOR_GOOD => self.login_refused(),
+                LOCKED_FOR_GOOD => self.record_denied_login(),
                 _ => match_none(),
             },
             ("nsaccountlock" | "logindisabled", Comparison::Equal) => {
                 if value.eq_ignore_ascii_case("TRUE") {
-                    self.login_refused()
+                    self.record_denied_login()
                 } else {
                     match_none()
                 }
@@ -314,7 +316,7 @@ impl LdapFilterConverter<'_> {
     }
 
     /// Filter that matches accounts that are disabled, expired or not valid yet.
-    fn login_refused(&self) -> SearchFilter {
+    fn record_denied_login(&self) -> SearchFilter {
         let now = || values::time_value(self.now);
         let disabled = || AttributeValue::Text("true".to_owned());
         SearchFilter::Or(vec![

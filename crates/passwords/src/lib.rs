@@ -266,7 +266,7 @@ impl HashPool {
         let somebody = verifier.is_some();
         let nobody = self.dummy_hash.clone();
         let verifier = verifier.unwrap_or_else(|| nobody.clone());
-        let foreign = !self.are_as_made_here(&verifier);
+        let foreign = !self.is_up_to_date(&verifier);
         let memory_kib = memory_kib_of(&verifier).max(self.params.m_cost());
         let key = self.key(scope, verifier.as_str(), &password);
         let fits = part(
@@ -291,7 +291,7 @@ impl HashPool {
 
     /// Returns true if a stored password hash has the algorithm and the parameters that this server
     /// uses for new hashes.
-    pub fn are_as_made_here(&self, verifier: &StoredHash) -> bool {
+    pub fn is_up_to_date(&self, verifier: &StoredHash) -> bool {
         let scheme = ParsedPasswordHash::parse(verifier.as_str());
         scheme.is_ok_and(|scheme| scheme.is_argon2id_of(&self.params))
     }
@@ -517,7 +517,7 @@ mod tests {
         );
         assert!(!check("wrong", Some(verifier)).await.expect("checked"));
         assert!(!check("right", None).await.expect("checked"));
-        assert!(passwords.are_as_made_here(&passwords.dummy_hash));
+        assert!(passwords.is_up_to_date(&passwords.dummy_hash));
     }
 
     #[tokio::test]

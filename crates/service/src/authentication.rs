@@ -21,6 +21,7 @@ pub(crate) mod tokens;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
+use quorid_directory::Principal;
 use quorid_passwords::HashPool;
 use quorid_runtime::seams::RandomByteSource;
 
@@ -29,6 +30,13 @@ use self::{
     guard::PasswordGuessThrottle, logins::VerifiedLoginCache, recent_logins::LoginTable,
 };
 use crate::DirectoryService;
+
+/// Result of a successful authentication.
+pub(crate) struct Authenticated {
+    pub(crate) principal: Principal,
+    /// Whether the same credentials were accepted recently, so that no audit line was written.
+    pub(crate) is_repeat: bool,
+}
 
 /// The service's operations for authenticating callers by password or token.
 #[derive(Clone, Copy)]

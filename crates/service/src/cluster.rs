@@ -309,7 +309,11 @@ impl Cluster<'_> {
         request: Option<RequestId>,
     ) -> Result<AtRevision<Vec<SettingValue>>, ServiceError> {
         let what = "changing settings of the directory";
-        let principal = self.service.permissions().operator(caller, what).await?;
+        let principal = self
+            .service
+            .permissions()
+            .authorize_operator(caller, what)
+            .await?;
         let by = principal.actor();
         let operation = Operation::Configure(changes.clone());
         self.service
@@ -332,7 +336,10 @@ impl Cluster<'_> {
         caller: &Caller,
     ) -> Result<AtRevision<RevocationTimesByHolder>, ServiceError> {
         let what = "listing revoked certificates";
-        self.service.permissions().operator(caller, what).await?;
+        self.service
+            .permissions()
+            .authorize_operator(caller, what)
+            .await?;
         self.service.read_barrier(caller).await?;
         revoked_in(&self.service.node.read()?)
     }
@@ -347,7 +354,11 @@ impl Cluster<'_> {
         request: Option<RequestId>,
     ) -> Result<AtRevision<RevocationTimesByHolder>, ServiceError> {
         let what = "revoking certificates";
-        let principal = self.service.permissions().operator(caller, what).await?;
+        let principal = self
+            .service
+            .permissions()
+            .authorize_operator(caller, what)
+            .await?;
         let by = principal.actor();
         let now = self.service.clock.now();
         // A revocation time far in the future would also revoke every certificate that is issued
@@ -412,7 +423,7 @@ impl Cluster<'_> {
         let service = self.service;
         let principal = service
             .permissions()
-            .operator(caller, "sending a test mail")
+            .authorize_operator(caller, "sending a test mail")
             .await?;
         let line = service
             .audit()

@@ -97,7 +97,11 @@ impl Groups<'_> {
     ) -> Result<Principal, ServiceError> {
         const WHAT: &str = "changing a group";
         if !caller.has_login() {
-            return self.service.permissions().operator(caller, WHAT).await;
+            return self
+                .service
+                .permissions()
+                .authorize_operator(caller, WHAT)
+                .await;
         }
         self.service.read_barrier(caller).await?;
         let principal = self.service.authenticator().authenticate(caller).await?;
@@ -122,7 +126,7 @@ impl Groups<'_> {
             let may = self
                 .service
                 .permissions()
-                .check_right(caller, &view, &principal, action);
+                .check_permission(caller, &view, &principal, action);
             self.service
                 .audit()
                 .record_refusal(caller, || refused(action, WHAT), may)?;

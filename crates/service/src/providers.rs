@@ -71,9 +71,13 @@ pub enum Error {
     /// The provider has not verified the address of a person who would get an account.
     #[error("the provider has not verified the mail address, so no account is created")]
     Unverified,
-    /// Single sign-on is not ready, or the request failed for another reason that is not specific to providers.
+    /// The MFA step of the login failed, or single sign-on is not ready. Never wraps a
+    /// [`ServiceError`].
     #[error(transparent)]
-    Failed(SecondFactorError),
+    SecondFactor(SecondFactorError),
+    /// The request failed for a reason that is not specific to providers.
+    #[error(transparent)]
+    Service(ServiceError),
 }
 
 impl Error {
@@ -97,7 +101,7 @@ impl From<ServiceError> for Error {
         {
             return Self::Refused(why);
         }
-        Self::Failed(error.into())
+        Self::Service(error)
     }
 }
 
@@ -106,13 +110,13 @@ impl From<SecondFactorError> for Error {
         if let SecondFactorError::Failed(error) = error {
             return error.into();
         }
-        Self::Failed(error)
+        Self::SecondFactor(error)
     }
 }
 
 impl From<Fault> for Error {
     fn from(fault: Fault) -> Self {
-        Self::Failed(fault.into())
+        Self::Service(fault.into())
     }
 }
 
@@ -138,7 +142,7 @@ impl Provider {
         let secret = view
             .tokens_of(&account.id)?
             .into_iter()
-            .find(|it| it.purpose == TokenPurpose::ProviderSecret);
+            .find(|token| token.purpose == TokenPurpose::ProviderSecret);
         Ok(Self {
             settings: settings::of(&account),
             account,
@@ -154,7 +158,7 @@ impl Provider {
             .find(&ObjectSelector::LoginName(name))?
             .ok()
             .filter(is_provider);
-        account.map(|it| Self::read(view, it)).transpose()
+        account.map(|account| Self::read(view, account)).transpose()
     }
 
     /// All providers, in the order in which they were added.
@@ -162,7 +166,7 @@ impl Provider {
         let mut ids = view.holders_with_prefix(PROVIDER_ISSUER, "", PROVIDERS_MAX)?;
         ids.sort_unstable();
         let accounts = ids.iter().filter_map(|id| view.object(id).transpose());
-        accounts.map(|it| Self::read(view, it?)).collect()
+        accounts.map(|account| Self::read(view, account?)).collect()
     }
 
     fn label(&self) -> &str {
@@ -197,11 +201,13 @@ impl Providers<'_> {
     /// The providers by which people can log in, by this server's own state.
     pub fn offers(self) -> Result<Vec<Offer>, ServiceError> {
         let all = Provider::all(&self.service.node.read()?)?;
-        let active = all.iter().filter(|it| self.state(it) == State::Active);
+        let active = all
+            .iter()
+            .filter(|provider| self.state(provider) == State::Active);
         Ok(active
-            .map(|it| Offer {
-                name: it.settings.name.clone(),
-                label: it.label().to_owned(),
+            .map(|provider| Offer {
+                name: provider.settings.name.clone(),
+                label: provider.label().to_owned(),
             })
             .collect())
     }

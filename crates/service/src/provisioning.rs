@@ -243,7 +243,7 @@ impl Deliveries<'_> {
         let principal = self
             .service
             .permissions()
-            .operator(caller, "managing deliveries")
+            .authorize_operator(caller, "managing deliveries")
             .await?;
         self.service.read_barrier(caller).await?;
         let view = self.service.node.read()?;

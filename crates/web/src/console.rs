@@ -153,7 +153,7 @@ impl LoginFormOutcome {
         match self {
             Self::Page(page) => Reply::LoginPage(*page),
             Self::LoggedIn(session) => {
-                let next = login::within(next).to_owned();
+                let next = login::safe_next_path(next).to_owned();
                 // After a form, the directive `form-action` would block redirects that end at an app.
                 let response = if next.starts_with(CONSOLE) {
                     Reply::To(next)

@@ -64,8 +64,8 @@ impl<'a> LoginForms<'a> {
             web,
             language,
             to: Url::ConsoleLogin,
-            hidden: vec![("next", within(next).to_owned())],
-            next: within(next).to_owned(),
+            hidden: vec![("next", safe_next_path(next).to_owned())],
+            next: safe_next_path(next).to_owned(),
             lead: String::new(),
             ignores_devices: false,
             is_fresh: false,
@@ -120,7 +120,13 @@ impl<'a> LoginForms<'a> {
             passkey: passkey.map(|prompt| (PasskeyFormAction::LogIn, prompt)),
             ..self.form()
         };
-        if self.web.service.factors().stay_ms().is_some() {
+        if self
+            .web
+            .service
+            .factors()
+            .persistent_cookie_lifetime_ms()
+            .is_some()
+        {
             form.fields.push(HtmlFormField {
                 input: FormInputType::Checkbox { is_checked: stays },
                 ..HtmlFormField::new(STAY, language.text("login-stay"), "yes")
@@ -465,7 +471,7 @@ pub(crate) fn query(next: &str, again: bool) -> String {
 
 /// Returns the URL path at which the browser continues after a login. Only pages of the web console and of single
 /// sign-on are allowed, so that a link cannot lead to another web site.
-pub(crate) fn within(next: &str) -> &str {
+pub(crate) fn safe_next_path(next: &str) -> &str {
     let rest = next.strip_prefix(CONSOLE);
     let rest = rest.filter(|rest| rest.is_empty() || rest.starts_with(['/', '?']));
     let rest = rest.or_else(|| next.strip_prefix(&Url::Device.with_query("")));
@@ -481,7 +487,7 @@ pub(crate) fn within(next: &str) -> &str {
 
 #[cfg(test)]
 mod tests {
-    use super::within;
+    use super::safe_next_path;
 
     #[test]
     fn login_redirects_only_to_console_pages() {
@@ -491,7 +497,7 @@ mod tests {
             "/console?done=saved",
             "/device?user_code=BCDF-GHJK",
         ] {
-            assert_eq!(within(next), next);
+            assert_eq!(safe_next_path(next), next);
         }
         for next in [
             "",
@@ -503,7 +509,7 @@ mod tests {
             "/console/\r\nSet-Cookie: a=b",
             "\\\\evil.example",
         ] {
-            assert_eq!(within(next), "/console", "{next}");
+            assert_eq!(safe_next_path(next), "/console", "{next}");
         }
     }
 }

@@ -244,7 +244,7 @@ impl Case<'_> {
             ..Admission::UNLIMITED
         };
         if let OpenTo::Groups(groups) = &self.open_to {
-            admission.rely_on(self.applicant, groups)?;
+            admission.require_membership(self.applicant, groups)?;
         }
         let lacks_mail = Subject::chosen_by(self.service) == Subject::Mail
             && Subject::Mail.of(account).is_none();
@@ -303,7 +303,11 @@ impl Admission {
     };
 
     /// Needs a membership in one of these groups, which are in ascending order.
-    fn rely_on(&mut self, applicant: &Applicant, groups: &[ObjectId]) -> Result<(), Refusal> {
+    fn require_membership(
+        &mut self,
+        applicant: &Applicant,
+        groups: &[ObjectId],
+    ) -> Result<(), Refusal> {
         let own = applicant.among(groups);
         let last_end = own.clone().map(|reach| reach.until).max();
         self.end_by(last_end.ok_or(Refusal::NotInGroup)?);

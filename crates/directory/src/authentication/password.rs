@@ -108,13 +108,17 @@ impl ClearTextPassword {
     /// letters than those of a common password, the product's name or the login name.
     pub fn check_not_predictable(&self, login_name: &str) -> Result<(), WeakPasswordReason> {
         let password = fold_case(&self.normal);
-        let letters = password.chars().filter(|it| it.is_alphabetic());
+        let letters = password
+            .chars()
+            .filter(|character| character.is_alphabetic());
         let letters = Zeroizing::new(letters.collect::<String>());
         let is_common = |text: &str| COMMON.binary_search(&text).is_ok();
         let (unit, word) = (repeated_unit(&password), repeated_unit(&letters));
         let is_predictable = unit.len() < password.len()
             && (unit.chars().count() < REPEATED_UNIT_CHARS_MIN || is_common(unit))
-            || SEQUENCES.iter().any(|it| follows_sequence(&password, it))
+            || SEQUENCES
+                .iter()
+                .any(|sequence| follows_sequence(&password, sequence))
             || is_common(word)
             || ["quorid", fold_case(login_name).as_str()].contains(&word) && !word.is_empty();
         if is_predictable {

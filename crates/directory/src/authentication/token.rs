@@ -196,8 +196,8 @@ impl TokenLabel {
     /// Reads back a stored token description; `None` if it is too long or has control characters. It is not normalised
     /// again, because the Unicode tables may have changed.
     pub fn from_stored(text: String) -> Option<Self> {
-        let fits = text.len() <= Self::BYTES_MAX && !text.contains(char::is_control);
-        fits.then_some(Self(text))
+        let is_valid = text.len() <= Self::BYTES_MAX && !text.contains(char::is_control);
+        is_valid.then_some(Self(text))
     }
 
     /// The description of the token as text.
@@ -281,8 +281,8 @@ impl AccountToken {
         let rotated = self
             .grant
             .as_ref()
-            .filter(|it| it.state == GrantState::Rotated);
-        let times = [self.used, rotated.and_then(|it| it.changed)];
+            .filter(|grant| grant.state == GrantState::Rotated);
+        let times = [self.used, rotated.and_then(|grant| grant.changed)];
         times
             .into_iter()
             .flatten()

@@ -83,7 +83,7 @@ fn check_link<O: ObjectView>(
     if !sets {
         return reject(Rejection::OutOfScope { needed: None });
     }
-    if has_entitled_maker(objects, token)? {
+    if is_creator_still_authorized(objects, token)? {
         Ok(())
     } else {
         reject(Rejection::TokenEnded { token: token.id })
@@ -92,7 +92,10 @@ fn check_link<O: ObjectView>(
 
 /// Whether the creator of a password reset link still has the right to set the account's password.
 /// If the account has gained a role since, a help desk member could use the link to get that role.
-fn has_entitled_maker<O: ObjectView>(objects: &O, link: &AccountToken) -> Result<bool, O::Error> {
+fn is_creator_still_authorized<O: ObjectView>(
+    objects: &O,
+    link: &AccountToken,
+) -> Result<bool, O::Error> {
     Ok(match &link.created.actor {
         ChangeAuthor::Operator(_) => true,
         ChangeAuthor::Account(id) if *id == link.account => true,

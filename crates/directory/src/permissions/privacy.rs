@@ -50,7 +50,7 @@ impl VisibleAttributes {
             // A machine that lets people in by their keys or POSIX data must also learn who may not log in.
             Some("state") => ["state", "ssh_public_key", "posix"]
                 .iter()
-                .any(|it| self.has(it)),
+                .any(|category| self.has(category)),
             Some(category) => self.has(category),
             None => false,
         }
@@ -165,7 +165,10 @@ mod tests {
     fn the_text_form_is_read_back() {
         for text in ["none", "all", "mail", "phone,state,groups"] {
             let parsed = text.parse::<VisibleAttributes>();
-            assert_eq!(parsed.map(|it| it.to_string()).as_deref(), Ok(text));
+            assert_eq!(
+                parsed.map(|visible| visible.to_string()).as_deref(),
+                Ok(text)
+            );
         }
         for text in ["", "mail,", "Mail", "3"] {
             let error = text.parse::<VisibleAttributes>().expect_err(text);

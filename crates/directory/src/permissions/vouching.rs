@@ -33,7 +33,7 @@ pub(crate) fn vouched_after<V: StateView>(
     if let Principal::Token { id, .. } = principal
         && let Some(link) = view
             .token(id)?
-            .filter(|it| it.purpose == TokenPurpose::PasswordLink)
+            .filter(|token| token.purpose == TokenPurpose::PasswordLink)
     {
         author = link.created.actor;
     }
@@ -62,7 +62,11 @@ pub fn is_held_by_stranger<H: DirectoryHistoryReader>(
     }
     let mut version = account.password_version;
     for _ in 0..OWN_PASSWORDS_MAX {
-        let Some(record) = version.map(|it| history.change(it)).transpose()?.flatten() else {
+        let Some(record) = version
+            .map(|version| history.change(version))
+            .transpose()?
+            .flatten()
+        else {
             return Ok(false);
         };
         if record.stamp.actor == ChangeAuthor::Account(account.id)

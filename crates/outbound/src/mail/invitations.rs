@@ -60,12 +60,27 @@ struct Retries {
     pause: Duration,
     /// Last deferred account that was tried. The next round continues after it.
     cursor: Option<ObjectId>,
-    /// Whether the mail server took nothing in the last round. Then a round has one mail.
-    is_probing: bool,
-    /// Whether the last probe was a waiting mail. They alternate with deferred ones, which may have faults of their own.
-    has_probed_waiting: bool,
-    /// Whether waiting mails wait for the pause too. A new invitation in an empty queue does not.
-    is_held: bool,
+    mode: Mode,
+}
+
+/// How mails are sent, depending on the last round.
+#[derive(Clone, Copy)]
+enum Mode {
+    /// Each round is full.
+    Sending,
+    /// The mail server accepted nothing, so each round has a single mail.
+    Probing {
+        /// Queue of the next probe. The two alternate, because a deferred mail may be at fault.
+        next: Queue,
+        /// Whether waiting mails wait for the pause too. A new one in an empty queue does not.
+        holds_waiting: bool,
+    },
+}
+
+#[derive(Clone, Copy)]
+enum Queue {
+    Waiting,
+    Deferred,
 }
 
 /// The results of a round, as far as the schedule depends on them.
@@ -89,9 +104,7 @@ impl Retries {
             due: Instant::now(),
             pause: FIRST_PAUSE,
             cursor: None,
-            is_probing: false,
-            has_probed_waiting: false,
-            is_held: false,
+            mode: Mode::Sending,
         }
     }
 
@@ -101,12 +114,23 @@ impl Retries {
         size: usize,
         queued: impl Fn(InvitationStage, Option<ObjectId>) -> Result<Vec<ObjectId>, ServiceError>,
     ) -> Result<Vec<ObjectId>, ServiceError> {
-        let size = if self.is_probing { 1 } else { size };
+        let size = match self.mode {
+            Mode::Sending => size,
+            Mode::Probing { .. } => 1,
+        };
         let mut waiting = queued(InvitationStage::Waiting, None)?;
         waiting.truncate(size);
-        self.is_held &= !waiting.is_empty();
+        if let Mode::Probing { holds_waiting, .. } = &mut self.mode {
+            *holds_waiting &= !waiting.is_empty();
+        }
         if Instant::now() < self.due {
-            return Ok(if self.is_held { Vec::new() } else { waiting });
+            return Ok(match self.mode {
+                Mode::Probing {
+                    holds_waiting: true,
+                    ..
+                } => Vec::new(),
+                Mode::Probing { .. } | Mode::Sending => waiting,
+            });
         }
         let mut accounts = queued(InvitationStage::Deferred, self.cursor)?;
         if accounts.is_empty() && self.cursor.is_some() {
@@ -115,9 +139,21 @@ impl Retries {
         if accounts.is_empty() {
             self.pause = FIRST_PAUSE;
         }
-        self.has_probed_waiting = self.is_probing && !self.has_probed_waiting;
-        let share = if self.has_probed_waiting { 1 } else { size / 2 };
-        accounts.truncate(size - waiting.len().min(share));
+        let waiting_share = match &mut self.mode {
+            Mode::Sending => size / 2,
+            Mode::Probing {
+                next: next @ Queue::Waiting,
+                ..
+            } => {
+                *next = Queue::Deferred;
+                1
+            }
+            Mode::Probing { next, .. } => {
+                *next = Queue::Waiting;
+                0
+            }
+        };
+        accounts.truncate(size - waiting.len().min(waiting_share));
         self.cursor = accounts.last().copied().or(self.cursor);
         accounts.extend(waiting.into_iter().take(size - accounts.len()));
         Ok(accounts)
@@ -125,12 +161,22 @@ impl Retries {
 
     fn end_round(&mut self, tally: Tally) {
         let now = Instant::now();
-        if self.is_probing && tally.has_accepted {
+        if matches!(self.mode, Mode::Probing { .. }) && tally.has_accepted {
             self.due = now;
             self.pause = FIRST_PAUSE;
         }
-        self.is_probing = tally.is_login_refused || tally.has_deferred && !tally.has_accepted;
-        self.is_held = self.is_probing;
+        let is_failing = tally.is_login_refused || tally.has_deferred && !tally.has_accepted;
+        self.mode = match self.mode {
+            _ if !is_failing => Mode::Sending,
+            Mode::Sending => Mode::Probing {
+                next: Queue::Waiting,
+                holds_waiting: true,
+            },
+            Mode::Probing { next, .. } => Mode::Probing {
+                next,
+                holds_waiting: true,
+            },
+        };
         if !tally.has_deferred || now < self.due {
             return;
         }

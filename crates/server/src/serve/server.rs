@@ -207,7 +207,7 @@ impl RunningServer {
         )
         .with_audit_log(audit.clone());
         let service = Arc::new(service);
-        service.count_guesses();
+        service.count_follower_attempts();
         service.logins().answer_peers();
         drop(threads.connection_runtime().spawn(service.housekeeping()));
         drop(

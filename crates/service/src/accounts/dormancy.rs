@@ -73,7 +73,10 @@ impl Accounts<'_> {
         caller: &Caller,
         after_ms: Option<u64>,
     ) -> Result<AtRevision<DormancyReport>, ServiceError> {
-        self.service.permissions().update_rights(caller).await?;
+        self.service
+            .permissions()
+            .refresh_permissions(caller)
+            .await?;
         self.service
             .permissions()
             .authorize(

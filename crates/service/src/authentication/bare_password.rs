@@ -91,7 +91,10 @@ fn owner(
     if let Principal::Account { id, .. } = principal
         && !caller.checks_second_factor
     {
-        return Ok(view.object(id)?.filter(has_second_factor).map(|it| it.id));
+        return Ok(view
+            .object(id)?
+            .filter(has_second_factor)
+            .map(|account| account.id));
     }
     Ok(None)
 }

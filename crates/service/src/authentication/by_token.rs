@@ -16,11 +16,12 @@ use quorid_state::ReadView;
 use subtle::ConstantTimeEq as _;
 use tokio::time::Instant;
 
+use super::Authenticated;
 use super::login_names::is_name_of;
 use crate::{Authenticator, Caller, LoginCredentials, ServiceError};
 
 /// Interval at which the use of the same access token is recorded again.
-const NOTED_FOR: Duration = Duration::from_secs(300);
+const RECORD_INTERVAL: Duration = Duration::from_secs(300);
 const REMEMBERED_MAX: usize = 16_384;
 
 /// Time at which this server last recorded the use of each access token.
@@ -30,76 +31,84 @@ pub(crate) struct TokenLastUseTimes(Mutex<HashMap<TokenId, Instant>>);
 impl TokenLastUseTimes {
     /// Whether the use of this access token must be recorded now. Remembers the current time if so.
     fn is_due(&self, id: TokenId, now: Instant) -> bool {
-        let mut noted = self.0.lock();
-        if noted.get(&id).is_some_and(|last| now < *last + NOTED_FOR) {
+        let mut uses = self.0.lock();
+        if uses
+            .get(&id)
+            .is_some_and(|last| now < *last + RECORD_INTERVAL)
+        {
             return false;
         }
-        if noted.len() >= REMEMBERED_MAX {
-            noted.clear();
+        if uses.len() >= REMEMBERED_MAX {
+            uses.clear();
         }
-        noted.insert(id, now);
+        uses.insert(id, now);
         true
     }
 }
 
 impl Authenticator<'_> {
     /// Authenticates a client by an access token, using this server's state. If `login_name` is
-    /// given, the token must belong to that account. Returns the principal, and whether the use of
-    /// the token was recorded recently.
-    pub(crate) async fn recognize_token(
+    /// given, the token must belong to that account.
+    pub(crate) async fn authenticate_token(
         self,
         caller: &Caller,
         login_name: Option<&LoginName>,
-        given: &PresentedToken,
+        presented: &PresentedToken,
         purpose: TokenPurpose,
-    ) -> Result<(Principal, bool), ServiceError> {
-        let good = self.good_token(&self.service.node.read()?, login_name, given, purpose)?;
-        let Some((token, account)) = good else {
-            return Err(self.refuse_token(caller, given).await);
+    ) -> Result<Authenticated, ServiceError> {
+        let verified = self.verify_token_and_account(
+            &self.service.node.read()?,
+            login_name,
+            presented,
+            purpose,
+        )?;
+        let Some((token, account)) = verified else {
+            return Err(self.reject_token(caller, presented).await);
         };
-        self.token_used(caller, &token, &account)
+        self.accept_token(caller, &token, &account)
     }
 
-    /// Returns the principal for a valid access token, and whether the token's use was recorded
-    /// recently. If it was not, the use is recorded now.
-    pub(crate) fn token_used(
+    /// Accepts a verified token, and records its use unless that was done recently.
+    pub(crate) fn accept_token(
         self,
         caller: &Caller,
         token: &AccountToken,
         account: &DirectoryObject,
-    ) -> Result<(Principal, bool), ServiceError> {
+    ) -> Result<Authenticated, ServiceError> {
         let principal = Principal::Token {
             id: token.id,
             account: account.id,
         };
-        let noted = !self.state.token_uses.is_due(token.id, Instant::now());
-        if !noted {
-            self.service.audit().login_noted(
-                self.service.audit().known_login_line(caller, &principal)?,
-                true,
-            );
-            self.record_token_use(caller, token);
+        let is_repeat = !self.state.token_uses.is_due(token.id, Instant::now());
+        if !is_repeat {
+            let audit = self.service.audit();
+            audit.record_login_outcome(audit.known_login_line(caller, &principal)?, true);
+            self.store_day_of_use(caller, token);
             self.service
                 .logins()
                 .token_accepted(caller, account.id, token.purpose);
         }
-        Ok((principal, noted))
+        Ok(Authenticated {
+            principal,
+            is_repeat,
+        })
     }
 
-    /// Returns the access token and its account if the token is valid for this purpose.
-    pub(crate) fn good_token(
+    /// Returns the token and its account if the token is valid for this purpose, and the account
+    /// may log in.
+    pub(crate) fn verify_token_and_account(
         self,
         view: &ReadView,
         login_name: Option<&LoginName>,
-        given: &PresentedToken,
+        presented: &PresentedToken,
         purpose: TokenPurpose,
     ) -> Result<Option<(AccountToken, DirectoryObject)>, ServiceError> {
-        let Some(token) = self.valid_token(view, given, purpose)? else {
+        let Some(token) = self.verify_token_only(view, presented, purpose)? else {
             return Ok(None);
         };
         let account = view
             .object(&token.account)?
-            .filter(|it| self.service.passwords().may_log_in(it));
+            .filter(|account| self.service.passwords().may_log_in(account));
         if let (Some(name), Some(account)) = (login_name, &account)
             && !is_name_of(view, name, account)?
         {
@@ -108,39 +117,41 @@ impl Authenticator<'_> {
         Ok(account.map(|account| (token, account)))
     }
 
-    /// Returns the token if it is valid for this purpose, whatever the state of its account.
-    pub(crate) fn valid_token(
+    /// Returns the token if it is valid for this purpose. The caller must check its account, which
+    /// may be disabled.
+    pub(crate) fn verify_token_only(
         self,
         view: &ReadView,
-        given: &PresentedToken,
+        presented: &PresentedToken,
         purpose: TokenPurpose,
     ) -> Result<Option<AccountToken>, ServiceError> {
-        let fits = |token: &AccountToken| {
-            let digests = [&token.digest, &given.digest].map(|it| it.as_bytes().as_slice());
-            let fits = bool::from(digests[0].ct_eq(digests[1]));
-            fits && token.purpose == purpose
+        let Some(token) = view.token(&presented.id)? else {
+            return Ok(None);
         };
-        match view.token(&given.id)?.filter(fits) {
-            Some(token) if !token.has_ended(view, self.service.clock.now())? => Ok(Some(token)),
-            Some(_) | None => Ok(None),
-        }
+        let stored = token.digest.as_bytes().as_slice();
+        let has_secret = bool::from(stored.ct_eq(presented.digest.as_bytes().as_slice()));
+        let is_valid = has_secret
+            && token.purpose == purpose
+            && !token.has_ended(view, self.service.clock.now())?;
+        Ok(is_valid.then_some(token))
     }
 
     /// Counts an invalid access token like a wrong password from the same address. Returns the
     /// error for the client.
-    pub(crate) async fn refuse_token(
+    pub(crate) async fn reject_token(
         self,
         caller: &Caller,
-        given: &PresentedToken,
+        presented: &PresentedToken,
     ) -> ServiceError {
-        if let Err(error) = self.service.logins().token_refused(caller, given) {
+        if let Err(error) = self.service.logins().token_refused(caller, presented) {
             return error;
         }
-        match self.count_wrong_token(caller, given).await {
+        match self.count_wrong_token(caller, presented).await {
             Ok(()) => {
-                self.service
-                    .audit()
-                    .login_noted(self.service.audit().token_line(caller, given.id), false);
+                self.service.audit().record_login_outcome(
+                    self.service.audit().token_line(caller, presented.id),
+                    false,
+                );
                 AccessDenied::WrongToken.into()
             }
             Err(error) => error,
@@ -151,22 +162,22 @@ impl Authenticator<'_> {
     pub(crate) async fn count_wrong_token(
         self,
         caller: &Caller,
-        given: &PresentedToken,
+        presented: &PresentedToken,
     ) -> Result<(), ServiceError> {
         let limits = self.service.passwords().limits()?;
-        let led = self.service.node.check_leader();
-        let elsewhere = self.service.passwords().counts_elsewhere(&led);
+        let leadership = self.service.node.check_leader();
+        let leader = self.service.passwords().counting_leader(&leadership);
         (self
             .state
             .guard
-            .refuse_token(caller, given, limits, elsewhere))
+            .reject_token(caller, presented, limits, leader))
         .await
     }
 
     /// Records in the replicated state that an access token was used today, unless the state
     /// already says so. If the cluster cannot execute the command now, the next use of the token is
     /// recorded instead.
-    fn record_token_use(self, caller: &Caller, token: &AccountToken) {
+    fn store_day_of_use(self, caller: &Caller, token: &AccountToken) {
         if token.should_propose_use(self.service.clock.now()) {
             self.propose_use(caller, token.id);
         }
@@ -205,17 +216,17 @@ mod tests {
 
     #[test]
     fn the_use_of_a_token_is_recorded_at_intervals_in_bounded_memory() {
-        let noted = TokenLastUseTimes::default();
+        let uses = TokenLastUseTimes::default();
         let now = Instant::now();
         let id = |number: u64| TokenId::from_bytes(number.to_be_bytes());
-        assert!(noted.is_due(id(0), now));
-        assert!(noted.is_due(id(1), now));
-        assert!(!noted.is_due(id(0), now + NOTED_FOR / 2));
-        assert!(noted.is_due(id(0), now + NOTED_FOR));
+        assert!(uses.is_due(id(0), now));
+        assert!(uses.is_due(id(1), now));
+        assert!(!uses.is_due(id(0), now + RECORD_INTERVAL / 2));
+        assert!(uses.is_due(id(0), now + RECORD_INTERVAL));
         for number in 0..2 * REMEMBERED_MAX as u64 {
-            noted.is_due(id(number), now);
+            uses.is_due(id(number), now);
         }
-        let remembered = noted.0.lock().len();
+        let remembered = uses.0.lock().len();
         assert!(remembered <= REMEMBERED_MAX, "{remembered}");
     }
 }

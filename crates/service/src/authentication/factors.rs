@@ -21,7 +21,7 @@ use quorid_runtime::access::AccessDenied;
 use quorid_storage::Fault;
 use tracing::info;
 
-pub(crate) use self::provider::Vouched;
+pub(crate) use self::provider::ProviderIdentity;
 pub use self::{
     enrolment::{RecoveryCodeTexts, TotpEnrolment},
     import::{ForeignCredentials, ImportError, ImportTarget},
@@ -165,9 +165,11 @@ impl Factors<'_> {
             .partition(|token| token.second_factor().is_some());
         let remembered_ms = view.setting(DirectorySetting::RememberedDevices)?;
         devices.retain(|token| self.is_remembered(token, remembered_ms));
-        let mut credentials = factors.iter().filter_map(|it| it.credential.as_ref());
+        let mut credentials = factors
+            .iter()
+            .filter_map(|factor| factor.credential.as_ref());
         let codes_locked_until =
-            credentials.find_map(|it| it.active_lock(self.service.clock.now()));
+            credentials.find_map(|credential| credential.active_lock(self.service.clock.now()));
         let value = AccountSecondFactors {
             codes_locked_until,
             login_name: account.login_name().to_owned(),
@@ -209,7 +211,10 @@ impl Factors<'_> {
         request: Option<RequestId>,
     ) -> Result<AtRevision<SecondFactorReset>, ServiceError> {
         const WHAT: &str = "resetting second factors";
-        self.service.permissions().update_rights(caller).await?;
+        self.service
+            .permissions()
+            .refresh_permissions(caller)
+            .await?;
         let found = self.service.node.read()?.find(&named)?;
         let principal = match &found {
             // A client that has logged in may read the directory, so it may learn that the account does not exist.
@@ -303,7 +308,7 @@ impl Factors<'_> {
         if let Some(account) = self.service.node.read()?.object(id)? {
             self.service
                 .audit()
-                .login_refused(caller, &account, &refusal.to_string());
+                .record_denied_login(caller, &account, &refusal.to_string());
         }
         Err(refusal.into())
     }

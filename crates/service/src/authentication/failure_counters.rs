@@ -182,7 +182,8 @@ impl WrongPasswordCounterTable {
     /// Returns the key of the counter that counts wrong passwords of this login attempt.
     pub(crate) fn counter_key(&self, origin: AttemptOrigin) -> CounterKey {
         let source = origin.source;
-        let familiar = source.filter(|it| self.familiar.contains_key(&(origin.target, *it)));
+        let familiar =
+            source.filter(|source| self.familiar.contains_key(&(origin.target, *source)));
         match familiar {
             Some(source) => CounterKey::Familiar(origin.target, source),
             None => CounterKey::Target(origin.target),
@@ -301,7 +302,9 @@ impl WrongPasswordCounterTable {
         limits: WrongPasswordLimits,
         now: Instant,
     ) -> u32 {
-        let before = self.count(by, limits, now).map_or(0, |it| it.failures);
+        let before = self
+            .count(by, limits, now)
+            .map_or(0, |counter| counter.failures);
         make_room(&mut self.counts, |count| {
             if now < count.last + limits.lock {
                 count.failures

@@ -119,7 +119,7 @@ impl Passwords<'_> {
         }
         // An address that was replaced just before the link was stored has not ended it.
         let current = self.service.node.read()?.object(&account.id)?;
-        if current.is_none_or(|it| it.text(MAIL) != address) {
+        if current.is_none_or(|current| current.text(MAIL) != address) {
             return Ok(None);
         }
         Ok(Some(PasswordResetLinkMail {

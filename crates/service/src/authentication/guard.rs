@@ -89,7 +89,7 @@ pub struct FailedLoginCounts {
     pub wrong: u64,
     /// Number of logins whose password was not checked, because there were too many wrong passwords
     /// before.
-    pub held_up: u64,
+    pub throttled: u64,
 }
 
 pub(crate) struct PasswordGuessThrottle {
@@ -99,7 +99,7 @@ pub(crate) struct PasswordGuessThrottle {
     /// simultaneous guesses could exceed the limit before they are counted.
     lines: KeyedLock<CounterKey>,
     wrong: AtomicU64,
-    held_up: AtomicU64,
+    throttled: AtomicU64,
 }
 
 impl PasswordGuessThrottle {
@@ -109,19 +109,19 @@ impl PasswordGuessThrottle {
             guesses: Mutex::default(),
             lines: KeyedLock::default(),
             wrong: AtomicU64::new(0),
-            held_up: AtomicU64::new(0),
+            throttled: AtomicU64::new(0),
         }
     }
 
     /// Checks a password, unless the client must wait after earlier wrong passwords. `locked` tells
-    /// whether the account is locked. `elsewhere` is set on a follower, because the Raft leader
+    /// whether the account is locked. `leader` is set on a follower, because the Raft leader
     /// also counts wrong passwords.
     pub(crate) async fn check(
         &self,
         attempt: LoginAttempt<'_>,
         locked: bool,
         limits: WrongPasswordLimits,
-        elsewhere: Option<&RaftNode>,
+        leader: Option<&RaftNode>,
     ) -> Result<PasswordCheckResult, ServiceError> {
         let origin = self.origin(attempt.caller, attempt.target());
         let by = self.guesses.lock().counter_key(origin);
@@ -133,25 +133,27 @@ impl PasswordGuessThrottle {
         // A login to a locked account from a new address is refused even if this server has not
         // counted the wrong passwords. The stored hash is withheld, so the response and its
         // duration are the same as for a wrong password.
-        let kept_out = locked && !attempt.proven && matches!(by, CounterKey::Target(_));
-        let verifier = attempt.verifier.clone().filter(|_| !kept_out);
+        let is_locked_out = locked && !attempt.proven && matches!(by, CounterKey::Target(_));
+        let verifier = attempt.verifier.clone().filter(|_| !is_locked_out);
         let line = self.lines.entry(by);
         let _turn = line.acquire().await;
-        let asker = if attempt.proven {
+        let priority = if attempt.proven {
             PasswordHashPriority::Known
         } else {
             self.ask(origin, limits)?
         };
         // Other servers may have counted more wrong passwords, so the Raft leader decides whether
         // the client must wait.
-        let counts_too = elsewhere.filter(|_| {
+        let also_count_at = leader.filter(|_| {
             let guesses = self.guesses.lock();
             !attempt.proven && guesses.has_failures(origin, limits, Instant::now())
         });
-        if let Some(node) = counts_too {
+        if let Some(node) = also_count_at {
             let guess = self.attempt_report(attempt.caller, origin, AttemptOutcome::NotYet);
             let counted = node.count_guess(guess).await;
-            if let Some(ThrottleDecision { wait, .. }) = counted.filter(|it| !it.wait.is_zero()) {
+            if let Some(ThrottleDecision { wait, .. }) =
+                counted.filter(|decision| !decision.wait.is_zero())
+            {
                 return Err(self.refuse(wait));
             }
         }
@@ -159,12 +161,12 @@ impl PasswordGuessThrottle {
         let scope = attempt.caller.scope(&target);
         for password in attempt.passwords {
             let verifier = verifier.clone();
-            let fits = self
+            let verified = self
                 .passwords
-                .verify((*password).clone(), verifier, asker, scope);
-            if fits.await? {
+                .verify((*password).clone(), verifier, priority, scope);
+            if verified.await? {
                 self.guesses.lock().record_success(origin, Instant::now());
-                if let Some(node) = counts_too {
+                if let Some(node) = also_count_at {
                     let guess = self.attempt_report(attempt.caller, origin, AttemptOutcome::Right);
                     node.count_guess(guess).await;
                 }
@@ -176,8 +178,7 @@ impl PasswordGuessThrottle {
         };
         let mark = WrongPasswordDigest::of(origin.target, password);
         let (caller, login_name) = (attempt.caller, attempt.login_name());
-        let missed =
-            self.count_failed_login(caller, &login_name, (origin, mark), limits, elsewhere);
+        let missed = self.count_failed_login(caller, &login_name, (origin, mark), limits, leader);
         let last = missed.await;
         Ok(PasswordCheckResult::Wrong { last })
     }
@@ -185,18 +186,18 @@ impl PasswordGuessThrottle {
     /// Counts an invalid access token for the client's address, unless that address must already
     /// wait. Valid tokens never pass this check: nobody can guess them, and attackers must not be
     /// able to delay them.
-    pub(crate) async fn refuse_token(
+    pub(crate) async fn reject_token(
         &self,
         caller: &Caller,
         token: &PresentedToken,
         limits: WrongPasswordLimits,
-        elsewhere: Option<&RaftNode>,
+        leader: Option<&RaftNode>,
     ) -> Result<(), ServiceError> {
         let origin = self.origin(caller, LoginTarget::of_token(token.id));
         self.ask(origin, limits)?;
         let named = format!("token {}", token.id);
         let what = (origin, WrongPasswordDigest::of_token(token));
-        self.count_failed_login(caller, &named, what, limits, elsewhere)
+        self.count_failed_login(caller, &named, what, limits, leader)
             .await;
         Ok(())
     }
@@ -209,21 +210,21 @@ impl PasswordGuessThrottle {
         login_name: &str,
         (origin, mark): (AttemptOrigin, WrongPasswordDigest),
         limits: WrongPasswordLimits,
-        elsewhere: Option<&RaftNode>,
+        leader: Option<&RaftNode>,
     ) -> bool {
         let missed = self
             .guesses
             .lock()
             .record_failure(origin, mark, limits, Instant::now());
         self.report(caller, login_name, Some(missed.failures));
-        let counted = match elsewhere {
+        let counted = match leader {
             Some(node) => {
                 let guess = self.attempt_report(caller, origin, AttemptOutcome::Wrong(mark.0));
                 node.count_guess(guess).await
             }
             None => None,
         };
-        counted.map_or(missed.reached_limit, |it| it.last)
+        counted.map_or(missed.reached_limit, |decision| decision.last)
     }
 
     /// Counts a login attempt that a follower reports to this server, the Raft leader. `account`
@@ -323,7 +324,7 @@ impl PasswordGuessThrottle {
     pub(crate) fn failed(&self) -> FailedLoginCounts {
         FailedLoginCounts {
             wrong: self.wrong.load(Ordering::Relaxed),
-            held_up: self.held_up.load(Ordering::Relaxed),
+            throttled: self.throttled.load(Ordering::Relaxed),
         }
     }
 
@@ -341,7 +342,7 @@ impl PasswordGuessThrottle {
 
     /// Counts a login for the metrics whose password or code was not checked, after too many wrong ones.
     pub(crate) fn count_refusal(&self) {
-        self.held_up.fetch_add(1, Ordering::Relaxed);
+        self.throttled.fetch_add(1, Ordering::Relaxed);
     }
 
     fn refuse(&self, wait: Duration) -> ServiceError {
@@ -373,7 +374,7 @@ impl PasswordGuessThrottle {
         // A program with an operator's certificate may check passwords for many people, so its
         // address counts as shared.
         let shared =
-            caller.operator.is_some() || source.is_some_and(|it| self.passwords.shares(it));
+            caller.operator.is_some() || source.is_some_and(|source| self.passwords.shares(source));
         AttemptOrigin {
             target,
             source,

@@ -27,44 +27,45 @@ impl<'a> Passwords<'a> {
         Box::pin(async move {
             let line = self.service.audit().login_line(&attempt);
             let (caller, account) = (attempt.caller, attempt.account);
-            let fits = self.verify_unaudited(attempt).await.inspect_err(|error| {
+            let is_correct = self.verify_unaudited(attempt).await.inspect_err(|error| {
                 if matches!(error, ServiceError::TooManyFailures { .. }) {
-                    let (id, failure) = (account.map(|it| it.id), LoginFailure::Throttled);
+                    let (id, failure) =
+                        (account.map(|account| account.id), LoginFailure::Throttled);
                     self.service
                         .logins()
                         .failed(caller, id, LoginWay::Password, failure);
                 }
             })?;
-            self.service.audit().login_noted(line, fits);
-            if !fits {
+            self.service.audit().record_login_outcome(line, is_correct);
+            if !is_correct {
                 self.service.logins().password_refused(caller, account);
             }
-            Ok(fits)
+            Ok(is_correct)
         })
     }
 
     async fn verify_unaudited(self, attempt: LoginAttempt<'_>) -> Result<bool, ServiceError> {
         let limits = self.limits()?;
         let (caller, account) = (attempt.caller, attempt.account);
-        let led = self.service.node.check_leader();
-        let elsewhere = self.counts_elsewhere(&led);
-        if elsewhere.is_some()
+        let leadership = self.service.node.check_leader();
+        let leader = self.counting_leader(&leadership);
+        if leader.is_some()
             && caller.if_not_leader == IfNotLeader::Refuse
             && self
                 .state
                 .guard
                 .has_failures(caller, attempt.target(), limits)
         {
-            led?;
+            leadership?;
         }
-        let locked = account.is_some_and(|it| it.is_locked(self.service.clock.now()));
+        let locked = account.is_some_and(|account| account.is_locked(self.service.clock.now()));
         // An account that has no password, or is disabled, expired or not valid yet, need not be
         // locked.
         let account = account.filter(|_| attempt.verifier.is_some());
         match self
             .state
             .guard
-            .check(attempt, locked, limits, elsewhere)
+            .check(attempt, locked, limits, leader)
             .await?
         {
             PasswordCheckResult::Right => Ok(true),
@@ -84,11 +85,11 @@ impl<'a> Passwords<'a> {
 
     /// If another server is the Raft leader, returns the node through which wrong passwords are
     /// reported to it. Otherwise returns none.
-    pub(crate) fn counts_elsewhere(
+    pub(crate) fn counting_leader(
         self,
-        led: &Result<(), ServerUnavailable>,
+        leadership: &Result<(), ServerUnavailable>,
     ) -> Option<&'a RaftNode> {
-        match led {
+        match leadership {
             Err(ServerUnavailable::NotLeader {
                 leader: Some(_), ..
             }) => Some(&self.service.node),
@@ -170,7 +171,7 @@ impl<'a> Passwords<'a> {
 impl DirectoryService {
     /// Makes this server count the login attempts that followers report while it is the Raft
     /// leader.
-    pub fn count_guesses(self: &Arc<Self>) {
+    pub fn count_follower_attempts(self: &Arc<Self>) {
         // The callback that the node calls holds only a weak reference to the service, because the
         // service owns the node.
         let service = Arc::downgrade(self);
@@ -180,7 +181,9 @@ impl DirectoryService {
                 let view = service.node.read().ok()?;
                 let account = view.object(&ObjectId::from_bytes(guess.target)).ok()?;
                 let now = service.clock.now();
-                let account = account.as_ref().map(|it| (it, it.is_locked(now)));
+                let account = account
+                    .as_ref()
+                    .map(|account| (account, account.is_locked(now)));
                 Some(service.authentication.guard.count(
                     &guess,
                     service.passwords().limits().ok()?,

@@ -37,7 +37,7 @@ impl Authenticator<'_> {
             {
                 Some(name)
             }
-            Ok(_) | Err(_) => stand_in(&folded),
+            Ok(_) | Err(_) => placeholder_name(&folded),
         })
     }
 }
@@ -52,19 +52,23 @@ pub(crate) fn is_name_of(
         return Ok(true);
     }
     let found = view.find(&ObjectSelector::LoginName(name.clone()))?;
-    Ok(found.is_ok_and(|it| it.id == account.id))
+    Ok(found.is_ok_and(|found| found.id == account.id))
 }
 
 /// The text under which wrong passwords for all spellings of an unknown address are counted.
 fn fold(typed: &str) -> String {
-    let name = LoginName::parse(typed).map(|it| it.folded().to_string());
-    let address = |_| AttributeSyntax::Mail.parse(typed).map(|it| it.to_string());
+    let name = LoginName::parse(typed).map(|name| name.folded().to_string());
+    let address = |_| {
+        AttributeSyntax::Mail
+            .parse(typed)
+            .map(|value| value.to_string())
+    };
     AttributeSyntax::Mail.fold(name.or_else(address).as_deref().unwrap_or(typed))
 }
 
 /// Returns a name that no account can have, for an unknown address that is no valid login name. Its passwords are hashed
 /// and counted like all others; a quick refusal would reveal that the address is unknown.
-fn stand_in(address: &str) -> Option<LoginName> {
+fn placeholder_name(address: &str) -> Option<LoginName> {
     let digest = Sha256::digest(address.to_ascii_lowercase());
     LoginName::from_stored(format!("mail:{}", HEXLOWER.encode(&digest[..8]))).ok()
 }
@@ -79,9 +83,12 @@ pub(crate) fn find_by_name_or_mail(
     let normal = name.as_ref().map_or(named, LoginName::as_str);
     let by_name = name
         .clone()
-        .map(|it| view.find(&ObjectSelector::LoginName(it)));
+        .map(|name| view.find(&ObjectSelector::LoginName(name)));
     let by_name = by_name.transpose()?.and_then(Result::ok);
-    if by_name.as_ref().is_some_and(|it| it.login_name() == normal) {
+    if by_name
+        .as_ref()
+        .is_some_and(|found| found.login_name() == normal)
+    {
         return Ok(by_name);
     }
     let key = |text: &str| UniqueValueKey {

@@ -29,7 +29,7 @@ use sha2::Sha256;
 use tokio::time::Instant;
 use zeroize::Zeroizing;
 
-use super::{guard::LoginAttempt, keyed_lock::KeyedLock};
+use super::{Authenticated, guard::LoginAttempt, keyed_lock::KeyedLock};
 use crate::{Authenticator, Caller, LoginCredentials, ReadConsistency, ServiceError};
 
 const REMEMBERED_MAX: usize = 16_384;
@@ -49,7 +49,7 @@ impl<'a> Authenticator<'a> {
     ) -> Result<(ObjectId, LoginCredentials), ServiceError> {
         let (account, principal) = self.verify_login(caller, consistency).await?;
         let login = caller.login.as_ref().ok_or(AccessDenied::LoginNeeded)?;
-        Ok((account, later_login(&principal, login)))
+        Ok((account, credentials_without_password(&principal, login)))
     }
 
     /// Verifies a login with which a client logs in explicitly. Returns its account and principal.
@@ -60,12 +60,15 @@ impl<'a> Authenticator<'a> {
     ) -> Result<(ObjectId, Principal), ServiceError> {
         let login = caller.login.as_ref().ok_or(AccessDenied::LoginNeeded)?;
         self.service.wait_until_fresh(caller, consistency).await?;
-        let (principal, remembered) = self.recognize(caller, login).await?;
+        let Authenticated {
+            principal,
+            is_repeat,
+        } = self.authenticate_credentials(caller, login).await?;
         let account = principal.account().ok_or(AccessDenied::LoginNeeded)?;
-        if remembered {
+        if is_repeat {
             // If a login is found in the cache of verified logins, no audit line is written. But
             // here the client logs in explicitly, so the audit line is written now.
-            self.service.audit().login_noted(
+            self.service.audit().record_login_outcome(
                 self.service.audit().known_login_line(caller, &principal)?,
                 true,
             );
@@ -92,7 +95,7 @@ impl<'a> Authenticator<'a> {
         // sends is not verified.
         if let Some(login) = caller.login.as_ref().filter(|_| caller.operator.is_none()) {
             let principal = self.authenticate(&caller).await?;
-            caller.login = Some(later_login(&principal, login));
+            caller.login = Some(credentials_without_password(&principal, login));
             caller.principal = Some(principal);
         }
         Ok(caller)
@@ -105,30 +108,35 @@ impl<'a> Authenticator<'a> {
             return Ok(principal.clone());
         }
         let login = caller.login.as_ref().ok_or(AccessDenied::LoginNeeded)?;
-        let (principal, _) = self.recognize(caller, login).await?;
+        let Authenticated { principal, .. } = self.authenticate_credentials(caller, login).await?;
         Ok(principal)
     }
 
-    /// Authenticates a client by its login. Also returns whether the login was verified earlier, so
-    /// that this time no line was written to the audit log.
-    fn recognize(
+    /// Authenticates a client by the credentials that it has sent.
+    fn authenticate_credentials(
         self,
         caller: &'a Caller,
         login: &'a LoginCredentials,
-    ) -> BoxFuture<'a, Result<(Principal, bool), ServiceError>> {
+    ) -> BoxFuture<'a, Result<Authenticated, ServiceError>> {
         Box::pin(async move {
-            let (principal, remembered) = match login {
+            let Authenticated {
+                principal,
+                is_repeat,
+            } = match login {
                 LoginCredentials::Password {
                     login_name,
                     password,
-                } => self.recognize_password(caller, login_name, password).await,
+                } => {
+                    self.authenticate_password(caller, login_name, password)
+                        .await
+                }
                 LoginCredentials::Token {
                     login_name,
                     token,
                     purpose,
                 } => {
                     let login_name = login_name.as_ref();
-                    let recognized = self.recognize_token(caller, login_name, token, *purpose);
+                    let recognized = self.authenticate_token(caller, login_name, token, *purpose);
                     recognized.await
                 }
                 LoginCredentials::Verified {
@@ -141,13 +149,13 @@ impl<'a> Authenticator<'a> {
                             && self.service.passwords().may_log_in(&found)
                     });
                     if is_valid {
-                        Ok((
-                            Principal::Account {
+                        Ok(Authenticated {
+                            principal: Principal::Account {
                                 id: *account,
                                 password: *password_version,
                             },
-                            true,
-                        ))
+                            is_repeat: true,
+                        })
                     } else {
                         Err(AccessDenied::PasswordChanged.into())
                     }
@@ -159,24 +167,27 @@ impl<'a> Authenticator<'a> {
             // A login in a browser counts when its session begins, because a second factor may still fail.
             // An LDAP connection may stay logged in for weeks, so each of its requests counts.
             if let Principal::Account { id, .. } = principal
-                && (!remembered || matches!(login, LoginCredentials::Verified { .. }))
+                && (!is_repeat || matches!(login, LoginCredentials::Verified { .. }))
                 && !caller.checks_second_factor
             {
                 self.service.accounts().record_login(caller, id).await?;
-                if !remembered {
+                if !is_repeat {
                     self.service.logins().password_accepted(caller, id);
                 }
             }
-            Ok((principal, remembered))
+            Ok(Authenticated {
+                principal,
+                is_repeat,
+            })
         })
     }
 
-    async fn recognize_password(
+    async fn authenticate_password(
         self,
         caller: &Caller,
         login_name: &LoginName,
         password: &ClearTextPassword,
-    ) -> Result<(Principal, bool), ServiceError> {
+    ) -> Result<Authenticated, ServiceError> {
         let view = self.service.node.read()?;
         let named = ObjectSelector::LoginName(login_name.clone());
         let found = view.find(&named)?.ok();
@@ -190,7 +201,8 @@ impl<'a> Authenticator<'a> {
         };
         let now = self.service.clock.now();
         let account = found.as_ref().filter(|account| account.may_log_in(now));
-        let with_password = account.and_then(|it| Some((it.id, it.password_version?, it)));
+        let with_password =
+            account.and_then(|account| Some((account.id, account.password_version?, account)));
         let Some((id, version, account)) = with_password else {
             drop(view);
             self.service.passwords().verify_password(attempt).await?;
@@ -205,48 +217,60 @@ impl<'a> Authenticator<'a> {
             .logins
             .digest(id, version, password.expose().as_bytes());
         let connection = &caller.address;
-        let held_up = || {
+        let is_throttled = || {
             let limits = self.service.passwords().limits();
-            limits.map_or(true, |it| {
-                self.state.guard.must_wait(caller, attempt.target(), it)
+            limits.map_or(true, |limits| {
+                self.state.guard.must_wait(caller, attempt.target(), limits)
             })
         };
-        let remembers =
-            || (self.state.logins).remembers(id, digest, connection, Instant::now(), held_up);
-        if remembers() {
-            return Ok((principal, true));
+        let is_cached =
+            || (self.state.logins).contains(id, digest, connection, Instant::now(), is_throttled);
+        if is_cached() {
+            return Ok(Authenticated {
+                principal,
+                is_repeat: true,
+            });
         }
         let verifier = view.verifier(&id)?;
         drop(view);
         // Simultaneous requests with the same login share one password check.
         let line = self.state.logins.lines.entry(digest);
         let _turn = line.acquire().await;
-        if remembers() {
-            return Ok((principal, true));
+        if is_cached() {
+            return Ok(Authenticated {
+                principal,
+                is_repeat: true,
+            });
         }
-        let fits = self.service.passwords().verify_password(LoginAttempt {
+        let verified = self.service.passwords().verify_password(LoginAttempt {
             verifier: verifier.clone(),
-            proven: self.state.logins.was_right_on(connection, id, digest),
+            proven: self.state.logins.was_verified_on(connection, id, digest),
             ..attempt
         });
-        if !fits.await? {
+        if !verified.await? {
             return Err(AccessDenied::WrongPassword.into());
         }
         self.state
             .logins
-            .remember(id, digest, connection, Instant::now());
+            .insert(id, digest, connection, Instant::now());
         // A new hash of the same password keeps the password's version, so the principal has the same
         // version whether or not the hash was replaced.
         self.service
             .passwords()
-            .hash_anew(caller, account, password.clone(), verifier)
+            .rehash_if_outdated(caller, account, password.clone(), verifier)
             .await;
-        Ok((principal, false))
+        Ok(Authenticated {
+            principal,
+            is_repeat: false,
+        })
     }
 }
 
 /// Returns the login for later requests of a client whose login was just verified. It contains no password.
-fn later_login(principal: &Principal, login: &LoginCredentials) -> LoginCredentials {
+fn credentials_without_password(
+    principal: &Principal,
+    login: &LoginCredentials,
+) -> LoginCredentials {
     match principal {
         Principal::Account { id, password } => LoginCredentials::Verified {
             account: *id,
@@ -263,7 +287,7 @@ pub(crate) struct VerifiedLoginCache {
     /// Random key for the digests of logins. The key exists only in this process, so the digests
     /// are useless elsewhere.
     key: Zeroizing<[u8; 32]>,
-    remembered: Mutex<HashMap<ObjectId, VerifiedLoginCacheEntry>>,
+    entries: Mutex<HashMap<ObjectId, VerifiedLoginCacheEntry>>,
     lines: KeyedLock<LoginCredentialsDigest>,
 }
 
@@ -285,7 +309,7 @@ impl VerifiedLoginCacheEntry {
         }
     }
 
-    fn is_guessed_at(&self, now: Instant) -> bool {
+    fn is_under_attack(&self, now: Instant) -> bool {
         let oldest = self.misses.get(MISSES_MAX - 1);
         oldest.is_some_and(|(_, at)| now < *at + REMEMBERED_FOR)
     }
@@ -318,7 +342,7 @@ impl VerifiedLoginCache {
         entropy.fill(key.as_mut_slice());
         Self {
             key,
-            remembered: Mutex::default(),
+            entries: Mutex::default(),
             lines: KeyedLock::default(),
         }
     }
@@ -344,16 +368,16 @@ impl VerifiedLoginCache {
 
     /// Whether the login is in the cache. While the client must wait after wrong passwords, only
     /// earlier logins of the same connection count.
-    fn remembers(
+    fn contains(
         &self,
         account: ObjectId,
         digest: LoginCredentialsDigest,
         connection: &ClientAddress,
         now: Instant,
-        held_up: impl FnOnce() -> bool,
+        is_throttled: impl FnOnce() -> bool,
     ) -> bool {
-        let mut remembered = self.remembered.lock();
-        let Some(known) = remembered.get_mut(&account).filter(|it| now < it.until) else {
+        let mut entries = self.entries.lock();
+        let Some(known) = entries.get_mut(&account).filter(|entry| now < entry.until) else {
             return false;
         };
         // Comparing the digests of logins in variable time is safe, because they are keyed and
@@ -363,7 +387,7 @@ impl VerifiedLoginCache {
             return false;
         }
         if !known.connections.contains(connection) {
-            if known.is_guessed_at(now) || held_up() {
+            if known.is_under_attack(now) || is_throttled() {
                 return false;
             }
             known.note(connection);
@@ -372,35 +396,35 @@ impl VerifiedLoginCache {
     }
 
     /// Whether this login was ever correct on this connection.
-    fn was_right_on(
+    fn was_verified_on(
         &self,
         connection: &ClientAddress,
         account: ObjectId,
         digest: LoginCredentialsDigest,
     ) -> bool {
-        let remembered = self.remembered.lock();
-        let known = remembered.get(&account);
-        known.is_some_and(|it| it.digest == digest && it.connections.contains(connection))
+        let entries = self.entries.lock();
+        let known = entries.get(&account);
+        known.is_some_and(|entry| entry.digest == digest && entry.connections.contains(connection))
     }
 
-    fn remember(
+    fn insert(
         &self,
         account: ObjectId,
         digest: LoginCredentialsDigest,
         connection: &ClientAddress,
         now: Instant,
     ) {
-        let mut remembered = self.remembered.lock();
-        if remembered.len() >= REMEMBERED_MAX && !remembered.contains_key(&account) {
-            remembered.retain(|_, known| now < known.until);
-            if remembered.len() >= REMEMBERED_MAX {
+        let mut entries = self.entries.lock();
+        if entries.len() >= REMEMBERED_MAX && !entries.contains_key(&account) {
+            entries.retain(|_, known| now < known.until);
+            if entries.len() >= REMEMBERED_MAX {
                 // The login cache is full, and no entry has expired. Clearing the whole cache is
                 // cheaper than searching for the oldest entry at each login.
-                remembered.clear();
+                entries.clear();
             }
         }
         let until = now + REMEMBERED_FOR;
-        let known = remembered
+        let known = entries
             .entry(account)
             .or_insert_with(|| VerifiedLoginCacheEntry {
                 digest,
@@ -437,21 +461,21 @@ mod tests {
     fn a_login_is_remembered_for_five_minutes_and_one_verifier() {
         let now = Instant::now();
         let logins = VerifiedLoginCache::new(&ThreadRandom);
-        let remembers =
-            |digest, now| logins.remembers(account(1), digest, &connection(1), now, || false);
+        let contains =
+            |digest, now| logins.contains(account(1), digest, &connection(1), now, || false);
         let right = logins.digest(account(1), Revision(7), b"right");
-        assert!(!remembers(right, now));
-        logins.remember(account(1), right, &connection(1), now);
-        assert!(remembers(right, now));
+        assert!(!contains(right, now));
+        logins.insert(account(1), right, &connection(1), now);
+        assert!(contains(right, now));
         let others = [
             logins.digest(account(1), Revision(7), b"wrong"),
             logins.digest(account(1), Revision(8), b"right"),
             VerifiedLoginCache::new(&ThreadRandom).digest(account(1), Revision(7), b"right"),
         ];
         for other in others {
-            assert!(!remembers(other, now));
+            assert!(!contains(other, now));
         }
-        assert!(!remembers(right, now + REMEMBERED_FOR));
+        assert!(!contains(right, now + REMEMBERED_FOR));
     }
 
     #[test]
@@ -459,38 +483,39 @@ mod tests {
         let now = Instant::now();
         let logins = VerifiedLoginCache::new(&ThreadRandom);
         let right = logins.digest(account(1), Revision(7), b"right");
-        let remembers =
-            |port, held_up| logins.remembers(account(1), right, &connection(port), now, || held_up);
-        logins.remember(account(1), right, &connection(1), now);
-        assert!(remembers(1, true));
-        assert!(!remembers(2, true));
-        assert!(remembers(2, false));
-        assert!(remembers(2, true), "it was right there too");
+        let contains = |port, is_throttled| {
+            logins.contains(account(1), right, &connection(port), now, || is_throttled)
+        };
+        logins.insert(account(1), right, &connection(1), now);
+        assert!(contains(1, true));
+        assert!(!contains(2, true));
+        assert!(contains(2, false));
+        assert!(contains(2, true), "it was right there too");
 
-        assert!(remembers(0, false));
-        assert!(!remembers(0, true), "a proxy reports no port");
+        assert!(contains(0, false));
+        assert!(!contains(0, true), "a proxy reports no port");
 
-        assert!(logins.was_right_on(&connection(2), account(1), right));
-        assert!(!logins.was_right_on(&connection(3), account(1), right));
+        assert!(logins.was_verified_on(&connection(2), account(1), right));
+        assert!(!logins.was_verified_on(&connection(3), account(1), right));
     }
 
     #[test]
     fn guesses_that_are_cancelled_before_their_hash_close_the_cache_to_new_connections() {
         let now = Instant::now();
         let logins = VerifiedLoginCache::new(&ThreadRandom);
-        let remembers = |password, port, now| {
-            logins.remembers(account(1), [password; 32], &connection(port), now, || false)
+        let contains = |password, port, now| {
+            logins.contains(account(1), [password; 32], &connection(port), now, || false)
         };
-        logins.remember(account(1), [0; 32], &connection(1), now);
-        assert!((0..10).all(|_| !remembers(1, 2, now)));
-        assert!(remembers(0, 3, now), "one outdated password is no attack");
+        logins.insert(account(1), [0; 32], &connection(1), now);
+        assert!((0..10).all(|_| !contains(1, 2, now)));
+        assert!(contains(0, 3, now), "one outdated password is no attack");
 
-        assert!((2..5).all(|guess| !remembers(guess, 2, now)));
-        assert!(!remembers(0, 2, now) && remembers(0, 1, now));
+        assert!((2..5).all(|guess| !contains(guess, 2, now)));
+        assert!(!contains(0, 2, now) && contains(0, 1, now));
         let later = now + REMEMBERED_FOR / 2;
-        logins.remember(account(1), [0; 32], &connection(4), later);
-        assert!(!remembers(0, 2, later), "a login gives no new guesses");
-        assert!(remembers(0, 2, now + REMEMBERED_FOR));
+        logins.insert(account(1), [0; 32], &connection(4), later);
+        assert!(!contains(0, 2, later), "a login gives no new guesses");
+        assert!(contains(0, 2, now + REMEMBERED_FOR));
     }
 
     #[test]
@@ -499,14 +524,14 @@ mod tests {
         let logins = VerifiedLoginCache::new(&ThreadRandom);
         let last = u32::try_from(REMEMBERED_MAX).expect("small") + 10;
         for n in 0..=last {
-            logins.remember(account(n), [0; 32], &connection(1), now);
-            assert!(logins.remembered.lock().len() <= REMEMBERED_MAX);
+            logins.insert(account(n), [0; 32], &connection(1), now);
+            assert!(logins.entries.lock().len() <= REMEMBERED_MAX);
         }
         for port in 0..100 {
-            assert!(logins.remembers(account(last), [0; 32], &connection(port), now, || false));
+            assert!(logins.contains(account(last), [0; 32], &connection(port), now, || false));
         }
         assert_eq!(
-            logins.remembered.lock()[&account(last)].connections.len(),
+            logins.entries.lock()[&account(last)].connections.len(),
             CONNECTIONS_MAX
         );
     }

@@ -24,7 +24,7 @@ pub struct PasswordResetLinkAccount {
     /// Account whose password the link can set.
     pub account: DirectoryObject,
     /// Whether the account may change its own login name.
-    pub renames_itself: bool,
+    pub may_rename_itself: bool,
     /// Whether the account has made the link itself, for which its password is enough.
     pub is_self_made: bool,
     /// Whether the account has no way to log in yet.
@@ -68,13 +68,13 @@ impl Passwords<'_> {
     ) -> Result<Option<PasswordResetLinkAccount>, ServiceError> {
         self.service.read_barrier(caller).await?;
         let view = self.service.node.read()?;
-        let good = self.service.authenticator().good_token(
+        let verified = self.service.authenticator().verify_token_and_account(
             &view,
             None,
             code,
             TokenPurpose::PasswordLink,
         )?;
-        let Some((token, account)) = good else {
+        let Some((token, account)) = verified else {
             return Ok(None);
         };
         let by_link = Principal::Token {
@@ -88,10 +88,10 @@ impl Passwords<'_> {
         Ok(Some(PasswordResetLinkAccount {
             id: token.id,
             is_newcomer: is_newcomer(&view, &account)?,
-            renames_itself: self
+            may_rename_itself: self
                 .service
                 .permissions()
-                .renames_itself(&view, &account.id)?,
+                .may_rename_itself(&view, &account.id)?,
             is_self_made: token.created.actor == ChangeAuthor::Account(account.id),
             account,
         }))

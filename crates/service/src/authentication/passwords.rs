@@ -69,9 +69,9 @@ impl Passwords<'_> {
             verifier: verifier.clone(),
             proven: false,
         };
-        let fits = self.verify_password(attempt).await?;
+        let is_correct = self.verify_password(attempt).await?;
         match found {
-            Ok(account) if fits => {
+            Ok(account) if is_correct => {
                 let (id, version) = (account.id, account.password_version.unwrap_or(revision));
                 self.service.factors().check_password_is_enough(
                     caller,
@@ -82,8 +82,11 @@ impl Passwords<'_> {
                 )?;
                 self.service.accounts().record_login(caller, id).await?;
                 self.service.logins().password_accepted(caller, id);
-                match self.hash_anew(caller, &account, password, verifier).await {
-                    Some(anew) => Ok(anew),
+                match self
+                    .rehash_if_outdated(caller, &account, password, verifier)
+                    .await
+                {
+                    Some(rehashed) => Ok(rehashed),
                     None => Ok(AtRevision {
                         value: self.service.with_references(visibility.show(account))?,
                         revision,
@@ -135,7 +138,7 @@ impl Passwords<'_> {
 
     /// Checks that a new password is hard to guess, and hashes it. In a dry run, returns a placeholder for the hash.
     /// The password is compared with the account's present names, and with those that `edits` give it.
-    pub(crate) async fn hash_new(
+    pub(crate) async fn hash_new_password(
         self,
         caller: &Caller,
         password: ClearTextPassword,
@@ -145,7 +148,7 @@ impl Passwords<'_> {
         let names = |attribute| -> Vec<&str> {
             let edits = edits.iter().filter(|edit| edit.attribute == attribute);
             let new = edits.flat_map(|edit| edit.action.values());
-            let present = present.iter().flat_map(|it| it.values(attribute));
+            let present = present.iter().flat_map(|account| account.values(attribute));
             new.chain(present)
                 .filter_map(AttributeValue::as_text)
                 .collect()
@@ -160,11 +163,11 @@ impl Passwords<'_> {
         if caller.dry_run {
             return Ok((self.state.passwords.placeholder(), weakness));
         }
-        let asker = PasswordHashPriority::at(&caller.address);
+        let priority = PasswordHashPriority::at(&caller.address);
         let account = logins.join(" ");
         let scope = caller.scope(account.as_bytes());
         Ok((
-            self.state.passwords.hash(password, asker, scope).await?,
+            self.state.passwords.hash(password, priority, scope).await?,
             weakness,
         ))
     }

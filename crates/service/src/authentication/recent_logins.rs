@@ -123,7 +123,7 @@ impl Logins<'_> {
             .lock()
             .of_account(&reader.account, now);
         all.extend(others.iter().flat_map(peers::repeats));
-        all.sort_by_key(|it| Reverse(it.last));
+        all.sort_by_key(|entry| Reverse(entry.last));
         let mut merged = Vec::new();
         for mut repeats in all {
             repeats.attempt.address = repeats.attempt.address.filter(|_| reader.sees_addresses);
@@ -153,7 +153,7 @@ impl Logins<'_> {
     /// Returns the numbers of logins in each of the last 24 hours, for user managers and operators.
     pub async fn hourly(self, caller: &Caller) -> Result<AtRevision<HourlyLogins>, ServiceError> {
         let service = self.service;
-        service.permissions().update_rights(caller).await?;
+        service.permissions().refresh_permissions(caller).await?;
         service
             .permissions()
             .authorize(caller, Action::ReadHistory(None), "counting logins")
@@ -164,11 +164,11 @@ impl Logins<'_> {
         let running = service.clock.now().0 / HOUR_MS;
         let hours = (0..HOURS).rev().map(|ago| {
             let start = Time(running.saturating_sub(ago) * HOUR_MS);
-            let parts = all.iter().filter(|it| it.start == start);
+            let parts = all.iter().filter(|hour| hour.start == start);
             LoginCounts {
                 start,
-                succeeded: parts.clone().map(|it| it.succeeded).sum(),
-                failed: parts.map(|it| it.failed).sum(),
+                succeeded: parts.clone().map(|hour| hour.succeeded).sum(),
+                failed: parts.map(|hour| hour.failed).sum(),
             }
         });
         let hourly = HourlyLogins {
@@ -195,7 +195,7 @@ impl Logins<'_> {
                 let action = Action::RevokeTokens(account);
                 service
                     .permissions()
-                    .check_right(caller, &view, &own, action)
+                    .check_permission(caller, &view, &own, action)
                     .is_ok()
             });
             principal = is_allowed.then_some(own);
@@ -203,7 +203,7 @@ impl Logins<'_> {
         let principal = match principal {
             Some(principal) => principal,
             None => {
-                let action = Action::ReadHistory(found.as_ref().ok().map(|it| it.id));
+                let action = Action::ReadHistory(found.as_ref().ok().map(|account| account.id));
                 service
                     .permissions()
                     .authorize(caller, action, "reading logins")

@@ -17,15 +17,14 @@ use crate::{AtRevision, Caller, Passwords, ServiceError, VisibleObject, engine::
 impl Passwords<'_> {
     /// Replaces the hash of a password that was just verified, if this server would now compute the
     /// hash in another way. Returns the changed account, or none if nothing was replaced.
-    pub(crate) async fn hash_anew(
+    pub(crate) async fn rehash_if_outdated(
         self,
         caller: &Caller,
         account: &DirectoryObject,
         password: ClearTextPassword,
         checked: Option<StoredHash>,
     ) -> Option<AtRevision<VisibleObject>> {
-        let foreign =
-            checked.is_some_and(|checked| !self.state.passwords.are_as_made_here(&checked));
+        let foreign = checked.is_some_and(|checked| !self.state.passwords.is_up_to_date(&checked));
         if !foreign || caller.dry_run || !self.service.node.knows_leader(caller.if_not_leader) {
             return None;
         }
@@ -88,12 +87,12 @@ impl Passwords<'_> {
     /// Returns an error unless the client is an operator. Only operators may supply password
     /// hashes, because a client that creates a hash knows the password. Replicated commands do not
     /// show who computed a hash, so the right must be checked before the proposal.
-    pub(crate) fn may_give_hashes(
+    pub(crate) fn check_may_supply_hashes(
         self,
         caller: &Caller,
         principal: &Principal,
     ) -> Result<(), ServiceError> {
-        let may = self.service.permissions().check_right(
+        let may = self.service.permissions().check_permission(
             caller,
             &self.service.node.read()?,
             principal,

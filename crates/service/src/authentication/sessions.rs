@@ -9,6 +9,7 @@ use quorid_directory::{
 };
 use quorid_runtime::access::AccessDenied;
 
+use super::Authenticated;
 use crate::{Caller, DirectoryService, LoginCredentials, ServiceError};
 
 /// User of a web console session.
@@ -80,10 +81,10 @@ impl Sessions<'_> {
             return Ok(None);
         };
         // Every request for a web console page counts as a use of the session.
-        let (principal, _) =
+        let Authenticated { principal, .. } =
             self.service
                 .authenticator()
-                .token_used(caller, &token, &visitor.account)?;
+                .accept_token(caller, &token, &visitor.account)?;
         let known = Caller {
             login: Some(LoginCredentials::Token {
                 login_name: None,
@@ -112,11 +113,13 @@ impl Sessions<'_> {
         session: &PresentedToken,
     ) -> Result<Option<(AccountToken, SessionUser)>, ServiceError> {
         let view = self.service.node.read()?;
-        let good =
-            self.service
-                .authenticator()
-                .good_token(&view, None, session, TokenPurpose::Session)?;
-        let Some((token, account)) = good else {
+        let verified = self.service.authenticator().verify_token_and_account(
+            &view,
+            None,
+            session,
+            TokenPurpose::Session,
+        )?;
+        let Some((token, account)) = verified else {
             return Ok(None);
         };
         let must_add_factor = !token.login.is_multi_factor()
@@ -140,7 +143,7 @@ impl Sessions<'_> {
     /// Finds a session by this server's own state, also if it has timed out.
     pub fn stored_session(self, id: &TokenId) -> Result<Option<AccountToken>, ServiceError> {
         let stored = self.service.node.read()?.token(id)?;
-        Ok(stored.filter(|it| it.purpose == TokenPurpose::Session))
+        Ok(stored.filter(|token| token.purpose == TokenPurpose::Session))
     }
 
     /// Finds the session of a cookie like [`stored_session`](Self::stored_session). That proves no login.
@@ -150,7 +153,7 @@ impl Sessions<'_> {
     ) -> Result<Option<AccountToken>, ServiceError> {
         Ok(self
             .stored_session(&cookie.id)?
-            .filter(|it| it.digest == cookie.digest))
+            .filter(|session| session.digest == cookie.digest))
     }
 
     /// Returns the id of the browser's session if a new login of this account continues it. An idle session is continued
@@ -162,7 +165,7 @@ impl Sessions<'_> {
     ) -> Result<Option<TokenId>, ServiceError> {
         let Some(session) = self
             .cookie_session(cookie)?
-            .filter(|it| it.account == *account)
+            .filter(|session| session.account == *account)
         else {
             return Ok(None);
         };
@@ -172,8 +175,9 @@ impl Sessions<'_> {
         } else {
             FeatureLevel::CONTINUED_SESSIONS
         };
-        let goes_on = view.level()? >= needed && !session.is_finished(view.login_epoch()?, now);
-        Ok(goes_on.then_some(session.id))
+        let is_continued =
+            view.level()? >= needed && !session.is_finished(view.login_epoch()?, now);
+        Ok(is_continued.then_some(session.id))
     }
 
     /// Returns the web console sessions of the user, the latest first.
@@ -202,7 +206,7 @@ impl Sessions<'_> {
                 sessions.push(token);
             }
         }
-        sessions.sort_by_key(|it| std::cmp::Reverse(it.created.time));
+        sessions.sort_by_key(|session| std::cmp::Reverse(session.created.time));
         Ok(sessions)
     }
 
@@ -210,28 +214,35 @@ impl Sessions<'_> {
     pub async fn revoke_own(self, caller: &Caller) -> Result<(), ServiceError> {
         let principal = self.service.authenticator().authenticate(caller).await?;
         let account = principal.account().ok_or(AccessDenied::LoginNeeded)?;
-        self.revoke_each(caller, &account, |it| it.purpose == TokenPurpose::Session)
-            .await
+        self.revoke_each(caller, &account, |token| {
+            token.purpose == TokenPurpose::Session
+        })
+        .await
     }
 
     /// Ends all sessions of an account and the access of all its apps, which get logout notices, and forgets its
     /// remembered devices. Tokens of programs stay. For the account itself, and for those who may set its password.
     pub async fn revoke_all(self, caller: &Caller, account: &ObjectId) -> Result<(), ServiceError> {
-        self.service.permissions().update_rights(caller).await?;
+        self.service
+            .permissions()
+            .refresh_permissions(caller)
+            .await?;
         let named = ObjectSelector::AccountId(*account);
         let principal = self
             .service
             .tokens()
-            .who_revokes(caller, &TokenSelector::AllOfAccount(named))
+            .authorize_revocation(caller, &TokenSelector::AllOfAccount(named))
             .await?;
         // The grants come last, because a session can create new ones until it has ended.
         if principal.account() != Some(*account) {
-            self.revoke_each(caller, account, |it| it.purpose == TokenPurpose::Session)
-                .await?;
+            self.revoke_each(caller, account, |token| {
+                token.purpose == TokenPurpose::Session
+            })
+            .await?;
         }
-        self.revoke_each(caller, account, |it| {
-            [TokenPurpose::Session, TokenPurpose::RememberedDevice].contains(&it.purpose)
-                || it.grant.is_some() && !it.is_ended_grant()
+        self.revoke_each(caller, account, |token| {
+            [TokenPurpose::Session, TokenPurpose::RememberedDevice].contains(&token.purpose)
+                || token.grant.is_some() && !token.is_ended_grant()
         })
         .await
     }
@@ -252,7 +263,7 @@ impl Sessions<'_> {
         };
         let mut tokens = self.service.node.read()?.tokens_of(account)?;
         tokens.retain(is_selected);
-        tokens.sort_by_key(|it| Some(it.id) == own);
+        tokens.sort_by_key(|token| Some(token.id) == own);
         for token in tokens {
             self.revoke(caller, token.id).await?;
         }

@@ -106,7 +106,10 @@ impl Tokens<'_> {
         new: TokenCreationRequest,
     ) -> Result<AtRevision<NewTokenWithSecret>, ServiceError> {
         let what = "creating a token";
-        self.service.permissions().update_rights(caller).await?;
+        self.service
+            .permissions()
+            .refresh_permissions(caller)
+            .await?;
         let found = self.service.node.read()?.find(&new.account)?;
         let action = match &found {
             Ok(account) => Action::CreateToken(account, new.purpose),
@@ -126,8 +129,8 @@ impl Tokens<'_> {
                 .await?
         };
         let by = principal.actor();
-        let (id, made_here) = self.generate();
-        let secret = new.secret.clone().unwrap_or(made_here);
+        let (id, generated) = self.generate();
+        let secret = new.secret.clone().unwrap_or(generated);
         let digest = secret.digest();
         let (request, purpose) = (new.request, new.purpose.as_str());
         let operation = new.operation(id, &secret);
@@ -215,10 +218,13 @@ impl Tokens<'_> {
         tokens: TokenSelector,
         request: Option<RequestId>,
     ) -> Result<AtRevision<()>, ServiceError> {
-        self.service.permissions().update_rights(caller).await?;
+        self.service
+            .permissions()
+            .refresh_permissions(caller)
+            .await?;
         let principal = match self.has_revoked_itself(caller, request)? {
             Some(principal) => principal,
-            None => self.who_revokes(caller, &tokens).await?,
+            None => self.authorize_revocation(caller, &tokens).await?,
         };
         let by = principal.actor();
         let what = match &tokens {
@@ -261,7 +267,7 @@ impl Tokens<'_> {
         })
     }
 
-    pub(crate) async fn who_revokes(
+    pub(crate) async fn authorize_revocation(
         self,
         caller: &Caller,
         tokens: &TokenSelector,

@@ -149,7 +149,10 @@ impl Delegation<'_> {
         step: Step,
         request: Option<RequestId>,
     ) -> Result<AtRevision<()>, ServiceError> {
-        self.service.permissions().update_rights(caller).await?;
+        self.service
+            .permissions()
+            .refresh_permissions(caller)
+            .await?;
         let principal = self.operator_or_account(caller).await?;
         let operation = Operation::Delegation(step);
         self.service
@@ -193,7 +196,7 @@ impl Delegation<'_> {
         if self
             .service
             .permissions()
-            .check_right(caller, &view, &principal, Action::ReadHistory(None))
+            .check_permission(caller, &view, &principal, Action::ReadHistory(None))
             .is_ok()
         {
             groups = delegation::requestable_groups(&view)?;

@@ -254,7 +254,10 @@ impl History<'_> {
         revision: Revision,
         request: Option<RequestId>,
     ) -> Result<AtRevision<VisibleChange>, ServiceError> {
-        self.service.permissions().update_rights(caller).await?;
+        self.service
+            .permissions()
+            .refresh_permissions(caller)
+            .await?;
         let (record, principal) = self.readable(caller, revision).await?;
         if let Some(record) = record.as_ref().and_then(HistoryRecord::object)
             && self.is_forbidden_renaming(&self.service.node.read()?, &principal, record)?
@@ -332,7 +335,7 @@ impl History<'_> {
             && !self
                 .service
                 .permissions()
-                .renames_itself(view, &record.id)?)
+                .may_rename_itself(view, &record.id)?)
     }
 
     /// Returns changes of an account or group, the newest first, and no more than fit into one message. `from` is the
@@ -438,7 +441,7 @@ impl History<'_> {
         }
         // The client's right is checked for each message, so that the subscription ends when the
         // client loses the right.
-        self.service.permissions().check_right(
+        self.service.permissions().check_permission(
             &watch.caller,
             &view,
             &watch.principal,

@@ -80,7 +80,10 @@ impl History<'_> {
         request: Option<RequestId>,
     ) -> Result<AtRevision<VisibleObject>, ServiceError> {
         self.service.check_before_proposal(caller, request).await?;
-        self.service.permissions().update_rights(caller).await?;
+        self.service
+            .permissions()
+            .refresh_permissions(caller)
+            .await?;
         let found = self.service.node.read()?.find_deleted(&target)?;
         let action = match &found {
             Ok(tombstone) => Action::Restore(&tombstone.object),
@@ -114,7 +117,11 @@ impl History<'_> {
         request: Option<RequestId>,
     ) -> Result<AtRevision<Option<ObjectKind>>, ServiceError> {
         let what = "erasing what was deleted";
-        let principal = self.service.permissions().operator(caller, what).await?;
+        let principal = self
+            .service
+            .permissions()
+            .authorize_operator(caller, what)
+            .await?;
         let by = principal.actor();
         let operation = Operation::Purge { target };
         let proposed = self
@@ -164,7 +171,7 @@ impl History<'_> {
         let principal = self
             .service
             .permissions()
-            .operator(caller, "freeing a reserved name")
+            .authorize_operator(caller, "freeing a reserved name")
             .await?;
         let by = principal.actor();
         let operation = Operation::FreeName { name: name.clone() };

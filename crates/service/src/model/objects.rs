@@ -30,7 +30,10 @@ impl<'a> Objects<'a> {
                 "creating an account"
             };
             let is_open = self.service.access.anonymous_can_write() && !is_group;
-            self.service.permissions().update_rights(caller).await?;
+            self.service
+                .permissions()
+                .refresh_permissions(caller)
+                .await?;
             let authorized = self
                 .service
                 .permissions()
@@ -39,7 +42,7 @@ impl<'a> Objects<'a> {
             if new.verifier.is_some() {
                 self.service
                     .passwords()
-                    .may_give_hashes(caller, &principal)?;
+                    .check_may_supply_hashes(caller, &principal)?;
             }
             let mut operation = Operation::Create {
                 id: self.new_object_id(),
@@ -66,7 +69,7 @@ impl<'a> Objects<'a> {
                 let (hash, weak) = self
                     .service
                     .passwords()
-                    .hash_new(caller, password, None, edits)
+                    .hash_new_password(caller, password, None, edits)
                     .await?;
                 (*verifier, weakness) = (Some(hash), weak);
             }
@@ -115,7 +118,7 @@ impl<'a> Objects<'a> {
                 && !self
                     .service
                     .permissions()
-                    .renames_itself(&self.service.node.read()?, &id)?
+                    .may_rename_itself(&self.service.node.read()?, &id)?
             {
                 let what = "changing one's own login name";
                 let refused = Err(AccessDenied::OperatorNeeded { what }.into());
@@ -125,7 +128,7 @@ impl<'a> Objects<'a> {
             if matches!(change.password, PasswordChange::SetVerifier(_)) {
                 self.service
                     .passwords()
-                    .may_give_hashes(caller, &proven.principal)?;
+                    .check_may_supply_hashes(caller, &proven.principal)?;
             }
             let mut weakness = None;
             // The password is hashed only after the client's right to change the account was checked,
@@ -136,7 +139,7 @@ impl<'a> Objects<'a> {
                 PasswordChange::SetVerifier(verifier) => HashChange::Set(verifier.clone()),
                 PasswordChange::Set(password) => {
                     let present = self.present_account(caller, &change.target).await?;
-                    let hash = self.service.passwords().hash_new(
+                    let hash = self.service.passwords().hash_new_password(
                         caller,
                         password.clone(),
                         present.as_ref(),

@@ -44,7 +44,11 @@ impl Objects<'_> {
         request: Option<RequestId>,
     ) -> Result<AtRevision<SchemaAttribute>, ServiceError> {
         let what = "adding an attribute";
-        let principal = self.service.permissions().operator(caller, what).await?;
+        let principal = self
+            .service
+            .permissions()
+            .authorize_operator(caller, what)
+            .await?;
         let name = definition.name().to_owned();
         let actor = principal.actor();
         let operation = Operation::DefineAttribute { definition };

@@ -219,7 +219,7 @@ impl Permissions<'_> {
             Some(edits) => Action::Change(account, edits, claim.change.into()),
             None => Action::Delete(account),
         };
-        match self.check_right(caller, &view, &principal, action) {
+        match self.check_permission(caller, &view, &principal, action) {
             Ok(()) => Ok(Some(principal)),
             Err(refused) if refused.is_out_of_scope() && !known => Err(refused),
             Err(ServiceError::Rejected { .. }) if !is_privileged(&view, &id)? => Ok(None),
@@ -302,7 +302,7 @@ impl Permissions<'_> {
             return Err(AccessDenied::PasswordNeeded.into());
         }
         let passwords: Vec<_> = [current, new].into_iter().flatten().collect();
-        let fits = self.service.passwords().verify_password(LoginAttempt {
+        let verified = self.service.passwords().verify_password(LoginAttempt {
             caller,
             named: claim.account,
             account: Some(account),
@@ -310,7 +310,7 @@ impl Permissions<'_> {
             verifier,
             proven: false,
         });
-        if fits.await? {
+        if verified.await? {
             Ok(())
         } else {
             Err(AccessDenied::WrongPassword.into())
@@ -342,12 +342,12 @@ impl Permissions<'_> {
         // If the account existed, the server would check this password now. A check without a stored
         // hash makes both cases equally slow, even if the login of the client is cached.
         if let Some(LoginCredentials::Password { password, .. }) = &caller.login {
-            let asker = PasswordHashPriority::at(&caller.address);
+            let priority = PasswordHashPriority::at(&caller.address);
             let account = claim.account.to_string();
             let scope = caller.scope(account.as_bytes());
             let passwords = self.service.passwords();
             passwords
-                .simulate_check(password.clone(), asker, scope)
+                .simulate_check(password.clone(), priority, scope)
                 .await?;
         }
         Ok(reader)

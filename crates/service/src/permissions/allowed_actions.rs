@@ -52,14 +52,14 @@ impl Permissions<'_> {
         let now = self.service.clock.now();
         let may = |action: Action<'_>| authorize(&view, now, &principal, action);
         let is_itself = principal.account() == Some(object.id);
-        let renames = !is_itself || self.renames_itself(&view, &object.id)?;
+        let renames = !is_itself || self.may_rename_itself(&view, &object.id)?;
         let itself = match principal.account() {
             Some(id) => view.object(&id)?,
             None => None,
         };
         // A person without a password confirms by a new login instead, so the session is judged as if it had just begun.
         let began = match &principal {
-            Principal::Token { id, .. } => view.token(id)?.map(|it| it.created.time),
+            Principal::Token { id, .. } => view.token(id)?.map(|token| token.created.time),
             Principal::Unauthenticated | Principal::Operator(_) | Principal::Account { .. } => None,
         };
         let confirmed = itself.map(|itself| match itself.password_version {
@@ -97,7 +97,7 @@ impl Permissions<'_> {
                 continue;
             }
             let asked = (row.changed_by, row.number == LOGIN_NAME);
-            let known = answers.iter().find(|(it, _)| *it == asked);
+            let known = answers.iter().find(|(known, _)| *known == asked);
             let is_allowed = match known {
                 Some((_, is_allowed)) => *is_allowed,
                 None => {

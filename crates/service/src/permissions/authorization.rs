@@ -14,7 +14,7 @@ use crate::{
 impl Permissions<'_> {
     /// Makes sure that this server knows the current rights of the client's account, if the client
     /// has one.
-    pub(crate) async fn update_rights(self, caller: &Caller) -> Result<(), ServiceError> {
+    pub(crate) async fn refresh_permissions(self, caller: &Caller) -> Result<(), ServiceError> {
         if caller.has_login() {
             self.service.read_barrier(caller).await
         } else {
@@ -23,12 +23,12 @@ impl Permissions<'_> {
     }
 
     /// Checks that the client is an operator, using the newest state of the directory.
-    pub(crate) async fn operator(
+    pub(crate) async fn authorize_operator(
         self,
         caller: &Caller,
         what: &'static str,
     ) -> Result<Principal, ServiceError> {
-        self.update_rights(caller).await?;
+        self.refresh_permissions(caller).await?;
         self.authorize(caller, Action::Operate, what).await
     }
 
@@ -37,7 +37,9 @@ impl Permissions<'_> {
         self,
         caller: &Caller,
     ) -> Result<Principal, ServiceError> {
-        let principal = self.operator(caller, "changing the cluster").await?;
+        let principal = self
+            .authorize_operator(caller, "changing the cluster")
+            .await?;
         self.service.node.check_leader()?;
         Ok(principal)
     }
@@ -73,7 +75,12 @@ impl Permissions<'_> {
                 .authenticate(caller)
                 .await
                 .and_then(|principal| {
-                    match self.check_right(caller, &self.service.node.read()?, &principal, action) {
+                    match self.check_permission(
+                        caller,
+                        &self.service.node.read()?,
+                        &principal,
+                        action,
+                    ) {
                         Ok(()) => Ok(principal),
                         Err(refused) if refused.is_out_of_scope() => Err(refused),
                         Err(ServiceError::Rejected { .. }) if is_open => {
@@ -91,7 +98,7 @@ impl Permissions<'_> {
     /// Returns an error if the principal may not execute the action in this state of the directory.
     /// The state machine checks the right again when it applies the command, and only that check is
     /// decisive.
-    pub(crate) fn check_right(
+    pub(crate) fn check_permission(
         self,
         caller: &Caller,
         view: &ReadView,
@@ -107,7 +114,7 @@ impl Permissions<'_> {
     /// Whether an account may change its own login name. Accounts with the operator role always
     /// may. For accounts without a role, the configuration decides. Accounts with only other roles
     /// never may.
-    pub(crate) fn renames_itself(
+    pub(crate) fn may_rename_itself(
         self,
         view: &ReadView,
         id: &ObjectId,

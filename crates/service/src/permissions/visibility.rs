@@ -71,7 +71,7 @@ impl Visibility {
             return Ok(visibility);
         }
         let account = own.map(|id| view.object(&id)).transpose()?.flatten();
-        if account.is_some_and(|it| it.kind == ObjectKind::Service) {
+        if account.is_some_and(|account| account.kind == ObjectKind::Service) {
             return Ok(visibility);
         }
         visibility.of_persons =
@@ -164,8 +164,11 @@ impl Visibility {
         view: &ReadView,
         named: &ObjectSelector,
     ) -> Result<Result<DirectoryObject, Rejection>, Fault> {
-        let visible =
-            |id: &ObjectId| Ok(view.object(id)?.filter(|it| self.shows_object(it.kind, id)));
+        let visible = |id: &ObjectId| {
+            Ok(view
+                .object(id)?
+                .filter(|object| self.shows_object(object.kind, id)))
+        };
         named.find_in(view, visible)
     }
 
@@ -207,7 +210,7 @@ impl Visibility {
         let all = |filters: Vec<SearchFilter>| -> Result<Vec<_>, Fault> {
             filters
                 .into_iter()
-                .map(|it| self.restrict(view, it))
+                .map(|filter| self.restrict(view, filter))
                 .collect()
         };
         let nothing = SearchFilter::Or(Vec::new());
@@ -234,7 +237,7 @@ impl Visibility {
             ) => {
                 let member = view
                     .object(&member)?
-                    .filter(|it| self.shows_object(it.kind, &it.id));
+                    .filter(|member| self.shows_object(member.kind, &member.id));
                 let groups = match (member, at_any_depth) {
                     (None, _) => Vec::new(),
                     (Some(member), true) => view.all_groups_of(&member.id)?,
@@ -243,7 +246,7 @@ impl Visibility {
                 SearchFilter::Ids(
                     groups
                         .into_iter()
-                        .filter(|it| visible.contains(it))
+                        .filter(|group| visible.contains(group))
                         .collect(),
                 )
             }

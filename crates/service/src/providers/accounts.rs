@@ -261,23 +261,24 @@ fn new_person(settings: &Settings, identity: &Identity) -> Result<Vec<AttributeE
     let has_domain = settings
         .admits
         .iter()
-        .any(|it| it.starts_with("hd=") || it.starts_with("email_domain="));
+        .any(|rule| rule.starts_with("hd=") || rule.starts_with("email_domain="));
     let names = [
         if has_domain { mail } else { "" },
         identity.text("preferred_username"),
         identity.text("nickname"),
         mail,
     ];
-    let names = names.map(|it| it.split('@').next().unwrap_or_default());
+    let names = names.map(|name| name.split('@').next().unwrap_or_default());
     let first = |attribute, texts: &[&str]| {
         let syntax = Schema::builtin().by_number(attribute)?.syntax;
         Some(AttributeEdit::set(
             attribute,
-            texts.iter().find_map(|it| syntax.parse(it).ok())?,
+            texts.iter().find_map(|text| syntax.parse(text).ok())?,
         ))
     };
-    let is_free =
-        |name: &&str| !LoginName::parse(name).is_ok_and(|it| SYSTEM_NAMES.contains(&it.as_str()));
+    let is_free = |name: &&str| {
+        !LoginName::parse(name).is_ok_and(|name| SYSTEM_NAMES.contains(&name.as_str()))
+    };
     let Some(login_name) = first(
         LOGIN_NAME,
         &Vec::from_iter(names.into_iter().filter(is_free)),

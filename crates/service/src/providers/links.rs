@@ -25,7 +25,10 @@ pub struct ShownLink {
 
 impl Providers<'_> {
     /// The provider that is the only way into an account: the account is bound to it, and has no password.
-    pub fn only_way_in(self, account: &DirectoryObject) -> Result<Option<ObjectId>, ServiceError> {
+    pub fn sole_login_provider(
+        self,
+        account: &DirectoryObject,
+    ) -> Result<Option<ObjectId>, ServiceError> {
         let provider = bound_to(&self.service.node.read()?, account)?;
         Ok(provider.filter(|_| account.password_version.is_none()))
     }
@@ -49,8 +52,8 @@ impl Providers<'_> {
             let name = provider.as_ref().map_or("", DirectoryObject::login_name);
             let label = provider
                 .as_ref()
-                .map(|it| it.text(APP_NAME))
-                .filter(|it| !it.is_empty());
+                .map(|provider| provider.text(APP_NAME))
+                .filter(|label| !label.is_empty());
             shown.push(ShownLink {
                 provider: link.provider,
                 provider_name: name.to_owned(),

@@ -14,7 +14,7 @@ use super::{
 };
 use crate::{
     BrowserStateAtLogin, Caller, CurrentIssuer, PasswordLoginOutcome, PasswordResetLinkAccount,
-    SessionUser, authentication::factors::Vouched,
+    SessionUser, authentication::factors::ProviderIdentity,
 };
 
 /// Purpose under which attempts are encrypted.
@@ -205,16 +205,16 @@ impl Providers<'_> {
         if !attempt.logs_in {
             return Ok(Outcome::Linked);
         }
-        let vouched = Vouched {
+        let identity_claim = ProviderIdentity {
             secret: provider.secret()?.id,
             link,
             login,
             is_fresh: attempt.is_fresh(),
         };
-        let outcome = self
-            .service
-            .factors()
-            .begin_by_provider(caller, &account, vouched, browser);
+        let outcome =
+            self.service
+                .factors()
+                .begin_by_provider(caller, &account, identity_claim, browser);
         Ok(Outcome::Verified(outcome.await?))
     }
 
@@ -222,7 +222,8 @@ impl Providers<'_> {
     async fn active(self, caller: &Caller, name: &str) -> Result<Provider, Error> {
         self.service.read_barrier(caller).await?;
         let view = self.service.node.read()?;
-        let provider = Provider::find(&view, name)?.filter(|it| self.state(it) == State::Active);
+        let provider =
+            Provider::find(&view, name)?.filter(|provider| self.state(provider) == State::Active);
         provider.ok_or(Error::Unknown)
     }
 
@@ -276,7 +277,10 @@ impl Providers<'_> {
             .as_ref()
             .ok_or(Error::Unknown)?;
         let secret = self.issuer()?.decrypt(SECRET, &encrypted.verifier);
-        let Some(secret) = secret.as_ref().and_then(|it| std::str::from_utf8(it).ok()) else {
+        let Some(secret) = secret
+            .as_ref()
+            .and_then(|secret| std::str::from_utf8(secret).ok())
+        else {
             return invalid("no key of this cluster decrypts the provider's secret; set it again");
         };
         let request = login.token_request(

@@ -84,7 +84,7 @@ impl Providers<'_> {
     ) -> Result<AtRevision<Vec<Status>>, Error> {
         self.service
             .permissions()
-            .operator(caller, MANAGING)
+            .authorize_operator(caller, MANAGING)
             .await?;
         self.service.read_barrier(caller).await?;
         let view = self.service.node.read()?;
@@ -94,7 +94,7 @@ impl Providers<'_> {
         };
         let statuses = providers
             .into_iter()
-            .map(|it| self.status(it))
+            .map(|provider| self.status(provider))
             .collect::<Result<_, _>>()?;
         Ok(AtRevision::read_from(&view, statuses)?)
     }
@@ -109,7 +109,10 @@ impl Providers<'_> {
         secret: &str,
     ) -> Result<AtRevision<Status>, Error> {
         let service = self.service;
-        let operator = service.permissions().operator(caller, MANAGING).await?;
+        let operator = service
+            .permissions()
+            .authorize_operator(caller, MANAGING)
+            .await?;
         let sso = self.issuer()?;
         settings.complete();
         let mut edits = edits(&settings)?;
@@ -137,21 +140,21 @@ impl Providers<'_> {
             edits.push(edit(PROVIDER_QUIRK, &names)?);
         }
         // Another issuer must not get the secret of the former one.
-        let has_secret = stored
-            .as_ref()
-            .is_some_and(|it| it.secret.is_some() && it.settings.issuer == settings.issuer);
+        let has_secret = stored.as_ref().is_some_and(|stored| {
+            stored.secret.is_some() && stored.settings.issuer == settings.issuer
+        });
         check_secret(&settings, secret, has_secret)?;
-        let place = |it: &Settings| {
+        let place = |settings: &Settings| {
             (
-                it.issuer.clone(),
-                it.preset,
-                it.client_id.is_empty(),
-                it.keys.is_empty(),
+                settings.issuer.clone(),
+                settings.preset,
+                settings.client_id.is_empty(),
+                settings.keys.is_empty(),
             )
         };
         if stored
             .as_ref()
-            .is_none_or(|it| place(&it.settings) != place(&settings))
+            .is_none_or(|stored| place(&stored.settings) != place(&settings))
         {
             service.providers.fetch(&settings).await?;
         }
@@ -214,11 +217,12 @@ impl Providers<'_> {
         let encrypted = provider
             .secret
             .as_ref()
-            .and_then(|it| it.credential.as_ref());
-        let secret = encrypted.and_then(|it| self.issuer().ok()?.decrypt(SECRET, &it.verifier));
+            .and_then(|secret| secret.credential.as_ref());
+        let secret = encrypted
+            .and_then(|credential| self.issuer().ok()?.decrypt(SECRET, &credential.verifier));
         Ok(Status {
             secret_fingerprint: secret
-                .map(|it| crate::secret_fingerprint(&it))
+                .map(|secret| crate::secret_fingerprint(&secret))
                 .unwrap_or_default(),
             id: provider.account.id,
             permissions: Permission::ALL
@@ -264,7 +268,9 @@ fn check_secret(settings: &Settings, secret: &str, is_stored: bool) -> Result<()
         (false, true) if !is_stored => invalid("the client secret is missing"),
         (true, false) => invalid("a client secret needs its client id"),
         _ if secret.len() > SECRET_BYTES_MAX
-            || !secret.bytes().all(|it| it == b' ' || it.is_ascii_graphic()) =>
+            || !secret
+                .bytes()
+                .all(|byte| byte == b' ' || byte.is_ascii_graphic()) =>
         {
             invalid("the client secret must be one line of up to 2,048 ASCII characters")
         }
@@ -317,10 +323,10 @@ fn permission_edits(
 fn edits(settings: &Settings) -> Result<Vec<AttributeEdit>, Error> {
     // The name is a segment of the redirect URI.
     let name = &settings.name;
-    if !name.starts_with(|it: char| it.is_ascii_alphanumeric())
+    if !name.starts_with(|first: char| first.is_ascii_alphanumeric())
         || !name
             .bytes()
-            .all(|it| it.is_ascii_alphanumeric() || b"._-".contains(&it))
+            .all(|byte| byte.is_ascii_alphanumeric() || b"._-".contains(&byte))
     {
         return invalid(
             "the name of a provider begins with a letter or a digit, and may also have `.`, `_` and `-`",
@@ -359,7 +365,7 @@ fn edit(attribute: AttributeNumber, texts: &[String]) -> Result<AttributeEdit, E
     let row = Schema::builtin()
         .by_number(attribute)
         .expect("the attribute is built in");
-    let values: Result<Vec<_>, _> = texts.iter().map(|it| row.syntax.parse(it)).collect();
+    let values: Result<Vec<_>, _> = texts.iter().map(|text| row.syntax.parse(text)).collect();
     let values = values.or_else(|why| invalid(format!("{}: {why}", row.name)))?;
     let action = if values.is_empty() {
         EditAction::Clear

@@ -80,9 +80,13 @@ impl Providers<'_> {
         service: &'a DirectoryObject,
     ) -> Result<Vec<Workload<'a>>, Fault> {
         let mut workloads = Vec::new();
-        for (name, subject) in service.texts(WORKLOAD).filter_map(|it| it.split_once(':')) {
-            let provider = Provider::find(view, name)?
-                .filter(|it| !matches!(self.state(it), State::Disabled | State::Invalid(_)));
+        for (name, subject) in service
+            .texts(WORKLOAD)
+            .filter_map(|workload| workload.split_once(':'))
+        {
+            let provider = Provider::find(view, name)?.filter(|provider| {
+                !matches!(self.state(provider), State::Disabled | State::Invalid(_))
+            });
             workloads.extend(provider.map(|provider| Workload { provider, subject }));
         }
         Ok(workloads)

@@ -5,7 +5,7 @@ mod form;
 use http::StatusCode;
 use quorid_directory::{ObjectKind, ObjectSelector};
 use quorid_service::{
-    DeleteRequest, ReadConsistency, SecondFactorError, ServiceError,
+    DeleteRequest, ReadConsistency, ServiceError,
     providers::{Error, Preset, State, Status, why_not_fetched},
 };
 use strum::{Display, EnumString};
@@ -43,7 +43,7 @@ enum Action {
 pub(super) fn or_refusal(answer: Result<Reply, Error>) -> Result<Reply, ServiceError> {
     match answer {
         Ok(reply) => Ok(reply),
-        Err(Error::Failed(SecondFactorError::Failed(error))) => Err(error),
+        Err(Error::Service(error)) => Err(error),
         Err(error) => Ok(refuse(
             Page::new("Providers").link("Back", Url::Providers),
             &error,
@@ -52,16 +52,14 @@ pub(super) fn or_refusal(answer: Result<Reply, Error>) -> Result<Reply, ServiceE
 }
 
 fn refuse(page: Page, error: &Error) -> Reply {
-    Reply::Page(
-        if let Error::Failed(SecondFactorError::Failed(error)) = error {
-            page.error(problem::status(error), problem::text(error))
-        } else {
-            page.error(
-                StatusCode::UNPROCESSABLE_ENTITY,
-                problem::sentence(&error.to_string()),
-            )
-        },
-    )
+    Reply::Page(if let Error::Service(error) = error {
+        page.error(problem::status(error), problem::text(error))
+    } else {
+        page.error(
+            StatusCode::UNPROCESSABLE_ENTITY,
+            problem::sentence(&error.to_string()),
+        )
+    })
 }
 
 pub(super) async fn list(visit: &Visit) -> Result<Reply, Error> {

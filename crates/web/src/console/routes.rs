@@ -101,7 +101,7 @@ routes! {
     WelcomeWith for Admitted { GET | POST: not_found_page(visit) }
 
     Console for Admitted { GET: home(visit).await? }
-    ConsoleLogin for Admitted { GET | POST: Reply::To(login::within(visit.query.get("next")).to_owned()) }
+    ConsoleLogin for Admitted { GET | POST: Reply::To(login::safe_next_path(visit.query.get("next")).to_owned()) }
     ConsoleLogout for All { POST: own::log_out(visit).await? }
     Profile for Admitted { GET: profile::page(visit).await?, POST: objects::change(visit, named).await? }
     EditProfile for Admitted { GET: profile::form_page(visit, None).await? }

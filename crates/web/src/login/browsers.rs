@@ -7,7 +7,9 @@ use quorid_languages::Language;
 /// Returns the name of the browser and operating system.
 pub(crate) fn name(headers: &HeaderMap) -> TokenLabel {
     let agent = headers.get(header::USER_AGENT);
-    let agent = agent.and_then(|it| it.to_str().ok()).unwrap_or_default();
+    let agent = agent
+        .and_then(|agent| agent.to_str().ok())
+        .unwrap_or_default();
     let first = |names: &[(&str, &'static str)], other| {
         let found = names.iter().find(|(sign, _)| agent.contains(sign));
         found.map_or(other, |(_, name)| *name)

@@ -63,11 +63,11 @@ pub(crate) fn buttons(
         .providers()
         .offers()
         .ok()
-        .filter(|it| !it.is_empty())?;
-    let choices = offers.iter().map(|it| {
+        .filter(|offers| !offers.is_empty())?;
+    let choices = offers.iter().map(|offer| {
         PageLink::new(
-            &language.format("providers-continue", &[("provider", &it.label)]),
-            url(&it.name),
+            &language.format("providers-continue", &[("provider", &offer.label)]),
+            url(&offer.name),
         )
     });
     Some(PageSection {
@@ -172,7 +172,7 @@ pub(crate) fn attempt(
 /// Whether a failure concerns the person's account at the provider, so that another one may get in.
 pub(crate) fn concerns_account(error: &Error) -> bool {
     [StatusCode::FORBIDDEN, StatusCode::CONFLICT].contains(&status(error))
-        && !matches!(error, Error::Failed(_))
+        && !matches!(error, Error::SecondFactor(_) | Error::Service(_))
 }
 
 /// Tells operators of a failure: in the metrics, in the audit log, and in the server's log if they must act.
@@ -181,7 +181,7 @@ pub(crate) fn report(web: &Web, caller: &Caller, provider: &str, error: &Error) 
         status(error) == StatusCode::FAILED_DEPENDENCY || status(error).is_server_error();
     web.metrics
         .provider_login(if is_fault { "failed" } else { "refused" });
-    if matches!(error, Error::Failed(_)) {
+    if matches!(error, Error::SecondFactor(_) | Error::Service(_)) {
         return;
     }
     web.service
@@ -197,7 +197,10 @@ pub(crate) fn failure(language: Language, error: &Error, back: &str) -> Page {
     let page = Page::translated(language, "problem-title-login")
         .link(language.text("providers-back"), back);
     let id = match error {
-        Error::Failed(error) => return with_error(page, error),
+        Error::SecondFactor(error) => return with_error(page, error),
+        Error::Service(error) => {
+            return page.error(problem::status(error), super::failure(language, error));
+        }
         Error::Unknown | Error::Refused(Refusal::ProviderOff) => "providers-off",
         Error::Unreachable(_) => "providers-unreachable",
         Error::Protocol(ProtocolError::Denied(_)) => "providers-denied",
@@ -229,6 +232,7 @@ fn status(error: &Error) -> StatusCode {
         | Error::Unverified => StatusCode::FORBIDDEN,
         Error::NameTaken(_) | Error::LinkTaken => StatusCode::CONFLICT,
         Error::Protocol(_) | Error::Unreachable(_) => StatusCode::FAILED_DEPENDENCY,
-        Error::Failed(error) => with_error(Page::default(), error).status,
+        Error::SecondFactor(error) => with_error(Page::default(), error).status,
+        Error::Service(error) => problem::status(error),
     }
 }

@@ -51,7 +51,7 @@ pub(crate) fn return_path(headers: &HeaderMap) -> Option<&str> {
 /// Returns the cookie that stores the URL path to open after a password link. Deletes the cookie if there is no path, or
 /// one that a cookie cannot hold.
 pub(crate) fn return_cookie(path: Option<&str>) -> String {
-    match path.filter(|it| it.len() <= RETURN_BYTES_MAX && !it.contains(';')) {
+    match path.filter(|path| path.len() <= RETURN_BYTES_MAX && !path.contains(';')) {
         Some(path) => cookies::set_for(RETURN_COOKIE, path, LINK_COOKIE_MS),
         None => cookies::delete(RETURN_COOKIE),
     }
@@ -63,7 +63,7 @@ pub(crate) fn login_cookies(session: &NewBrowserSession) -> Vec<String> {
         let name = format!("{DEVICE_COOKIE}{}", session.account);
         cookies::set_for(&name, token, *lifetime_ms)
     });
-    let session = match session.stay_ms {
+    let session = match session.persistent_cookie_lifetime_ms {
         Some(lifetime_ms) => cookies::set_for(COOKIE, &session.token, lifetime_ms),
         None => cookies::set(COOKIE, &session.token),
     };

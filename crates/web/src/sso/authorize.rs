@@ -37,7 +37,7 @@ pub(super) async fn begin(request: &SsoHttpRequest) -> Result<BrowserReply, Serv
     let Some(app) = request.service().sso().app(parsed.client_id())? else {
         let client_id = parsed.client_id().to_owned();
         let sent = request.parameter("redirect_uri");
-        if let Some(page) = awaited(request, &client_id, &sent).await? {
+        if let Some(page) = record_first_redirect_uri(request, &client_id, &sent).await? {
             return Ok(page);
         }
         return Ok(refused(
@@ -70,7 +70,7 @@ pub(super) async fn begin(request: &SsoHttpRequest) -> Result<BrowserReply, Serv
 }
 
 /// Lists the redirect URI of a migrated client that has none yet. Returns the page that refuses it, if it is listed.
-pub(super) async fn awaited(
+pub(super) async fn record_first_redirect_uri(
     request: &SsoHttpRequest,
     client_id: &str,
     sent: &str,

@@ -63,7 +63,7 @@ async fn decide(request: &SsoHttpRequest) -> Result<Response, ServiceError> {
     let Some(active) = logged_in(request, keys, &app).await? else {
         return Ok(begin(request, keys, &app, callback, &target));
     };
-    service.sso().grant_used(&request.caller, &active);
+    service.sso().record_grant_use(&request.caller, &active);
     Ok(admit_response(&active))
 }
 

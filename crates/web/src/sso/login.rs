@@ -44,8 +44,8 @@ impl LoggedInBrowserUser {
 /// CSRF check: whether the submitted form has the session's token and comes from the same origin.
 pub(super) fn has_sent_form(request: &SsoHttpRequest, form_token: &str) -> bool {
     let sent = request.parameter("seal");
-    let fits: bool = sent.as_bytes().ct_eq(form_token.as_bytes()).into();
-    fits && forms::is_same_origin(&request.headers, &request.uri)
+    let has_form_token: bool = sent.as_bytes().ct_eq(form_token.as_bytes()).into();
+    has_form_token && forms::is_same_origin(&request.headers, &request.uri)
 }
 
 /// Finds the person who is logged in at this browser.

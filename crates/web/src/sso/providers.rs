@@ -25,7 +25,7 @@ fn name(request: &SsoHttpRequest) -> &str {
 pub(super) async fn begin(request: &SsoHttpRequest) -> BrowserReply {
     let query = FormValues::parse(&request.parameters);
     let (next, is_fresh) = (
-        login::within(query.get("next")),
+        login::safe_next_path(query.get("next")),
         query.find(AGAIN).is_some(),
     );
     let client = (&request.caller, &request.headers);
@@ -60,9 +60,9 @@ pub(super) async fn callback(request: &SsoHttpRequest) -> Result<BrowserReply, S
         web.metrics.provider_login("refused");
         return Ok(BrowserReply::Page(unknown_attempt(request)));
     };
-    let mut way_on = FormValues::default();
-    way_on.put("next", &attempt.next);
-    let language = web.choose_language(&web.ui_locales(&way_on), None, &request.headers);
+    let mut parameters = FormValues::default();
+    parameters.put("next", &attempt.next);
+    let language = web.choose_language(&web.ui_locales(&parameters), None, &request.headers);
     let error = match finish(request, language, &attempt).await {
         Ok(reply) => return Ok(reply.after_cookies(no_cookies)),
         Err(error) => error,
@@ -76,8 +76,10 @@ pub(super) async fn callback(request: &SsoHttpRequest) -> Result<BrowserReply, S
         page = page.link(language.text("login-other-account"), other);
     }
     // While there is no leader, the attempt stays, so that reloading the page completes it.
-    let is_over = page.status != StatusCode::SERVICE_UNAVAILABLE;
-    Ok(BrowserReply::Page(page).with_cookies(no_cookies.into_iter().filter(|_| is_over)))
+    if page.status == StatusCode::SERVICE_UNAVAILABLE {
+        return Ok(BrowserReply::Page(page));
+    }
+    Ok(BrowserReply::Page(page).with_cookies(no_cookies))
 }
 
 /// The address of the same callback by GET. Browsers send no cookie with a form from another site.

@@ -102,7 +102,9 @@ pub(super) async fn begin(request: &SsoHttpRequest) -> Result<BrowserReply, Serv
     request.barrier().await?;
     let Some(app) = request.service().sso().saml_app(&asked.issuer)? else {
         let sent = asked.consumer.as_deref().unwrap_or_default();
-        if let Some(page) = authorize::awaited(request, &asked.issuer, sent).await? {
+        if let Some(page) =
+            authorize::record_first_redirect_uri(request, &asked.issuer, sent).await?
+        {
             return Ok(page);
         }
         let entity: String = asked.issuer.chars().take(SHOWN_MAX).collect();

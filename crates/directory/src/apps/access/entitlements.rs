@@ -46,25 +46,25 @@ impl Entitlements {
     pub fn new(applicant: &Applicant, client: &DirectoryObject, asked: &[String]) -> Self {
         let held = applicant.shared_roles();
         let has_role = |role: &str| held.iter().any(|held| held == role);
-        let optional = unconditional(client.texts(OPTIONAL_SCOPE), has_role)
+        let optional = applicable_values(client.texts(OPTIONAL_SCOPE), has_role)
             .filter(|scope| asked.iter().any(|asked| asked == scope));
-        let scopes: BTreeSet<_> = unconditional(client.texts(DEFAULT_SCOPE), has_role)
+        let scopes: BTreeSet<_> = applicable_values(client.texts(DEFAULT_SCOPE), has_role)
             .chain(optional)
             .map(str::to_owned)
             .collect();
 
         let has_scope = |scope: &str| scopes.contains(scope);
-        let filter: Vec<_> = unconditional(client.texts(ROLE_FILTER), has_scope).collect();
+        let filter: Vec<_> = applicable_values(client.texts(ROLE_FILTER), has_scope).collect();
         let is_learnt = |role: &&str| filter.contains(&ALL_ROLES) || filter.contains(role);
         let roles: BTreeSet<_> = held
             .iter()
             .map(String::as_str)
             .filter(is_learnt)
-            .chain(unconditional(client.texts(FIXED_ROLE), has_scope))
+            .chain(applicable_values(client.texts(FIXED_ROLE), has_scope))
             .filter_map(Role::parse)
             .collect();
 
-        let mut audiences: BTreeSet<_> = unconditional(client.texts(TOKEN_AUDIENCE), has_scope)
+        let mut audiences: BTreeSet<_> = applicable_values(client.texts(TOKEN_AUDIENCE), has_scope)
             .map(str::to_owned)
             .collect();
         if audiences.remove(ROLE_OWNERS) {
@@ -80,7 +80,7 @@ impl Entitlements {
 
     /// Decides them for a request with all optional scopes.
     pub(super) fn widest(applicant: &Applicant, client: &DirectoryObject) -> Self {
-        let optional = unconditional(client.texts(OPTIONAL_SCOPE), |_| true);
+        let optional = applicable_values(client.texts(OPTIONAL_SCOPE), |_| true);
         Self::new(
             applicant,
             client,
@@ -93,7 +93,7 @@ impl Entitlements {
         &self,
         values: impl Iterator<Item = &'a str>,
     ) -> impl Iterator<Item = &'a str> {
-        unconditional(values, |scope| self.scopes.contains(scope))
+        applicable_values(values, |scope| self.scopes.contains(scope))
     }
 }
 
@@ -134,7 +134,8 @@ pub fn split_condition(text: &str) -> (Option<&str>, &str) {
     parts.map_or((None, text), |(condition, value)| (Some(condition), value))
 }
 
-fn unconditional<'a>(
+/// Returns the values that have no condition, or whose condition holds.
+fn applicable_values<'a>(
     values: impl Iterator<Item = &'a str>,
     holds: impl Fn(&str) -> bool,
 ) -> impl Iterator<Item = &'a str> {

@@ -185,7 +185,9 @@ impl<'a, V: StateView> Logins<'a, V> {
         let epoch = self.view.login_epoch()?;
         let account = self.view.object(&self.account)?;
         let lost = match account.filter(|account| account.may_log_in(self.now)) {
-            Some(account) => self.sort_out(&Applicant::read(self.view, account, self.now)?)?,
+            Some(account) => {
+                self.grants_without_access(&Applicant::read(self.view, account, self.now)?)?
+            }
             None => self.tokens.keys().copied().collect(),
         };
         let is_revoked = |token: &AccountToken| token.epoch != epoch || lost.contains(&token.id);
@@ -198,7 +200,7 @@ impl<'a, V: StateView> Logins<'a, V> {
 
     /// Returns the grants whose person has lost the access. A notice would end all that an app has in a session, so a
     /// refused grant beside a valid one is ended without it.
-    fn sort_out(&mut self, person: &Applicant) -> Result<BTreeSet<TokenId>, V::Error> {
+    fn grants_without_access(&mut self, person: &Applicant) -> Result<BTreeSet<TokenId>, V::Error> {
         let ends_every_loss = self.view.level()? >= FeatureLevel::STATED_ACCESS;
         let mut lost = BTreeSet::new();
         let mut valid = BTreeSet::new();

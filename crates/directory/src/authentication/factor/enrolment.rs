@@ -55,7 +55,7 @@ pub fn has_confirmed_factor(tokens: &[AccountToken]) -> bool {
             && token
                 .credential
                 .as_ref()
-                .is_some_and(|it| !it.is_unconfirmed)
+                .is_some_and(|credential| !credential.is_unconfirmed)
     })
 }
 
@@ -74,8 +74,9 @@ impl<V: StateView> OperationExecution<'_, V> {
         let account = find(view, &ObjectSelector::AccountId(*account))?;
         check_own_change(view, self.stamp.time, self.principal, &account)?;
         let tokens = view.tokens_of(&account.id)?;
-        let is_known = |new: &NewSecondFactor| tokens.iter().any(|it| it.digest == new.digest);
-        let first = factors.iter().find(|it| is_lasting(it.kind));
+        let is_known =
+            |new: &NewSecondFactor| tokens.iter().any(|known| known.digest == new.digest);
+        let first = factors.iter().find(|factor| is_lasting(factor.kind));
         // A form that is sent twice adds nothing, and recovery codes alone are no second factor.
         if factors.iter().any(is_known) || first.is_none() && !has_second_factor(&account) {
             return Ok(Execution::unchanged(account));
@@ -86,14 +87,14 @@ impl<V: StateView> OperationExecution<'_, V> {
         let is_first = !has_second_factor(&account);
         let replaces_app = tokens
             .iter()
-            .any(|it| replaced(it) && it.second_factor().is_some_and(is_lasting));
+            .any(|token| replaced(token) && token.second_factor().is_some_and(is_lasting));
         let mut events = if is_first || replaces_app {
             end_other_logins(view, self.stamp.time, &account.id, Some(*session))?
         } else {
             Vec::new()
         };
         // The session in which the first factor is added has just proved that factor.
-        let own = tokens.iter().find(|it| it.id == *session);
+        let own = tokens.iter().find(|token| token.id == *session);
         if let Some((own, first)) = own.zip(first).filter(|_| is_first) {
             events.push(StateChangeEvent::TokenStored(Box::new(AccountToken {
                 login: if own.login.is_by_provider() {
@@ -116,7 +117,8 @@ impl<V: StateView> OperationExecution<'_, V> {
         let added: Vec<_> = added.collect();
         let (removed, kept): (Vec<_>, Vec<_>) = tokens.into_iter().partition(replaced);
         let passkeys = kept.iter().chain(&added);
-        let passkeys = passkeys.filter(|it| it.second_factor() == Some(SecondFactorKind::Passkey));
+        let passkeys =
+            passkeys.filter(|factor| factor.second_factor() == Some(SecondFactorKind::Passkey));
         check_limit(DirectoryLimit::Passkeys, passkeys.count())?;
         let change = SecondFactorChanges {
             added,
@@ -232,7 +234,7 @@ pub(crate) fn check_own_change<V: StateView>(
         Principal::Token { id, .. } => view.token(id)?,
         Principal::Unauthenticated | Principal::Operator(_) | Principal::Account { .. } => None,
     };
-    let checked = match session.filter(|it| it.purpose == TokenPurpose::Session) {
+    let checked = match session.filter(|token| token.purpose == TokenPurpose::Session) {
         _ if account.kind != ObjectKind::Person => Err(Rejection::WrongKind {
             id: account.id,
             expected: ObjectKind::Person,
@@ -302,5 +304,7 @@ pub(super) fn history(factors: &[AccountToken], created: bool) -> Vec<TokenEffec
     let lasts = |token: &&AccountToken| token.second_factor().is_some_and(is_lasting);
     let recovery_code = factors.iter().find(|token| !lasts(token));
     let listed = factors.iter().filter(lasts).chain(recovery_code);
-    listed.map(|it| TokenEffect::of(it, created)).collect()
+    listed
+        .map(|factor| TokenEffect::of(factor, created))
+        .collect()
 }

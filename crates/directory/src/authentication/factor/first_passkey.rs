@@ -35,7 +35,7 @@ pub fn has_credential(account: &DirectoryObject) -> bool {
 pub(crate) fn has_passkey(account: &DirectoryObject) -> bool {
     account
         .texts(SECOND_FACTORS)
-        .any(|it| it == SecondFactorKind::Passkey.as_str())
+        .any(|kind| kind == SecondFactorKind::Passkey.as_str())
 }
 
 /// Whether a person has no way to log in yet. The random password of an account for a new operator is none.
@@ -79,7 +79,7 @@ impl<V: StateView> OperationExecution<'_, V> {
         self.check_rights(Action::Change(&account, &first.edits, PasswordAction::Set))?;
         let is_link = view
             .token(id)?
-            .is_some_and(|it| it.purpose == TokenPurpose::PasswordLink);
+            .is_some_and(|token| token.purpose == TokenPurpose::PasswordLink);
         if !is_link
             || first.passkey.kind != SecondFactorKind::Passkey
             || first.session.purpose != TokenPurpose::Session

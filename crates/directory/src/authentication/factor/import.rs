@@ -89,7 +89,7 @@ impl<V: StateView> OperationExecution<'_, V> {
                     credentials
                         .factors
                         .iter()
-                        .map(|it| factor_token(it, *id, &self.stamp)),
+                        .map(|factor| factor_token(factor, *id, &self.stamp)),
                 );
                 list_credentials(&mut person, &added, credentials);
                 check_limits(&person, &added)?;
@@ -118,19 +118,19 @@ impl<V: StateView> OperationExecution<'_, V> {
             });
         }
         let mut tokens = view.tokens_of(&id)?;
-        tokens.retain(|it| it.second_factor().is_some());
+        tokens.retain(|token| token.second_factor().is_some());
         // An unchanged factor stays as it is, so that no used code works again.
         let stays = |token: &AccountToken| {
             token.created.actor == ChangeAuthor::Account(id)
                 || credentials
                     .factors
                     .iter()
-                    .any(|it| it.digest == token.digest)
+                    .any(|factor| factor.digest == token.digest)
         };
         let (mut kept, mut removed): (Vec<_>, Vec<_>) = tokens.into_iter().partition(stays);
         let has_app = lasting_kinds(&kept).contains(&SecondFactorKind::Totp);
         let is_new = |new: &&NewSecondFactor| {
-            kept.iter().all(|it| it.digest != new.digest)
+            kept.iter().all(|factor| factor.digest != new.digest)
                 && !(has_app && new.kind == SecondFactorKind::Totp)
         };
         let added = Vec::from_iter(
@@ -138,7 +138,7 @@ impl<V: StateView> OperationExecution<'_, V> {
                 .factors
                 .iter()
                 .filter(is_new)
-                .map(|it| factor_token(it, id, &self.stamp)),
+                .map(|factor| factor_token(factor, id, &self.stamp)),
         );
         kept.extend(added.iter().cloned());
         // Recovery codes end with the last other factor.
@@ -162,7 +162,7 @@ impl<V: StateView> OperationExecution<'_, V> {
         events.extend(
             removed
                 .iter()
-                .map(|it| StateChangeEvent::TokenRemoved { id: it.id }),
+                .map(|token| StateChangeEvent::TokenRemoved { id: token.id }),
         );
         events.extend(added.into_iter().map(stored));
         Ok(Execution::object(after, record, events))
@@ -175,24 +175,28 @@ fn list_credentials(
     factors: &[AccountToken],
     imported: &ImportedCredentials,
 ) {
-    let is_linked = |new: &Link| links(person).any(|it| it.key() == new.key());
+    let is_linked = |new: &Link| links(person).any(|link| link.key() == new.key());
     let is_replaced = |old: &Link| {
         imported.unlinked.contains(&old.provider)
             || imported
                 .links
                 .iter()
-                .any(|it| it.provider == old.provider && !is_linked(it))
+                .any(|link| link.provider == old.provider && !is_linked(link))
     };
-    let new = imported.links.iter().filter(|it| !is_linked(it)).cloned();
+    let new = imported
+        .links
+        .iter()
+        .filter(|link| !is_linked(link))
+        .cloned();
     let all = links(person)
-        .filter(|it| !is_replaced(it))
+        .filter(|link| !is_replaced(link))
         .chain(new)
-        .map(|it| it.to_string())
+        .map(|link| link.to_string())
         .collect();
     set(person, PROVIDER_LINK, all);
     let kinds = lasting_kinds(factors)
         .into_iter()
-        .map(|it| it.as_str().to_owned());
+        .map(|kind| kind.as_str().to_owned());
     set(person, SECOND_FACTORS, kinds.collect());
 }
 
@@ -213,7 +217,7 @@ fn check_limits<E>(
 ) -> Result<(), ExecutionError<E>> {
     let passkeys = factors
         .iter()
-        .filter(|it| it.second_factor() == Some(SecondFactorKind::Passkey));
+        .filter(|factor| factor.second_factor() == Some(SecondFactorKind::Passkey));
     check_limit(DirectoryLimit::Passkeys, passkeys.count())?;
     check_limit(DirectoryLimit::ObjectBytes, person.attribute_bytes())
 }

@@ -28,7 +28,8 @@ impl<V: StateView> OperationExecution<'_, V> {
         let (now, id) = (self.stamp.time, login.proof.token);
         let account = find(view, &ObjectSelector::AccountId(login.account))?;
         let factor = view.token(&id)?;
-        let factor = factor.filter(|it| it.account == account.id && !it.is_expired(now));
+        let factor =
+            factor.filter(|factor| factor.account == account.id && !factor.is_expired(now));
         let mut factor = factor.ok_or_else(|| refused(id))?;
         let by_passkey = Principal::Token {
             id,
@@ -89,7 +90,7 @@ impl<V: StateView> OperationExecution<'_, V> {
     pub(crate) fn count_wrong_code(self, id: &TokenId) -> RuleResult<V> {
         let view = self.view;
         let totp = TokenPurpose::SecondFactor(SecondFactorKind::Totp);
-        let factor = view.token(id)?.filter(|it| it.purpose == totp);
+        let factor = view.token(id)?.filter(|factor| factor.purpose == totp);
         let mut factor = factor.ok_or_else(|| refused(*id))?;
         let credential = factor.credential.as_mut().ok_or_else(|| refused(*id))?;
         check_unlocked(credential, self.stamp.time)?;
@@ -118,7 +119,7 @@ fn confirm(token: &mut AccountToken) -> bool {
     token
         .credential
         .as_mut()
-        .is_some_and(|it| std::mem::take(&mut it.is_unconfirmed))
+        .is_some_and(|credential| std::mem::take(&mut credential.is_unconfirmed))
 }
 
 /// Returns the event that records the use of a factor, so that the same code or signature is refused from now on.

@@ -77,10 +77,14 @@ impl<V: StateView> OperationExecution<'_, V> {
     /// Stores the time of a token's last use. The history gets no record of it.
     pub(crate) fn store_token_use(self, id: &TokenId) -> RuleResult<V> {
         let now = self.stamp.time;
-        let token = self.view.token(id)?.filter(|it| it.should_store_use(now));
+        let token = self
+            .view
+            .token(id)?
+            .filter(|token| token.should_store_use(now));
         // A use must not revive a session or a grant that has timed out.
         let is_final = self.view.level()? >= FeatureLevel::GRANT_STATES;
-        let token = token.filter(|it| !(is_final && it.purpose.is_login() && it.is_expired(now)));
+        let token =
+            token.filter(|token| !(is_final && token.purpose.is_login() && token.is_expired(now)));
         let Some(token) = token else {
             return Ok(self.directory_result(None, Vec::new()));
         };
@@ -193,7 +197,7 @@ pub(crate) fn new_token_events<V: StateView>(
     };
     let (sessions, others) = tokens
         .into_iter()
-        .partition(|it| has_states && it.purpose.is_login());
+        .partition(|token| has_states && token.purpose.is_login());
     let replaced = replaced_tokens::<V::Error>(stamp, others, new, has_states)?;
     let mut events: Vec<_> = replaced.into_iter().map(removed).collect();
     if has_states && new.purpose.is_login() {
@@ -203,7 +207,12 @@ pub(crate) fn new_token_events<V: StateView>(
     } else {
         events.push(StateChangeEvent::TokenStored(Box::new(token)));
     }
-    events.extend(new.grant.as_ref().and_then(|it| it.device).map(removed));
+    events.extend(
+        new.grant
+            .as_ref()
+            .and_then(|grant| grant.device)
+            .map(removed),
+    );
     if new.purpose == TokenPurpose::Session {
         events.extend(login_event(view, account.id, now)?);
     }
@@ -226,7 +235,7 @@ fn replaced_tokens<E>(
         tokens.into_iter().partition(|token| token.is_expired(now));
     let without_session: Vec<_> = others
         .iter()
-        .filter(|it| !has_session(it, &others))
+        .filter(|token| !has_session(token, &others))
         .collect();
     expired.extend(without_session.into_iter().cloned());
     others.retain(|token| token.purpose == new.purpose && token.id != new.id);
@@ -241,10 +250,14 @@ fn replaced_tokens<E>(
         // Anybody can begin the login of a device. The address with the most of them loses one, so that it cannot cancel
         // those of others.
         TokenPurpose::DeviceLogin if has_states && others.len() >= DirectoryLimit::Tokens.max() => {
-            let hosts: Vec<_> = others.iter().map(|it| it.created.client.host()).collect();
-            let share = |host: &Option<_>| hosts.iter().filter(|it| *it == host).count();
+            let hosts: Vec<_> = others
+                .iter()
+                .map(|token| token.created.client.host())
+                .collect();
+            let share = |host: &Option<_>| hosts.iter().filter(|other| *other == host).count();
             let logins = others.iter().zip(&hosts);
-            let surplus = logins.min_by_key(|(it, host)| (Reverse(share(host)), it.created.time));
+            let surplus =
+                logins.min_by_key(|(token, host)| (Reverse(share(host)), token.created.time));
             ended.extend(surplus.map(|(token, _)| token.id));
         }
         // If the account has the maximum number of tokens, a new session or login to an app
@@ -256,7 +269,9 @@ fn replaced_tokens<E>(
         | TokenPurpose::RememberedDevice
             if others.len() >= DirectoryLimit::Tokens.max() =>
         {
-            let oldest = others.iter().min_by_key(|it| (it.created.time, it.id));
+            let oldest = others
+                .iter()
+                .min_by_key(|token| (token.created.time, token.id));
             ended.extend(
                 oldest
                     .map(|token| token.id)
@@ -287,8 +302,11 @@ fn replaced_tokens<E>(
 /// Whether the browser session in which an app got `token` is among the `valid` tokens. Always true
 /// if `token` is not an app's grant, or if the grant outlives its session.
 fn has_session(token: &AccountToken, valid: &[AccountToken]) -> bool {
-    let grant = token.grant.as_ref().filter(|it| !it.outlives_session());
-    grant.is_none_or(|grant| valid.iter().any(|it| it.id == grant.session))
+    let grant = token
+        .grant
+        .as_ref()
+        .filter(|grant| !grant.outlives_session());
+    grant.is_none_or(|grant| valid.iter().any(|session| session.id == grant.session))
 }
 
 /// Finds the tokens that a request selects, and the account that owns them. Selecting a session
@@ -307,16 +325,22 @@ pub(crate) fn find_tokens<V: StateView>(
         }
         TokenSelector::Id(id) => {
             let missing = || ExecutionError::Rejected(Rejection::TokenNotFound { token: *id });
-            let token = view.token(id)?.filter(|it| it.second_factor().is_none());
+            let token = view
+                .token(id)?
+                .filter(|token| token.second_factor().is_none());
             let token = token.ok_or_else(missing)?;
             let account = view.object(&token.account)?.ok_or_else(missing)?;
-            let ends_too = |it: &AccountToken| {
-                let grant = it.grant.as_ref();
+            let is_also_revoked = |other: &AccountToken| {
+                let grant = other.grant.as_ref();
                 grant.is_some_and(|grant| grant.session == *id && !grant.outlives_session())
             };
             let mut tokens = vec![token];
             if tokens[0].purpose == TokenPurpose::Session {
-                tokens.extend(view.tokens_of(&account.id)?.into_iter().filter(ends_too));
+                tokens.extend(
+                    view.tokens_of(&account.id)?
+                        .into_iter()
+                        .filter(is_also_revoked),
+                );
             }
             Ok((account, tokens))
         }

@@ -112,32 +112,32 @@ impl Sso<'_> {
             let Some(presented) = presented else {
                 return Ok(None);
             };
-            let good = self.service.authenticator().valid_token(
+            let verified = self.service.authenticator().verify_token_only(
                 &self.service.node.read()?,
                 &presented,
                 TokenPurpose::ClientSecret,
             )?;
-            Ok(good.filter(|it| it.account == app.id))
+            Ok(verified.filter(|it| it.account == app.id))
         };
         let generated = PresentedToken::parse(secret);
-        let good = match find(generated)? {
+        let verified = match find(generated)? {
             None => find(PresentedToken::chosen(&app.id, secret))?,
             found => found,
         };
-        let good = match (good, &sent.verbatim_secret) {
+        let verified = match (verified, &sent.verbatim_secret) {
             (None, Some(secret)) => find(PresentedToken::chosen(&app.id, secret.expose()))?,
             (found, _) => found,
         };
-        let Some(token) = good else {
+        let Some(token) = verified else {
             if let Some(presented) = &generated {
                 // OAuth has one error for every wrong client secret, whether or not its sender must wait.
-                Box::pin(self.service.authenticator().refuse_token(caller, presented)).await;
+                Box::pin(self.service.authenticator().reject_token(caller, presented)).await;
             }
             return Err(wrong());
         };
         self.service
             .authenticator()
-            .token_used(caller, &token, &app.account)?;
+            .accept_token(caller, &token, &app.account)?;
         Ok(token)
     }
 

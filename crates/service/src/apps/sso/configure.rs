@@ -138,7 +138,7 @@ impl Sso<'_> {
     ) -> Result<AtRevision<SsoConfigurationOverview>, ServiceError> {
         self.service
             .permissions()
-            .operator(caller, "reading the configuration of single sign-on")
+            .authorize_operator(caller, "reading the configuration of single sign-on")
             .await?;
         self.service.read_barrier(caller).await?;
         self.read_overview()
@@ -162,7 +162,7 @@ impl Sso<'_> {
         } else {
             self.service
                 .permissions()
-                .operator(caller, "changing the cluster")
+                .authorize_operator(caller, "changing the cluster")
                 .await?
         };
         for _ in 0..TRIES {

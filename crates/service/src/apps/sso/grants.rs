@@ -225,7 +225,7 @@ impl Sso<'_> {
 
     /// Records that an app has used its OAuth grant. This counts as activity of the person's
     /// session, so that the session does not expire while the app is in use.
-    pub fn grant_used(self, caller: &Caller, active: &ActiveGrant) {
+    pub fn record_grant_use(self, caller: &Caller, active: &ActiveGrant) {
         let used = [Some(&active.token), active.valid.session.as_ref()];
         let now = self.service.clock.now();
         for token in used.into_iter().flatten() {

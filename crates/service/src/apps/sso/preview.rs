@@ -62,7 +62,7 @@ impl Sso<'_> {
     ) -> Result<AtRevision<Preview>, ServiceError> {
         self.service
             .permissions()
-            .operator(caller, "previewing claims")
+            .authorize_operator(caller, "previewing claims")
             .await?;
         self.service.read_barrier(caller).await?;
         let view = self.service.node.read()?;
@@ -75,7 +75,8 @@ impl Sso<'_> {
         let issuer = view
             .sso_configuration()?
             .and_then(|it| OidcIssuerUrl::parse(&it.issuer).ok());
-        let value = match issuer.map(|issuer| self.imitate(&view, &issuer, app, account, &request))
+        let value = match issuer
+            .map(|issuer| self.simulate_login(&view, &issuer, app, account, &request))
         {
             None => refusal("single sign-on is not set up"),
             Some(Ok(preview)) => preview,
@@ -85,7 +86,7 @@ impl Sso<'_> {
         Ok(AtRevision { value, revision })
     }
 
-    fn imitate(
+    fn simulate_login(
         self,
         view: &ReadView,
         issuer: &OidcIssuerUrl,

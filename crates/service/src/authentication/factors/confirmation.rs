@@ -56,7 +56,7 @@ impl Factors<'_> {
             .node
             .read()?
             .object(person)?
-            .and_then(|it| it.password_version);
+            .and_then(|person| person.password_version);
         Ok(state.account == Some(*person) && password == Some(state.revision))
     }
 }

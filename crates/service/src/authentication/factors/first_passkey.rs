@@ -16,7 +16,12 @@ impl Factors<'_> {
     /// passkeys.
     #[must_use]
     pub fn first_passkey_prompt(self, link: &PasswordResetLinkAccount) -> Option<PasskeyPrompt> {
-        let level = self.service.node.read().and_then(|it| it.level()).ok()?;
+        let level = self
+            .service
+            .node
+            .read()
+            .and_then(|view| view.level())
+            .ok()?;
         if !link.is_newcomer || level < FeatureLevel::PASSKEY_ACCOUNTS {
             return None;
         }
@@ -36,7 +41,7 @@ impl Factors<'_> {
         edits: Vec<AttributeEdit>,
         browser: &BrowserStateAtLogin,
     ) -> Result<NewBrowserSession, SecondFactorError> {
-        if !link.renames_itself && edits.iter().any(|it| it.attribute == LOGIN_NAME) {
+        if !link.may_rename_itself && edits.iter().any(|edit| edit.attribute == LOGIN_NAME) {
             let what = "changing one's own login name";
             return Err(ServiceError::from(AccessDenied::OperatorNeeded { what }).into());
         }
@@ -63,7 +68,7 @@ impl Factors<'_> {
         Ok(NewBrowserSession {
             account,
             token,
-            stay_ms: None,
+            persistent_cookie_lifetime_ms: None,
             device: None,
         })
     }

@@ -70,7 +70,10 @@ impl Factors<'_> {
         request: Option<RequestId>,
     ) -> Result<AtRevision<VisibleObject>, ImportError> {
         let service = self.service;
-        let operator = service.permissions().operator(caller, IMPORTING).await?;
+        let operator = service
+            .permissions()
+            .authorize_operator(caller, IMPORTING)
+            .await?;
         service.check_before_proposal(caller, request).await?;
         if !foreign.links.is_empty() {
             service.read_barrier(caller).await?;
@@ -89,7 +92,7 @@ impl Factors<'_> {
                     Some(password) => Some(
                         service
                             .passwords()
-                            .hash_new(caller, password, None, &new.edits)
+                            .hash_new_password(caller, password, None, &new.edits)
                             .await?
                             .0,
                     ),
@@ -110,15 +113,18 @@ impl Factors<'_> {
 
     fn convert(self, foreign: ForeignCredentials) -> Result<ImportedCredentials, ImportError> {
         let mut credentials = ImportedCredentials::default();
-        credentials
-            .factors
-            .extend(foreign.seed.map(|it| self.totp_factor(&it)).transpose()?);
+        credentials.factors.extend(
+            foreign
+                .seed
+                .map(|seed| self.totp_factor(&seed))
+                .transpose()?,
+        );
         for (passkey, label) in foreign.passkeys {
             let factor = self.passkey_factor(passkey, label);
             if credentials
                 .factors
                 .iter()
-                .all(|it| it.digest != factor.digest)
+                .all(|known| known.digest != factor.digest)
             {
                 credentials.factors.push(factor);
             }
@@ -137,7 +143,7 @@ impl Factors<'_> {
                 && credentials
                     .links
                     .iter()
-                    .all(|it| it.provider != provider.id)
+                    .all(|known| known.provider != provider.id)
             {
                 credentials
                     .links
@@ -162,7 +168,10 @@ impl Factors<'_> {
         allows_short: bool,
     ) -> Result<AtRevision<()>, ImportError> {
         let service = self.service;
-        let operator = service.permissions().operator(caller, IMPORTING).await?;
+        let operator = service
+            .permissions()
+            .authorize_operator(caller, IMPORTING)
+            .await?;
         service.read_barrier(caller).await?;
         let operation = {
             let view = service.node.read()?;
@@ -189,7 +198,7 @@ impl Factors<'_> {
                 );
                 return Err(ImportError::Invalid(why));
             };
-            if view.token(&id)?.is_some_and(|it| it.digest == digest) {
+            if view.token(&id)?.is_some_and(|token| token.digest == digest) {
                 return Ok(AtRevision::read_from(&view, ())?);
             }
             Operation::CreateToken {
@@ -225,6 +234,6 @@ pub(super) fn passkey_owner(
         .flatten();
     match (by_id, assertion.former_user()) {
         (None, Some(subject)) => view.holder_of(FORMER_SUBJECT, subject),
-        (found, _) => Ok(found.filter(|it| it.kind.is_account())),
+        (found, _) => Ok(found.filter(|found| found.kind.is_account())),
     }
 }

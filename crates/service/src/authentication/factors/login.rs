@@ -55,7 +55,7 @@ pub struct NewBrowserSession {
     /// Text of the session's token.
     pub token: Zeroizing<String>,
     /// Lifetime of the session's cookie in ms; `None` if it ends with the browser.
-    pub stay_ms: Option<u64>,
+    pub persistent_cookie_lifetime_ms: Option<u64>,
     /// Text of the token of a remembered device, and its lifetime in ms.
     pub device: Option<(Zeroizing<String>, u64)>,
 }
@@ -166,14 +166,16 @@ impl Factors<'_> {
         Ok(PasswordLoginOutcome::LoggedIn(NewBrowserSession {
             account,
             token,
-            stay_ms: self.stay_ms().filter(|_| browser.stays),
+            persistent_cookie_lifetime_ms: self
+                .persistent_cookie_lifetime_ms()
+                .filter(|_| browser.stays),
             device: None,
         }))
     }
 
     /// Returns the lifetime in ms of a session cookie that outlasts the browser, if the site's sessions are long enough.
     #[must_use]
-    pub fn stay_ms(self) -> Option<u64> {
+    pub fn persistent_cookie_lifetime_ms(self) -> Option<u64> {
         let limits = self.service.sessions().time_limits().ok()?;
         (limits.idle_ms.min(limits.lifetime_ms) >= STAY_MIN_MS).then_some(limits.lifetime_ms)
     }
@@ -190,7 +192,7 @@ impl Factors<'_> {
         }
         let remembered_ms = view.setting(DirectorySetting::RememberedDevices)?;
         for given in presented {
-            let found = self.service.authenticator().good_token(
+            let found = self.service.authenticator().verify_token_and_account(
                 &view,
                 None,
                 given,
@@ -281,10 +283,10 @@ impl Factors<'_> {
         let state = self.open_step(SecondFactorStep::PasswordVerified, verified)?;
         let id = state.account.ok_or(SecondFactorError::Expired)?;
         let password = state.revision;
-        let account = self.service.node.read()?.object(&id)?.filter(|it| {
-            it.password_version == Some(password)
-                && self.service.passwords().may_log_in(it)
-                && has_second_factor(it)
+        let account = self.service.node.read()?.object(&id)?.filter(|account| {
+            account.password_version == Some(password)
+                && self.service.passwords().may_log_in(account)
+                && has_second_factor(account)
         });
         let account = account.ok_or(SecondFactorError::Expired)?;
         Ok((
@@ -321,7 +323,9 @@ impl Factors<'_> {
                 LoginWay::PasswordAndPasskey,
                 PasskeyAssertion::parse(response)
                     .map_err(SecondFactorError::from)
-                    .and_then(|it| self.verify_passkey(Some(account.id), &tokens, challenge, &it)),
+                    .and_then(|response| {
+                        self.verify_passkey(Some(account.id), &tokens, challenge, &response)
+                    }),
             ),
         };
         if let Err(
@@ -336,7 +340,7 @@ impl Factors<'_> {
                 .report(caller, account.login_name(), None);
             self.service
                 .audit()
-                .login_refused(caller, &account, &error.to_string());
+                .record_denied_login(caller, &account, &error.to_string());
         }
         let way = first
             .link
@@ -374,10 +378,10 @@ impl Factors<'_> {
                 .report(caller, person.login_name(), None);
             self.service
                 .audit()
-                .login_refused(caller, &person, &error.to_string());
+                .record_denied_login(caller, &person, &error.to_string());
         }
-        let proof =
-            proof.inspect_err(|it| logins.factor_checked(caller, account, way, Some(it)))?;
+        let proof = proof
+            .inspect_err(|error| logins.record_factor_check(caller, account, way, Some(error)))?;
         let id = proof.token;
         let first = FirstStep::without_link(account, Principal::Token { id, account });
         self.conclude(caller, first, (way, Ok(proof)), browser)
@@ -403,7 +407,7 @@ impl Factors<'_> {
         let error = session.as_ref().err();
         self.service
             .logins()
-            .factor_checked(caller, account, way, error);
+            .record_factor_check(caller, account, way, error);
         session
     }
 
@@ -445,7 +449,11 @@ impl Factors<'_> {
         let found = of_kind(tokens, SecondFactorKind::Totp).next();
         let (app, encrypted) = found.ok_or(SecondFactorError::WrongCode)?;
         let now = self.service.clock.now();
-        if let Some(until) = app.credential.as_ref().and_then(|it| it.active_lock(now)) {
+        if let Some(until) = app
+            .credential
+            .as_ref()
+            .and_then(|credential| credential.active_lock(now))
+        {
             self.service.authentication.guard.count_refusal();
             let locked = Rejection::CodesLocked { until };
             return Err(ServiceError::rejected(locked, self.service.node.applied()).into());
@@ -501,7 +509,9 @@ impl Factors<'_> {
         Ok(NewBrowserSession {
             account,
             token,
-            stay_ms: self.stay_ms().filter(|_| browser.stays),
+            persistent_cookie_lifetime_ms: self
+                .persistent_cookie_lifetime_ms()
+                .filter(|_| browser.stays),
             device: device_text.map(|text| (text, remembered_ms)),
         })
     }

@@ -14,8 +14,8 @@ use super::{
 };
 use crate::{Caller, LoginWay, ServiceError};
 
-/// A provider's word for a person.
-pub(crate) struct Vouched {
+/// Identity asserted by an upstream provider.
+pub(crate) struct ProviderIdentity {
     /// Id of the provider's secret.
     pub(crate) secret: TokenId,
     pub(crate) link: Link,
@@ -30,12 +30,12 @@ impl Factors<'_> {
         self,
         caller: &Caller,
         person: &DirectoryObject,
-        Vouched {
+        ProviderIdentity {
             secret,
             link,
             login,
             is_fresh,
-        }: Vouched,
+        }: ProviderIdentity,
         browser: &BrowserStateAtLogin,
     ) -> Result<PasswordLoginOutcome, SecondFactorError> {
         let (account, principal) = (
@@ -85,7 +85,7 @@ impl Factors<'_> {
         Ok(PasswordLoginOutcome::LoggedIn(NewBrowserSession {
             account,
             token,
-            stay_ms: None,
+            persistent_cookie_lifetime_ms: None,
             device: None,
         }))
     }
@@ -109,16 +109,16 @@ impl Factors<'_> {
                 .is_some();
         let person = view
             .object(&account)?
-            .filter(|it| is_linked && self.service.passwords().may_log_in(it) && has_second_factor(it))
+            .filter(|person| is_linked && self.service.passwords().may_log_in(person) && has_second_factor(person))
             // A refusal by the provider changes the account. Servers of version 0.3 seal no revision.
             .filter(|person| person.version <= state.revision || state.revision == Revision(0));
         let principal = Principal::Token {
             id: TokenId::from_bytes(secret),
             account: link.provider,
         };
-        Ok(person.map(|it| {
+        Ok(person.map(|person| {
             (
-                it,
+                person,
                 FirstStep {
                     account,
                     principal,

@@ -140,8 +140,8 @@ impl<'a> SimulatedLoginClient<'a> {
             tried += 1;
             let (name, typed) = (name(tried), format!("{tried} of {}", self.caller.address));
             match self.log_in(&name, &typed, is).await {
-                Ok(fits) => {
-                    assert!(!fits);
+                Ok(is_correct) => {
+                    assert!(!is_correct);
                     *answered.borrow_mut().entry(name).or_default() += 1;
                 }
                 Err(ServiceError::TooManyFailures { wait }) => {
@@ -166,7 +166,7 @@ async fn honest_logins_take_less_than_two_seconds_while_a_thousand_guess() {
         &TestPasswordGuessCounts::default(),
     );
     let everyday: Vec<_> = (0..20)
-        .map(|it| SimulatedLoginClient::new(guard, 1, it))
+        .map(|number| SimulatedLoginClient::new(guard, 1, number))
         .collect();
     for (number, person) in (0..).zip(&everyday) {
         person.gets_in(&people(number), is).await;
@@ -201,7 +201,7 @@ async fn honest_logins_take_less_than_two_seconds_while_a_thousand_guess() {
     let answered = answered.borrow();
     let most = answered.values().max().expect("there were guesses");
     assert!(*most <= limits().failures_max, "{most}");
-    assert!(guard.failed().held_up > 0);
+    assert!(guard.failed().throttled > 0);
 }
 
 #[tokio::test(start_paused = true)]

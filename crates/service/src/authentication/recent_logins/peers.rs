@@ -90,12 +90,12 @@ fn message((account, repeats): &(ObjectId, Repeats)) -> PeerLogin {
         count: repeats.count,
         address: attempt
             .address
-            .map_or_else(String::new, |it| it.to_string()),
+            .map_or_else(String::new, |address| address.to_string()),
         way: attempt.way.as_str().to_owned(),
         interface: attempt.interface.as_str().to_owned(),
         app: attempt
             .app
-            .map_or_else(Vec::new, |it| it.as_bytes().to_vec()),
+            .map_or_else(Vec::new, |app| app.as_bytes().to_vec()),
         failure: attempt.failure.map_or("", LoginFailure::as_str).to_owned(),
     }
 }
@@ -139,9 +139,9 @@ fn parse(login: &PeerLogin) -> Option<Repeats> {
 }
 
 pub(super) fn hours(answer: &RecentLoginsResponse) -> impl Iterator<Item = LoginCounts> {
-    answer.hours.iter().map(|it| LoginCounts {
-        start: Time(it.start_ms),
-        succeeded: it.succeeded,
-        failed: it.failed,
+    answer.hours.iter().map(|hour| LoginCounts {
+        start: Time(hour.start_ms),
+        succeeded: hour.succeeded,
+        failed: hour.failed,
     })
 }

@@ -35,16 +35,21 @@ impl Logins<'_> {
     /// Records a password that was checked and refused.
     pub(crate) fn password_refused(self, caller: &Caller, account: Option<&DirectoryObject>) {
         let now = self.service.clock.now();
-        let reason = account.and_then(|it| {
-            let bar = it.bar(now).map(LoginFailure::from);
-            bar.or(it
+        let reason = account.and_then(|account| {
+            let bar = account.bar(now).map(LoginFailure::from);
+            bar.or(account
                 .password_version
                 .is_none()
                 .then_some(LoginFailure::NoPassword))
-                .or(it.is_locked(now).then_some(LoginFailure::Locked))
+                .or(account.is_locked(now).then_some(LoginFailure::Locked))
         });
         let reason = reason.unwrap_or(LoginFailure::WrongPassword);
-        self.failed(caller, account.map(|it| it.id), LoginWay::Password, reason);
+        self.failed(
+            caller,
+            account.map(|account| account.id),
+            LoginWay::Password,
+            reason,
+        );
     }
 
     pub(crate) fn token_accepted(self, caller: &Caller, account: ObjectId, purpose: TokenPurpose) {
@@ -61,11 +66,14 @@ impl Logins<'_> {
     ) -> Result<(), ServiceError> {
         let (view, now) = (self.service.node.read()?, self.service.clock.now());
         let stored = view.token(&given.id)?;
-        let Some((way, token)) = stored.and_then(|it| Some((way_of(it.purpose)?, it))) else {
+        let Some((way, token)) = stored.and_then(|token| Some((way_of(token.purpose)?, token)))
+        else {
             self.failed(caller, None, LoginWay::Token, LoginFailure::WrongToken);
             return Ok(());
         };
-        let bar = view.object(&token.account)?.and_then(|it| it.bar(now));
+        let bar = view
+            .object(&token.account)?
+            .and_then(|account| account.bar(now));
         let reason = bar.map(LoginFailure::from);
         let reason = reason.or(token.is_expired(now).then_some(LoginFailure::TokenExpired));
         let reason = reason.unwrap_or(LoginFailure::WrongToken);
@@ -74,7 +82,7 @@ impl Logins<'_> {
     }
 
     /// Records the outcome of a login with a second factor or a passkey, unless the server or the page is at fault.
-    pub(crate) fn factor_checked(
+    pub(crate) fn record_factor_check(
         self,
         caller: &Caller,
         account: ObjectId,

@@ -38,8 +38,9 @@ pub(super) struct Repeats {
 impl Repeats {
     /// Adds these attempts to the entry for equal ones. Returns false if there is none.
     pub(super) fn merge_into(&self, entries: &mut [Self]) -> bool {
-        let is_equal =
-            |it: &&mut Self| it.attempt == self.attempt && it.last.day() == self.last.day();
+        let is_equal = |entry: &&mut Self| {
+            entry.attempt == self.attempt && entry.last.day() == self.last.day()
+        };
         let Some(entry) = entries.iter_mut().find(is_equal) else {
             return false;
         };
@@ -90,7 +91,7 @@ impl LoginTable {
     /// Returns the counts of the running hour. At its beginning, frees the expired entries.
     pub(crate) fn advance(&mut self, now: Time) -> &mut LoginCounts {
         let start = Time(now.0 - now.0 % HOUR_MS);
-        if self.hours.back().is_none_or(|it| it.start != start) {
+        if self.hours.back().is_none_or(|hour| hour.start != start) {
             if self.hours.len() as u64 == HOURS {
                 self.hours.pop_front();
             }
@@ -100,16 +101,16 @@ impl LoginTable {
                 failed: 0,
             });
             for entries in [&mut self.successes, &mut self.failures] {
-                entries.retain(|_, _, it| it.is_kept(now));
+                entries.retain(|_, _, entry| entry.is_kept(now));
             }
         }
         self.hours.back_mut().expect("the running hour was added")
     }
 
     pub(super) fn of_account(&self, account: &ObjectId, now: Time) -> Vec<Repeats> {
-        let lists = [&self.successes, &self.failures].map(|it| it.by_account.get(account));
+        let lists = [&self.successes, &self.failures].map(|list| list.by_account.get(account));
         let all = lists.into_iter().flatten().flatten();
-        all.filter(|it| it.is_kept(now)).copied().collect()
+        all.filter(|entry| entry.is_kept(now)).copied().collect()
     }
 
     /// All entries. The successes of an account are together, and so are its failures.
@@ -168,7 +169,7 @@ impl Entries {
     fn add(&mut self, account: ObjectId, new: Repeats) {
         let entries = self.by_account.entry(account).or_default();
         if new.merge_into(entries) {
-            entries.sort_by_key(|it| Reverse(it.last));
+            entries.sort_by_key(|entry| Reverse(entry.last));
             return;
         }
         if entries.len() == RecentLogins::OF_ACCOUNT_MAX {
@@ -185,15 +186,16 @@ impl Entries {
 
     /// Shortens the longest lists. An account loses its newest entry only when no account has a second one.
     fn evict(&mut self) {
-        let key =
-            |account: &ObjectId, rank: usize, it: &Repeats| (rank, Reverse(it.last), *account);
+        let key = |account: &ObjectId, rank: usize, entry: &Repeats| {
+            (rank, Reverse(entry.last), *account)
+        };
         let mut keys = Vec::with_capacity(self.len);
         for (account, entries) in &self.by_account {
             let ranked = entries.iter().enumerate();
-            keys.extend(ranked.map(|(rank, it)| key(account, rank, it)));
+            keys.extend(ranked.map(|(rank, entry)| key(account, rank, entry)));
         }
         let (_, &mut first_evicted, _) = keys.select_nth_unstable(AFTER_EVICTION);
-        self.retain(|account, rank, it| key(account, rank, it) < first_evicted);
+        self.retain(|account, rank, entry| key(account, rank, entry) < first_evicted);
     }
 
     /// Cuts each list at its first entry that is not kept. `is_kept` also gets the position in the list.
@@ -201,7 +203,7 @@ impl Entries {
         self.len = 0;
         self.by_account.retain(|account, entries| {
             let ranked = entries.iter().enumerate();
-            let kept = ranked.take_while(|(rank, it)| is_kept(account, *rank, it));
+            let kept = ranked.take_while(|(rank, entry)| is_kept(account, *rank, entry));
             entries.truncate(kept.count());
             entries.shrink_to_fit();
             self.len += entries.len();
@@ -239,7 +241,10 @@ mod tests {
             table.record(Some(account(1)), attempt(address, None), Time(ms));
         }
         let entries = table.of_account(&account(1), Time(24 * HOUR_MS));
-        let entries: Vec<_> = entries.iter().map(|it| (it.first.0, it.count)).collect();
+        let entries: Vec<_> = entries
+            .iter()
+            .map(|entry| (entry.first.0, entry.count))
+            .collect();
         assert_eq!(entries, [(24 * HOUR_MS, 1), (1, 2), (2, 1)]);
     }
 
@@ -283,7 +288,7 @@ mod tests {
             table.record(None, attempt(0, WRONG), Time(hour * HOUR_MS));
         }
         assert!(table.successes.by_account.is_empty() && table.failures.by_account.is_empty());
-        let failed: Vec<_> = table.hours().iter().map(|it| it.failed).collect();
+        let failed: Vec<_> = table.hours().iter().map(|hour| hour.failed).collect();
         assert_eq!(failed, [1; 24]);
     }
 }

@@ -8,11 +8,11 @@ use crate::{Audit, Caller, ServiceError, authentication::guard::LoginAttempt};
 
 impl Audit<'_> {
     /// Writes the outcome of a login to the audit log.
-    pub(crate) fn login_noted(self, line: Option<AuditLine>, fits: bool) {
+    pub(crate) fn record_login_outcome(self, line: Option<AuditLine>, succeeded: bool) {
         let (Some(audit), Some(mut line)) = (&self.state.queue, line) else {
             return;
         };
-        line.outcome = if fits {
+        line.outcome = if succeeded {
             AuditedRequestOutcome::Done
         } else {
             AuditedRequestOutcome::Refused
@@ -21,14 +21,14 @@ impl Audit<'_> {
     }
 
     /// Writes a login to the audit log that was refused for its second factor, or for the lack of one.
-    pub fn login_refused(self, caller: &Caller, account: &DirectoryObject, reason: &str) {
+    pub fn record_denied_login(self, caller: &Caller, account: &DirectoryObject, reason: &str) {
         let mut line = AuditLine {
             action: "login",
             address: caller.address.to_string(),
             ..object_line(account)
         };
         line.set_reason(reason);
-        self.login_noted(Some(line), false);
+        self.record_login_outcome(Some(line), false);
     }
 
     /// Creates the audit line for a login whose password is about to be checked.

@@ -54,7 +54,7 @@ impl Visibility {
         match filter {
             SearchFilter::Not(inner) => self.reach(inner, !negated, own_name),
             SearchFilter::And(parts) | SearchFilter::Or(parts) => {
-                let parts = parts.iter().map(|it| self.reach(it, negated, own_name));
+                let parts = parts.iter().map(|part| self.reach(part, negated, own_name));
                 if matches!(filter, SearchFilter::And(_)) == negated {
                     parts.fold(Reach::Nobody, Reach::or)
                 } else {

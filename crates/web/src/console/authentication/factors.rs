@@ -42,7 +42,8 @@ pub(crate) enum FactorPage {
 /// Returns the URL path at which the visitor continues after adding a required second factor. Empty if there is none.
 fn next(visit: &Visit) -> &str {
     let next = visit.form.find("next").or(visit.query.find("next"));
-    next.filter(|it| !it.is_empty()).map_or("", login::within)
+    next.filter(|it| !it.is_empty())
+        .map_or("", login::safe_next_path)
 }
 
 pub(crate) async fn answer(visit: &Visit, route: FactorPage) -> Result<Reply, ServiceError> {

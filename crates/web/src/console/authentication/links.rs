@@ -311,7 +311,7 @@ impl OpenLink<'_> {
         let invalid =
             |id, why: &dyn Display| self.language.format(id, &[("reason", &why.to_string())]);
         let mut edits = Vec::new();
-        if self.with_names && self.holder.renames_itself {
+        if self.with_names && self.holder.may_rename_itself {
             let name = LoginName::parse(form.get("login_name"));
             let name = name.map_err(|why| invalid("link-invalid-login-name", &why))?;
             edits.push(AttributeEdit::login_name(&name));
@@ -346,7 +346,7 @@ impl OpenLink<'_> {
             ..HtmlFormField::new(name, label, form.get(name))
         };
         let (mut section, mut fields, mut username) = (PageSection::default(), Vec::new(), None);
-        if self.with_names && self.holder.renames_itself {
+        if self.with_names && self.holder.may_rename_itself {
             fields.push(HtmlFormField {
                 help: Some(language.text("link-login-name-help").to_owned()),
                 ..named("login_name", login_name, "username")

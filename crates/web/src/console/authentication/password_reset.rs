@@ -28,7 +28,7 @@ pub(crate) fn answer(
     query: &FormValues,
     form: Option<&FormValues>,
 ) -> Reply {
-    let next = login::within(form.unwrap_or(query).get("next"));
+    let next = login::safe_next_path(form.unwrap_or(query).get("next"));
     let Some(form) = form else {
         let lead = language.text("reset-lead");
         let section = PageSection::default().lead(lead).form(PageForm {

@@ -39,7 +39,7 @@ pub(crate) fn may_set_password(visit: &Visit) -> Result<bool, ServiceError> {
     let provider = visit
         .service()
         .providers()
-        .only_way_in(&visit.visitor.account)?;
+        .sole_login_provider(&visit.visitor.account)?;
     Ok(provider.is_none() || visit.has(Role::Operator))
 }
 

@@ -71,7 +71,9 @@ async fn page(visit: &Visit) -> Result<Page, ServiceError> {
         )
         .await?
         .value;
-    let is_bound = providers.only_way_in(&visit.visitor.account)?.is_some();
+    let is_bound = providers
+        .sole_login_provider(&visit.visitor.account)?
+        .is_some();
     let row = |label: &str, account: Vec<String>, action, field| {
         let button = ButtonForm {
             name: language.text(action),

@@ -354,7 +354,7 @@ impl<'a, V: StateView> Catalog<'a, V> {
             until: account.expires(),
             ..Admission::UNLIMITED
         };
-        if admission.rely_on(applicant, groups).is_err() {
+        if admission.require_membership(applicant, groups).is_err() {
             return Ok(None);
         }
         admission.needs_factor =

@@ -104,7 +104,7 @@ impl Sso<'_> {
         if active.token.digest != expected {
             return Err(refused(GrantRefusal::WrongSecret));
         }
-        self.grant_used(caller, &active);
+        self.record_grant_use(caller, &active);
         let redeemed = Redeemed {
             active,
             scopes,

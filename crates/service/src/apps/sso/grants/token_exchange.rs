@@ -43,7 +43,10 @@ impl Sso<'_> {
         let view = self.service.node.read()?;
         let mut wanted = choose_api(&view, from, request)?.ok_or(GrantError::NoTarget)?;
         let allowed = exchangeable_scopes(from, &held_api.scopes, &wanted.api);
-        let (identity, allowed_identity) = (request.identity_scopes(), passed_on(held.scopes));
+        let (identity, allowed_identity) = (
+            request.identity_scopes(),
+            exchangeable_identity_scopes(held.scopes),
+        );
         let has_scopes = !wanted.api.values(API_SCOPE).is_empty();
         if wanted.scopes.iter().any(|it| !allowed.contains(it))
             || has_scopes && allowed.is_empty()
@@ -97,7 +100,7 @@ impl Sso<'_> {
 }
 
 /// The scopes of OpenID Connect that an exchange keeps. The others belong to the app's login.
-fn passed_on(scopes: OauthScopeSet) -> OauthScopeSet {
+fn exchangeable_identity_scopes(scopes: OauthScopeSet) -> OauthScopeSet {
     scopes
         .iter()
         .filter(|it| ![OauthScope::Openid, OauthScope::OfflineAccess].contains(it))
