@@ -1,7 +1,17 @@
 //! The data model that all features share: objects, attributes, the schema, names, ids and search
 //! filters. Rules of a single feature do not belong here.
 //!
-//! Basic types: revisions, times, client addresses, password hashes and the authors of changes.
+//! This file has the basic types: revisions, times, IP addresses, password hashes and authors.
+//!
+//! **Invariant:** an attribute is defined by one row: in `schema/builtin.rs`, or in the replicated
+//! table of custom attributes. Other code names an attribute only if it gives it a meaning, such as
+//! `disabled` or `redirect_uri`. A test sets, exports and imports each row
+//! (`crates/cli/tests/commands/attributes.rs`).
+//!
+//! **Invariant:** a built-in attribute with a number above 25 yields its name to a custom one. Code
+//! finds it by number, with `Schema::by_usual_name` or, in a client, with `Names` of `plans`.
+//!
+//! docs/decisions/objects.md has the reasons.
 
 pub(crate) mod definition;
 pub(crate) mod edit;

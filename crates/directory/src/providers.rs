@@ -6,7 +6,7 @@
 //! **Invariant:** only a [`Link`] leads from a provider to an account. No step compares names or mail addresses.
 //!
 //! **Invariant:** only an operator gives an account that a provider has created a way to log in without it
-//! (`provider/binding.rs`). A name that a stranger chose gets no SSH key before it is confirmed (`name_confirmation.rs`).
+//! (`providers/binding.rs`). A name that a stranger chose gets no SSH key before it is confirmed (`name_confirmation.rs`).
 //! docs/decisions/sso.md has the reasons.
 
 mod binding;

@@ -3,20 +3,7 @@
 //! A command that a client proposes at this server is in the logs of a majority before the caller
 //! gets its outcome. Only this crate uses the consensus engine, `openraft`.
 //!
-//! Modules, by task:
-//!
-//! - Start, form a cluster, replace a lost state: `start`, `bootstrap`, `fetch_state`.
-//! - Messages between servers: `peer_port` and `peer_service` (incoming), `network` and `dialer` (outgoing), `wire`
-//!   (encoding).
-//! - Storage interface of `openraft`: `log_store`, `state_machine`, `checkpoints`, `snapshot`. `log_scrub` removes
-//!   damaged files of the log.
-//! - Elections: `leader_death`, `leader_silence`, `succession`, `send_heartbeats`, `standing_channels`, `stall`.
-//! - Whether a server is current: `lag`, which `readiness` and `handover` use.
-//! - Linearizable reads: `read_barrier`, `ask_voters`, `last_vote`. Reads without a message: `read_lease`.
-//! - Requests that reach a follower: `leader_operations`, `leader_channel`, `answer_followers`.
-//! - Members: `membership`, `joint_consensus`, `member_registry`, `greetings`, `divergence`.
-//! - Cluster secrets: `share_secrets` (other servers), `secret_store` (disk).
-//! - The engine's view of itself: `metrics`.
+//! Each folder has one job, which its root module describes.
 //!
 //! This crate is internal: its public items may change in any version.
 

@@ -1,4 +1,5 @@
-//! A cluster secret that a server lacks: the search for it in damaged files, and the advice to operators.
+//! The cluster secrets: their storage and distribution. This file looks for a missing secret in
+//! damaged files, and has the advice for admins.
 
 pub(crate) mod secret_store;
 pub(crate) mod share_secrets;

@@ -1,4 +1,10 @@
-//! The content of snapshots for the Raft engine, and the receiver of snapshots from other servers.
+//! Copies of the whole state: snapshots between servers, and backups. This file connects snapshots
+//! to the Raft engine.
+//!
+//! A snapshot is for a server that needs log entries which are no longer kept, and for a new server
+//! if the log is long. The sender streams its state in chunks of rows with checksums. The receiver
+//! loads them into a second file, compares the totals, syncs the file and renames it over the
+//! state.
 
 pub(crate) mod backup;
 pub(crate) mod receive_snapshot;

@@ -2,6 +2,10 @@
 //!
 //! Every run compares anew, and each request depends only on the file and the directory. So the next run completes an
 //! interrupted one.
+//!
+//! **Invariant:** a run keeps no state outside the directory. See docs/decisions/sso.md.
+//!
+//! **Invariant:** an export removes by omission only on the cluster that its `exported_from` names.
 
 pub mod authors;
 pub mod difference;

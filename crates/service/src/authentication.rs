@@ -1,5 +1,21 @@
 //! Establishes who a caller is: passwords, MFA, tokens, sessions and brute-force protection. What
 //! the caller may do is decided in `permissions`.
+//!
+//! **Invariant:** a clear-text password never leaves the server that received it. Neither a
+//! proposal nor a password hash shows its content in debug output.
+//!
+//! **Invariant:** a token's secret is neither stored nor printed; the server keeps only its digest
+//! from the moment of parsing. A command names the token that authorized it, and the rules look the
+//! token up again when the command is applied. See docs/decisions/rights.md.
+//!
+//! **Invariant:** a server verifies a one-time code or a passkey's signature, but only the rules
+//! accept it, and only once.
+//!
+//! **Invariant:** where MFA is required, `check_password_is_enough` denies the password on every
+//! interface except the login page. Where a user has MFA, `bare_password.rs` limits every
+//! permission check and command that rests on the password alone. A password reset link starts a
+//! session only for a user who cannot log in yet (`is_newcomer`), so it never bypasses MFA. See
+//! docs/decisions/sso.md.
 
 pub(crate) mod bare_password;
 pub(crate) mod by_token;

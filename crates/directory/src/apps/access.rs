@@ -3,6 +3,10 @@
 //! **Invariant:** logins, tokens, introspection, deliveries, previews and reports all ask [`decide`], and have no rule of their own.
 //!
 //! **Invariant:** a stored or signed list of scopes is only an upper bound. [`decide`] reduces it at each use.
+//!
+//! `check_grant` adds the facts of a stored grant to this decision. For a client from Keycloak,
+//! `entitlements.rs` then decides scopes, roles and audiences; it admits nobody. A new input of the
+//! decision needs its case in `grant/sweep.rs` and in `report.rs`.
 
 mod applicant;
 pub mod entitlements;

@@ -3,6 +3,9 @@
 //! **Invariant:** a record is matched by its id at the source, and a run removes only what an earlier run has set.
 //!
 //! **Invariant:** what restricts is sent first. A record that fails is closed and reported, and the run goes on.
+//!
+//! `formats/src/keycloak` translates the realm into records without I/O, and
+//! `cli/src/commands/import/keycloak` hands its users to the importer.
 
 mod baseline;
 mod groups;

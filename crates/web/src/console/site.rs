@@ -1,4 +1,5 @@
-//! The common parts of the forms for mail and backups.
+//! Pages for site-wide settings: email, backups, appearance and the public URL. This file has the
+//! parts that the email and backup forms share.
 
 pub(crate) mod appearance;
 pub(crate) mod backups;
