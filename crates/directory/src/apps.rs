@@ -2,9 +2,12 @@
 
 pub mod access;
 pub(crate) mod api;
+pub mod app;
 pub(crate) mod assertion;
 pub(crate) mod claim;
 pub mod client;
 pub(crate) mod grant;
 pub mod lifetime;
+pub mod options;
+pub(crate) mod rules;
 pub(crate) mod sso;

@@ -33,7 +33,8 @@ pub use accounts::{
 };
 pub use apps::{
     access,
-    api::{ApiAccess, called_apis, exchangeable_scopes, grant_value, is_api, is_oauth_client},
+    api::{ApiAccess, called_apis, exchangeable_scopes, grant_value},
+    app::{self, is_api, is_app, is_oauth_client},
     assertion::Assertion,
     claim::{Source, Subject, attribute_claims, claim_path, fill_template, filter_groups},
     client,
@@ -41,10 +42,11 @@ pub use apps::{
         Concerned, GrantState, InvalidGrant, OauthAppGrant, SweepCursor, ValidGrant, check_grant,
         concerned_by, has_stale_logins, is_grant_valid,
     },
-    lifetime,
+    lifetime, options as app_options,
+    rules::{STANDARD_CLAIMS, Violation},
     sso::{
         LoginPageAppearance, LogoutNotice, NoticeSubject, SigningKeyRotationStep, SsoConfiguration,
-        SsoSigningKey, is_app,
+        SsoSigningKey,
     },
 };
 pub use authentication::{
@@ -151,7 +153,7 @@ pub use model::{
         AttributeSyntax, DEFAULT_ID_TOKEN_LIFETIME_MS, IDENTITY_SCOPES, OauthSyntax, ValueError,
         duration_ms, token_lifetime_ms,
     },
-    value::AttributeValue,
+    value::{AttributeValue, is_true},
 };
 pub use permissions::{
     Action, PasswordAction, Role, authorize, is_held_by_stranger, is_privileged,

@@ -58,7 +58,7 @@ pub(crate) use vouching::vouched_after;
 
 use self::privacy::VisibleAttributes;
 use crate::{
-    apps::{api::is_api, sso::is_app},
+    apps::app::{is_api, is_app},
     authentication::{
         factor::{has_credential, has_second_factor},
         token::TokenPurpose,

@@ -19,7 +19,8 @@ use std::collections::BTreeMap;
 use crate::{
     accounts::name_confirmation::has_unconfirmed_name,
     apps::{
-        api::{called_apis, grants_scope, is_api},
+        api::{called_apis, grants_scope},
+        app::is_api,
         claim::Subject,
         client::{Flow, FlowRefusal, has_own_tokens},
     },

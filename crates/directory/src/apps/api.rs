@@ -3,14 +3,11 @@
 //! An API is a service account with an `api_address`. A client names its APIs in `calls_api`, and groups give their
 //! members scopes by `grants`.
 
-use crate::{
-    apps::{client::has_keycloak_format, sso::is_app},
-    model::{
-        id::ObjectId,
-        object::{DirectoryObject, ObjectKind},
-        schema::{API_ADDRESS, API_SCOPE, CALLS_API},
-        syntax::referenced,
-    },
+use crate::model::{
+    id::ObjectId,
+    object::DirectoryObject,
+    schema::{API_SCOPE, CALLS_API},
+    syntax::referenced,
 };
 
 /// The API of a login, and the scopes that the app may have there at most.
@@ -27,19 +24,6 @@ pub struct ApiAccess {
 impl ApiAccess {
     /// Maximum number of scopes of an API.
     pub const SCOPES_MAX: usize = 64;
-}
-
-/// Whether an object is an API: a service account that is the audience of access tokens.
-pub fn is_api(object: &DirectoryObject) -> bool {
-    object.kind == ObjectKind::Service && !object.values(API_ADDRESS).is_empty()
-}
-
-/// Whether an object is an app, an API or a machine, and so may use the endpoints of OAuth.
-pub fn is_oauth_client(object: &DirectoryObject) -> bool {
-    is_app(object)
-        || is_api(object)
-        || !object.values(CALLS_API).is_empty()
-        || has_keycloak_format(object)
 }
 
 /// Ids of the APIs for which a client may get tokens. They may have been deleted.

@@ -10,12 +10,12 @@ use strum::IntoStaticStr;
 pub use tried::{AddressKind, TriedAddress};
 
 use crate::{
-    apps::{api::is_api, sso::is_app},
+    apps::app::{is_api, is_app, is_public, uses_saml},
     model::{
         object::DirectoryObject,
         schema::{
             ALLOWS_REGISTRATION, CALLS_API, CLIENT_ALIAS, CLIENT_FLOW, NEEDS_PKCE, PKCE_OPTIONAL,
-            PUBLIC_CLIENT, REDIRECT_PATTERN, SAML_ENTITY, TOKEN_FORMAT,
+            REDIRECT_PATTERN, TOKEN_FORMAT,
         },
     },
     providers::is_provider,
@@ -179,12 +179,4 @@ pub fn is_agent(app: &DirectoryObject) -> bool {
         .texts(CLIENT_ALIAS)
         .any(|alias| alias.starts_with("https://"));
     is_app(app) && (has_document || app.text(ALLOWS_REGISTRATION) == "true")
-}
-
-fn is_public(client: &DirectoryObject) -> bool {
-    client.text(PUBLIC_CLIENT) == "true"
-}
-
-fn uses_saml(client: &DirectoryObject) -> bool {
-    !client.values(SAML_ENTITY).is_empty()
 }

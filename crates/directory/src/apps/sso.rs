@@ -14,12 +14,7 @@ use crate::{
         view::{ObjectView, StateView},
     },
     history::recorded::DirectoryWideChange,
-    model::{
-        Revision, Time,
-        id::ObjectId,
-        object::{DirectoryObject, ObjectKind},
-        schema::{LOGOUT_NOTICE_ADDRESS, REDIRECT_URI},
-    },
+    model::{Revision, Time, id::ObjectId, schema::LOGOUT_NOTICE_ADDRESS},
     permissions::Action,
     site::{Site, SiteText},
 };
@@ -358,11 +353,6 @@ pub(crate) fn takes_logout_notices<O: ObjectView>(
 ) -> Result<bool, O::Error> {
     let app = objects.object(app)?;
     Ok(app.is_some_and(|app| !app.values(LOGOUT_NOTICE_ADDRESS).is_empty()))
-}
-
-/// Whether an object is an app: a service account that can log people in.
-pub fn is_app(object: &DirectoryObject) -> bool {
-    object.kind == ObjectKind::Service && !object.values(REDIRECT_URI).is_empty()
 }
 
 #[cfg(test)]

@@ -19,7 +19,7 @@ use crate::{
             VALID_FROM,
         },
         syntax::{AttributeSyntax, referenced},
-        value::AttributeValue,
+        value::{AttributeValue, is_true},
     },
 };
 
@@ -304,6 +304,11 @@ impl DirectoryObject {
     pub fn text(&self, attribute: AttributeNumber) -> &str {
         let value = self.values(attribute).first();
         value.and_then(AttributeValue::as_text).unwrap_or_default()
+    }
+
+    /// Whether a boolean attribute is set. An absent attribute is not.
+    pub fn is_set(&self, attribute: AttributeNumber) -> bool {
+        is_true(self.text(attribute))
     }
 
     /// The texts of an attribute.

@@ -21,6 +21,11 @@ impl AttributeValue {
     }
 }
 
+/// Decodes the normalised value of a boolean attribute.
+pub fn is_true(text: &str) -> bool {
+    text == "true"
+}
+
 /// Formats the attribute value as users and programs read and write it.
 impl fmt::Display for AttributeValue {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

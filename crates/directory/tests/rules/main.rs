@@ -4,6 +4,7 @@ mod access;
 mod account_invitations;
 mod accounts;
 mod apis;
+mod apps;
 mod attributes;
 mod checklists;
 mod delegation;

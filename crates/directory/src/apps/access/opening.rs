@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 
 use crate::{
-    apps::{api::is_api, sso::is_app},
+    apps::app::{is_api, is_app},
     engine::{
         event::{ObjectChangeKind, StateChangeEvent},
         execute::{ExecutionError, reject},

@@ -22,7 +22,7 @@ use self::entries::Catalog;
 pub use self::entries::{Entry, Holder, Resource, ResourceKind};
 use super::{OpenTo, open_to, timeline::Moment};
 use crate::{
-    apps::{api::is_api, sso::is_app},
+    apps::app::{is_api, is_app},
     engine::{
         command::ObjectSelector,
         view::{ObjectView as _, StateView},

@@ -3,7 +3,7 @@
 //! They refuse only what a change adds. So a service that broke them below feature level 14 can still be changed.
 
 use crate::{
-    apps::api::is_oauth_client,
+    apps::app::is_oauth_client,
     engine::{
         execute::{ExecutionError, reject},
         level::FeatureLevel,

@@ -1,0 +1,401 @@
+//! The options of apps, APIs and machines: one row for each attribute that admins set on them.
+//!
+//! The rules and the console's forms read this table.
+
+use super::app::{Kind, Protocol};
+use crate::model::schema::{
+    ACCESS_TOKEN_LIFETIME, ALLOWS_ENDPOINT_AUDIENCE, ALLOWS_REGISTRATION, API_ADDRESS, API_SCOPE,
+    APP_ADDRESS, APP_NAME, ASKS_CONSENT, AttributeNumber, CALLS_API, CLAIM, CLIENT_ALIAS,
+    CLIENT_FLOW, CLIENT_KEY, CLIENT_KEYS_ADDRESS, DISABLED, GROUP_FILTER, ID_TOKEN_LIFETIME,
+    LOGIN_NAME, LOGOUT_NOTICE_ADDRESS, LOGOUT_URI, MAPPED_CLAIM, NEEDS_CONFIRMED_NAME, NEEDS_DPOP,
+    NEEDS_FRESH_LOGIN, NEEDS_PKCE, NEEDS_PUSHED_REQUESTS, NEEDS_SECOND_FACTOR, PUBLIC_CLIENT,
+    REDIRECT_URI, REFRESH_TOKEN_LIFETIME, SAML_ATTRIBUTE, SAML_CONSUMER_INDEX, SAML_ENTITY,
+    SAML_KEY, SAML_RELAY_STATE, SAML_REQUESTED_ATTRIBUTE, SAML_SCOPE, SAML_STRICT,
+    SIGNING_ALGORITHM, STAFF_CLAIM, SUBJECT, WORKLOAD,
+};
+
+/// An attribute that admins set on an app, an API or a machine.
+#[derive(Debug, Clone, Copy)]
+pub struct AppOption {
+    /// The attribute that stores it. The schema has its name and syntax.
+    pub attribute: AttributeNumber,
+    /// The kinds whose form has it.
+    pub kinds: &'static [Kind],
+    /// The protocols that it applies to.
+    pub protocols: Protocols,
+    /// Its section in the form.
+    pub section: Section,
+    /// Label of its form field.
+    pub label: &'static str,
+    /// Hint below its form field. If this is empty, the field has the hint of its syntax.
+    pub hint: &'static str,
+    /// Labels for `false` and `true`, if it is boolean.
+    pub choices: Option<[&'static str; 2]>,
+}
+
+/// The protocols that an option applies to.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Protocols {
+    /// Both OAuth and SAML.
+    Any,
+    /// Only OAuth. On a SAML app, it is a violation.
+    Oauth,
+    /// Only OAuth, but it is not a violation on a SAML app.
+    IgnoredBySaml,
+    /// Only SAML. On an OAuth client, it is a violation.
+    Saml,
+}
+
+impl Protocols {
+    /// Whether the option has an effect with this protocol.
+    pub fn contains(self, protocol: Protocol) -> bool {
+        match self {
+            Self::Any => true,
+            Self::Oauth | Self::IgnoredBySaml => protocol == Protocol::Oauth,
+            Self::Saml => protocol == Protocol::Saml,
+        }
+    }
+}
+
+/// A group of related options.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Section {
+    /// Display name and client IDs.
+    Name,
+    /// URLs and behaviour of logins.
+    Login,
+    /// Options of SAML apps.
+    Saml,
+    /// Audience and scopes.
+    Api,
+    /// Claims and lifetimes.
+    Tokens,
+    /// Allowed flows and their requirements.
+    Flows,
+    /// Client authentication.
+    Credentials,
+    /// Requirements for users.
+    Access,
+}
+
+impl Section {
+    /// Its heading in a form.
+    pub fn title(self) -> &'static str {
+        match self {
+            Self::Name => "Name",
+            Self::Login => "Login",
+            Self::Saml => "SAML",
+            Self::Api => "API",
+            Self::Tokens => "Tokens",
+            Self::Flows => "Flows",
+            Self::Credentials => "Credentials",
+            Self::Access => "Access",
+        }
+    }
+}
+
+const ALL: &[Kind] = &[Kind::App, Kind::Api, Kind::Machine];
+const APPS: &[Kind] = &[Kind::App];
+const APIS: &[Kind] = &[Kind::Api];
+/// The kinds that tokens are issued for.
+const AUDIENCES: &[Kind] = &[Kind::App, Kind::Api];
+
+/// All options, in the order of the form. The rows of a section are adjacent.
+pub const OPTIONS: &[AppOption] = &[
+    AppOption {
+        hint: "As people see it, such as Gitea.",
+        ..option(APP_NAME, ALL, Section::Name, "Name")
+    },
+    AppOption {
+        hint: "A short name such as gitea. The program's settings and the grants of \
+                groups refer to it.",
+        ..option(LOGIN_NAME, ALL, Section::Name, "Client ID")
+    },
+    AppOption {
+        protocols: Protocols::Oauth,
+        ..option(CLIENT_ALIAS, ALL, Section::Name, "Further client IDs")
+    },
+    AppOption {
+        hint: "Where people open the app, such as https://git.example.org/.",
+        ..option(APP_ADDRESS, APPS, Section::Login, "Start page")
+    },
+    AppOption {
+        hint: "Where a login returns to the app. Its documentation may call this a \
+                callback URL. One on each line.",
+        ..option(REDIRECT_URI, APPS, Section::Login, "Redirect URIs")
+    },
+    AppOption {
+        protocols: Protocols::Oauth,
+        choices: Some([
+            "on a server, and keeps a client secret",
+            "in browsers, on phones or desktops, without a secret",
+        ]),
+        ..option(PUBLIC_CLIENT, APPS, Section::Login, "The app runs")
+    },
+    AppOption {
+        choices: Some(["nobody is asked", "each person is asked"]),
+        ..option(
+            ASKS_CONSENT,
+            APPS,
+            Section::Login,
+            "Before the app gets data",
+        )
+    },
+    AppOption {
+        protocols: Protocols::IgnoredBySaml,
+        choices: Some(["do not get this app", "get this app's client ID"]),
+        ..option(
+            ALLOWS_REGISTRATION,
+            APPS,
+            Section::Login,
+            "Programs that register themselves",
+        )
+    },
+    AppOption {
+        protocols: Protocols::IgnoredBySaml,
+        hint: "Where a logout returns to the app. One on each line.",
+        ..option(LOGOUT_URI, APPS, Section::Login, "Addresses after a logout")
+    },
+    AppOption {
+        protocols: Protocols::IgnoredBySaml,
+        hint: "Where the app learns that a session has ended (back-channel logout).",
+        ..option(
+            LOGOUT_NOTICE_ADDRESS,
+            APPS,
+            Section::Login,
+            "Address for logout notices",
+        )
+    },
+    AppOption {
+        protocols: Protocols::Saml,
+        hint: "Its assertion consumers are the redirect URIs.",
+        ..option(SAML_ENTITY, APPS, Section::Saml, "Entity ID of the app")
+    },
+    AppOption {
+        protocols: Protocols::Saml,
+        hint: "One on each line, such as mail={email}. Without any, the app gets the \
+                usual claims by their names.",
+        ..option(SAML_ATTRIBUTE, APPS, Section::Saml, "Attributes")
+    },
+    AppOption {
+        protocols: Protocols::Saml,
+        hint: "Names that it gets too, such as urn:oid:2.5.4.42. One on each line.",
+        ..option(
+            SAML_REQUESTED_ATTRIBUTE,
+            APPS,
+            Section::Saml,
+            "Well-known attributes",
+        )
+    },
+    AppOption {
+        protocols: Protocols::Saml,
+        hint: "Your domain. With one, the app gets eduPersonPrincipalName and subject-id.",
+        ..option(SAML_SCOPE, APPS, Section::Saml, "Scope")
+    },
+    AppOption {
+        protocols: Protocols::Saml,
+        hint: "One on each line, such as 1=https://wiki.example.org/acs.",
+        ..option(
+            SAML_CONSUMER_INDEX,
+            APPS,
+            Section::Saml,
+            "Indexes of the consumers",
+        )
+    },
+    AppOption {
+        protocols: Protocols::Saml,
+        hint: "For logins that begin on the page Apps.",
+        ..option(SAML_RELAY_STATE, APPS, Section::Saml, "RelayState")
+    },
+    AppOption {
+        protocols: Protocols::Saml,
+        choices: Some(["are ignored", "refuse the login"]),
+        ..option(
+            SAML_STRICT,
+            APPS,
+            Section::Saml,
+            "Parts of a request that cannot be met",
+        )
+    },
+    AppOption {
+        protocols: Protocols::Saml,
+        hint: "Its id, while the key is replaced. If this is empty, the oldest key signs.",
+        ..option(SAML_KEY, APPS, Section::Saml, "Signing key")
+    },
+    AppOption {
+        protocols: Protocols::Oauth,
+        ..option(API_ADDRESS, APIS, Section::Api, "Address")
+    },
+    option(API_SCOPE, APIS, Section::Api, "Scopes"),
+    AppOption {
+        protocols: Protocols::Oauth,
+        ..option(CALLS_API, ALL, Section::Tokens, "APIs that it calls")
+    },
+    option(SUBJECT, AUDIENCES, Section::Tokens, "The claim sub is"),
+    option(CLAIM, AUDIENCES, Section::Tokens, "Further claims"),
+    option(
+        STAFF_CLAIM,
+        AUDIENCES,
+        Section::Tokens,
+        "Claims with data for staff",
+    ),
+    AppOption {
+        protocols: Protocols::Oauth,
+        hint: "One on each line, such as realm_access.roles={roles} or tenant=acme.",
+        ..option(
+            MAPPED_CLAIM,
+            AUDIENCES,
+            Section::Tokens,
+            "Claims with other names, and constants",
+        )
+    },
+    option(
+        GROUP_FILTER,
+        AUDIENCES,
+        Section::Tokens,
+        "Groups that it learns of",
+    ),
+    AppOption {
+        hint: "From 1m to 24h, such as 8h. If this is empty, it is one hour.",
+        ..option(
+            ID_TOKEN_LIFETIME,
+            APPS,
+            Section::Tokens,
+            "Lifetime of ID tokens",
+        )
+    },
+    AppOption {
+        protocols: Protocols::Oauth,
+        hint: "From 1m to 24h. If this is empty, it is ten minutes.",
+        ..option(
+            ACCESS_TOKEN_LIFETIME,
+            ALL,
+            Section::Tokens,
+            "Lifetime of access tokens",
+        )
+    },
+    AppOption {
+        protocols: Protocols::Oauth,
+        hint: "Counted from the login, such as 8h or 90d. If this is empty, they last \
+                while they are used.",
+        ..option(
+            REFRESH_TOKEN_LIFETIME,
+            AUDIENCES,
+            Section::Tokens,
+            "Lifetime of refresh tokens",
+        )
+    },
+    AppOption {
+        protocols: Protocols::IgnoredBySaml,
+        hint: "Every app accepts RS256. Some must be configured for ES256.",
+        ..option(
+            SIGNING_ALGORITHM,
+            AUDIENCES,
+            Section::Tokens,
+            "Signing algorithm",
+        )
+    },
+    AppOption {
+        protocols: Protocols::Oauth,
+        ..option(CLIENT_FLOW, ALL, Section::Flows, "Flows")
+    },
+    AppOption {
+        protocols: Protocols::Oauth,
+        choices: Some(["required only without a client secret", "required"]),
+        ..option(NEEDS_PKCE, APPS, Section::Flows, "PKCE")
+    },
+    AppOption {
+        protocols: Protocols::Oauth,
+        choices: Some(["possible", "required"]),
+        ..option(
+            NEEDS_DPOP,
+            ALL,
+            Section::Flows,
+            "Tokens that are bound to a key (DPoP)",
+        )
+    },
+    AppOption {
+        protocols: Protocols::Oauth,
+        choices: Some(["possible", "required"]),
+        ..option(
+            NEEDS_PUSHED_REQUESTS,
+            APPS,
+            Section::Flows,
+            "Pushed requests (PAR)",
+        )
+    },
+    AppOption {
+        protocols: Protocols::Oauth,
+        ..option(CLIENT_KEY, ALL, Section::Credentials, "Public keys")
+    },
+    AppOption {
+        protocols: Protocols::Oauth,
+        hint: "Its jwks_uri. The servers fetch the keys, and follow their rotation.",
+        ..option(
+            CLIENT_KEYS_ADDRESS,
+            ALL,
+            Section::Credentials,
+            "Address of its public keys",
+        )
+    },
+    AppOption {
+        protocols: Protocols::Oauth,
+        choices: Some([
+            "the issuer",
+            "also the token endpoint: another server that it uses could pose as it",
+        ]),
+        ..option(
+            ALLOWS_ENDPOINT_AUDIENCE,
+            ALL,
+            Section::Credentials,
+            "Audience of its assertions",
+        )
+    },
+    AppOption {
+        protocols: Protocols::Oauth,
+        ..option(WORKLOAD, ALL, Section::Credentials, "Workloads")
+    },
+    AppOption {
+        choices: Some(["not required by this app", "required"]),
+        ..option(
+            NEEDS_SECOND_FACTOR,
+            AUDIENCES,
+            Section::Access,
+            "Second factor",
+        )
+    },
+    AppOption {
+        choices: Some(["not required by this app", "required"]),
+        ..option(NEEDS_FRESH_LOGIN, APPS, Section::Access, "Fresh login")
+    },
+    AppOption {
+        choices: Some(["get in", "get in once they are confirmed"]),
+        ..option(
+            NEEDS_CONFIRMED_NAME,
+            AUDIENCES,
+            Section::Access,
+            "Names that people chose at a provider",
+        )
+    },
+    AppOption {
+        choices: Some(["active", "disabled: no logins and no tokens"]),
+        ..option(DISABLED, ALL, Section::Access, "State")
+    },
+];
+
+const fn option(
+    attribute: AttributeNumber,
+    kinds: &'static [Kind],
+    section: Section,
+    label: &'static str,
+) -> AppOption {
+    AppOption {
+        attribute,
+        kinds,
+        protocols: Protocols::Any,
+        section,
+        label,
+        hint: "",
+        choices: None,
+    }
+}
